@@ -129,8 +129,14 @@ export interface Queryable {
    * Returns a collection of JSON documents. Its table is created on first use.
    *
    *   await db.collection<Person>('people').insertOne({ name: 'Ada' })
+   *   await db.collection<{ at: Date }>('visits', { bson: true }).insertOne({ at: new Date() })
    */
-  collection<T extends object = Document>(name: string, options?: CollectionOptions): Collection<T>
+  collection<T extends object = Document>(
+    name: string,
+    options: CollectionOptions & { bson: true },
+  ): Collection<T, true>
+  collection<T extends object = Document>(name: string, options?: CollectionOptions & { bson?: false }): Collection<T>
+  collection<T extends object = Document>(name: string, options?: CollectionOptions): Collection<T, boolean>
 
   /**
    * Returns a key-value namespace. Its table is created on first use.
@@ -207,6 +213,19 @@ export interface Subscription extends AsyncIterable<Message>, AsyncDisposable {
   close(): Promise<void>
 }
 
+export interface ListenOptions {
+  /** The PostgreSQL port. Default: a free one. */
+  readonly port?: number
+  /** The HTTP port. Default: a free one. */
+  readonly consolePort?: number
+}
+
+export interface Listening {
+  /** A connection string with the client's user and database. */
+  readonly url: string
+  readonly consoleUrl: string
+}
+
 export interface ChangeOptions {
   /** The `position` of a change, or the result of `started`. Default: the slot's position, or now. */
   readonly after?: string
@@ -240,6 +259,32 @@ export interface ChangeStream<Row = AnyRow> extends AsyncIterable<Change<Row>>, 
   close(): Promise<void>
 }
 
+export interface LiveOptions {
+  /** Ends the iteration with query_canceled. */
+  readonly signal?: AbortSignal
+}
+
+export type LiveChange<Row = AnyRow> =
+  | { readonly type: 'insert'; readonly new: Row; readonly old?: undefined }
+  | { readonly type: 'update'; readonly new: Row; readonly old: Row }
+  | { readonly type: 'delete'; readonly new?: undefined; readonly old: Row }
+
+export interface LiveResult<Row = AnyRow> {
+  /** The query's rows at one snapshot. An unchanged row is the same object as in the previous result: do not modify it. */
+  readonly rows: Row[]
+  /** The difference from the previous result of this iterator. In the first result, every row is an insert. */
+  readonly changes: LiveChange<Row>[]
+  /** The snapshot, as the text of a `pg_lsn`. It never decreases. */
+  readonly position: string
+}
+
+/** It subscribes at the first call of `next`. Leaving the loop closes it, and closing it ends the loop. */
+export interface LiveQuery<Row = AnyRow> extends AsyncIterableIterator<LiveResult<Row>>, AsyncDisposable {
+  /** How the server keeps the result up to date. Undefined before the first result. */
+  readonly strategy: 'incremental' | 'rerun' | undefined
+  close(): Promise<void>
+}
+
 export interface NodeStatus {
   /** host:port */
   readonly address: string
@@ -268,11 +313,27 @@ export interface Client extends Queryable, AsyncDisposable {
   listen(channel: string): Promise<Subscription>
 
   /**
+   * Serves an embedded database to PostgreSQL tools and to the web console, on 127.0.0.1 and without passwords, until the
+   * database closes. A repeated call returns the same addresses.
+   *
+   *   const { url, consoleUrl } = await db.listen({ port: 7432 })
+   */
+  listen(options?: ListenOptions): Promise<Listening>
+
+  /**
    * Follows a table's committed changes, in commit order. `table` is written as for `bulkInsert`.
    *
    *   for await (const change of db.changes<Order>('orders', { after: saved })) console.log(change.type, change.new)
    */
   changes<Row = AnyRow>(table: string, options?: ChangeOptions): ChangeStream<Row>
+
+  /**
+   * Returns a SELECT's result now, and again after each commit that changes it. A slow consumer gets the newest result.
+   * It resumes by itself after a lost connection.
+   *
+   *   for await (const { rows } of db.live<Todo>('select * from todo where list = $1 order by id', [7])) render(rows)
+   */
+  live<Row = AnyRow>(text: string, values?: readonly unknown[], options?: LiveOptions): LiveQuery<Row>
 
   /**
    * Backs up the whole cluster to a directory on the server or to `s3://bucket/prefix`. A repeat is incremental.

@@ -33,12 +33,11 @@ clientConformance('remote', async () => {
   return open(`postgres://lattice@127.0.0.1:${server.port}/lattice`)
 })
 
-test('a directory keeps what was committed, and serves one process at a time', async () => {
+test('a directory keeps what was committed', async () => {
   const path = join(directory, 'kept')
   {
     await using db = await open(path)
     await db.script('create table t (a int primary key); insert into t values (1), (2)')
-    await assert.rejects(open(path), { code: 'lock_file_exists' })
   }
   await using again = await open(path)
   assert.deepEqual((await again.query('select a from t order by a')).rows, [{ a: 1 }, { a: 2 }])

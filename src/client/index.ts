@@ -1,9 +1,10 @@
 /** The package's entry: `import { open } from 'latticedb'`. */
 import '../io/node/node-version.ts'
 
+export { parseConnectionString } from '../wire/pg-client/connection-string.ts'
 export * from './client.ts'
 export type { DiscoveryOptions } from './connection/balancer.ts'
-export { parseConnectionString } from './connection/connection-string.ts'
+export { Decimal128, ObjectId } from './models/bson.ts'
 export type { Collection } from './models/collection.ts'
 export type * from './models/collection-types.ts'
 export type * from './models/geo-collection.ts'

@@ -1,4 +1,4 @@
-/** The entry `latticedb/pg`: node-postgres, and the ORMs built on it, over a database in this process. */
+/** The entry `latticedb/pg`: node-postgres, and the ORMs built on it, over any client. */
 import type { Duplex } from 'node:stream'
 import pg from 'pg'
 import { DbError } from '../base/index.ts'
@@ -9,22 +9,29 @@ import { endpointOf } from './open/pg-endpoint.ts'
 export type PoolOptions = Omit<pg.PoolConfig, 'connectionString' | 'host' | 'port' | 'ssl' | 'stream'>
 
 /**
- * Returns a node-postgres pool on an embedded database or a simulated node. It opens no port.
+ * Returns a node-postgres pool on the client's database. On a cluster it spreads its sessions over the live nodes. It ends
+ * with the client, and opens no port for an embedded database.
  *
- *   const orm = drizzle(createPool(await open(':memory:')))
+ *   const orm = drizzle(createPool(await open(process.env.DATABASE ?? './data')))
  */
 export function createPool(db: Client, options: PoolOptions = {}): pg.Pool {
   const endpoint = endpointOf(db)
   if (endpoint === undefined) {
-    throw new DbError('feature_not_supported', 'createPool needs an embedded or simulated database', {
-      hint: "Pass the result of open(':memory:'), open(directory) or cluster.connect(n). For a server, use new pg.Pool().",
+    throw new DbError('invalid_parameter_value', 'createPool needs a client of LatticeDB', {
+      hint: 'Pass the result of await open(…), await db.fork() or cluster.connect().',
     })
   }
-  const { user, database } = endpoint
-  const stream = (): Duplex => endpoint.connect()
-  // An idle timer would keep the process alive.
-  const pool = new pg.Pool({ user, database, idleTimeoutMillis: 0, ...options, ssl: false, stream })
-  // Closing the database ends the idle connections. Without a listener, that event would end the process.
+  const { user, database, isRemote } = endpoint
+  const { password } = options
+  const stream = (): Duplex => endpoint.connect(async () => (typeof password === 'function' ? password() : password))
+  // An idle timer would keep the process of an embedded database alive.
+  const idle = isRemote ? {} : { idleTimeoutMillis: 0 }
+  const pool = new pg.Pool({ user, database, ...idle, ...options, ssl: false, stream })
+  // A lost connection fails its queries. It also emits an event, which would end the process if nobody listened.
   pool.on('error', () => {})
+  pool.on('connect', (client) => client.on('error', () => {}))
+  pool.on('release', (error, client) => {
+    if (!error && endpoint.released?.((client as pg.Client).connection.stream)) void (client as pg.Client).end()
+  })
   return pool
 }

@@ -44,6 +44,10 @@ export class SimChannel implements Channel {
     return this.#inner.status
   }
 
+  get processId(): number {
+    return this.#inner.processId
+  }
+
   get broken(): boolean {
     return this.#life.over !== undefined || this.#inner.broken
   }
@@ -58,6 +62,10 @@ export class SimChannel implements Channel {
 
   describe(text: string): Promise<FieldInfo[]> {
     return this.#on(() => this.#inner.describe(text))
+  }
+
+  parameterTypes(text: string): Promise<readonly number[]> {
+    return this.#on(() => this.#inner.parameterTypes(text))
   }
 
   async cursor(text: string, values: readonly unknown[], arrays: boolean): Promise<ChannelCursor> {

@@ -129,7 +129,8 @@ export class SimCluster implements AsyncDisposable {
   readonly #clients: SimIo
   readonly #log: SimLogEntry[] = []
   readonly #streams = new Set<SimStream>()
-  readonly #sessions = new Map<SimNode, SessionClient>()
+  readonly #sessions = new Map<SimNode | undefined, SessionClient>()
+  #turn = 0
   /** All clusters of the world, in starting order. */
   readonly #neighbours: SimCluster[]
   readonly #hostPrefix: string
@@ -229,17 +230,33 @@ export class SimCluster implements AsyncDisposable {
   /**
    * A client at a node, with the interface of `open()`. It outlives the node: calls raise connection_failure while the
    * node is down, those under way when it goes down too, and work again after a restart.
+   * Without a node, it uses the running nodes in turn and fails over, as a client with `discovery` does.
    */
-  connect(node: number): Client {
-    const there = this.#node(node)
+  connect(node?: number): Client {
+    const there = node === undefined ? undefined : this.#node(node)
+    const choose = (): SimNode => there ?? this.#nextNode()
     let sessions = this.#sessions.get(there)
     if (sessions === undefined) {
-      const connect = async () => there.connect()
-      sessions = new SessionClient({ io: this.#clients, connect, maxSessions, onClose: async () => {} })
+      const connect = async () => choose().connect()
+      const failsOver = there === undefined
+      sessions = new SessionClient({
+        io: this.#clients,
+        connect,
+        maxSessions,
+        onClose: async () => {},
+        failsOver,
+        mayFallSilent: failsOver,
+      })
       this.#sessions.set(there, sessions)
     }
-    const client = new TrackedClient(sessions.sibling(), this.#pump, `on node ${node}`)
-    return withEndpoint(client, { user: 'lattice', database: 'lattice', connect: () => this.socket(node) })
+    const client = new TrackedClient(sessions.sibling(), this.#pump, there ? `on node ${node}` : 'on any node')
+    return withEndpoint(client, { user: 'lattice', database: 'lattice', connect: () => this.socket(choose().number) })
+  }
+
+  /** With no node running, one that refuses the connection. */
+  #nextNode(): SimNode {
+    const running = this.#nodes.filter((node) => node.up && !node.paused)
+    return running[this.#turn++ % running.length] ?? this.#nodes[0]
   }
 
   /**

@@ -14,6 +14,10 @@ import type {
   ChangeStream,
   Client,
   CursorOptions,
+  Listening,
+  ListenOptions,
+  LiveOptions,
+  LiveQuery,
   Message,
   NodeStatus,
   Queryable,
@@ -26,7 +30,7 @@ import type {
 } from '../client/client.ts'
 import type { BackupOptions, BackupResult } from '../client/index.ts'
 import { Collection } from '../client/models/collection.ts'
-import type { CollectionOptions, Document } from '../client/models/collection-types.ts'
+import type { CollectionOptions } from '../client/models/collection-types.ts'
 import { GeoCollection } from '../client/models/geo-collection.ts'
 import { Graph } from '../client/models/graph.ts'
 import { KeyValue, type KeyValueOptions } from '../client/models/key-value.ts'
@@ -84,7 +88,7 @@ class TrackedQueryable<Q extends Queryable> implements Queryable {
     )
   }
 
-  collection<T extends object = Document>(name: string, options?: CollectionOptions): Collection<T> {
+  collection<T extends object, Bson extends boolean>(name: string, options?: CollectionOptions): Collection<T, Bson> {
     return new Collection(this, name, options)
   }
 
@@ -217,7 +221,10 @@ export class TrackedClient extends TrackedQueryable<Client> implements Client {
     })
   }
 
-  listen(channel: string): Promise<Subscription> {
+  listen(channel: string): Promise<Subscription>
+  listen(options?: ListenOptions): Promise<Listening>
+  listen(channel: string | ListenOptions = {}): Promise<Subscription | Listening> {
+    if (typeof channel !== 'string') return this.inner.listen(channel)
     return this.track('listen', async () => {
       const subscription = await this.inner.listen(channel)
       return new TrackedSubscription(subscription, this.pump, `on ${JSON.stringify(channel)} ${this.where}`)
@@ -256,6 +263,23 @@ export class TrackedClient extends TrackedQueryable<Client> implements Client {
         return: () => close().then(() => ({ done: true, value: undefined })),
       }),
     }
+  }
+
+  live<Row = AnyRow>(text: string, values?: readonly unknown[], options?: LiveOptions): LiveQuery<Row> {
+    const inner = this.inner.live<Row>(text, values, options)
+    const what = `the live query ${shorten(text)} ${this.where}`
+    const close = (): Promise<void> => this.pump.track(what, () => inner.close()).catch(() => {})
+    const tracked: LiveQuery<Row> = {
+      get strategy() {
+        return inner.strategy
+      },
+      next: () => this.pump.track(what, () => inner.next()),
+      return: () => close().then(() => ({ done: true, value: undefined })),
+      close,
+      [Symbol.asyncDispose]: close,
+      [Symbol.asyncIterator]: () => tracked,
+    }
+    return tracked
   }
 
   async close(): Promise<void> {

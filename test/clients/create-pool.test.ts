@@ -1,4 +1,4 @@
-/** `createPool`: ORMs on an embedded database and on a simulated node. The generated Prisma client is in test/sdk. */
+/** `createPool`: ORMs on embedded, remote and simulated databases. The generated Prisma client is in test/sdk. */
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { PrismaPg } from '@prisma/adapter-pg'
@@ -72,6 +72,11 @@ const targets: Record<string, () => Promise<[Client, AsyncDisposable]>> = {
     const db = await open(':memory:')
     return [db, db]
   },
+  async remote() {
+    const server = await startTestServer('orms')
+    const db = await open(server.url)
+    return [db, { [Symbol.asyncDispose]: () => db.close().then(server.close) }]
+  },
   async simulated() {
     const cluster = await simCluster({ nodes: 3, seed: 1 })
     const leader = await cluster.leaderOf()
@@ -135,11 +140,37 @@ test('Drizzle on the client itself fails and names createPool', async () => {
   await assert.rejects(query, (error: any) => /createPool/.test(error.cause.hint))
 })
 
-test('a remote client has no pool and no fork', async () => {
-  const server = await startTestServer('pool')
-  const db = await open(server.url)
-  assert.throws(() => createPool(db), { code: 'feature_not_supported' })
+test('a remote pool skips a dead host, passes its options on, and ends with its client', async () => {
+  const [server, dead] = [await startTestServer('pool'), await startTestServer('dead')]
+  await dead.close()
+  const db = await open(server.url.replace('@', `@${new URL(dead.url).host},`))
+  const pool = createPool(db, { application_name: 'shop', statement_timeout: 50_000 })
+  const settings = "select current_setting('application_name') a, current_setting('statement_timeout') b"
+  assert.deepEqual((await pool.query(settings)).rows, [{ a: 'shop', b: '50s' }])
+  assert.equal((await pool.query("select repeat('x', 100) from generate_series(1, 50000)")).rows.length, 50_000)
+  assert.deepEqual((await pool.query('select length($1) n', ['x'.repeat(9_000_000)])).rows, [{ n: 9_000_000 }])
+  await assert.rejects(createPool(db, { user: 'nobody' }).query('select'), { code: '28000' })
   await assert.rejects(db.fork(), { code: 'feature_not_supported' })
+  assert.throws(() => createPool(Promise.resolve(db) as never), /needs a client/)
+  const running = assert.rejects(pool.query('select pg_sleep(600)'))
   await db.close()
+  await running
+  await assert.rejects(pool.query('select'), /the client is closed/)
   await server.close()
+})
+
+test('a crash under a checked-out connection fails its transaction, and the pool goes on elsewhere', async () => {
+  await using cluster = await simCluster({ nodes: 3 })
+  const db = cluster.connect()
+  await db.query('create table person (id int primary key, name text)')
+  const orm = drizzle(createPool(db))
+  const lost = orm.transaction(async (tx) => {
+    await tx.insert(person).values(grace)
+    const { rows } = await tx.execute('select pg_backend_pid() >> 20 as node')
+    await cluster.crash(rows[0].node as number)
+    await cluster.advance('3s')
+  })
+  await assert.rejects(lost)
+  await orm.insert(person).values(ada)
+  assert.deepEqual(await orm.select().from(person), [ada])
 })

@@ -56,6 +56,25 @@ test('migrations run in numeric order, and revert in reverse', async () => {
   await assert.rejects(db.sql`select from t`, { code: 'undefined_table' })
 })
 
+test('one file holds both directions, and a marked section runs outside a transaction', async () => {
+  await using db = await open(':memory:', { maxSessions: 1 })
+  const index = 'create index concurrently t_n on t (n);\n'
+  const table = {
+    '1_table.sql': "-- +goose Up\ncreate table t (n text default '\n-- down\n');\n-- +goose Down\ndrop table t;",
+  }
+  await assert.rejects((await migratorOf(db, { ...table, '2_index.sql': index })).up(), { hint: /no transaction/ })
+  const migrator = await migratorOf(db, {
+    ...table,
+    '2_index.sql': `-- migrate:up transaction:false\n${index}-- migrate:down\ndrop index t_n;\nselect 1 / 0;`,
+  })
+  assert.equal(await migrator.up(), 1)
+  await assert.rejects(migrator.down(), /2_index.sql, line 5: failed/)
+  assert.deepEqual(await db.sql`select to_regclass('t_n')::text as found`, [{ found: 't_n' }])
+  await db.sql`delete from lattice_migrations where version = 2`
+  assert.equal(await migrator.down(), 1)
+  await assert.rejects(db.sql`select from t`, { code: 'undefined_table' })
+})
+
 test('a bad migration names its file and changes nothing', async () => {
   await using db = await open(':memory:', { maxSessions: 1 })
   await (await migratorOf(db, files)).up()
@@ -70,7 +89,7 @@ test('a bad migration names its file and changes nothing', async () => {
     [{ ...files, '11_x.up.sql': Buffer.from("select 'é'", 'latin1') }, /11_x.up.sql, line 1: invalid byte/],
     [{ ...files, '11_x.up.sql': change, '12_y.up.sql': '-- later' }, /12_y.up.sql has no statements/],
     [{ ...files, '11_x.up.sql': change, '2_add.up.sql': 'select' }, /2_add.up.sql was edited/],
-    [{ ...fewer, '11_x.up.sql': change }, /2_add.up.sql was applied, but the file is missing/],
+    [{ ...fewer, '11_x.up.sql': change }, /2_add was applied, but its file is missing/],
     [{ ...files, '02_x.up.sql': change }, /02_x.up.sql and .*2_add.up.sql have the same version/],
     [{ ...files, 'x.sql': change }, /x.sql is not named as a migration/],
   ]

@@ -19,8 +19,9 @@ export interface TestServer {
   close(): Promise<void>
 }
 
-export async function startTestServer(suite: string): Promise<TestServer> {
-  return process.env.PGURL === undefined ? startOurs() : usePostgres(process.env.PGURL, `clients_${suite}`)
+/** @param directory for the LSM engine; without one the data is in memory */
+export async function startTestServer(suite: string, directory?: string): Promise<TestServer> {
+  return process.env.PGURL === undefined ? startOurs(directory) : usePostgres(process.env.PGURL, `clients_${suite}`)
 }
 
 /** The only node of a cluster, where sequences, advisory locks and row ids are asked for and waited for. */
@@ -43,9 +44,9 @@ export async function startMember(): Promise<TestServer> {
   }
 }
 
-async function startOurs(): Promise<TestServer> {
+async function startOurs(directory: string | undefined): Promise<TestServer> {
   const io = nodeIo({ logLevel: 'warn' })
-  const opened = await openDatabase({ io, directory: undefined })
+  const opened = await openDatabase({ io, directory })
   const server = await PgServer.start({ io, database: opened.database, host: '127.0.0.1', port: 0 })
   const { port } = server
   return {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
-import { type Client, open } from '../../src/client/index.ts'
+import { type Client, Decimal128, ObjectId, open } from '../../src/client/index.ts'
 import { StatementCache } from '../../src/sql/session/statements/statements.ts'
 import { simCluster } from '../../src/testing/index.ts'
 
@@ -128,7 +128,214 @@ test('an indexed find keeps its plan on a large collection', async (t) => {
   const items = db.collection('items')
   await items.insertMany(Array.from({ length: 30_000 }, (_, n) => ({ n })))
   await items.createIndex({ n: 1 })
+  await items.findOne({ n: 6 })
   const planOf = t.mock.method(StatementCache.prototype, 'planOf')
-  assert.equal((await items.findOne({ n: 7 }))?.n, 7)
-  assert.deepEqual(planOf.mock.calls.filter(({ arguments: [, values] }) => values !== undefined).length, 0)
+  for (const n of [7, 8, 29_000]) assert.equal((await items.findOne({ n }))?.n, n)
+  assert.equal(new Set(planOf.mock.calls.map(({ result }) => result)).size, 1)
+})
+
+test('without bson, Extended JSON is stored as it is, and a Date finds its dates', async () => {
+  await using db = await open(':memory:')
+  const c = db.collection('exported')
+  const at = new Date('2026-03-01T10:00:00Z')
+  const documents = [
+    { _id: 1, at: { $date: '2026-03-01T10:00:00Z' }, n: { $numberLong: '7' }, by: { $oid: 'a'.repeat(24) } },
+    { _id: 2, at: { $date: { $numberLong: String(at.getTime()) } } },
+    { _id: 3, at: [{ $date: '2026-03-01T10:00:00.5Z' }] },
+    { _id: 4, at: at.toISOString() },
+    { _id: 5, at: { $date: 'today' } },
+  ]
+  await c.insertMany(documents)
+  assert.deepEqual(await c.find().sort({ _id: 1 }).toArray(), documents)
+  const later = new Date(at.getTime() + 500)
+  for (const isIndexed of [false, true]) {
+    if (isIndexed) await c.createIndex({ at: 1 })
+    for (const [condition, ids] of [
+      [{ $eq: documents[0].at }, [1]],
+      [at, [1, 2, 4]],
+      [later, [3]],
+      [{ $in: [later, 'x'] }, [3]],
+      [{ $ne: at }, [3, 5]],
+      [{ $gte: at }, [1, 2, 3, 4]],
+      [{ $lt: at }, []],
+    ] as const) {
+      const found = await c.find({ at: condition }).sort({ at: 1 }).limit(9).toArray()
+      assert.deepEqual(found.map(({ _id }) => _id).sort(), ids, JSON.stringify(condition))
+    }
+  }
+})
+
+test('with bson, values round-trip, and without it they are JSON as before', async () => {
+  await using db = await open(':memory:')
+  const at = new Date('2026-03-01T10:00:00Z')
+  const values = {
+    at,
+    owner: new ObjectId(),
+    n: 5n,
+    big: 2n ** 63n - 1n,
+    price: new Decimal128('1.50'),
+    raw: Buffer.of(1),
+  }
+  const typed = db.collection<typeof values & { list?: Date[] }>('typed', { bson: true })
+  const { insertedId } = await typed.insertOne({ ...values, list: [at] })
+  assert.deepEqual(await typed.findOne({ _id: insertedId, n: 5n }), { _id: insertedId, ...values, list: [at] })
+  const after = await typed.findOneAndUpdate({ at }, { $inc: { n: 1, price: 0.25 } }, { returnDocument: 'after' })
+  assert.deepEqual([after!.n, after!.price, after!.at.getTime()], [6n, new Decimal128('1.75'), at.getTime()])
+  await assert.rejects(typed.updateOne({}, { $inc: { big: 1 } }), { sqlstate: '22003' })
+  const sums = typed.aggregate([{ $group: { _id: null, big: { $sum: '$big' }, price: { $avg: '$price' } } }])
+  assert.deepEqual(await sums.toArray(), [{ _id: null, big: values.big, price: new Decimal128('1.75') }])
+  for (const bad of [2n ** 63n, new Date(Number.NaN), { $timestamp: { t: 1, i: 1 } }, { $date: 'today' }])
+    await assert.rejects(typed.insertOne({ at: bad } as never), { sqlstate: '22023' })
+  assert.throws(() => new Decimal128('NaN'), /finite number/)
+
+  const exported =
+    '{"_id":{"$oid":"65f0a1b2c3d4e5f601234567"},"at":{"$date":"2026-03-01T10:00:00Z"},"n":{"$numberLong":"7"}}'
+  await typed.insertOne(JSON.parse(exported))
+  assert.deepEqual(await typed.findOne({ n: 7n }), { _id: new ObjectId('65f0a1b2c3d4e5f601234567'), at, n: 7n })
+
+  const plain = db.collection<{ at: Date }>('plain')
+  await plain.insertOne({ at })
+  const found = (await plain.findOne({ at: { $gte: at } }))!
+  // @ts-expect-error A Date comes back as its text.
+  assert.throws(() => found.at.getTime(), TypeError)
+  assert.equal(found.at.toUpperCase(), at.toISOString())
+  assert.equal((await plain.replaceOne({ _id: found._id }, found)).matchedCount, 1)
+})
+
+test('default ids follow the order of insertion', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 1 })
+  for (const bson of [false, true]) {
+    const name = `log_${bson}`
+    for (let i = 0; i < 12; i += 2)
+      await cluster
+        .connect(1 + (i % 3))
+        .collection(name, { bson })
+        .insertMany([{ i }, { i: i + 1 }])
+    const newest = await cluster.connect(1).collection(name, { bson }).find().sort({ _id: -1 }).limit(5).toArray()
+    assert.deepEqual(
+      newest.map(({ i }) => i),
+      [11, 10, 9, 8, 7],
+    )
+    assert.match(String(newest[0]._id), bson ? /^[0-9a-f]{24}$/ : /^\w{8}-\w{4}-7\w{3}-[89ab]\w{3}-\w{12}$/)
+  }
+})
+
+test('dates outside the years 0 to 9999 keep their order as text', async () => {
+  await using db = await open(':memory:')
+  const dates = [-8.64e15, -1e14, 0, 1.8e12, 3e14, 8.64e15].map((millis) => new Date(millis))
+  const c = db.collection('c')
+  await c.insertMany(dates.map((at, _id) => ({ _id, at })))
+  for (const isIndexed of [false, true]) {
+    if (isIndexed) await c.createIndex({ at: 1 }).then(() => db.query('set enable_seqscan = off'))
+    const ids = async (filter: any, at: 1 | -1) =>
+      (await c.find(filter).sort({ at }).limit(3).toArray()).map(({ _id }) => _id)
+    assert.deepEqual([await ids({}, 1), await ids({}, -1)].join(' '), '0,1,2 5,4,3')
+    assert.deepEqual(
+      [await ids({ at: { $gt: dates[3] } }, 1), await ids({ at: { $lt: dates[4] } }, -1)].join(' '),
+      '4,5 3,2,1',
+    )
+    assert.equal(await c.countDocuments({ at: { $gte: dates[2] } }), 4)
+  }
+})
+
+test('sparse and partial indexes constrain and serve only their documents', async (t) => {
+  await using db = await open(':memory:')
+  const c = db.collection('c', { bson: true })
+  for (let i = 0; i < 2; i++) {
+    await c.createIndex({ email: 1 }, { unique: true, sparse: true })
+    await c.createIndex(
+      { slot: 1 },
+      { unique: true, partialFilterExpression: { state: "it's open", rank: { $gt: 0 } } },
+    )
+  }
+  await c.createIndex({ at: 1 })
+  await c.insertMany(Array.from({ length: 3000 }, (_, i) => ({ slot: 0, at: new Date(i), ref: i })))
+  const taken = { email: 'a', slot: 0, state: "it's open", rank: 9 }
+  await c.insertOne(taken)
+  await assert.rejects(c.insertOne({ email: 'a' }), { sqlstate: '23505' })
+  await assert.rejects(c.insertOne({ ...taken, email: 'b', slot: 0n }), { sqlstate: '23505' })
+  await assert.rejects(c.createIndex({ email: 1 }, { unique: true }), /exists with other keys or options/)
+  await assert.rejects(c.createIndex({ x: 1 }, { partialFilterExpression: { x: { $ne: 1 } } }), /"\$ne"/)
+  assert.deepEqual([await c.countDocuments({ email: null }), await c.countDocuments({ slot: 0 })], [3000, 3001])
+  const query = t.mock.method(db, 'query')
+  const fresh = db.collection('c', { bson: true })
+  const join = { $lookup: { from: 'c', localField: 'email', foreignField: '_id', as: 'none' } }
+  for (const cursor of [
+    fresh.find({ email: 'a' }),
+    fresh.find({ slot: 0, state: "it's open", rank: { $gte: 5 } }),
+    fresh.find({ at: { $gt: new Date(2998) } }),
+    fresh.find().sort({ _id: -1 }).limit(1),
+    fresh.aggregate([{ $sort: { at: -1 } }, { $limit: 1 }, join]),
+  ]) {
+    assert.equal((await cursor.toArray()).length, 1)
+    const [text, values] = query.mock.calls.at(-1)!.arguments
+    const plan = (await db.query(`explain analyze ${text}`, values, { arrays: true })).rows.join('\n')
+    assert.doesNotMatch(plan, /(actual .*rows=|Filter: )\d{3}/, plan)
+  }
+})
+
+test('a TTL index expires documents by their date, until it is dropped', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 1 })
+  const db = cluster.connect(2)
+  for (const bson of [false, true]) {
+    const c = db.collection(`tokens_${bson}`, { bson })
+    const [{ now }] = await db.sql`select now()`
+    const later = new Date(now.getTime() + 60_000)
+    await c.insertMany([
+      { _id: 1, at: now },
+      { _id: 2, at: [later, now] },
+      { _id: 3, at: 'soon' },
+      { _id: 4, at: now },
+    ])
+    for (let i = 0; i < 2; i++) await c.createIndex({ at: 1 }, { expireAfterSeconds: 10, name: `ttl_${bson}` })
+    await assert.rejects(c.createIndex({ other: 1 }, { expireAfterSeconds: 1 }), /already has the TTL index/)
+    await assert.rejects(c.createIndex({ a: 1, b: 1 }, { expireAfterSeconds: 1 }), /needs one path/)
+    await c.updateOne({ _id: 4 }, { $set: { at: later } })
+    await cluster.advance('11s')
+    await c.insertOne({ _id: 1 })
+    assert.deepEqual(await c.distinct('_id'), [1, 3, 4])
+    await c.dropIndex(`ttl_${bson}`)
+    await cluster.advance('60s')
+    assert.deepEqual(await c.distinct('_id'), [1, 3, 4])
+  }
+})
+
+test('concurrent findOneAndUpdate calls take different documents, and a bulk write joins a transaction', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 1 })
+  const handles = cluster.nodes.map((node) => cluster.connect(node).collection('jobs'))
+  await handles[0].bulkWrite([1, 2, 3].map((_id) => ({ insertOne: { document: { _id, state: 'new' } } })))
+  const take = (c: (typeof handles)[0]) =>
+    c.findOneAndUpdate({ state: 'new' }, { $set: { state: 'taken' } }, { sort: { _id: 1 } })
+  assert.deepEqual((await Promise.all(handles.map(take))).map((job) => job?._id).sort(), [1, 2, 3])
+  const writes = [{ deleteOne: { filter: { _id: 1 } } }, { insertOne: { document: { _id: 2 } } }]
+  await assert.rejects(
+    cluster.connect(1).transaction((tx) => tx.collection('jobs').bulkWrite(writes)),
+    { sqlstate: '23505' },
+  )
+  assert.equal(await handles[0].countDocuments(), 3)
+})
+
+test('unknown stages and operators are errors, also on an empty collection', async () => {
+  await using db = await open(':memory:')
+  const rejected: [object, RegExp][] = [
+    [{ $facet: {} }, /stage "\$facet"/],
+    [{ $set: { a: { $pow: [1, 2] } } }, /expression operator "\$pow"/],
+    [{ $group: { _id: 1, a: { $stdDevPop: 1 } } }, /accumulator "\$stdDevPop"/],
+    [{ $group: {} }, /needs "_id"/],
+    [{ $lookup: { from: 'x', pipeline: [], as: 'y' } }, /option "pipeline"/],
+    [{ $project: { a: '$$NOW' } }, /variable "\$\$NOW"/],
+    [{ $project: { a: 0, b: '$c' } }, /both compute fields and exclude/],
+    [{ $unwind: 'a' }, /begins with "\$"/],
+    [{ $limit: 0 }, /at least 1/],
+    [{ $match: {}, $limit: 1 }, /one field/],
+  ]
+  const c = db.collection('c')
+  for (const [stage, message] of rejected) await assert.rejects(c.aggregate([stage]).toArray(), message)
+  await assert.rejects(c.bulkWrite([{ insertOne: { document: {} } }, { dropAll: {} } as never]), /"dropAll"/)
+  assert.equal(await c.countDocuments(), 0)
+  await c.insertOne({ a: 'x' })
+  const doubling = Array.from({ length: 49 }, () => ({ $set: { a: { $concat: ['$a', '$a'] } } }))
+  await assert.rejects(c.aggregate(doubling).toArray(), { sqlstate: /^5[34]/ })
+  const nesting = Array.from({ length: 49 }, () => ({ $set: { a: ['$a', '$a'] } }))
+  await assert.rejects(c.aggregate(nesting).toArray(), { sqlstate: /^5[34]/ })
 })

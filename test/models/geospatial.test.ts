@@ -123,7 +123,8 @@ test('bad input is rejected with its cause', async () => {
     [`select 'POINT(1,2)'::geometry`, '22P02', /position 8: expected a number/],
     [`select 'POINT(1 2) x'::geometry`, '22P02', /the end of the text/],
     [`select 'CIRCULARSTRING(0 0,1 1,2 0)'::geometry`, '22P02', /one of POINT/],
-    [`select 'POINT Z (1 2 3)'::geometry`, '0A000', /Z or M/],
+    [`select 'LINESTRING(1 2 3, 4 5)'::geometry`, '22023', /different numbers of coordinates/],
+    [`select 'POINT Z (1 2 3)'::geometry(Point)`, '22023', /Z dimension but column does not/],
     [`select 'POINT(1 1e999)'::geometry`, '22023', /Infinity/],
     [`select 'LINESTRING(1 2)'::geometry`, '22023', /2 points/],
     [`select 'POLYGON((0 0,1 0,1 1,0 1))'::geometry`, '22023', /not closed/],
@@ -306,4 +307,40 @@ test('a hash index takes values of any length', async () => {
     `create table t (v text); create index on t using hash (v); insert into t values (repeat('x', 100000))`,
   )
   assert.deepEqual((await db.query("select length(v) from t where v = repeat('x', 100000)")).rows, [{ length: 100000 }])
+})
+
+test('a GeoJSON feature may have a numeric id and null properties', async () => {
+  await using db = await open(':memory:')
+  const places = db.geo('places')
+  await places.putMany([{ id: 1, properties: null, geometry: { type: 'Point', coordinates: [12.7, 47.1] } }])
+  assert.deepEqual([(await places.get(1))?.id, await places.delete('1')], ['1', true])
+})
+
+test('Z coordinates and new collations wait for the end of a rolling upgrade', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 1 })
+  const db = cluster.connect(2)
+  await db.script('create extension postgis; create table t (g geometry)')
+  const setFinalized = (finalized: boolean): void => {
+    for (const node of cluster.nodes) cluster.opened(node).opened.store.versionGate.finalized = finalized
+  }
+  setFinalized(false)
+  await db.query(`create table flat (g geometry(Point, 4326) default 'POINT(1 2)', many geography(Point)[])`)
+  for (const run of [
+    ...[
+      `insert into t values ('POINT Z (1 2 3)')`,
+      'insert into t values (st_makepoint(1, 2, 3))',
+      'create table a (g geometry(PointZ))',
+      'create table b (g geometry(PointM)[])',
+      'create table c (g geography(PointZ)[])',
+      'create domain d as geography(PointZ)',
+      `create view v as select 'POINT Z (1 2 3)'::geometry`,
+      `create collation ci (provider = icu, locale = 'und-u-ks-level2', deterministic = false)`,
+    ].map((sql) => () => db.query(sql)),
+    () => db.copyIn('copy t from stdin', [Buffer.from('POINT Z (1 2 3)\n')]),
+  ]) {
+    setFinalized(false)
+    await assert.rejects(run(), /until the upgrade is finalized/)
+    setFinalized(true)
+    await run()
+  }
 })

@@ -85,3 +85,25 @@ test('an expired row is invisible and frees its unique keys', async () => {
   await db.script(`create table later (id int); insert into later values (1); alter table later set (ttl = '1 hour')`)
   assert.deepEqual(await db.sql`select expires_at > now() as live from later`, [{ live: true }])
 })
+
+test('getMany, expire and bytes', async () => {
+  await using cluster = await simCluster({ nodes: 1 })
+  const kv = cluster.connect(1).kv('blobs', { ttl: '10 seconds' })
+  const bytes = Buffer.from([0, 255, 1])
+  await using watch = await kv.watch()
+  await kv.put('a', bytes.subarray(1))
+  assert.deepEqual((await watch[Symbol.asyncIterator]().next()).value.value, bytes.subarray(1))
+  assert.equal(await kv.compareAndSet('a', Uint8Array.of(255, 1), bytes), true)
+  await kv.batch(['b', 'c'].map((key) => ({ type: 'put', key, value: { $binary: key } })))
+  assert.deepEqual(await kv.getMany(['b', 'none', 'a', 'b']), [{ $binary: 'b' }, undefined, bytes, { $binary: 'b' }])
+  assert.deepEqual(
+    [await kv.expire('a', null), await kv.expire('b', 1000), await kv.expire('none', 1)],
+    [true, true, false],
+  )
+  await cluster.advance('2s')
+  assert.deepEqual([await kv.expire('b', null), await kv.getMany(['b', 'c'])], [false, [undefined, { $binary: 'c' }]])
+  await cluster.advance('10s')
+  assert.deepEqual(await kv.scan().toArray(), [{ key: 'a', value: bytes }])
+  await assert.rejects(kv.put('d', { inside: bytes }), /not JSON/)
+  await assert.rejects(kv.expire('a', -1), /positive/)
+})

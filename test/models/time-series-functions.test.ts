@@ -210,3 +210,29 @@ test('the client, in a simulated cluster', async () => {
   await using cluster = await simCluster({ nodes: 3, seed: 1 })
   await scenario(cluster.connect(1 + ((await cluster.leaderOf()) % 3)))
 })
+
+test('gap filling takes its range from dates and from timestamps of either kind', async () => {
+  await using db = await open(':memory:')
+  await db.script("set time zone 'Asia/Tokyo'; create table g (zoned timestamptz, local timestamp)")
+  for (const column of ['zoned', 'local'])
+    for (const type of ['date', 'timestamp', 'timestamptz']) {
+      const bucket = `time_bucket_gapfill('1 day', ${column}${column === 'zoned' ? ", 'Asia/Tokyo'" : ''})`
+      const range = `${column} >= ${type} '2026-01-01' and ${type} '2026-01-03' > ${column}`
+      const { rows } = await db.query(`select ${bucket}::date from g where ${range} group by ${bucket}`, [], {
+        arrays: true,
+      })
+      assert.deepEqual(rows.flat(), ['2026-01-01', '2026-01-02'], range)
+    }
+})
+
+test('an int8 column keeps and sums all its digits, and create_hypertable names its replacement', async () => {
+  await using db = await open(':memory:')
+  const series = db.timeSeries('bytes', { columns: { sent: 'int8' } })
+  const [time, large] = [new Date(0), 2n ** 60n + 1n]
+  await series.insert([large, 2].map((sent) => ({ time, sent })))
+  assert.deepEqual(await series.range({ where: { sent: large } }).toArray(), [{ time, sent: large }])
+  const sums = series.aggregate({ every: '1 day', select: { total: ['sum', 'sent'], least: ['min', 'sent'] } })
+  assert.deepEqual(await sums.toArray(), [{ time, total: large + 2n, least: 2 }])
+  for (const args of ["'bytes', 'time'", "'bytes', 'time', if_not_exists => true", "'bytes', by_range('time')"])
+    await assert.rejects(db.query(`select create_hypertable(${args})`), { hint: /time_column/ })
+})

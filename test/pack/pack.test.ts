@@ -1,12 +1,14 @@
 /** Both install routes as the README gives them, outside the checkout, on each supported major version of Node. */
 import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { version } from '../../src/base/index.ts'
+import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { startDemo } from './demo.ts'
 import { freshClone, install, Project, pinned, root, runtime, tools } from './installed.ts'
 import * as programs from './programs.ts'
@@ -17,6 +19,7 @@ const old = runtime('node-20')
 const supported = [floor, runtime('node-24'), pinned]
 const readme = readFileSync(join(root, 'README.md'), 'utf8')
 const snippets = [...readme.matchAll(/^```(\w*)\n([\s\S]*?)^```/gm)].map(([, language, text]) => ({ language, text }))
+const needsPsql = { skip: spawnSync('psql', ['--version']).error && 'psql, pgbench: not installed' }
 let clone: Project
 let fromGit: Project
 let fromTarball: Project
@@ -29,6 +32,8 @@ before(async () => {
     install(join(scratch, 'git'), withReact(git)),
     clone.run('npm pack', old.skip ? pinned : old).then(() => install(join(scratch, 'tarball'), withReact(tarball))),
   ])
+  for (const name of ['drizzle-orm', 'pg'])
+    symlinkSync(join(root, 'node_modules', name), join(fromTarball.directory, 'node_modules', name))
 })
 after(() => rmSync(scratch, { recursive: true }))
 
@@ -39,6 +44,14 @@ function filesOf(project: Project): string[] {
 
 /** An empty directory that resolves the project's packages. */
 const below = (project: Project) => new Project(mkdtempSync(join(project.directory, 'run-')))
+
+/** A project below one that also has Drizzle and node-postgres, with the to-do example. */
+function withTodos(): Project {
+  const here = below(fromTarball)
+  here.write('package.json', '{"type":"module"}')
+  cpSync(join(root, 'examples/todos'), here.directory, { recursive: true })
+  return here
+}
 
 describe('the installed package', { concurrency: 2 }, () => {
   test('both routes install the same files, without sources, tests or the pinned runtime', () => {
@@ -114,6 +127,33 @@ describe('the installed package', { concurrency: 2 }, () => {
       assert.match(await script.text(), /Slow-query log/)
     })
   }
+
+  test('one Drizzle program with a live query runs on a directory, a fork, and simulated and real clusters', async (t) => {
+    const here = withTodos()
+    const cluster = new ProcessCluster(here.directory)
+    t.after(() => cluster.close())
+    await cluster.form(3, () => ({ launcher: join(fromTarball.package, 'bin/lattice') }))
+    const nodes = [...cluster.nodes.values()]
+    const url = `postgres://lattice@${nodes.map(({ host, pgPort }) => `${host}:${pgPort}`).join()}/lattice`
+    here.write('everywhere.mjs', programs.everywhere)
+    const printed = await here.run(`node everywhere.mjs ${url} ${nodes.map(({ pid }) => pid).join(' ')}`)
+    const day = '[[],["bread","milk"],["bread","tea"],[]]'
+    assert.equal(printed, ['directory', 'fork', 'simulated', 'real'].map((place) => `${place} ${day}\n`).join(''))
+    assert.equal(nodes.filter(({ child }) => child.signalCode === 'SIGKILL').length, 1)
+  })
+
+  test('drizzle-kit, psql and the shell reach the database of a running program', needsPsql, async () => {
+    const here = withTodos()
+    here.write('inside.mjs', programs.lookInside)
+    const printed = await here.run(`node inside.mjs ${tools}/drizzle-kit/bin.cjs`)
+    assert.equal(printed, 'pulled true\npsql tea\nshell tea\nconsole 200\n')
+  })
+
+  test("a directory stays open over Vite's SSR reloads, and for both builds of the package", async () => {
+    const here = below(fromTarball)
+    here.write('dev.mjs', programs.viteReload)
+    assert.equal(await here.run(`node dev.mjs ${tools}/vite/dist/node/index.js`), '1 2 3 3 true\n')
+  })
 
   test('an old Node gets one sentence', { skip: old.skip }, async () => {
     const sentence = 'LatticeDB needs Node 22.15 or later, but this is Node 20.20.2.\n'

@@ -83,3 +83,70 @@ export const refusedSync = `import { EventStore } from 'latticedb/events'
   const store = await EventStore.open('numbers')
   const onStatus = ({ state }) => state !== 'offline' || server.listening || server.listen(port, '127.0.0.1')
   await store.sync('http://127.0.0.1:' + port + '/db/numbers', { live: true, onStatus })`
+
+/** Runs examples/todos in four places. On a cluster, the node of its live query dies after the first write. */
+export const everywhere = `import { setTimeout as sleep } from 'node:timers/promises'
+  import { open } from 'latticedb'
+  import { simCluster } from 'latticedb/testing'
+  import { shoppingDay } from './todos.ts'
+  const [url, ...pids] = process.argv.slice(2)
+  async function run(place, db, kill) {
+    const seen = []
+    for await (const titles of shoppingDay(db)) {
+      if (seen.push(titles) !== 2 || !kill) continue
+      const [{ node_id }] = await db.sql\`select node_id from lattice_cluster_activity where query like 'select * from%live_results()'\`
+      await kill(node_id)
+    }
+    console.log(place, JSON.stringify(seen))
+  }
+  await using directory = await open('./data')
+  await run('directory', directory)
+  await using fork = await directory.fork()
+  await run('fork', fork)
+  await using cluster = await simCluster({ nodes: 3 })
+  await run('simulated', cluster.connect(), (node) => cluster.crash(node).then(() => cluster.advance('3s')))
+  await using real = await open(url)
+  await run('real', real, async (node) => {
+    process.kill(Number(pids[node - 1]), 'SIGKILL')
+    // A statement that is sent to the dying node, or during the election, may fail.
+    const isBack = () => real.sql\`select from todo, lattice_nodes where node_id = \${node} and liveness <> 'alive'\`
+    while ((await isBack().catch(() => [])).length === 0) await sleep(100)
+  })`
+
+export const lookInside = `import { execFile } from 'node:child_process'
+  import { readFileSync } from 'node:fs'
+  import { promisify } from 'node:util'
+  import { open } from 'latticedb'
+  const run = async (command, ...args) => (await promisify(execFile)(command, args)).stdout.trim()
+  await using db = await open('./data')
+  const { url, consoleUrl } = await db.listen()
+  const kit = (...args) => run('node', process.argv[2], ...args, '--dialect=postgresql', '--url=' + url)
+  await kit('push', '--schema=todos.ts')
+  await db.sql\`insert into todo (title) values ('tea')\`
+  await kit('pull')
+  console.log('pulled', readFileSync('drizzle/schema.ts', 'utf8').includes('done: boolean().default(false).notNull()'))
+  console.log('psql', await run('psql', url, '-XAtc', 'select title from todo'))
+  console.log('shell', (await run('npx', 'lattice', 'sql', './data', '--format=csv', '-c', 'select title from todo')).slice(6))
+  console.log('console', (await fetch(consoleUrl, { headers: { accept: 'text/html' } })).status)`
+
+/** Edits a server module that opens a directory and never closes it. */
+export const viteReload = `import { writeFileSync } from 'node:fs'
+  import { createRequire } from 'node:module'
+  import { resolve } from 'node:path'
+  const { createServer } = await import(process.argv[2])
+  const vite = await createServer({ logLevel: 'error', server: { middlewareMode: true, ws: false, watch: null } })
+  const loaded = []
+  for (let version = 1; version <= 3; version++) {
+    writeFileSync('db.mjs', \`import { open } from 'latticedb'
+      export const db = await open('./data')
+      export const { url } = await db.listen()
+      await db.script('create table if not exists boot (v int); insert into boot values (\${version})')
+      export const [{ count }] = (await db.query('select count(distinct v) from boot')).rows\`)
+    vite.moduleGraph.onFileChange(resolve('db.mjs'))
+    loaded.push(await vite.ssrLoadModule('/db.mjs'))
+  }
+  const required = await createRequire(import.meta.url)('../node_modules/latticedb/lib/cjs/client/index.js').open('./data')
+  const [{ count }] = await required.sql\`select count(*) from boot\`
+  console.log(...loaded.map((module) => module.count), count, loaded[0].url === loaded[2].url)
+  for (const db of [required, ...loaded.map((module) => module.db)]) await db.close()
+  await vite.close()`

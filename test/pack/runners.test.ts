@@ -22,11 +22,21 @@ const files = {
     const realTimers = () => mock.timers.reset()
     ${body}`,
   'vitest.spec.ts': `import { expect, test, vi } from 'vitest'
+    import { createPool } from 'latticedb/pg'
     import { DbError, sim } from 'latticedb/testing'
     const equal = (a: unknown, b: unknown) => expect(a).toEqual(b)
     const fakeTimers = () => vi.useFakeTimers()
     const realTimers = () => vi.useRealTimers()
-    ${body.replaceAll('(cluster)', '(cluster: any)').replaceAll('(e)', '(e: any)')}`,
+    ${body.replaceAll('(cluster)', '(cluster: any)').replaceAll('(e)', '(e: any)')}
+    test('a crash under a pooled connection raises no uncaught error', sim({ nodes: 3 }, async (cluster: any) => {
+      const pool = createPool(cluster.connect(1))
+      const [held] = await Promise.all([pool.connect(), pool.query('select')])
+      await cluster.crash(1)
+      await cluster.restart(1)
+      await expect(held.query('select')).rejects.toThrow()
+      held.release()
+      await pool.query('select')
+    }))`,
   'jest.check.js': `const { DbError, sim } = require('latticedb/testing')
     const equal = (a, b) => expect(a).toEqual(b)
     const fakeTimers = () => jest.useFakeTimers()
@@ -59,6 +69,7 @@ before(async () => {
   here = await install(join(scratch, 'project'), 'npm install ../latticedb-*.tgz')
   for (const [name, text] of Object.entries(files)) here.write(name, text)
   symlinkSync(join(tools, 'vitest'), join(here.directory, 'node_modules/vitest'))
+  symlinkSync(join(root, 'node_modules/pg'), join(here.directory, 'node_modules/pg'))
 })
 after(() => rmSync(scratch, { recursive: true }))
 

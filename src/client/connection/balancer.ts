@@ -6,9 +6,9 @@
 import { DbError } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { Backoff } from '../../io/timers.ts'
+import type { Host, RemoteAddress } from '../../wire/pg-client/connection-string.ts'
 import type { NodeStatus } from '../client.ts'
 import type { Channel } from './channel.ts'
-import type { Host, RemoteAddress } from './connection-string.ts'
 import { RemoteChannel } from './remote-channel.ts'
 
 export interface DiscoveryOptions {
@@ -17,6 +17,9 @@ export interface DiscoveryOptions {
   /** How long a breaker first stays open. Default 1,000. */
   readonly breakerCooldownMs?: number
 }
+
+/** Replaces these parts of the connection string for one session. */
+type Login = Pick<RemoteAddress, 'user' | 'password' | 'database' | 'parameters'>
 
 const failuresToOpen = 3
 const maxCooldownFactor = 32
@@ -60,13 +63,13 @@ export class Balancer {
   }
 
   /** Opens a session on the least loaded node that accepts one. Seeds are the last resort. */
-  async connect(): Promise<Channel> {
+  async connect(login?: Login): Promise<RemoteChannel> {
     const tried: Node[] = []
     let failure = new DbError('connection_failure', 'no node is available: all circuit breakers are open')
     for (let node = this.#pick(tried); node !== undefined; node = this.#pick(tried)) {
       tried.push(node)
       try {
-        return await this.#connectTo(node)
+        return await this.#connectTo(node, login)
       } catch (error) {
         if (!(error instanceof DbError) || !error.retryable) throw error
         failure = error
@@ -153,12 +156,14 @@ export class Balancer {
     return best
   }
 
-  async #connectTo(node: Node): Promise<Channel> {
+  async #connectTo(node: Node, login: Login | undefined): Promise<RemoteChannel> {
     node.sessions++
-    const channel = await RemoteChannel.connect(this.#io, { ...this.#address, hosts: [node.host] }).catch((error) => {
-      this.#ended(node, true)
-      throw error
-    })
+    const channel = await RemoteChannel.connect(this.#io, { ...this.#address, ...login, hosts: [node.host] }).catch(
+      (error) => {
+        this.#ended(node, true)
+        throw error
+      },
+    )
     node.failures = 0
     channel.onEnd = (lost) => this.#ended(node, lost)
     this.#nodeOf.set(channel, node)

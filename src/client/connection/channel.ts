@@ -43,6 +43,8 @@ export interface Channel {
   readonly status: 'I' | 'T' | 'E'
   /** The connection is lost: to be thrown away. */
   readonly broken: boolean
+  /** As `pg_backend_pid()` returns it. */
+  readonly processId: number
   onMessage: (message: Message) => void
   /** Called once when the connection is lost, with why. */
   onBroken: (error: Error) => void
@@ -51,6 +53,8 @@ export interface Channel {
   script(text: string): Promise<StatementResult[]>
   /** Result columns without running anything. */
   describe(text: string): Promise<FieldInfo[]>
+  /** The type OIDs of a statement's parameters. */
+  parameterTypes(text: string): Promise<readonly number[]>
   cursor(text: string, values: readonly unknown[], arrays: boolean): Promise<ChannelCursor>
   copyIn(text: string): Promise<ChannelCopyIn>
   /** `next` answers pieces of output; the count is ignored. */

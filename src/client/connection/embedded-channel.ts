@@ -130,6 +130,10 @@ export class EmbeddedChannel implements Channel {
     return this.#session.status
   }
 
+  get processId(): number {
+    return this.#session.processId
+  }
+
   /** Awaits what a step says. */
   async #settle(step: Step, ready: () => Promise<void>): Promise<void> {
     if (step === WAIT) {
@@ -294,6 +298,13 @@ export class EmbeddedChannel implements Channel {
     return this.#guarded(async () => {
       if (this.#waits(text)) await this.#parsed(text)
       return (this.#session.prepare(text, []).fields ?? []).map(fieldInfo)
+    })
+  }
+
+  parameterTypes(text: string): Promise<readonly number[]> {
+    return this.#guarded(async () => {
+      if (this.#waitsToBind(text)) await this.#parsed(text)
+      return this.#prepare(text).parameterTypes.map(({ oid }) => oid)
     })
   }
 

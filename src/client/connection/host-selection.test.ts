@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { nodeIo } from '../../io/node/index.ts'
 import { checkConfig, startNode } from '../../node/index.ts'
+import { parseConnectionString } from '../../wire/pg-client/connection-string.ts'
 import { open } from '../open/open.ts'
-import { parseConnectionString } from './connection-string.ts'
 import { RemoteChannel } from './remote-channel.ts'
 
 const io = nodeIo({ logLevel: 'silent' })

@@ -6,8 +6,8 @@
  */
 import { DbError } from '../../base/index.ts'
 import type { Random } from '../../io/index.ts'
+import type { Host, RemoteAddress, SessionTarget } from '../../wire/pg-client/connection-string.ts'
 import type { Channel } from './channel.ts'
-import type { Host, RemoteAddress, SessionTarget } from './connection-string.ts'
 
 type Connect<C> = (address: RemoteAddress, host: Host) => Promise<C>
 

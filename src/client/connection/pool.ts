@@ -107,6 +107,6 @@ export class Pool {
   }
 }
 
-function closed(): DbError {
+export function closed(): DbError {
   return new DbError('connection_does_not_exist', 'the client is closed')
 }

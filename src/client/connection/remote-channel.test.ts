@@ -10,9 +10,9 @@ import { nodeIo } from '../../io/node/index.ts'
 import { issueAuthority, issueCertificate, makeVerifier } from '../../security/index.ts'
 import { PgServer } from '../../wire/index.ts'
 import { FakeDatabase } from '../../wire/pg/fake-database.fixture.ts'
+import { parseConnectionString } from '../../wire/pg-client/connection-string.ts'
 import { openRemote } from '../open/open-remote.ts'
 import { RawSession } from '../session/raw-session.ts'
-import { parseConnectionString } from './connection-string.ts'
 import { RemoteChannel } from './remote-channel.ts'
 
 const quiet = { debug() {}, info() {}, warn() {}, error() {}, child: () => quiet }

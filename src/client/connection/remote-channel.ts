@@ -15,14 +15,15 @@ import { ByteWriter, copyBytes } from '../../encoding/index.ts'
 import type { Io, Socket, Timer } from '../../io/index.ts'
 import { repeat } from '../../io/timers.ts'
 import * as wire from '../../wire/index.ts'
+import { authenticationOk, writeBackendKey, writeParameterStatus, writeReady } from '../../wire/pg/server-messages.ts'
+import type { Host, RemoteAddress } from '../../wire/pg-client/connection-string.ts'
+import { Authenticator, openSocket, startupMessage } from '../../wire/pg-client/remote-socket.ts'
 import type { FieldInfo, Message } from '../client.ts'
 import type { RowManner } from '../values/rows.ts'
 import { formatValue } from '../values/values.ts'
 import { type Channel, type ChannelCopyIn, type ChannelCursor, isStale, type StatementResult } from './channel.ts'
-import type { Host, RemoteAddress } from './connection-string.ts'
 import { Exchange } from './exchange.ts'
 import { connectToAny } from './host-selection.ts'
-import { Authenticator, openSocket, startupMessage } from './remote-socket.ts'
 
 const { backend, frontend } = wire
 
@@ -50,9 +51,11 @@ export class RemoteChannel implements Channel {
     wire.writeClose(this.#out, 'S', name),
   )
   #socket!: Socket
+  /** Set by `handOver`. */
+  #driver: Socket | undefined
   #authenticator: Authenticator | undefined
   #exchange: Exchange | undefined
-  #processId = 0
+  processId = 0
   #secretKey = new Uint8Array(0)
   #nextStatement = 1
   #nextCursor = 1
@@ -119,9 +122,40 @@ export class RemoteChannel implements Channel {
     this.#authenticator = new Authenticator(this.#io, this.#address, binding)
     socket.onClose((error) => this.#lose(error))
     socket.onDrain(() => this.#drain())
-    socket.onData((chunk) => this.#receive(chunk))
+    socket.onData((chunk) => (this.#driver === undefined ? this.#receive(chunk) : this.#forward(this.#driver, chunk)))
     startupMessage(this.#out, this.#address)
     await this.#begin().toEnd()
+  }
+
+  /** Completes another driver's startup on this new session, and from then on only passes bytes between the two. */
+  handOver(driver: Socket): void {
+    const out = new ByteWriter(512)
+    out.raw(authenticationOk)
+    for (const [name, value] of this.settings) writeParameterStatus(out, name, value)
+    writeBackendKey(out, this.processId, Buffer.from(this.#secretKey).readUInt32BE())
+    writeReady(out, 'I')
+    this.#driver = driver
+    const socket = this.#socket
+    driver.onData((chunk) => {
+      // A server that closes after Terminate has not failed.
+      if (chunk.length === 5 && chunk[0] === frontend.terminate) this.#end(false)
+      if (!socket.write(chunk)) driver.pause()
+    })
+    socket.onDrain(() => driver.resume())
+    driver.onDrain(() => this.#resume())
+    driver.onClose(() => {
+      this.#end(false)
+      socket.destroy()
+    })
+    this.onBroken = () => driver.end()
+    driver.write(out.copy())
+    if (this.broken) driver.end()
+  }
+
+  #forward(driver: Socket, chunk: Uint8Array): void {
+    if (driver.write(chunk) || this.#paused) return
+    this.#paused = true
+    this.#socket.pause()
   }
 
   #receive(chunk: Uint8Array): void {
@@ -166,7 +200,7 @@ export class RemoteChannel implements Channel {
         this.#flush()
         return
       case backend.backendKeyData:
-        this.#processId = body.u32()
+        this.processId = body.u32()
         this.#secretKey = Uint8Array.from(body.buffer.subarray(body.at, body.end))
         return
       case backend.notification: {
@@ -329,6 +363,10 @@ export class RemoteChannel implements Channel {
     return exchange.fields
   }
 
+  async parameterTypes(text: string): Promise<readonly number[]> {
+    return (this.#prepared.use(text) ?? (await this.#prepare(text))).parameterTypes
+  }
+
   async cursor(text: string, values: readonly unknown[], arrays: boolean): Promise<ChannelCursor> {
     const detached = this.status === 'T'
     const portal = detached ? `c${this.#nextCursor++}` : ''
@@ -472,7 +510,7 @@ export class RemoteChannel implements Channel {
 
   async #requestCancel(): Promise<void> {
     const out = new ByteWriter(64)
-    wire.writeCancelRequest(out, this.#processId, this.#secretKey)
+    wire.writeCancelRequest(out, this.processId, this.#secretKey)
     try {
       await this.#withinTimeout(async (signal) => {
         const { socket } = await openSocket(this.#io, this.#address, this.#place, signal)

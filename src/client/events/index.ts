@@ -55,7 +55,7 @@ async function openInMemory(name: string): Promise<Backend> {
 async function openInDirectory(name: string, path: string, options: OpenOptions): Promise<Backend> {
   // Loaded only here: a store in memory has no use for storage.
   const { acquireDirectory } = await import('../open/shared-directory.ts')
-  const { io, events, release } = await acquireDirectory(path, 'events', options)
+  const { io, events, release } = await acquireDirectory(path, options)
   const { store, views } = await events.open(name, false).catch(async (error: unknown) => {
     await release()
     throw error

@@ -7,16 +7,23 @@
 import { createHash } from 'node:crypto'
 import { DbError } from '../../base/index.ts'
 import { isPlainObject } from '../../encoding/json.ts'
-import { invalid, parsePath } from '../../models/documents/paths.ts'
+import { compileFilter, flagOf, isOperatorObject } from '../../models/documents/filter.ts'
+import { entriesOf, invalid, parsePath, unsupported } from '../../models/documents/paths.ts'
+import { parseJson } from '../../sql/types/json/json-parser.ts'
+import { formatJsonb, type Jsonb } from '../../sql/types/json/jsonb.ts'
 import { checkOptions } from '../options.ts'
 import { quoteIdentifier } from '../values/values.ts'
+import { addExpiry, checkExpiry, dropExpiry, expiryOf } from './collection-expiry.ts'
 import type { IndexKeys, IndexOptions } from './collection-types.ts'
+import type { DocumentCodec } from './document-codec.ts'
 import { checkName, type ModelTable, maxNameBytes, quoteLiteral } from './model-table.ts'
 
 const maxAttempts = 5
 const usesPerRead = 100
 /** An invalid index without a job for so many polls will stay invalid. */
 const maxIdlePolls = 50
+const folding = 'lattice_document_words'
+const partialOperators = ['$eq', '$gt', '$gte', '$lt', '$lte', '$in', '$type', '$exists']
 
 export function digest(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 12)
@@ -28,7 +35,8 @@ function fitted(name: string): string {
 }
 
 const indexesOf = `select c.relname::text as name, pg_catalog.pg_get_indexdef(c.oid, 1, false) as expression,
-  pg_catalog.pg_get_indexdef(c.oid) as definition, i.indisunique as unique, i.indisvalid as valid
+  pg_catalog.pg_get_indexdef(c.oid) as definition, pg_catalog.pg_get_expr(i.indpred, i.indrelid) as predicate,
+  i.indisunique as unique, i.indisvalid as valid
   from pg_catalog.pg_index i join pg_catalog.pg_class c on c.oid = i.indexrelid where i.indrelid = pg_catalog.to_regclass($1)`
 
 interface StoredIndex {
@@ -36,6 +44,7 @@ interface StoredIndex {
   /** Its first key. */
   readonly expression: string
   readonly definition: string
+  readonly predicate: string | null
   readonly unique: boolean
   readonly valid: boolean
 }
@@ -51,34 +60,67 @@ async function readIndexes(table: ModelTable): Promise<StoredIndex[]> {
   return (await table.query<StoredIndex>(indexesOf, [table.name])).rows
 }
 
+export interface PathIndex {
+  readonly path: string
+  /** The filter of a sparse or partial index. */
+  readonly partial?: Jsonb
+}
+
+export const hasPartialIndex = 'exists (select from pg_catalog.pg_index where indrelid = c.oid and indpred is not null)'
+
+/** The planner uses a partial index only for a statement that repeats its condition. */
+export const partialCondition = (filter: Jsonb): string =>
+  `lattice_document_matches(doc, ${quoteLiteral(formatJsonb(filter))}::jsonb)`
+
+const unquoted = (literal: string): string => literal.replaceAll("''", "'")
+
 /** Knows which paths lead a B-tree index. It is a hint for choosing among equivalent statements, so it may be stale. */
-export class IndexedPaths {
+export class KnownIndexes {
+  mayBePartial = false
   readonly #table: ModelTable
-  #paths: readonly string[] = ['_id']
+  #indexes: readonly PathIndex[] = []
   #usesLeft = 0
 
   constructor(table: ModelTable) {
     this.#table = table
   }
 
-  async list(): Promise<readonly string[]> {
-    if (this.#usesLeft-- > 0) return this.#paths
+  /** @param onlyIfPartial returns nothing, and reads no catalog, unless the table may have a partial index */
+  async list(onlyIfPartial: boolean): Promise<readonly PathIndex[]> {
+    await this.#table.ready()
+    if (onlyIfPartial && !this.mayBePartial) return []
+    if (this.#usesLeft-- > 0) return this.#indexes
     this.#usesLeft = usesPerRead
-    const paths = (await readIndexes(this.#table)).flatMap(({ expression, valid }) => {
+    const indexes = (await readIndexes(this.#table)).flatMap(({ expression, predicate, valid }): PathIndex[] => {
       const [call, path] = termsOf(expression)
-      return valid && call === 'lattice_document_key' ? path.replaceAll("''", "'") : []
+      const [test, filter, ...others] = termsOf(predicate ?? '')
+      const isKnown = predicate === null || (test === 'lattice_document_matches' && others.length === 0)
+      if (!valid || call !== 'lattice_document_key' || !isKnown) return []
+      return [{ path: unquoted(path), partial: predicate === null ? undefined : parseJson(unquoted(filter)) }]
     })
-    return (this.#paths = ['_id', ...paths])
+    this.mayBePartial = indexes.some(({ partial }) => partial !== undefined)
+    return (this.#indexes = [{ path: '_id' }, ...indexes])
   }
 
-  forget(): void {
+  /** Call after an index was dropped, or created with these options. */
+  forget(created?: IndexOptions): void {
     this.#usesLeft = 0
+    if (created?.sparse || created?.partialFilterExpression) this.mayBePartial = true
   }
 }
 
-export async function readTextIndex(table: ModelTable): Promise<{ vector: string; language: string } | undefined> {
+export interface TextIndex {
+  readonly vector: string
+  readonly language: string
+  /** False for an index of an earlier release. */
+  readonly folds: boolean
+}
+
+export async function readTextIndex(table: ModelTable): Promise<TextIndex | undefined> {
   const vector = (await readIndexes(table)).find(isText)?.expression
-  return vector === undefined ? undefined : { vector, language: termsOf(vector)[0] }
+  if (vector === undefined) return undefined
+  const [language, call] = termsOf(vector)
+  return { vector, language, folds: call === folding }
 }
 
 function isText({ expression }: StoredIndex): boolean {
@@ -87,8 +129,36 @@ function isText({ expression }: StoredIndex): boolean {
 
 const elementsName = (name: string): string => fitted(`${name}_elements`)
 
+/** As in MongoDB, the filter has no negation, so that `implies` can tell which queries it covers. */
+function checkPartialFilter(filter: Jsonb): void {
+  for (const [key, operand] of entriesOf(filter, 'partialFilterExpression')) {
+    if (key === '$and' || key === '$or') (operand as Jsonb[]).forEach(checkPartialFilter)
+    else if (key.startsWith('$')) throw unsupported('partial index operator', key, ['$and', '$or'])
+    else if (isOperatorObject(operand))
+      for (const [name, value] of entriesOf(operand, 'a condition'))
+        if (!partialOperators.includes(name) || (name === '$exists' && !flagOf(value, name)))
+          throw unsupported('partial index operator', name === '$exists' ? '$exists: false' : name, partialOperators)
+  }
+}
+
+function partialFilterOf(paths: readonly string[], options: IndexOptions, codec: DocumentCodec): Jsonb | undefined {
+  const { sparse, partialFilterExpression } = options
+  if (sparse && partialFilterExpression !== undefined) throw invalid('an index cannot be both sparse and partial')
+  const given = sparse ? { $or: paths.map((path) => ({ [path]: { $exists: true } })) } : partialFilterExpression
+  if (given === undefined) return undefined
+  const filter = parseJson(codec.operands(given))
+  compileFilter(filter)
+  checkPartialFilter(filter)
+  return filter
+}
+
 /** Returns each index's name and what follows its table in CREATE INDEX. */
-function definitionsOf(name: string, keys: IndexKeys, options: IndexOptions): [string, string][] {
+function definitionsOf(
+  name: string,
+  keys: IndexKeys,
+  options: IndexOptions,
+  partial: Jsonb | undefined,
+): [string, string][] {
   const paths = Object.keys(keys)
   const kinds = Object.values(keys)
   for (const path of paths) parsePath(path)
@@ -96,23 +166,25 @@ function definitionsOf(name: string, keys: IndexKeys, options: IndexOptions): [s
   if (paths.length === 0) throw invalid('an index needs at least one path')
   if (kinds.every((kind) => kind === 'text')) {
     checkOptions(options, ['name', 'default_language'], 'text index')
-    const language = quoteLiteral(options.default_language ?? 'english')
-    return [[name, `using gin (to_tsvector(${language}, ${calls('text').join(" || ' ' || ")}))`]]
+    const { default_language: language = 'english' } = options
+    const words = `${folding}(${calls('text').join(" || ' ' || ")})`
+    return [[name, `using gin (to_tsvector(${quoteLiteral(language === 'none' ? 'simple' : language)}, ${words}))`]]
   }
-  checkOptions(options, ['name', 'unique'], 'index')
+  checkOptions(options, ['name', 'unique', 'sparse', 'partialFilterExpression', 'expireAfterSeconds'], 'index')
   const other = kinds.find((kind) => kind !== 1 && kind !== -1)
   if (other !== undefined)
     throw new DbError('feature_not_supported', `unsupported index key type "${other}"`, {
       hint: "Use 1 or -1 for every path, or 'text' for every path.",
     })
+  const where = partial === undefined ? '' : ` where ${partialCondition(partial)}`
   return [
-    [name, `(${[...calls('key'), ...(options.unique ? calls('single') : [])].join(', ')})`],
-    [elementsName(name), `using gin (${calls('elements')[0]} jsonb_path_ops)`],
+    [name, `(${[...calls('key'), ...(options.unique ? calls('single') : [])].join(', ')})${where}`],
+    [elementsName(name), `using gin (${calls('elements')[0]} jsonb_path_ops)${where}`],
   ]
 }
 
 export async function createIndex(
-  table: ModelTable,
+  { table, codec }: { readonly table: ModelTable; readonly codec: DocumentCodec },
   collection: string,
   keys: IndexKeys,
   options: IndexOptions,
@@ -120,12 +192,17 @@ export async function createIndex(
   if (!isPlainObject(keys)) throw invalid('the keys of an index must be an object, such as { name: 1 }')
   const name = options.name ?? fitted([collection, ...Object.entries(keys).flat()].join('_'))
   checkName(name, 'an index name')
-  const definitions = definitionsOf(name, keys, options)
+  const paths = Object.keys(keys)
+  const partial = partialFilterOf(paths, options, codec)
+  const definitions = definitionsOf(name, keys, options, partial)
+  const expiry = expiryOf(name, paths, options.expireAfterSeconds, partial, codec)
+  const hasExpiry = await checkExpiry(table, name, expiry)
   const isOtherText = (index: StoredIndex): boolean => index.name !== name && isText(index)
   if (Object.values(keys).includes('text') && (await readIndexes(table)).some(isOtherText))
     throw new DbError('duplicate_object', `${table.name} already has a text index`, { hint: 'Drop it first.' })
   for (const [i, [index, body]] of definitions.entries())
     await ensureIndex(table, index, body, options.unique === true && i === 0)
+  if (expiry !== undefined && !hasExpiry) await addExpiry(table, name, expiry)
   return name
 }
 
@@ -144,7 +221,11 @@ async function ensureIndex(table: ModelTable, name: string, body: string, unique
         continue
       }
     }
-    if (found.unique !== unique || JSON.stringify(termsOf(found.definition)) !== JSON.stringify(termsOf(body)))
+    // The text index of an earlier release stays as it is.
+    const [has, wanted] = [found.definition, body].map((sql) =>
+      JSON.stringify(termsOf(sql).filter((term) => term !== folding)),
+    )
+    if (found.unique !== unique || has !== wanted)
       throw new DbError('duplicate_table', `index "${name}" exists with other keys or options`, {
         hint: 'Drop it first, or choose another name.',
       })
@@ -160,5 +241,6 @@ async function ensureIndex(table: ModelTable, name: string, body: string, unique
 export async function dropIndex(table: ModelTable, name: string): Promise<void> {
   const own = (await readIndexes(table)).filter((index) => [name, elementsName(name)].includes(index.name))
   if (own.length === 0) throw new DbError('undefined_object', `${table.name} has no index "${name}"`)
+  await dropExpiry(table, name)
   await table.query(`drop index ${own.map((index) => quoteIdentifier(index.name)).join(', ')}`)
 }

@@ -1,57 +1,80 @@
 /** A collection of JSON documents with MongoDB's API, stored as the table `(doc jsonb, id jsonb PRIMARY KEY)`. */
 
-import { isPlainObject, jsonOf, requireDefined } from '../../encoding/json.ts'
-import { invalid } from '../../models/documents/paths.ts'
+import { isPlainObject } from '../../encoding/json.ts'
+import { invalid, parsePath } from '../../models/documents/paths.ts'
 import { compileUpdate } from '../../models/documents/update.ts'
 import { parseJson } from '../../sql/types/json/json-parser.ts'
 import type { Queryable } from '../client.ts'
 import { checkOptions } from '../options.ts'
-import { findQuery, operandsOf, select } from './collection-find-query.ts'
-import { createIndex, dropIndex, IndexedPaths } from './collection-indexes.ts'
+import { quoteIdentifier } from '../values/values.ts'
+import { bulkWrite } from './collection-bulk-write.ts'
+import { type DocumentTable, findQuery, projected, select, sortKeys } from './collection-find-query.ts'
+import { createIndex, dropIndex, hasPartialIndex, KnownIndexes } from './collection-indexes.ts'
+import { pipelineQuery } from './collection-pipeline.ts'
 import { applySchema } from './collection-schema.ts'
 import type {
+  BulkOperation,
+  BulkWriteResult,
   CollectionOptions,
   Document,
   Filter,
+  FindAndModifyOptions,
+  FindCursor,
   FindOptions,
   IndexKeys,
   IndexOptions,
+  NewDocument,
+  Stored,
   Update,
   UpdateOptions,
   UpdateResult,
-  WithId,
+  Written,
 } from './collection-types.ts'
-import { ModelTable, Parameters, type Results, resultsOf } from './model-table.ts'
+import { bsonCodec, type DocumentCodec, jsonCodec } from './document-codec.ts'
+import { checkName, ModelTable, Parameters, type Results, resultsOf, type Statement } from './model-table.ts'
 
-const body = `(doc jsonb not null, id jsonb generated always as (doc -> '_id') stored primary key,
+const bodyOf = (id: string): string => `(doc jsonb not null, id jsonb generated always as (${id}) stored primary key,
   constraint id_is_not_an_array check (jsonb_typeof(doc -> '_id') <> 'array'))`
+const plainId = "doc -> '_id'"
+/** Equal numbers of different types are one key. */
+const bsonId = `coalesce(${plainId} -> '$numberLong', ${plainId} -> '$numberDecimal', ${plainId})`
+const returningId = `returning (${plainId})::text as id`
 /** MongoDB's driver takes options here, such as `ordered` or `session`. They are rejected, not ignored. */
 type NoOptions = Record<string, never>
 
-const withId = "jsonb_build_object('_id', gen_random_uuid()) ||"
+type Id<T, Bson extends boolean> = Stored<T, Bson>['_id']
 
-type Id<T> = WithId<T>['_id']
-type NewDocument<T> = Omit<T, '_id'> & { _id?: Id<T> }
-
-function documentJson(document: unknown): string {
-  const json = jsonOf(document)
-  if (!json.startsWith('{')) throw invalid('a document must be an object')
-  return json
-}
-
-export class Collection<T extends object = Document> {
+export class Collection<T extends object = Document, Bson extends boolean = false> {
   readonly name: string
+  readonly #db: Queryable
+  readonly #source: DocumentTable
   readonly #table: ModelTable
-  readonly #indexed: IndexedPaths
+  readonly #codec: DocumentCodec
+  /** Gives the document that follows an `_id` if it has none. */
+  readonly #withId: string
+  /** The collections that `$lookup` has read. */
+  readonly #foreign = new Map<string, DocumentTable>()
 
   constructor(db: Queryable, name: string, options: CollectionOptions = {}) {
-    checkOptions(options, ['schema'], 'collection')
-    const configure = async (): Promise<void> => {
-      if (options.schema !== undefined) await applySchema(db, this.#table.name, options.schema)
+    checkOptions(options, ['schema', 'bson'], 'collection')
+    const { schema, bson = false } = options
+    if (typeof bson !== 'boolean') throw invalid('the option "bson" must be true or false')
+    const configure = async (_: unknown, hasPartial: unknown): Promise<void> => {
+      this.#source.indexes.mayBePartial = hasPartial === true
+      if (bson) await db.query('select pg_catalog.lattice_document_require_bson()')
+      if (schema !== undefined) await applySchema(db, this.#table.name, schema)
     }
     this.name = name
-    this.#table = new ModelTable(db, name, { body, column: 'doc', configure })
-    this.#indexed = new IndexedPaths(this.#table)
+    this.#db = db
+    this.#table = new ModelTable(db, name, {
+      body: bodyOf(bson ? bsonId : plainId),
+      column: 'doc',
+      fact: hasPartialIndex,
+      configure,
+    })
+    this.#codec = bson ? bsonCodec : jsonCodec
+    this.#source = { table: this.#table, codec: this.#codec, indexes: new KnownIndexes(this.#table) }
+    this.#withId = `jsonb_build_object('_id', lattice_document_id(${bson})) ||`
   }
 
   /** Creates the table and applies the schema. Every other method does so on first use. */
@@ -60,52 +83,103 @@ export class Collection<T extends object = Document> {
   }
 
   /**
-   * Inserts a document, with a UUID as `_id` if it has none.
+   * Inserts a document, with a time-ordered `_id` if it has none.
    *
    *   const { insertedId } = await people.insertOne({ name: 'Ada' })
    */
-  async insertOne(document: NewDocument<T>, options: NoOptions = {}): Promise<{ insertedId: Id<T> }> {
+  async insertOne(document: NewDocument<T, Bson>, options: NoOptions = {}): Promise<{ insertedId: Id<T, Bson> }> {
     checkOptions(options, [], 'insert')
-    const text = `insert into ${this.#table.name} (doc) values (${withId} $1::jsonb) returning id`
-    return { insertedId: (await this.#table.query(text, [documentJson(document)])).rows[0].id }
+    const text = `insert into ${this.#table.name} (doc) values (${this.#withId} $1::jsonb) ${returningId}`
+    const { rows } = await this.#table.query(text, [this.#codec.document(document)])
+    return { insertedId: this.#codec.read(rows[0].id) }
   }
 
   /** Inserts all documents or none. */
   async insertMany(
-    documents: readonly NewDocument<T>[],
+    documents: readonly NewDocument<T, Bson>[],
     options: NoOptions = {},
-  ): Promise<{ insertedCount: number; insertedIds: Id<T>[] }> {
+  ): Promise<{ insertedCount: number; insertedIds: Id<T, Bson>[] }> {
     checkOptions(options, [], 'insert')
     if (!Array.isArray(documents)) throw invalid('insertMany needs an array of documents')
-    const text = `insert into ${this.#table.name} (doc) select ${withId} d from jsonb_array_elements($1::jsonb) d returning id`
-    const { rows } = await this.#table.query(text, [`[${documents.map(documentJson).join()}]`])
-    return { insertedCount: rows.length, insertedIds: rows.map((row) => row.id) }
+    const text = `insert into ${this.#table.name} (doc)
+      select ${this.#withId} d from jsonb_array_elements($1::jsonb) d ${returningId}`
+    const { rows } = await this.#table.query(text, [`[${documents.map((one) => this.#codec.document(one)).join()}]`])
+    return { insertedCount: rows.length, insertedIds: rows.map((row) => this.#codec.read(row.id)) }
   }
 
   /**
-   * Returns the matching documents.
+   * Returns a cursor over the matching documents.
    *
-   *   const adults = await people.find({ age: { $gte: 18 } }, { sort: { age: -1 }, limit: 10 }).toArray()
+   *   const adults = await people.find({ age: { $gte: 18 } }).sort({ age: -1 }).limit(10).toArray()
    */
-  find<Result = WithId<T>>(filter: Filter<T> = {}, options: FindOptions = {}): Results<Result> {
-    const plan = () => findQuery(this.#table, this.#indexed, filter, options)
-    return resultsOf(this.#table, plan, (row) => row.document)
+  find<Result = Stored<T, Bson>>(filter: Filter<Written<T, Bson>> = {}, given: FindOptions = {}): FindCursor<Result> {
+    let options = given
+    const plan = async (): Promise<Statement> => {
+      const parameters = new Parameters()
+      const { output, from } = await findQuery(this.#source, filter, options, parameters)
+      return { text: `select (${output})::text as json ${from}`, values: parameters.values }
+    }
+    const set = <Next>(name: keyof FindOptions, value: unknown): FindCursor<Next> => {
+      options = { ...options, [name]: value }
+      return cursor as FindCursor<unknown> as FindCursor<Next>
+    }
+    const cursor: FindCursor<Result> = {
+      ...this.#documents<Result>(plan),
+      sort: (sort, direction: unknown = 1) => set('sort', typeof sort === 'string' ? { [sort]: direction } : sort),
+      skip: (count) => set('skip', count),
+      limit: (count) => set('limit', count),
+      project: (projection) => set('projection', projection),
+    }
+    return cursor
   }
 
-  async findOne<Result = WithId<T>>(
-    filter: Filter<T> = {},
+  async findOne<Result = Stored<T, Bson>>(
+    filter: Filter<Written<T, Bson>> = {},
     options: Omit<FindOptions, 'limit'> = {},
   ): Promise<Result | null> {
     const [first = null] = await this.find<Result>(filter, { ...options, limit: 1 }).toArray()
     return first
   }
 
-  async countDocuments(filter: Filter<T> = {}, options: NoOptions = {}): Promise<number> {
+  async countDocuments(filter: Filter<Written<T, Bson>> = {}, options: NoOptions = {}): Promise<number> {
     checkOptions(options, [], 'count')
     const parameters = new Parameters()
-    const { where } = await select(this.#table, filter, parameters)
+    const { where } = await select(this.#source, filter, parameters)
     return (await this.#table.query(`select count(*) from ${this.#table.name} where ${where}`, parameters.values))
       .rows[0].count
+  }
+
+  /**
+   * Returns a path's different values in sort order. An array counts as its elements.
+   *
+   *   const cities = await people.distinct('address.city', { age: { $gte: 18 } })
+   */
+  async distinct<Value = Document[string]>(
+    path: string,
+    filter: Filter<Written<T, Bson>> = {},
+    options: NoOptions = {},
+  ): Promise<Value[]> {
+    checkOptions(options, [], 'distinct')
+    if (typeof path !== 'string') throw invalid('distinct needs a path')
+    parsePath(path)
+    const parameters = new Parameters()
+    const { where } = await select(this.#source, filter, parameters)
+    const text = `select min(v::text) as json from (select doc from ${this.#table.name} where ${where}) found,
+      jsonb_array_elements(lattice_document_values(doc, ${parameters.add(path, 'text')}, 'distinct')) v
+      group by lattice_document_order(v) order by lattice_document_order(v)`
+    return this.#documents<Value>(async () => ({ text, values: parameters.values })).toArray()
+  }
+
+  /**
+   * Runs an aggregation pipeline as one statement.
+   *
+   *   await orders.aggregate([{ $match: { paid: true } }, { $group: { _id: '$city', total: { $sum: '$price' } } }]).toArray()
+   */
+  aggregate<Result = Document>(pipeline: readonly Document[], options: NoOptions = {}): Results<Result> {
+    return this.#documents(() => {
+      checkOptions(options, [], 'aggregate')
+      return pipelineQuery(this.#source, pipeline, (name) => this.#lookUp(name))
+    })
   }
 
   /**
@@ -113,28 +187,76 @@ export class Collection<T extends object = Document> {
    *
    *   await people.updateOne({ name: 'Ada' }, { $inc: { visits: 1 } }, { upsert: true })
    */
-  async updateOne(filter: Filter<T>, update: Update<T>, options: UpdateOptions = {}): Promise<UpdateResult<Id<T>>> {
-    return this.#update(filter, updateJson(update), options, ' limit 1')
+  async updateOne(
+    filter: Filter<Written<T, Bson>>,
+    update: Update<Written<T, Bson>>,
+    options: UpdateOptions = {},
+  ): Promise<UpdateResult<Id<T, Bson>>> {
+    return this.#update(filter, this.#updateJson(update), options, ' limit 1')
   }
 
   /** Updates all matching documents or none. */
-  async updateMany(filter: Filter<T>, update: Update<T>, options: UpdateOptions = {}): Promise<UpdateResult<Id<T>>> {
-    return this.#update(filter, updateJson(update), options, '')
+  async updateMany(
+    filter: Filter<Written<T, Bson>>,
+    update: Update<Written<T, Bson>>,
+    options: UpdateOptions = {},
+  ): Promise<UpdateResult<Id<T, Bson>>> {
+    return this.#update(filter, this.#updateJson(update), options, '')
   }
 
   /** Replaces one matching document, and keeps its `_id`. */
   async replaceOne(
-    filter: Filter<T>,
-    document: NewDocument<T>,
+    filter: Filter<Written<T, Bson>>,
+    document: NewDocument<T, Bson>,
     options: UpdateOptions = {},
-  ): Promise<UpdateResult<Id<T>>> {
-    const json = documentJson(document)
-    if (Object.keys(document).some((key) => key.startsWith('$')))
-      throw invalid('a replacement cannot contain update operators', 'Use updateOne.')
-    return this.#update(filter, json, options, ' limit 1')
+  ): Promise<UpdateResult<Id<T, Bson>>> {
+    return this.#update(filter, this.#replacementJson(document), options, ' limit 1')
   }
 
-  deleteOne(filter: Filter<T>, options: NoOptions = {}): Promise<{ deletedCount: number }> {
+  /**
+   * Updates the first matching document atomically, and returns it as it was before or after. Returns null if there is none.
+   *
+   *   const job = await jobs.findOneAndUpdate({ state: 'new' }, { $set: { state: 'taken' } }, { sort: { _id: 1 } })
+   */
+  async findOneAndUpdate<Result = Stored<T, Bson>>(
+    filter: Filter<Written<T, Bson>>,
+    update: Update<Written<T, Bson>>,
+    options: FindAndModifyOptions = {},
+  ): Promise<Result | null> {
+    return this.#findAndModify(filter, this.#updateJson(update), options)
+  }
+
+  /**
+   * As `findOneAndUpdate`, with a whole document.
+   *
+   *   await people.findOneAndReplace({ name: 'Ada' }, { name: 'Ada', age: 37 }, { returnDocument: 'after' })
+   */
+  async findOneAndReplace<Result = Stored<T, Bson>>(
+    filter: Filter<Written<T, Bson>>,
+    document: NewDocument<T, Bson>,
+    options: FindAndModifyOptions = {},
+  ): Promise<Result | null> {
+    return this.#findAndModify(filter, this.#replacementJson(document), options)
+  }
+
+  /**
+   * Deletes the first matching document and returns it, or null.
+   *
+   *   const oldest = await jobs.findOneAndDelete({}, { sort: { _id: 1 } })
+   */
+  async findOneAndDelete<Result = Stored<T, Bson>>(
+    filter: Filter<Written<T, Bson>>,
+    options: Pick<FindAndModifyOptions, 'sort' | 'projection'> = {},
+  ): Promise<Result | null> {
+    checkOptions(options, ['sort', 'projection'], 'findOneAndDelete')
+    const parameters = new Parameters()
+    const { first } = await this.#lockFirst(filter, options.sort, parameters)
+    const text = `delete from ${this.#table.name} where id = (select id ${first})
+      returning (${projected(options.projection, this.#codec, parameters)})::text as json`
+    return this.#firstOf(text, parameters.values)
+  }
+
+  deleteOne(filter: Filter<Written<T, Bson>>, options: NoOptions = {}): Promise<{ deletedCount: number }> {
     return this.#delete(
       filter,
       options,
@@ -142,31 +264,72 @@ export class Collection<T extends object = Document> {
     )
   }
 
-  deleteMany(filter: Filter<T>, options: NoOptions = {}): Promise<{ deletedCount: number }> {
+  deleteMany(filter: Filter<Written<T, Bson>>, options: NoOptions = {}): Promise<{ deletedCount: number }> {
     return this.#delete(filter, options, (where) => where)
+  }
+
+  /**
+   * Runs the writes in order. It stops at the first error, unless `ordered` is false, and throws a `BulkWriteError`.
+   * The earlier writes stay. For all or none, call it on `tx.collection(…)`.
+   *
+   *   await people.bulkWrite([{ insertOne: { document: { name: 'Ada' } } }, { deleteOne: { filter: { name: 'Bob' } } }])
+   */
+  async bulkWrite(
+    operations: readonly BulkOperation<T, Bson>[],
+    options: { readonly ordered?: boolean } = {},
+  ): Promise<BulkWriteResult<Id<T, Bson>>> {
+    checkOptions(options, ['ordered'], 'bulkWrite')
+    const how = { ordered: options.ordered !== false, inTransaction: this.#table.inTransaction }
+    return bulkWrite(this as unknown as Collection<Document, boolean>, operations, how)
   }
 
   /**
    * Builds an index unless it exists, and returns its name. Outside a transaction, writers are not blocked.
    *
-   *   await people.createIndex({ email: 1 }, { unique: true })
+   *   await people.createIndex({ email: 1 }, { unique: true, sparse: true })
    */
   createIndex(keys: IndexKeys, options: IndexOptions = {}): Promise<string> {
-    return createIndex(this.#table, this.name, keys, options).finally(() => this.#indexed.forget())
+    return createIndex(this.#source, this.name, keys, options).finally(() => this.#source.indexes.forget(options))
   }
 
   dropIndex(name: string): Promise<void> {
-    return dropIndex(this.#table, name).finally(() => this.#indexed.forget())
+    return dropIndex(this.#table, name).finally(() => this.#source.indexes.forget())
+  }
+
+  #documents<Result>(plan: () => Promise<Statement>): Results<Result> {
+    return resultsOf(this.#table, plan, (row) => this.#codec.read(row.json))
+  }
+
+  async #firstOf<Result>(text: string, values: readonly unknown[]): Promise<Result | null> {
+    const [row] = (await this.#table.query(text, values)).rows
+    return row === undefined ? null : this.#codec.read(row.json)
+  }
+
+  /** A read must not create the other collection. */
+  async #lookUp(name: string): Promise<DocumentTable | undefined> {
+    checkName(name, 'the collection of $lookup')
+    const source = this.#foreign.get(name) ?? new Collection(this.#db, name).#source
+    this.#foreign.set(name, source)
+    const { rows } = await this.#table.query('select pg_catalog.to_regclass($1) as found', [quoteIdentifier(name)])
+    return rows[0].found === null ? undefined : source
+  }
+
+  /** Returns the clauses, from FROM on, that lock the first matching document. */
+  async #lockFirst(given: unknown, sort: unknown, parameters: Parameters): Promise<{ first: string; filter: string }> {
+    const { where, filter, score } = await select(this.#source, given, parameters)
+    const order = sortKeys(sort, parameters, score)
+    const orderBy = order.length === 0 ? '' : ` order by ${order.join(', ')}`
+    return { first: `from ${this.#table.name} where ${where}${orderBy} limit 1 for update`, filter }
   }
 
   async #delete(
-    filter: Filter<T>,
+    given: unknown,
     options: NoOptions,
     narrow: (where: string) => string,
   ): Promise<{ deletedCount: number }> {
     checkOptions(options, [], 'delete')
     const parameters = new Parameters()
-    const { where } = await select(this.#table, filter, parameters)
+    const { where } = await select(this.#source, given, parameters)
     const { rowCount } = await this.#table.query(
       `delete from ${this.#table.name} where ${narrow(where)}`,
       parameters.values,
@@ -174,33 +337,79 @@ export class Collection<T extends object = Document> {
     return { deletedCount: rowCount }
   }
 
-  async #update(given: Filter<T>, update: string, options: UpdateOptions, limit: string): Promise<UpdateResult<Id<T>>> {
-    checkOptions(options, ['upsert'], 'update')
+  /** Returns the CTEs `found`, `next` (id, old, doc) and `changed`. */
+  #updating(source: string, update: string, parameters: Parameters): string {
     compileUpdate(parseJson(update))
+    return `with found as materialized (select id, doc ${source}),
+      next as materialized (select id, doc as old, lattice_document_update(doc, ${parameters.add(update, 'jsonb')}) as doc from found),
+      changed as (update ${this.#table.name} t set doc = next.doc from next where t.id = next.id and next.doc <> next.old returning 1)`
+  }
+
+  /** Takes the filter and the update as $1 and $2. */
+  #upserting(isFirstPass: boolean): string {
+    // If a concurrent upsert inserts first, the second pass updates its document. A second conflict is a real duplicate.
+    const onConflict = isFirstPass ? ' on conflict do nothing' : ''
+    return `insert into ${this.#table.name} (doc) values (${this.#withId} lattice_document_upsert($1, $2))${onConflict}`
+  }
+
+  async #update(
+    given: unknown,
+    update: string,
+    options: UpdateOptions,
+    limit: string,
+  ): Promise<UpdateResult<Id<T, Bson>>> {
+    checkOptions(options, ['upsert'], 'update')
     const table = this.#table
     const parameters = new Parameters()
-    const { where, filter } = await select(table, given, parameters)
-    const text = `with found as materialized (select id, doc from ${table.name} where ${where}${limit} for update),
-      next as materialized (select id, doc as old, lattice_document_update(doc, ${parameters.add(update, 'jsonb')}) as doc from found),
-      changed as (update ${table.name} t set doc = next.doc from next where t.id = next.id and next.doc <> next.old returning 1)
+    const { where, filter } = await select(this.#source, given, parameters)
+    const text = `${this.#updating(`from ${table.name} where ${where}${limit} for update`, update, parameters)}
       select (select count(*) from found) as matched, (select count(*) from changed) as modified`
-    const insert = `insert into ${table.name} (doc) values (${withId} lattice_document_upsert($1, $2))`
-    // If a concurrent upsert inserts first, the second pass updates its document. A second conflict is a real duplicate.
-    for (let onConflict = ' on conflict do nothing'; ; onConflict = '') {
+    for (let isFirstPass = true; ; isFirstPass = false) {
       const [{ matched, modified }] = (await table.query(text, parameters.values)).rows
       const result = { matchedCount: matched, modifiedCount: modified, upsertedCount: 0, upsertedId: null }
       if (matched > 0 || !options.upsert) return result
-      const [inserted] = (await table.query(`${insert}${onConflict} returning id`, [filter, update])).rows
-      if (inserted !== undefined) return { ...result, upsertedCount: 1, upsertedId: inserted.id }
+      const [inserted] = (await table.query(`${this.#upserting(isFirstPass)} ${returningId}`, [filter, update])).rows
+      if (inserted !== undefined) return { ...result, upsertedCount: 1, upsertedId: this.#codec.read(inserted.id) }
     }
   }
-}
 
-function updateJson(update: unknown): string {
-  if (!isPlainObject(update) || !Object.keys(update).some((key) => key.startsWith('$')))
-    throw invalid('an update needs operators such as $set', 'Use replaceOne to replace a document.')
-  // Only $pull takes a pattern. The other operators would store it as a document.
-  const { $pull, ...stored } = update
-  jsonOf(stored, requireDefined)
-  return operandsOf(update)
+  async #findAndModify<Result>(given: unknown, update: string, options: FindAndModifyOptions): Promise<Result | null> {
+    checkOptions(options, ['sort', 'projection', 'upsert', 'returnDocument'], 'findOneAndUpdate')
+    const { returnDocument = 'before', projection } = options
+    if (returnDocument !== 'before' && returnDocument !== 'after')
+      throw invalid("returnDocument must be 'before' or 'after'")
+    const output = (parameters: Parameters): string =>
+      `(${projected(projection, this.#codec, parameters)})::text as json`
+    const parameters = new Parameters()
+    const { first, filter } = await this.#lockFirst(given, options.sort, parameters)
+    const text = `${this.#updating(first, update, parameters)}
+      select ${output(parameters)} from ${returnDocument === 'before' ? 'found' : 'next'}`
+    for (let isFirstPass = true; ; isFirstPass = false) {
+      const found = await this.#firstOf<Result>(text, parameters.values)
+      if (found !== null || !options.upsert) return found
+      const operands = new Parameters()
+      operands.values.push(filter, update)
+      const inserted = await this.#firstOf<Result>(
+        `${this.#upserting(isFirstPass)} returning ${output(operands)}`,
+        operands.values,
+      )
+      if (inserted !== null) return returnDocument === 'after' ? inserted : null
+    }
+  }
+
+  #replacementJson(document: object): string {
+    const json = this.#codec.document(document)
+    if (Object.keys(document).some((key) => key.startsWith('$')))
+      throw invalid('a replacement cannot contain update operators', 'Use updateOne.')
+    return json
+  }
+
+  #updateJson(update: unknown): string {
+    if (!isPlainObject(update) || !Object.keys(update).some((key) => key.startsWith('$')))
+      throw invalid('an update needs operators such as $set', 'Use replaceOne to replace a document.')
+    // Only $pull takes a pattern. The other operators would store it as a document.
+    const { $pull, ...stored } = update
+    this.#codec.value(stored)
+    return this.#codec.operands(update)
+  }
 }

@@ -21,9 +21,10 @@ export type GeoJsonGeometry =
 export type Place = Position | GeoJsonGeometry
 
 export interface FeatureInput<P> {
-  readonly id: string
+  /** A number is stored and returned as its text. */
+  readonly id: string | number
   readonly geometry: Place
-  readonly properties?: P
+  readonly properties?: P | null
 }
 
 /** A GeoJSON feature. */
@@ -55,9 +56,10 @@ function geoJsonOf(place: Place): string {
   return jsonOf(Array.isArray(place) ? { type: 'Point', coordinates: place } : place)
 }
 
-function checkedId(id: string): string {
+function checkedId(id: string | number): string {
+  if (Number.isFinite(id)) return String(id)
   if (typeof id === 'string' && id.isWellFormed() && !id.includes('\0')) return id
-  throw invalid('a feature id must be a well-formed string without NUL')
+  throw invalid('a feature id must be a number, or a well-formed string without NUL', 'Give each feature an id.')
 }
 
 const featureOf = <F>(row: AnyRow): F => ({ type: 'Feature', ...row }) as F
@@ -88,7 +90,7 @@ export class GeoCollection<P extends object = Record<string, unknown>> {
    *
    *   await cafes.put('flore', [2.3326, 48.8541], { name: 'Café de Flore' })
    */
-  put(id: string, geometry: Place, properties?: P): Promise<void> {
+  put(id: string | number, geometry: Place, properties?: P): Promise<void> {
     return this.putMany([{ id, geometry, properties }])
   }
 
@@ -120,7 +122,7 @@ export class GeoCollection<P extends object = Record<string, unknown>> {
     }
   }
 
-  async get(id: string): Promise<Feature<P> | undefined> {
+  async get(id: string | number): Promise<Feature<P> | undefined> {
     const { rows } = await this.#table.query(`select ${columns} from ${this.#table.name} where id = $1`, [
       checkedId(id),
     ])
@@ -128,7 +130,7 @@ export class GeoCollection<P extends object = Record<string, unknown>> {
   }
 
   /** Returns whether the feature existed. */
-  async delete(id: string): Promise<boolean> {
+  async delete(id: string | number): Promise<boolean> {
     return (await this.#table.query(`delete from ${this.#table.name} where id = $1`, [checkedId(id)])).rowCount > 0
   }
 

@@ -1,6 +1,6 @@
 /** A key-value namespace, stored as the table `(key text PRIMARY KEY, value jsonb)`. */
 import { DbError } from '../../base/index.ts'
-import { jsonOf, readJson } from '../../encoding/json.ts'
+import { isPlainObject, jsonOf, readJson } from '../../encoding/json.ts'
 import { invalid } from '../../models/documents/paths.ts'
 import type { ChangeOptions, ChangeStream, Client, Queryable } from '../client.ts'
 import { checkOptions } from '../options.ts'
@@ -65,6 +65,21 @@ function checkedKey(key: string): string {
   throw invalid('a key must be a well-formed string without NUL')
 }
 
+/** Bytes are stored as an object with only this key. It is not Extended JSON's, which programs may have stored as such. */
+const bytesKey = '$lattice.bytes'
+
+function storedJson(value: unknown): string {
+  const bytes = value instanceof ArrayBuffer ? new Uint8Array(value) : value
+  if (bytes instanceof Uint8Array) return `{"${bytesKey}": "${Buffer.from(bytes).toString('base64')}"}`
+  if (isPlainObject(value) && bytesKey in value) throw invalid(`the field name "${bytesKey}" is reserved`)
+  return jsonOf(value)
+}
+
+function decoded<V>(stored: unknown): V {
+  const base64 = isPlainObject(stored) ? stored[bytesKey] : undefined
+  return (typeof base64 === 'string' ? Buffer.from(base64, 'base64') : stored) as V
+}
+
 function intervalOf(ttl: Ttl): string {
   const isPositive =
     typeof ttl === 'number' ? ttl > 0 && Number.isFinite(ttl) : /^[^-]*[1-9][^-]*$/.test(ttl) && !/ago/i.test(ttl)
@@ -121,7 +136,35 @@ export class KeyValue<V = unknown> {
 
   /** Returns undefined for a missing or expired key. */
   async get(key: string): Promise<V | undefined> {
-    return (await this.#table.query(this.#get, [checkedKey(key)])).rows[0]?.value
+    return decoded((await this.#table.query(this.#get, [checkedKey(key)])).rows[0]?.value)
+  }
+
+  /**
+   * Reads the keys in one statement, and returns their values in the same order.
+   *
+   *   const [ada, bob] = await sessions.getMany(['user/ada', 'user/bob'])
+   */
+  async getMany(keys: readonly string[]): Promise<(V | undefined)[]> {
+    if (!Array.isArray(keys)) throw invalid('getMany needs an array of keys')
+    const text = `select key, value from ${this.#table.name} where key = any ($1::text[])`
+    const { rows } = await this.#table.query(text, [Array.from(keys, checkedKey)])
+    const found = new Map(rows.map(({ key, value }) => [key, value]))
+    return keys.map((key) => decoded(found.get(key)))
+  }
+
+  /**
+   * Restarts a key's lifetime, or makes it unlimited with null. Returns whether the key existed.
+   *
+   *   await sessions.expire('user/ada', '30 minutes')
+   */
+  async expire(key: string, ttl: Ttl | null): Promise<boolean> {
+    if (ttl === undefined) throw invalid('expire needs a ttl, or null for no expiry')
+    await this.ready()
+    this.#requireConsensus('expire')
+    const parameters = new Parameters()
+    const expiry = ttl === null ? 'null' : this.#expiry(parameters, { ttl })
+    const text = `update ${this.#table.name} set expires_at = ${expiry} where key = ${parameters.add(checkedKey(key), 'text')}`
+    return (await this.#table.query(text, parameters.values)).rowCount > 0
   }
 
   /**
@@ -192,7 +235,7 @@ export class KeyValue<V = unknown> {
         values: parameters.values,
       }
     }
-    return resultsOf(this.#table, plan, (row) => row as Entry<V>)
+    return resultsOf(this.#table, plan, ({ key, value }) => ({ key, value: decoded<V>(value) }))
   }
 
   /**
@@ -209,7 +252,7 @@ export class KeyValue<V = unknown> {
     await this.ready()
     this.#requireConsensus('compareAndSet')
     if (expected === undefined && value === undefined) return (await this.get(key)) === undefined
-    const json = expected === undefined ? undefined : jsonOf(expected)
+    const json = expected === undefined ? undefined : storedJson(expected)
     if (await this.#swap(key, json, value, options)) return true
     if (json === undefined || !/\d(\.\d|e-)/.test(json)) return false
     // A stored fraction may have more digits than the number that `get` returned for it.
@@ -232,7 +275,7 @@ export class KeyValue<V = unknown> {
       text =
         value === undefined
           ? `delete from ${name} where ${where}`
-          : `update ${name} set value = ${parameters.add(jsonOf(value), 'jsonb')}, expires_at = ${this.#expiry(parameters, options)} where ${where}`
+          : `update ${name} set value = ${parameters.add(storedJson(value), 'jsonb')}, expires_at = ${this.#expiry(parameters, options)} where ${where}`
     }
     return (await this.#table.query(text, parameters.values)).rowCount > 0
   }
@@ -288,7 +331,7 @@ export class KeyValue<V = unknown> {
   }
 
   #row(parameters: Parameters, key: string, value: unknown, options: PutOptions): string {
-    const pair = `${parameters.add(checkedKey(key), 'text')}, ${parameters.add(jsonOf(value), 'jsonb')}`
+    const pair = `${parameters.add(checkedKey(key), 'text')}, ${parameters.add(storedJson(value), 'jsonb')}`
     const expiry = this.#expiry(parameters, options)
     return this.#isQuorum ? `(${pair})` : `(${pair}, ${expiry})`
   }
@@ -311,6 +354,7 @@ async function* keyChanges<V>(
   for await (const { type, position, new: next, old } of stream) {
     if (type === 'truncate') yield { type: 'clear', position }
     if (old !== undefined && old.key !== next?.key && wanted(old.key)) yield { type: 'delete', key: old.key, position }
-    if (next !== undefined && wanted(next.key)) yield { type: 'put', key: next.key, value: next.value, position }
+    if (next !== undefined && wanted(next.key))
+      yield { type: 'put', key: next.key, value: decoded(next.value), position }
   }
 }

@@ -22,11 +22,13 @@ export interface TableDefinition {
   readonly column: string
   /** Surrounds CREATE TABLE with statements that must commit together with it. */
   script?(create: string): string
-  /** Applies the handle's options to the table, given its storage parameters. */
-  configure(parameters: readonly string[]): Promise<void>
+  /** An expression over the table's row `c` of pg_class, which is read with its storage parameters. */
+  readonly fact?: string
+  /** Applies the handle's options to the table. */
+  configure(parameters: readonly string[], fact: unknown): Promise<void>
 }
 
-const inspect = `select coalesce(c.reloptions, '{}') as parameters,
+const inspect = (fact = 'null'): string => `select ${fact} as fact, coalesce(c.reloptions, '{}') as parameters,
   exists (select from pg_catalog.pg_attribute a where a.attrelid = c.oid and a.attname = $2) as fits
   from pg_catalog.pg_class c where c.oid = pg_catalog.to_regclass($1)`
 
@@ -62,8 +64,9 @@ export class ModelTable {
   }
 
   async #open(): Promise<void> {
-    const { body, column, script } = this.#definition
-    const read = async (): Promise<AnyRow | undefined> => (await this.#db.query(inspect, [this.name, column])).rows[0]
+    const { body, column, script, fact } = this.#definition
+    const read = async (): Promise<AnyRow | undefined> =>
+      (await this.#db.query(inspect(fact), [this.name, column])).rows[0]
     let found = await read()
     if (found === undefined) {
       let failure: unknown
@@ -77,7 +80,7 @@ export class ModelTable {
       throw new DbError('wrong_object_type', `relation ${this.name} exists and has no column "${column}"`, {
         hint: 'Choose another name.',
       })
-    await this.#definition.configure(found.parameters)
+    await this.#definition.configure(found.parameters, found.fact)
   }
 
   async query<Row = AnyRow>(text: string, values?: readonly unknown[]): Promise<QueryResult<Row>> {

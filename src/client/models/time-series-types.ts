@@ -3,6 +3,8 @@
 interface ColumnValues {
   float8: number
   float4: number
+  /** A bigint beyond the safe integers. */
+  int8: number | bigint
   int4: number
   int2: number
   bool: boolean
@@ -11,14 +13,14 @@ interface ColumnValues {
 }
 
 export type ColumnType = keyof ColumnValues
-export const columnTypes: readonly ColumnType[] = ['float8', 'float4', 'int4', 'int2', 'bool', 'text', 'uuid']
+export const columnTypes: readonly ColumnType[] = ['float8', 'float4', 'int8', 'int4', 'int2', 'bool', 'text', 'uuid']
 
 /** The columns other than the time. */
 export type Columns = Readonly<Record<string, ColumnType>>
 
 type ValueOf<C extends Columns, K extends keyof C> = ColumnValues[C[K]] | null
 type NumericColumn<C extends Columns> = {
-  [K in keyof C & string]: ColumnValues[C[K]] extends number ? K : never
+  [K in keyof C & string]: ColumnValues[C[K]] extends number | bigint ? K : never
 }[keyof C & string]
 
 export interface TimeSeriesOptions<C extends Columns, T extends string = 'time'> {
@@ -94,7 +96,9 @@ export type Bucket<C extends Columns, T extends string, B extends keyof C, A ext
 } & {
   -readonly [K in keyof A]: A[K] extends readonly ['min' | 'max' | 'first' | 'last', infer Of extends keyof C]
     ? ValueOf<C, Of>
-    : number | null
+    : A[K] extends readonly ['sum', infer Of extends keyof C]
+      ? ValueOf<C, Of>
+      : number | null
 }
 
 export interface Chunk {

@@ -20,7 +20,7 @@ import {
   type TimeSeriesOptions,
 } from './time-series-types.ts'
 
-const numericTypes: readonly string[] = ['float8', 'float4', 'int4', 'int2']
+const numericTypes: readonly string[] = ['float8', 'float4', 'int8', 'int4', 'int2']
 const fills: Readonly<Record<string, (value: string) => string>> = {
   null: (value) => value,
   locf: (value) => `pg_catalog.locf(${value})`,
@@ -234,6 +234,6 @@ export class TimeSeries<C extends Columns = Columns, T extends string = 'time'> 
     if (name === 'min' || name === 'max') return `${name}(${column})`
     if (name !== 'count' && !numericTypes.includes(this.#types.get(argument)!))
       throw invalid(`${name} needs a numeric column, and "${argument}" is ${this.#types.get(argument)}`)
-    return `${name}(${column})::float8`
+    return `${name}(${column})::${name === 'sum' && this.#types.get(argument) === 'int8' ? 'int8' : 'float8'}`
   }
 }

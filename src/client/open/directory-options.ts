@@ -20,6 +20,19 @@ export interface DirectoryOptions {
    *   await open('./data', { cold: { location: 's3://bucket/cold', afterSeconds: 86_400 } })
    */
   readonly cold?: { readonly location: string; readonly afterSeconds?: number; readonly cacheBytes?: number }
+  /**
+   * The memory budget, in bytes or with a unit. Default 1 GiB, minimum 512 MiB. The first `open` of a directory sets it.
+   *
+   *   await open('./data', { memory: '4GiB' })
+   */
+  readonly memory?: number | string
 }
 
-export const directoryOptions = ['keyFile', 'keyCommand', 'oldKeyFile', 'encryptExisting', 'cold'] as const
+export const streamSettings = [
+  'broker',
+  'peerName',
+  'publishBytesPerSecond',
+  'publishLogBytes',
+  'checksumSeconds',
+] as const
+export const directoryOptions = ['keyFile', 'keyCommand', 'oldKeyFile', 'encryptExisting', 'cold', 'memory'] as const

@@ -1,120 +1,30 @@
-/** The PostgreSQL server of an embedded database. Its connections are streams in memory, and it starts with the first. */
-import { Duplex } from 'node:stream'
-import { DbError, microtask } from '../../base/index.ts'
+/** The PostgreSQL server of an embedded database that has no port. It starts with its first connection. */
+import { DbError } from '../../base/index.ts'
 import type { Io, Network, Socket } from '../../io/index.ts'
 import type { SqlDatabase } from '../../sql/session-api.ts'
-import { localAddress, PgServer } from '../../wire/index.ts'
+import { PgServer } from '../../wire/index.ts'
 
-type Callback = (error?: Error | null) => void
+const listen: Network['listen'] = async () => ({ port: 0, close: async () => {} })
 
 export class InProcessServer {
   readonly #io: Io
   readonly #database: SqlDatabase
   #server: Promise<PgServer> | undefined
-  #accept!: (socket: Socket) => void
   #closed = false
 
   constructor(io: Io, database: SqlDatabase) {
-    const listen: Network['listen'] = async (_host, _port, accept) => {
-      this.#accept = accept
-      return { port: 0, close: async () => {} }
-    }
     this.#io = Object.create(io, { network: { value: { listen } } })
     this.#database = database
   }
 
-  connect(): Duplex {
-    return new DriverStream(async (socket) => {
-      if (this.#closed) throw new DbError('connection_does_not_exist', 'the database is closed')
-      this.#server ??= PgServer.start({ io: this.#io, database: this.#database, host: '', port: 0 })
-      await this.#server
-      this.#accept(socket)
-    })
+  async accept(socket: Socket): Promise<void> {
+    if (this.#closed) throw new DbError('connection_does_not_exist', 'the database is closed')
+    this.#server ??= PgServer.start({ io: this.#io, database: this.#database, host: '', port: 0 })
+    ;(await this.#server).accept(socket)
   }
 
   async close(): Promise<void> {
     this.#closed = true
     await (await this.#server)?.stop(0)
-  }
-}
-
-/** The driver's end of a connection, with the methods of net.Socket that node-postgres calls. */
-class DriverStream extends Duplex {
-  readonly #accept: (socket: Socket) => Promise<void>
-  #onData: (chunk: Uint8Array) => void = () => {}
-  readonly #onDrain: (() => void)[] = []
-  #paused = false
-  /** Completes the write that the server's pause holds up. */
-  #written: Callback | undefined
-
-  constructor(accept: (socket: Socket) => Promise<void>) {
-    super({ allowHalfOpen: false })
-    this.#accept = accept
-  }
-
-  connect(): this {
-    this.#accept(this.#serverEnd()).then(
-      () => this.emit('connect'),
-      (error: Error) => this.destroy(error),
-    )
-    return this
-  }
-
-  readonly setNoDelay = (): this => this
-  readonly setKeepAlive = (): this => this
-  readonly ref = (): this => this
-  readonly unref = (): this => this
-
-  override _write(chunk: Buffer, _encoding: BufferEncoding, done: Callback): void {
-    // Drivers reuse their buffers.
-    this.#onData(Buffer.from(chunk))
-    if (this.#paused) this.#written = done
-    else done()
-  }
-
-  override _read(): void {
-    microtask(() => {
-      for (const drained of this.#onDrain) drained()
-    })
-  }
-
-  override _final(done: Callback): void {
-    done()
-    this.destroy()
-  }
-
-  #serverEnd(): Socket {
-    // The driver's handlers must not run inside the server's pass over its messages.
-    const deliver = (chunk: Buffer | null): void =>
-      microtask(() => {
-        if (!this.destroyed && !this.readableEnded) this.push(chunk)
-      })
-    let ended = false
-    return {
-      remoteAddress: localAddress,
-      write: (bytes) => {
-        if (!ended) deliver(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length))
-        return this.readableLength < this.readableHighWaterMark
-      },
-      onData: (handler) => {
-        this.#onData = handler
-      },
-      onDrain: (handler) => void this.#onDrain.push(handler),
-      onClose: (handler) => void this.once('close', () => handler(undefined)),
-      pause: () => {
-        this.#paused = true
-      },
-      resume: () => {
-        const written = this.#written
-        this.#paused = false
-        this.#written = undefined
-        if (written !== undefined) microtask(written)
-      },
-      end: () => {
-        if (!ended) deliver(null)
-        ended = true
-      },
-      destroy: () => void this.destroy(),
-    }
   }
 }

@@ -5,12 +5,14 @@
  */
 
 import { nodeIo } from '../../io/node/index.ts'
+import { parseConnectionString } from '../../wire/pg-client/connection-string.ts'
 import type { Client } from '../client.ts'
 import { Balancer, type DiscoveryOptions } from '../connection/balancer.ts'
-import { parseConnectionString } from '../connection/connection-string.ts'
 import { RemoteChannel } from '../connection/remote-channel.ts'
 import { SessionClient } from '../session/session-client.ts'
 import type { DirectoryOptions } from './directory-options.ts'
+import { withEndpoint } from './pg-endpoint.ts'
+import { RemoteEndpoint } from './remote-endpoint.ts'
 
 export interface OpenOptions extends DirectoryOptions {
   /** Default: as the connection string says, or 'lattice'. */
@@ -22,7 +24,8 @@ export interface OpenOptions extends DirectoryOptions {
   /** Sessions at once; calls beyond it wait for their turn. Default 10. */
   readonly maxSessions?: number
   /**
-   * Spreads sessions over the cluster's nodes, and retries transactions when a node fails.
+   * Spreads sessions over the cluster's nodes, and retries transactions when a node fails. Default: the connection
+   * string's `discovery=true` or `false`. With neither, only `createPool` discovers nodes.
    *
    *   await open('postgres://db1,db2/shop', { discovery: true })
    */
@@ -65,15 +68,29 @@ export async function openRemote(target: string, options: OpenOptions = {}): Pro
     database: options.database ?? parsed.database,
   }
   const io = nodeIo({ log: silent })
-  const { discovery } = options
-  const balancer = discovery ? new Balancer(io, address, discovery === true ? {} : discovery) : undefined
+  const discovery = options.discovery ?? parsed.discovery
+  // A pool for an ORM discovers nodes unless told not to.
+  const poolBalancer =
+    discovery === false ? undefined : new Balancer(io, address, typeof discovery === 'object' ? discovery : {})
+  const balancer = discovery ? poolBalancer : undefined
+  const endpoint = new RemoteEndpoint(io, address, poolBalancer)
   const connect = () => balancer?.connect() ?? RemoteChannel.connect(io, address)
   const onClose = async (): Promise<void> => {
-    await balancer?.close()
+    endpoint.close()
+    await poolBalancer?.close()
     await io.stop()
   }
   const maxSessions = options.maxSessions ?? defaultSessions
-  const client = new SessionClient({ io, connect, maxSessions, onClose, balancer })
+  const client = new SessionClient({
+    io,
+    connect,
+    maxSessions,
+    onClose,
+    balancer,
+    failsOver: balancer !== undefined,
+    mayFallSilent: true,
+    findsSelfDeadlocks: true,
+  })
   try {
     // Whatever is wrong with the address shows now and not at the first statement.
     await balancer?.refresh()
@@ -82,5 +99,5 @@ export async function openRemote(target: string, options: OpenOptions = {}): Pro
     await client.close()
     throw error
   }
-  return client
+  return withEndpoint(client, endpoint)
 }

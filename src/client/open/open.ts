@@ -3,19 +3,20 @@
  *
  *   ':memory:'                          in this process, gone when closed
  *   'postgres://user@host:port/name'    over the network
- *   anything else                       a directory, in this process; one process at a time
+ *   anything else                       a directory, in this process; one process at a time, whose clients share it
  *
  * Not here: sessions (the channels), building the database (node/).
  */
 
 import { DbError } from '../../base/index.ts'
+import { isConnectionString } from '../../wire/pg-client/connection-string.ts'
+import { withCallerStack } from '../caller-stack.ts'
 import type { Client } from '../client.ts'
-import { isConnectionString } from '../connection/connection-string.ts'
 import { warnOfOptions } from '../options.ts'
-import { directoryOptions } from './directory-options.ts'
+import { directoryOptions, streamSettings } from './directory-options.ts'
+import { requireTarget } from './directory-path.ts'
 import { type OpenOptions, openRemote } from './open-remote.ts'
 
-const streamSettings = ['broker', 'peerName', 'publishBytesPerSecond', 'publishLogBytes', 'checksumSeconds'] as const
 const sessionSettings = ['user', 'password', 'database', 'applicationName', 'maxSessions', 'discovery']
 
 /**
@@ -23,6 +24,15 @@ const sessionSettings = ['user', 'password', 'database', 'applicationName', 'max
  * incompatible_format, data_corrupted, insufficient_privilege for a directory.
  */
 export async function open(target: string, options: OpenOptions = {}): Promise<Client> {
+  try {
+    return await openTarget(target, options)
+  } catch (error) {
+    throw withCallerStack(error)
+  }
+}
+
+async function openTarget(target: string, options: OpenOptions): Promise<Client> {
+  requireTarget(target)
   warnOfOptions(options, [...sessionSettings, 'engine', 'compaction', ...directoryOptions, ...streamSettings], 'open')
   if (typeof options.discovery === 'object')
     warnOfOptions(options.discovery, ['refreshMs', 'breakerCooldownMs'], 'open')
@@ -41,7 +51,5 @@ export async function open(target: string, options: OpenOptions = {}): Promise<C
     throw new DbError('invalid_parameter_value', 'the option "discovery" applies only to a connection string')
   // Loaded only here: a remote client has no use for a whole node.
   const { openEmbedded } = await import('./open-embedded.ts')
-  const { acquireDirectory } = await import('./shared-directory.ts')
-  const streams = embedded && (await (await import('../../node/config/streams.ts')).streamOptions(options))
-  return openEmbedded(await acquireDirectory(target, 'sql', options), options, { streams })
+  return openEmbedded(target, options)
 }

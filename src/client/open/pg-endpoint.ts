@@ -5,8 +5,11 @@ import type { Client } from '../client.ts'
 export interface PgEndpoint {
   readonly user: string
   readonly database: string
-  /** Opens a stream that speaks the PostgreSQL protocol. */
-  connect(): Duplex
+  readonly isRemote?: boolean
+  /** Opens a stream that speaks the PostgreSQL protocol. `password` supplies one in place of the client's. */
+  connect(password?: () => Promise<string | undefined>): Duplex
+  /** Call when a stream returns to its pool. Returns true if another node should have the session instead. */
+  released?(stream: Duplex): boolean
 }
 
 /** Registered, so that the CommonJS and ES module builds accept each other's clients. */

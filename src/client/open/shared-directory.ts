@@ -3,7 +3,9 @@
 import { resolve } from 'node:path'
 import { DbError } from '../../base/index.ts'
 import { type NodeIo, nodeIo } from '../../io/node/index.ts'
+import { realPath } from '../../io/node/real-path.ts'
 import { type AtRestSettings, atRestOptions, keySource } from '../../node/config/at-rest.ts'
+import { embeddedBudget } from '../../node/config/memory.ts'
 import { NodeSqlEvents } from '../../node/events/sql-events.ts'
 import { forkStore } from '../../node/store/fork.ts'
 import { type OpenedStore, openStore } from '../../node/store/store.ts'
@@ -16,6 +18,9 @@ import {
   fingerprintOf,
 } from '../../storage/index.ts'
 import type { StandaloneStore } from '../../transaction/index.ts'
+import { checkDirectoryPath, requireTarget } from './directory-path.ts'
+
+type Options = EngineChoice & AtRestSettings & { readonly memory?: number | string }
 
 interface Resources {
   readonly io: NodeIo
@@ -34,18 +39,16 @@ interface Entry {
   readonly resources: Promise<Resources>
   readonly compaction: CompactionStrategy
   readonly cold: AtRestSettings['cold']
-  readonly users: Record<'sql' | 'events', number>
+  users: number
   closing?: Promise<void>
 }
 
 const entries = new Map<string | symbol, Entry>()
 
-/** `:memory:` is never shared. Throws the errors of `openStore`, and lock_file_exists for a second SQL client. */
-export async function acquireDirectory(
-  path: string,
-  user: 'sql' | 'events',
-  options: EngineChoice & AtRestSettings = {},
-): Promise<DirectoryReference> {
+/** `:memory:` is never shared. Throws the errors of `openStore`. */
+export async function acquireDirectory(path: string, options: Options = {}): Promise<DirectoryReference> {
+  requireTarget(path)
+  if (path !== ':memory:') checkDirectoryPath(path)
   const { engine, compaction } = options
   checkEngineName(engine)
   if (compaction !== undefined && !compactionStrategies.includes(compaction))
@@ -53,37 +56,30 @@ export async function acquireDirectory(
       hint: `Use ${compactionStrategies.join(' or ')}.`,
     })
   const directory = path === ':memory:' ? undefined : resolve(path)
-  const key = directory ?? Symbol()
+  const key = directory === undefined ? Symbol() : realPath(directory)
   while (entries.get(key)?.closing !== undefined) await Promise.allSettled([entries.get(key)?.closing])
   const entry = entries.get(key) ?? {
     resources: openResources(directory, options),
     cold: options.cold,
     compaction: compaction ?? 'leveled',
-    users: { sql: 0, events: 0 },
+    users: 0,
   }
   entries.set(key, entry)
-  const { users } = entry
-  if (user === 'sql' && users.sql > 0)
-    throw new DbError('lock_file_exists', `the directory ${path} is in use by another client of this process`, {
-      hint: 'Share the client that open() returned, or close it first.',
-    })
   if (compaction !== undefined && compaction !== entry.compaction)
     throw new DbError('object_in_use', `the directory ${path} is already open with ${entry.compaction} compaction`, {
-      hint: 'Call open() before EventStore.open().',
+      hint: 'Pass the same option to every open(), and call it before EventStore.open().',
     })
   if (options.cold !== undefined && options.cold?.location !== entry.cold?.location)
     throw new DbError('object_in_use', `the directory ${path} is already open without that cold store`, {
       hint: 'Pass the same option "cold" to every open() and EventStore.open().',
     })
-  const first = users.sql + users.events === 0
-  users[user]++
+  const first = entry.users++ === 0
   const resources = await entry.resources.catch((error: unknown) => {
     if (entries.get(key) === entry) entries.delete(key)
     throw error
   })
   const release = async (): Promise<void> => {
-    users[user]--
-    if (users.sql + users.events > 0) return
+    if (--entry.users > 0) return
     entry.closing = closeResources(resources).finally(() => entries.delete(key))
     await entry.closing
   }
@@ -104,11 +100,7 @@ export async function forkDirectory(source: DirectoryReference): Promise<Directo
   return { ...resources, release: () => closeResources(resources) }
 }
 
-async function checkShared(
-  { io, opened }: Resources,
-  directory: string,
-  options: EngineChoice & AtRestSettings,
-): Promise<void> {
+async function checkShared({ io, opened }: Resources, directory: string, options: Options): Promise<void> {
   if (options.engine !== undefined) await directoryEngine(io, directory, options.engine)
   const key = await keySource(io, options)?.()
   if ((key && fingerprintOf(key)) === opened.encryption?.keys.masterFingerprint) return
@@ -119,14 +111,12 @@ async function checkShared(
   })
 }
 
-async function openResources(
-  directory: string | undefined,
-  options: EngineChoice & AtRestSettings,
-): Promise<Resources> {
+async function openResources(directory: string | undefined, options: Options): Promise<Resources> {
   const io = nodeIo({ logLevel: 'warn' })
   try {
     const { engine, compaction } = options
-    const opened = await openStore({ io, directory, engine, compaction, ...atRestOptions(io, options) })
+    const budget = embeddedBudget(io, options.memory)
+    const opened = await openStore({ io, directory, engine, compaction, budget, ...atRestOptions(io, options) })
     return { io, directory, opened, events: new NodeSqlEvents(io, opened) }
   } catch (error) {
     await io.stop()

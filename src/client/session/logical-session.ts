@@ -16,7 +16,7 @@ import { Turns } from './turns.ts'
 
 export class LogicalSession {
   readonly #pool: Pool
-  readonly #settings = new SessionSettings()
+  readonly settings = new SessionSettings()
   /** Held by calls inside the block, and by statements that later calls must wait for. */
   readonly #turns = new Turns()
   /** The session of the open transaction block. It stays when lost, so that the rest of the block cannot autocommit. */
@@ -88,10 +88,10 @@ export class LogicalSession {
   /** A pooled session with this client's settings, for the caller alone until `checkIn`. */
   async checkOut(text = ''): Promise<Channel> {
     const channel = await this.#pool.acquire()
-    if (this.#settings.areAppliedTo(channel)) return channel
+    if (this.settings.areAppliedTo(channel)) return channel
     forgetConsistency(channel)
     try {
-      await this.#settings.applyTo(channel)
+      await this.settings.applyTo(channel)
     } catch (error) {
       // RESET is the way out when a setting has become invalid.
       if (resetsSettings.test(text)) return channel
@@ -101,26 +101,15 @@ export class LogicalSession {
     return channel
   }
 
-  /** Gives a session outside the pool this client's settings. Closes it on failure. */
-  async configure(channel: Channel): Promise<Channel> {
-    try {
-      if (!this.#settings.areAppliedTo(channel)) await this.#settings.applyTo(channel)
-      return channel
-    } catch (error) {
-      await channel.close()
-      throw error
-    }
-  }
-
   /** Call with each statement that runs on a checked-out session. */
   observe(channel: Channel, text: string, values: readonly unknown[]): void {
-    this.#settings.observe(channel, text, values)
+    this.settings.observe(channel, text, values)
     if (createsSessionObject.test(text)) this.#pool.prefer(channel)
   }
 
   /** Never throws: the caller's statement has already taken effect. A failed capture is retried after the next call. */
   async checkIn(channel: Channel): Promise<void> {
-    if (this.#settings.needsCapture(channel) && channel.status === 'I' && !channel.broken) {
+    if (this.settings.needsCapture(channel) && channel.status === 'I' && !channel.broken) {
       await this.#capture(channel).catch(() => {})
     }
     this.#pool.release(channel)
@@ -129,7 +118,7 @@ export class LogicalSession {
   /** One call's consistency level must not be adopted as a setting. */
   async #capture(channel: Channel): Promise<void> {
     await useConsistency(channel, '', undefined)
-    await this.#settings.capture(channel)
+    await this.settings.capture(channel)
   }
 
   /** Rolls the open block back, if there is one, by closing its session. */

@@ -3,10 +3,12 @@
  *
  * Not here: the shell (cli/).
  */
-import type { DbError } from '../../base/index.ts'
+import { DbError } from '../../base/index.ts'
+import type { Io } from '../../io/index.ts'
+import { connectToHolder } from '../../io/node/directory-lock.ts'
 import { nodeIo } from '../../io/node/index.ts'
+import { isConnectionString, parseConnectionString } from '../../wire/pg-client/connection-string.ts'
 import type { FieldInfo, Message } from '../client.ts'
-import { parseConnectionString } from '../connection/connection-string.ts'
 import { RemoteChannel } from '../connection/remote-channel.ts'
 
 export interface RawResult {
@@ -30,9 +32,13 @@ export class RawSession {
     this.#stop = stop
   }
 
-  /** Connects. `password` and `database` override the string's. Throws connection_failure, invalid_password, … */
+  /**
+   * Connects to a server, or to the process that holds a directory. `password` and `database` override the string's.
+   * Throws connection_failure, invalid_password, …
+   */
   static async open(target: string, password?: string, database?: string): Promise<RawSession> {
-    const parsed = parseConnectionString(target)
+    const attaches = !isConnectionString(target)
+    const parsed = parseConnectionString(attaches ? 'postgres://localhost?sslmode=disable' : target)
     const parameters = new Map([['application_name', 'lattice sql'], ...parsed.parameters])
     const address = {
       ...parsed,
@@ -42,11 +48,15 @@ export class RawSession {
     }
     const io = nodeIo({ log: silent })
     try {
-      const channel = await RemoteChannel.connect(io, address)
+      const channel = await RemoteChannel.connect(attaches ? throughLock(io, target) : io, address)
       return new RawSession(channel, address.user, address.database, () => io.stop())
     } catch (error) {
       await io.stop()
-      throw error
+      if (!attaches || !(error instanceof DbError) || error.code !== 'connection_failure') throw error
+      throw new DbError('connection_failure', `the process that holds ${target} does not serve SQL there`, {
+        hint: 'It may be starting, be an older release, have only event stores open, or run on another machine.',
+        cause: error,
+      })
     }
   }
 
@@ -112,6 +122,10 @@ export class RawSession {
     await this.#channel.close()
     await this.#stop()
   }
+}
+
+function throughLock(io: Io, directory: string): Io {
+  return Object.create(io, { network: { value: { connect: () => connectToHolder(directory) } } })
 }
 
 const silent = { debug() {}, info() {}, warn() {}, error() {}, child: () => silent }

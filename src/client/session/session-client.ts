@@ -4,6 +4,7 @@
  *   query, sql, script, cursor, bulkInsert    a channel for the call, chosen by logical-session.ts
  *   begin, transaction                        a channel of the pool until the end
  *   listen, changes                           a channel of its own
+ *   live                                      a channel for all live queries with the same settings
  *
  * Not here: where channels come from (open.ts).
  */
@@ -16,6 +17,10 @@ import type {
   ChangeOptions,
   ChangeStream,
   Client,
+  Listening,
+  ListenOptions,
+  LiveOptions,
+  LiveQuery,
   NodeStatus,
   RetryOptions,
   Subscription,
@@ -24,13 +29,17 @@ import type {
 } from '../client.ts'
 import type { Balancer } from '../connection/balancer.ts'
 import type { Channel } from '../connection/channel.ts'
-import { Pool } from '../connection/pool.ts'
-import { warnOfOptions } from '../options.ts'
+import { closed, Pool } from '../connection/pool.ts'
+import { checkOptions, warnOfOptions } from '../options.ts'
 import { type BackupOptions, type BackupResult, backUp } from './backup.ts'
 import { ChannelChangeStream } from './changes.ts'
 import { beginAtLevel, checkConsistency, useConsistency } from './consistency.ts'
+import { LiveResults } from './live-query.ts'
+import { type LiveRequest, LiveSession } from './live-session.ts'
 import { LogicalSession } from './logical-session.ts'
-import { type Lease, Statements } from './statements.ts'
+import { SelfDeadlock, SelfDeadlocks } from './self-deadlock.ts'
+import type { SessionSettings } from './session-settings.ts'
+import { checkText, type Lease, Statements } from './statements.ts'
 import { ChannelSubscription } from './subscription.ts'
 import { beginStatement, ChannelTransaction } from './transaction.ts'
 
@@ -49,8 +58,15 @@ export interface SessionClientOptions {
   readonly onClose: () => Promise<void>
   /** Set with the option `discovery`. */
   readonly balancer?: Balancer
+  /** Whether `connect` finds another node when one fails, so that a transaction may be retried. */
+  readonly failsOver?: boolean
+  /** Whether the node can hang or vanish without closing its connections, and another may take over. */
+  readonly mayFallSilent?: boolean
   /** Set for an embedded database. */
   readonly fork?: () => Promise<Client>
+  readonly serve?: (options: ListenOptions) => Promise<Listening>
+  /** Off in a simulation, which reports any call that cannot end. */
+  readonly findsSelfDeadlocks?: boolean
 }
 
 export class SessionClient extends Statements implements Client {
@@ -59,10 +75,16 @@ export class SessionClient extends Statements implements Client {
   readonly #ownsPool: boolean
   readonly #session: LogicalSession
   readonly #subscriptions = new Set<{ close(): Promise<void> }>()
+  /** By their role and settings. */
+  readonly #liveSessions = new Map<string, LiveSession>()
   #closing: Promise<void> | undefined
 
   constructor(options: SessionClientOptions, sharedPool?: Pool) {
-    super(options.balancer !== undefined)
+    const { io, connect, maxSessions } = options
+    super(
+      options.failsOver === true,
+      options.findsSelfDeadlocks ? new SelfDeadlocks(io, connect, maxSessions) : undefined,
+    )
     this.#options = options
     this.#ownsPool = sharedPool === undefined
     this.#pool = sharedPool ?? new Pool(options.connect, options.maxSessions, options.balancer)
@@ -75,7 +97,8 @@ export class SessionClient extends Statements implements Client {
   }
 
   protected override lend(text: string, values: readonly unknown[]): Promise<Lease> {
-    return this.#session.lend(text, values)
+    const lease = this.#session.lend(text, values)
+    return this.selfDeadlocks?.session(lease, (late) => late.release()) ?? lease
   }
 
   protected override lendAgain(channel: Channel): Promise<Lease> {
@@ -95,7 +118,8 @@ export class SessionClient extends Statements implements Client {
         hint: 'Run COMMIT or ROLLBACK first, or raise maxSessions.',
       })
     }
-    const channel = await this.#session.checkOut()
+    const checkingOut = this.#session.checkOut()
+    const channel = await (this.selfDeadlocks?.session(checkingOut, (late) => this.#pool.release(late)) ?? checkingOut)
     try {
       const begin = beginStatement(options)
       await useConsistency(channel, begin, undefined)
@@ -105,12 +129,12 @@ export class SessionClient extends Statements implements Client {
       this.#pool.release(channel)
       throw error
     }
-    return new ChannelTransaction(channel, this.#session, this.reportsUnknownOutcome)
+    return new ChannelTransaction(channel, this.#session, this.reportsUnknownOutcome, this.selfDeadlocks)
   }
 
   async transaction<T>(body: (tx: Transaction) => Promise<T>, options: RetryOptions = {}): Promise<T> {
     warnOfOptions(options, [...beginOptions, 'retries', 'signal'], 'transaction')
-    const failsOver = this.#options.balancer !== undefined
+    const failsOver = this.#options.failsOver === true
     const retries = options.retries ?? (failsOver ? failoverRetries : defaultRetries)
     const { io } = this.#options
     const backoff = new Backoff(firstPauseMs, longestPauseMs, fullJitter(io.random))
@@ -123,7 +147,7 @@ export class SessionClient extends Statements implements Client {
       let tx: ChannelTransaction | undefined
       try {
         tx = await this.#begin(options)
-        const result = await body(tx)
+        const result = await tx.run(body)
         if (tx.open) await tx.commit()
         return result
       } catch (error) {
@@ -136,7 +160,24 @@ export class SessionClient extends Statements implements Client {
     }
   }
 
-  async listen(channel: string): Promise<Subscription> {
+  listen(channel: string): Promise<Subscription>
+  listen(options?: ListenOptions): Promise<Listening>
+  async listen(...args: [(string | ListenOptions)?]): Promise<Subscription | Listening> {
+    const [target] = args
+    if (typeof target === 'string') return this.#subscribe(target)
+    // A channel name that is undefined by mistake must not open a port.
+    if (args.length > 0 && target === undefined)
+      throw new DbError(
+        'invalid_parameter_value',
+        'listen() takes a channel name, options or no argument, not undefined',
+      )
+    if (this.#options.serve !== undefined) return this.#options.serve(target ?? {})
+    throw new DbError('feature_not_supported', 'only an embedded database can listen on a port', {
+      hint: 'A server already has its ports. For notifications, pass a channel name.',
+    })
+  }
+
+  async #subscribe(channel: string): Promise<Subscription> {
     const subscription = await ChannelSubscription.open(await this.#options.connect(), channel, (over) =>
       this.#subscriptions.delete(over),
     )
@@ -161,14 +202,48 @@ export class SessionClient extends Statements implements Client {
 
   changes<Row = AnyRow>(table: string, options: ChangeOptions = {}): ChangeStream<Row> {
     warnOfOptions(options, ['after', 'slot', 'signal'], 'changes')
-    const connect = async (): Promise<Channel> => {
-      if (this.#closing !== undefined) throw new DbError('connection_does_not_exist', 'the client is closed')
-      return this.#session.configure(await this.#options.connect())
-    }
+    const connect = (): Promise<Channel> => this.#connectWith(this.#session.settings)
     const ended = (): void => void this.#subscriptions.delete(stream)
     const stream = new ChannelChangeStream<Row>({ io: this.#options.io, client: this, connect, ended }, table, options)
     this.#subscriptions.add(stream)
     return stream
+  }
+
+  live<Row = AnyRow>(text: string, values: readonly unknown[] = [], options: LiveOptions = {}): LiveQuery<Row> {
+    checkText(text)
+    if (!Array.isArray(values)) throw new DbError('invalid_parameter_value', 'the parameters must be an array')
+    checkOptions(options, ['signal'], 'live')
+    const { settings, key } = this.#session.settings.snapshot()
+    let session: LiveSession | undefined
+    const start = (): void => {
+      if (this.#closing !== undefined) return results.fail(closed())
+      session = this.#liveSessions.get(key)
+      if (session?.isOpen) return session.add(request)
+      const { io, mayFallSilent = false } = this.#options
+      const opened = (session = new LiveSession(io, () => this.#connectWith(settings), mayFallSilent, request))
+      this.#liveSessions.set(key, opened)
+      this.#subscriptions.add(opened)
+      void opened.ended.then(() => {
+        this.#subscriptions.delete(opened)
+        if (this.#liveSessions.get(key) === opened) this.#liveSessions.delete(key)
+      })
+    }
+    const results = new LiveResults<Row>({ start, stop: async () => session?.remove(request) }, options.signal)
+    const request: LiveRequest = { text, values: [...values], results }
+    return results
+  }
+
+  /** Opens a session outside the pool. */
+  async #connectWith(settings: SessionSettings): Promise<Channel> {
+    if (this.#closing !== undefined) throw closed()
+    const channel = await this.#options.connect()
+    try {
+      if (!settings.areAppliedTo(channel)) await settings.applyTo(channel)
+      return channel
+    } catch (error) {
+      await channel.close()
+      throw error
+    }
   }
 
   close(): Promise<void> {
@@ -195,5 +270,6 @@ function isOutage(error: unknown, readOnly: boolean): boolean {
 }
 
 function isRepeatable(error: unknown): boolean {
+  if (error instanceof SelfDeadlock) return false
   return error instanceof DbError && (error.code === 'serialization_failure' || error.code === 'deadlock_detected')
 }

@@ -62,6 +62,13 @@ export class SessionSettings {
     this.#values = merged
   }
 
+  /** Returns the present settings, which later changes leave alone, and a text that is equal for equal settings. */
+  snapshot(): { readonly settings: SessionSettings; readonly key: string } {
+    const settings = new SessionSettings()
+    settings.#values = this.#values
+    return { settings, key: JSON.stringify([...this.#values].sort()) }
+  }
+
   areAppliedTo(channel: Channel): boolean {
     return (applied.get(channel) ?? defaults) === this.#values
   }

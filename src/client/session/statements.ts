@@ -6,6 +6,7 @@
  */
 
 import { DbError } from '../../base/index.ts'
+import { withCallerStack } from '../caller-stack.ts'
 import type {
   AnyRow,
   BulkInsertOptions,
@@ -17,7 +18,7 @@ import type {
 } from '../client.ts'
 import type { Channel, ChannelCursor, StatementResult } from '../connection/channel.ts'
 import { Collection } from '../models/collection.ts'
-import type { CollectionOptions, Document } from '../models/collection-types.ts'
+import type { CollectionOptions } from '../models/collection-types.ts'
 import { GeoCollection } from '../models/geo-collection.ts'
 import { Graph } from '../models/graph.ts'
 import { KeyValue, type KeyValueOptions } from '../models/key-value.ts'
@@ -28,6 +29,7 @@ import { commandOf, rowCountOf } from '../values/rows.ts'
 import { renderTemplate } from '../values/sql-template.ts'
 import { copyRows, namesOf } from './bulk-insert.ts'
 import { checkConsistency, useConsistency } from './consistency.ts'
+import type { SelfDeadlocks } from './self-deadlock.ts'
 import { endsBlock } from './statement-traits.ts'
 
 const defaultBatchRows = 1000
@@ -39,7 +41,7 @@ function resultOf(result: StatementResult): QueryResult<any> {
 }
 
 /** ORMs that take the client for node-postgres pass a configuration object, and would misread the result. */
-function checkText(text: unknown): void {
+export function checkText(text: unknown): void {
   if (typeof text === 'string') return
   throw new DbError('invalid_parameter_value', `the statement must be a string, not ${typeof text}`, {
     hint: "For an ORM or a query object of node-postgres, use createPool(db) from 'latticedb/pg'.",
@@ -72,9 +74,11 @@ export interface Lease {
 
 export abstract class Statements implements Queryable {
   protected readonly reportsUnknownOutcome: boolean
+  protected readonly selfDeadlocks: SelfDeadlocks | undefined
 
   /** @param reportsUnknownOutcome whether a lost connection that may have committed is statement_completion_unknown */
-  constructor(reportsUnknownOutcome: boolean) {
+  constructor(reportsUnknownOutcome: boolean, selfDeadlocks: SelfDeadlocks | undefined) {
+    this.selfDeadlocks = selfDeadlocks
     this.reportsUnknownOutcome = reportsUnknownOutcome
   }
 
@@ -104,14 +108,24 @@ export abstract class Statements implements Queryable {
   ): Promise<T> {
     checkText(text)
     checkConsistency(consistency)
-    const lease = await this.lend(text, values)
+    let lease: Lease | undefined
     try {
-      const changing = useConsistency(lease.channel, text, consistency)
+      const { channel } = (lease = await this.lend(text, values))
+      const changing = useConsistency(channel, text, consistency)
       if (changing !== undefined) await changing
-      return await withSignal(lease.channel, signal, () => this.sending(lease.channel, text, () => body(lease.channel)))
+      return await this.#watched(
+        channel,
+        withSignal(channel, signal, () => this.sending(channel, text, () => body(channel))),
+      )
+    } catch (error) {
+      throw withCallerStack(error)
     } finally {
-      await lease.release()
+      await lease?.release()
     }
+  }
+
+  #watched<T>(channel: Channel, work: Promise<T>): Promise<T> {
+    return this.selfDeadlocks?.statement(channel, work) ?? work
   }
 
   async query<Row = AnyRow>(
@@ -167,7 +181,10 @@ export abstract class Statements implements Queryable {
         for (;;) {
           lease ??= await this.lendAgain(channel)
           await useConsistency(channel, '', consistency)
-          const batch = await withSignal(channel, signal, () => cursor.next(count))
+          const batch = await this.#watched(
+            channel,
+            withSignal(channel, signal, () => cursor.next(count)),
+          )
           if (batch.length === 0) return
           if (cursor.detached) {
             await lease.release()
@@ -180,6 +197,8 @@ export abstract class Statements implements Queryable {
         lease ??= await this.lendAgain(channel).catch(() => undefined)
         if (lease !== undefined) await cursor.close()
       }
+    } catch (error) {
+      throw withCallerStack(error)
     } finally {
       await lease?.release()
     }
@@ -194,7 +213,7 @@ export abstract class Statements implements Queryable {
     return this.#with('', [], options, (channel) => copyRows(channel, namesOf(table), rows, options))
   }
 
-  collection<T extends object = Document>(name: string, options?: CollectionOptions): Collection<T> {
+  collection(name: string, options?: CollectionOptions): Collection<any, any> {
     return new Collection(this, name, options)
   }
 

@@ -4,10 +4,12 @@
  * Not here: repeating it (session-client.ts).
  */
 import { DbError } from '../../base/index.ts'
+import { withCallerStack } from '../caller-stack.ts'
 import type { Transaction, TransactionOptions } from '../client.ts'
 import type { Channel, StatementResult } from '../connection/channel.ts'
 import { useConsistency } from './consistency.ts'
 import type { LogicalSession } from './logical-session.ts'
+import type { SelfDeadlocks } from './self-deadlock.ts'
 import { type Lease, Statements } from './statements.ts'
 import { Turns } from './turns.ts'
 
@@ -29,14 +31,24 @@ export class ChannelTransaction extends Statements implements Transaction {
   #open = true
   committed = false
 
-  constructor(channel: Channel, session: LogicalSession, reportsUnknownOutcome: boolean) {
-    super(reportsUnknownOutcome)
+  constructor(
+    channel: Channel,
+    session: LogicalSession,
+    reportsUnknownOutcome: boolean,
+    selfDeadlocks: SelfDeadlocks | undefined,
+  ) {
+    super(reportsUnknownOutcome, selfDeadlocks)
     this.#channel = channel
     this.#session = session
   }
 
   get open(): boolean {
     return this.#open
+  }
+
+  /** Runs the body of `transaction()`. */
+  run<T>(body: (tx: Transaction) => Promise<T>): Promise<T> {
+    return this.selfDeadlocks?.run(this.#channel, () => body(this)) ?? body(this)
   }
 
   protected override async lend(text: string, values: readonly unknown[]): Promise<Lease> {
@@ -76,6 +88,8 @@ export class ChannelTransaction extends Statements implements Transaction {
       const { tag } = await (statement === 'COMMIT' ? this.sending(channel, statement, send) : send())
       this.committed = tag === 'COMMIT'
       return tag
+    } catch (error) {
+      throw withCallerStack(error)
     } finally {
       release()
       await this.#session.checkIn(channel)

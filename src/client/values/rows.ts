@@ -11,13 +11,13 @@ export type RowManner = 'objects' | 'arrays' | 'text'
 
 const asText: ValueParser = (text) => text
 
-export class RowMaker {
-  readonly fields: FieldInfo[]
+export class RowMaker<Field extends Pick<FieldInfo, 'name' | 'dataTypeID'> = FieldInfo> {
+  readonly fields: Field[]
   readonly parsers: ValueParser[]
   readonly #names: string[]
   readonly #arrays: boolean
 
-  constructor(fields: FieldInfo[], manner: RowManner) {
+  constructor(fields: Field[], manner: RowManner) {
     this.fields = fields
     this.parsers = fields.map((field) => (manner === 'text' ? asText : parserOf(field.dataTypeID)))
     this.#names = fields.map((field) => field.name)

@@ -204,13 +204,18 @@ export function bytesAsText(bytes: Uint8Array): string {
   return '\\x' + Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('hex')
 }
 
+/** As `formatValue`, with bytes in hex. */
+export function formatText(value: unknown, oid: number): string | null {
+  const formatted = formatValue(value, oid)
+  if (formatted === null || typeof formatted === 'string') return formatted
+  if (!byteaTypes.has(oid)) throw invalid('binary data needs a bytea column', 'Decode it to a string first.')
+  return bytesAsText(formatted)
+}
+
 /** One value in COPY's text format. */
 export function formatCopyValue(value: unknown, oid: number): string {
-  const formatted = formatValue(value, oid)
-  if (formatted === null) return '\\N'
-  if (typeof formatted !== 'string' && !byteaTypes.has(oid))
-    throw invalid('binary data needs a bytea column', 'Decode it to a string first.')
-  const text = typeof formatted === 'string' ? formatted : bytesAsText(formatted)
+  const text = formatText(value, oid)
+  if (text === null) return '\\N'
   return /[\\\n\r\t]/.test(text) ? text.replace(/[\\\n\r\t]/g, (c) => copyEscapes[c]) : text
 }
 

@@ -4,13 +4,21 @@ import { compileValidator, type JsonSchema, type Validator } from '../../events/
 import { suspendFor } from '../../sql/execute/awaited.ts'
 import { registerCode } from '../../sql/functions/registry.ts'
 import { limited } from '../../sql/regexp/time-limit.ts'
+import type { NodeAccess } from '../../sql/session/contexts.ts'
 import { sessionOf } from '../../sql/session/session-lookup.ts'
-import { formatJsonb, type Jsonb, JsonObject, jsonNull } from '../../sql/types/json/jsonb.ts'
+import { microsTo2000 } from '../../sql/session/type-context.ts'
+import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
+import { formatJsonb, type Jsonb, jsonNull } from '../../sql/types/json/jsonb.ts'
 import type { TypeContext, Value } from '../../sql/types/type.ts'
+import { compileExpression, millisOf } from './expression.ts'
 import { compileFilter } from './filter.ts'
-import { fieldOrArray, fieldsAt, type Path, parsePath, sortKey } from './paths.ts'
+import { objectIdAt, uuidAt } from './ordered-ids.ts'
+import { entriesOf, fieldOrArray, fieldsAt, integerOf, orderedBytes, type Path, parsePath, sortKey } from './paths.ts'
 import { compileProjection } from './projection.ts'
+import { compileStage, indexKeyOf, putField, requireSize, valuesAt } from './stages.ts'
+import { numberOf, tagged } from './typed-values.ts'
 import { compileUpdate, upserted } from './update.ts'
+import { foldWords } from './words.ts'
 
 /** Registers a function of a document and an argument that each call site compiles once per value. */
 function register<A, C, E>(
@@ -28,11 +36,30 @@ function register<A, C, E>(
   })
 }
 
-/** The B-tree key of all documents that have an array on the path. */
-const arrayMarker: Jsonb = []
-
 function elementsAt(document: Jsonb, path: Path): Jsonb[] {
   return fieldsAt(document, path).flatMap((field = jsonNull) => field)
+}
+
+/** Compiles `{ path, seconds, text, filter }` of a TTL index to a document's expiry, which is NULL without a date. */
+function compileExpiry(spec: Jsonb): (document: Jsonb) => Value {
+  const options = new Map(entriesOf(spec, 'an expiry'))
+  const [path, seconds] = [
+    parsePath(String(options.get('path'))),
+    integerOf(options.get('seconds') ?? jsonNull, 'seconds'),
+  ]
+  const applies = compileFilter(options.get('filter') ?? jsonNull)
+  return (document) => {
+    const dates = elementsAt(document, path).flatMap((item) => millisOf(item, options.get('text') === true) ?? [])
+    if (dates.length === 0 || !applies(document)) return null
+    const micros = (dates.reduce((a, b) => Math.min(a, b)) + seconds * 1000) * 1000 - microsTo2000
+    return Number.isSafeInteger(micros) ? micros : Math.sign(micros) * Number.POSITIVE_INFINITY
+  }
+}
+
+/** The hybrid clock never repeats, and is ahead of every commit that this node has seen. */
+function newId({ database }: NodeAccess, isObjectId: boolean): Jsonb {
+  const [micros, { random }] = [database.store.clock.next(), database.io]
+  return isObjectId ? tagged('$oid', objectIdAt(micros, random)) : uuidAt(micros, random)
 }
 
 const maxCachedSchemas = 64
@@ -96,13 +123,23 @@ export function registerDocumentFunctions(): void {
   register('update', compileUpdate, (document, update) => update(document, false))
   register('project', compileProjection, (document, project) => project(document))
   register('sort_key', parsePath, sortKey)
-  register('key', parsePath, (document, path) => {
-    const field = fieldOrArray(document, path) ?? jsonNull
-    // An object is wrapped, so that all of them lie in one bounded range.
-    return Array.isArray(field) ? arrayMarker : field instanceof JsonObject ? [field] : field
+  register('evaluate', compileExpression, (document, evaluate) => requireSize(evaluate(document)) ?? null)
+  register('stage', compileStage, (document, stage) => stage(document))
+  register('put', parsePath, (document, path, value: Jsonb) => putField(document, path, value))
+  register('values', parsePath, valuesAt)
+  register('expiry', compileExpiry, (document, expiry) => expiry(document))
+  registerCode('document_order', () => (value: Jsonb) => withEffort(() => orderedBytes(value)))
+  registerCode('document_words', () => foldWords)
+  sessionFunction('document_id', newId)
+  sessionFunction('document_require_bson', ({ database }) => {
+    database.store.versionGate.check('a collection with BSON values')
+    return true
   })
+  register('key', parsePath, (document, path) => indexKeyOf(fieldOrArray(document, path) ?? jsonNull))
   register('elements', parsePath, (document, path) =>
-    Array.isArray(fieldOrArray(document, path)) ? elementsAt(document, path) : null,
+    Array.isArray(fieldOrArray(document, path))
+      ? elementsAt(document, path).map((item) => numberOf(item) ?? item)
+      : null,
   )
   register('single', parsePath, (document, path) => {
     if (!Array.isArray(fieldOrArray(document, path))) return true

@@ -2,16 +2,9 @@
 
 import { charge } from '../../base/index.ts'
 import { compileRegexp } from '../../sql/regexp/regexp-match.ts'
-import {
-  isContainer,
-  type Jsonb,
-  JsonObject,
-  jsonbKey,
-  jsonNull,
-  kindOf,
-  objectOf,
-} from '../../sql/types/json/jsonb.ts'
-import { Numeric, toFloat } from '../../sql/types/number/numeric.ts'
+import { compareJsonb, type Jsonb, JsonObject, jsonNull, objectOf } from '../../sql/types/json/jsonb.ts'
+import { toInteger, truncate } from '../../sql/types/number/numeric.ts'
+import { compileExpression, isTruthy } from './expression.ts'
 import {
   compareValues,
   entriesOf,
@@ -24,7 +17,18 @@ import {
   parsePath,
   someField,
   unsupported,
+  valueKey,
 } from './paths.ts'
+import {
+  isDocument,
+  isNested,
+  isoDate,
+  isPlainDate,
+  numberOf,
+  tagOf,
+  valueKind,
+  withPlainDate,
+} from './typed-values.ts'
 
 export type Predicate = (value: Jsonb) => boolean
 
@@ -69,27 +73,34 @@ function some(tests: readonly Predicate[]): Predicate {
 }
 
 export function isOperatorObject(value: Jsonb): value is JsonObject {
-  return value instanceof JsonObject && value.keys.some((key) => key.startsWith('$'))
+  return isDocument(value) && value.keys.some((key) => key.startsWith('$'))
 }
 
 type Operator = (operand: Jsonb, subject: Subject, siblings: JsonObject) => Predicate
 
-/** Values of different types do not compare. A missing field counts as null. */
+/** A missing field counts as null. Beside a date's text, a date of mongoexport also counts as such a text. */
+function fieldTest(operands: readonly Jsonb[], test: Predicate): FieldTest {
+  if (!operands.some(isPlainDate)) return (value = jsonNull) => test(value)
+  return (value = jsonNull) => test(value) || (value instanceof JsonObject && test(withPlainDate(value)))
+}
+
+/** Values of different types do not compare. */
 function comparison(accepts: (order: number) => boolean): Operator {
   return (operand, subject) => {
-    const kind = kindOf(operand)
-    return subject.fieldOrElement(
-      (value = jsonNull) => kindOf(value) === kind && accepts(compareValues(value, operand)),
-    )
+    const kind = valueKind(operand)
+    // Only beside another date does the text of a far date leave its place among the strings.
+    const compare = typeof operand === 'string' && !isoDate.test(operand) ? compareJsonb : compareValues
+    const test = (value: Jsonb): boolean => valueKind(value) === kind && accepts(compare(value, operand))
+    return subject.fieldOrElement(fieldTest([operand], test))
   }
 }
 
 function oneOf(operands: readonly Jsonb[], subject: Subject): Predicate {
   if (operands.length > 16) {
-    const keys = new Set(operands.map(jsonbKey))
-    return subject.fieldOrElement((value = jsonNull) => keys.has(jsonbKey(value)))
+    const keys = new Set(operands.map(valueKey))
+    return subject.fieldOrElement(fieldTest(operands, (value) => keys.has(valueKey(value))))
   }
-  return subject.fieldOrElement((value = jsonNull) => operands.some((operand) => equalValues(value, operand)))
+  return subject.fieldOrElement(fieldTest(operands, (value) => operands.some((operand) => equalValues(value, operand))))
 }
 
 function valuesOf(operand: Jsonb, operator: string): Jsonb[] {
@@ -99,7 +110,19 @@ function valuesOf(operand: Jsonb, operator: string): Jsonb[] {
   return values
 }
 
-const typeNames = ['null', 'number', 'string', 'object', 'array', 'bool']
+const typeNames = [
+  'null',
+  'number',
+  'string',
+  'object',
+  'array',
+  'bool',
+  'date',
+  'objectId',
+  'binData',
+  'long',
+  'decimal',
+]
 
 function regex(pattern: Jsonb, subject: Subject, siblings: JsonObject): Predicate {
   const options = siblings.get('$options') ?? ''
@@ -140,16 +163,20 @@ const operators: Readonly<Record<string, Operator>> = {
     const kinds = (Array.isArray(operand) ? operand : [operand]).map((name) => {
       if (typeof name !== 'string') throw invalid('$type needs a type name', `Use ${typeNames.join(', ')}.`)
       if (!typeNames.includes(name)) throw unsupported('$type', name, typeNames)
-      return name === 'bool' ? 'boolean' : name
+      return { bool: 'boolean', long: '$numberLong', decimal: '$numberDecimal' }[name] ?? name
     })
-    return subject.fieldOrElement((value) => value !== undefined && kinds.includes(kindOf(value)))
+    return subject.fieldOrElement(
+      (value) => value !== undefined && kinds.some((kind) => kind === valueKind(value) || kind === tagOf(value)),
+    )
   },
   $mod(operand, subject) {
     const [divisor, remainder, extra] = listOf(operand, '$mod').map((item) => integerOf(item, '$mod'))
     if (!divisor || remainder === undefined || extra !== undefined)
       throw invalid('$mod needs [divisor, remainder], with a divisor other than 0')
     return subject.fieldOrElement(
-      (value) => value instanceof Numeric && Math.trunc(toFloat(value)) % divisor === remainder,
+      (value) =>
+        numberOf(value) !== undefined &&
+        BigInt(toInteger(truncate(numberOf(value)!, 0))) % BigInt(divisor) === BigInt(remainder),
     )
   },
   $regex: regex,
@@ -176,14 +203,14 @@ const logical: Readonly<Record<string, (tests: readonly Predicate[]) => Predicat
 
 export function flagOf(value: Field, what: string): boolean {
   if (typeof value === 'boolean') return value
-  if (value instanceof Numeric) return toFloat(value) !== 0
+  if (numberOf(value) !== undefined) return isTruthy(value)
   throw invalid(`${what} needs true, false, 1 or 0`)
 }
 
 /** A nested array counts as an object whose keys are its indexes. */
 function elementFilter(filter: Jsonb): Predicate {
   const test = compileFilter(filter)
-  return (item) => isContainer(item) && test(Array.isArray(item) ? objectOf(Object.keys(item), item) : item)
+  return (item) => isNested(item) && test(Array.isArray(item) ? objectOf(Object.keys(item), item) : item)
 }
 
 function isCondition(value: Jsonb): boolean {
@@ -200,12 +227,18 @@ function condition(operand: Jsonb, subject: Subject): Predicate {
   )
 }
 
+function expressionTest(operand: Jsonb): Predicate {
+  const expression = compileExpression(operand)
+  return (document) => isTruthy(expression(document))
+}
+
 /** Throws for an unknown operator or a malformed operand. */
 export function compileFilter(filter: Jsonb): Predicate {
   return every(
     entriesOf(filter, 'a filter').map(([key, operand]) => {
       if (!key.startsWith('$')) return condition(operand, pathSubject(key))
-      if (!Object.hasOwn(logical, key)) throw unsupported('filter operator', key, Object.keys(logical))
+      if (key === '$expr') return expressionTest(operand)
+      if (!Object.hasOwn(logical, key)) throw unsupported('filter operator', key, [...Object.keys(logical), '$expr'])
       const filters = listOf(operand, key)
       if (filters.length === 0) throw invalid(`${key} needs at least one filter`)
       return logical[key](filters.map(compileFilter))
@@ -215,8 +248,8 @@ export function compileFilter(filter: Jsonb): Predicate {
 
 /** Compiles the operand of `$pull`: a value, a condition on the element, or a filter on its fields. */
 export function compilePull(operand: Jsonb): Predicate {
-  if (!(operand instanceof JsonObject)) return (item) => equalValues(item, operand)
-  if (!isCondition(operand)) return every([(item) => item instanceof JsonObject, compileFilter(operand)])
+  if (!isDocument(operand)) return (item) => equalValues(item, operand)
+  if (!isCondition(operand)) return every([isDocument, compileFilter(operand)])
   const test = condition(operand, pathSubject('item'))
   return (item) => test(new JsonObject(['item'], [item]))
 }

@@ -5,14 +5,12 @@ import {
   compareJsonb,
   encodeJsonbKey,
   formatJsonb,
-  isContainer,
   type Jsonb,
-  type JsonKind,
   JsonObject,
   jsonNull,
-  kindOf,
 } from '../../sql/types/json/jsonb.ts'
-import { Numeric, toFloat } from '../../sql/types/number/numeric.ts'
+import { toFloat } from '../../sql/types/number/numeric.ts'
+import { isDocument, isNested, numberOf, payloadOf, sortableText, type ValueKind, valueKind } from './typed-values.ts'
 
 export type Path = readonly string[]
 /** Undefined stands for a missing field. */
@@ -48,17 +46,18 @@ export function requireDisjoint(paths: readonly string[]): void {
 }
 
 export function entriesOf(value: Jsonb, what: string): [string, Jsonb][] {
-  if (!(value instanceof JsonObject)) throw invalid(`${what} must be an object, not ${kindOf(value)}`)
+  if (!isDocument(value)) throw invalid(`${what} must be an object, not ${valueKind(value)}`)
   return value.keys.map((key, i) => [key, value.values[i]])
 }
 
 export function listOf(value: Jsonb, operator: string): Jsonb[] {
-  if (!Array.isArray(value)) throw invalid(`${operator} needs an array, not ${kindOf(value)}`)
+  if (!Array.isArray(value)) throw invalid(`${operator} needs an array, not ${valueKind(value)}`)
   return value
 }
 
 export function integerOf(value: Jsonb, operator: string): number {
-  const number = value instanceof Numeric ? toFloat(value) : Number.NaN
+  const numeric = numberOf(value)
+  const number = numeric === undefined ? Number.NaN : toFloat(numeric)
   if (!Number.isInteger(number)) throw invalid(`${operator} needs an integer, not ${formatJsonb(value)}`)
   return number
 }
@@ -77,10 +76,10 @@ export function someField(value: Field, path: Path, test: FieldTest, at = 0): bo
   if (at === path.length) return test(value)
   if (value instanceof JsonObject) return someField(value.get(path[at]), path, test, at + 1)
   if (!Array.isArray(value)) return test(undefined)
-  for (const item of value) if (item instanceof JsonObject && someField(item, path, test, at)) return true
+  for (const item of value) if (isDocument(item) && someField(item, path, test, at)) return true
   const item: Field = value[arrayIndex(path[at])]
   if (item === undefined) return false
-  return at + 1 === path.length ? test(item, true) : isContainer(item) && someField(item, path, test, at + 1)
+  return at + 1 === path.length ? test(item, true) : isNested(item) && someField(item, path, test, at + 1)
 }
 
 /** The fields that a path reaches. */
@@ -101,33 +100,56 @@ export function fieldOrArray(document: Jsonb, path: Path): Field {
   return value
 }
 
-const ranks: Record<JsonKind, number> = { null: 1, number: 2, string: 3, object: 4, array: 5, boolean: 6 }
+const ranks: Record<ValueKind, number> = {
+  null: 1,
+  number: 2,
+  string: 3,
+  object: 4,
+  array: 5,
+  binData: 6,
+  objectId: 7,
+  boolean: 8,
+  date: 9,
+}
 
 function writeOrdered(value: Jsonb, out: ByteWriter, name?: string): void {
   charge(4)
-  out.u8(ranks[kindOf(value)])
+  const kind = valueKind(value)
+  out.u8(ranks[kind])
   if (name !== undefined) encodeJsonbKey(name, out)
   if (Array.isArray(value)) for (const item of value) writeOrdered(item, out)
-  else if (value instanceof JsonObject)
+  else if (isDocument(value))
     for (let i = 0; i < value.keys.length; i++) writeOrdered(value.values[i], out, value.keys[i])
-  else encodeJsonbKey(value, out)
-  if (isContainer(value)) out.u8(0)
+  else if (kind === 'binData') {
+    const bytes = Buffer.from(payloadOf(value) as string, 'base64')
+    out.u32(bytes.length)
+    out.raw(bytes)
+  } else encodeJsonbKey(typeof value === 'string' ? sortableText(value) : payloadOf(value), out)
+  if (isNested(value)) out.u8(0)
 }
 
-function orderedBytes(value: Jsonb): Uint8Array {
+/** Bytes that sort as the values do, and are equal for equal values. */
+export function orderedBytes(value: Jsonb): Uint8Array {
   const out = new ByteWriter(32)
   writeOrdered(value, out)
   return out.copy()
 }
 
 export function compareValues(a: Jsonb, b: Jsonb): number {
-  const byKind = ranks[kindOf(a)] - ranks[kindOf(b)]
-  if (byKind !== 0) return byKind
-  return isContainer(a) ? Buffer.compare(orderedBytes(a), orderedBytes(b)) : compareJsonb(a, b)
+  const [kind, other] = [valueKind(a), valueKind(b)]
+  if (kind !== other) return ranks[kind] - ranks[other]
+  if (kind === 'string') return compareJsonb(sortableText(a as string), sortableText(b as string))
+  if (isNested(a) || kind === 'binData') return Buffer.compare(orderedBytes(a), orderedBytes(b))
+  return compareJsonb(payloadOf(a), payloadOf(b))
 }
 
 export function equalValues(a: Jsonb, b: Jsonb): boolean {
-  return compareJsonb(a, b) === 0
+  return typeof a === 'string' ? a === b : compareValues(a, b) === 0
+}
+
+/** The same text for equal values. */
+export function valueKey(value: Jsonb): string {
+  return Buffer.from(orderedBytes(value)).toString('latin1')
 }
 
 /** Unlike a filter, a sort counts an array's other elements as missing the field. */
@@ -136,7 +158,7 @@ function sortFields(value: Field, path: Path, at: number): Field[] {
   if (value instanceof JsonObject) return sortFields(value.get(path[at]), path, at + 1)
   if (!Array.isArray(value)) return [undefined]
   if (arrayIndex(path[at]) >= 0) return fieldsAt(value, path.slice(at))
-  return value.flatMap((item) => (item instanceof JsonObject ? sortFields(item, path, at) : [undefined]))
+  return value.flatMap((item) => (isDocument(item) ? sortFields(item, path, at) : [undefined]))
 }
 
 /** An array sorts by its least element, or its greatest if descending. An empty one sorts before null. */

@@ -1,21 +1,22 @@
 /** Compiles MongoDB's projections, which either include or exclude paths. */
-import { isContainer, type Jsonb, JsonObject } from '../../sql/types/json/jsonb.ts'
+import { type Jsonb, JsonObject } from '../../sql/types/json/jsonb.ts'
 import { flagOf, isOperatorObject } from './filter.ts'
 import { entriesOf, invalid, parsePath, requireDisjoint, unsupported } from './paths.ts'
+import { isDocument, isNested } from './typed-values.ts'
 
 /** A trie of field names. A path ends at an empty one. */
 type Fields = Map<string, Fields>
 
 function project(value: Jsonb, fields: Fields, includes: boolean): Jsonb {
   if (Array.isArray(value))
-    return value.filter((item) => !includes || isContainer(item)).map((item) => project(item, fields, includes))
-  if (!(value instanceof JsonObject)) return value
+    return value.filter((item) => !includes || isNested(item)).map((item) => project(item, fields, includes))
+  if (!isDocument(value)) return value
   const keys: string[] = []
   const values: Jsonb[] = []
   value.keys.forEach((key, i) => {
     const [inner, field] = [fields.get(key), value.values[i]]
     const descends = inner !== undefined && inner.size > 0
-    if (descends ? includes && !isContainer(field) : includes === (inner === undefined)) return
+    if (descends ? includes && !isNested(field) : includes === (inner === undefined)) return
     keys.push(key)
     values.push(descends ? project(field, inner, includes) : field)
   })

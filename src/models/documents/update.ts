@@ -1,17 +1,8 @@
 /** Compiles MongoDB's update operators to functions from document to document. */
 import { charge, DbError } from '../../base/index.ts'
-import { type Jsonb, JsonObject, jsonbKey, jsonNull, kindOf, objectOf } from '../../sql/types/json/jsonb.ts'
-import {
-  add,
-  checked,
-  compareNumeric,
-  formatNumeric,
-  multiply,
-  Numeric,
-  numericZero,
-  parseNumeric,
-  trimScale,
-} from '../../sql/types/number/numeric.ts'
+import { type Jsonb, JsonObject, jsonNull, objectOf } from '../../sql/types/json/jsonb.ts'
+import { add, multiply, type Numeric, numericZero } from '../../sql/types/number/numeric.ts'
+import { typedResult } from './arithmetic.ts'
 import { compilePull, equalitiesOf, isOperatorObject, type Predicate } from './filter.ts'
 import {
   arrayIndex,
@@ -27,7 +18,9 @@ import {
   parsePath,
   requireDisjoint,
   unsupported,
+  valueKey,
 } from './paths.ts'
+import { isDocument, numberOf, valueKind } from './typed-values.ts'
 
 /** Returns a field's new value, or undefined to remove the field. */
 type Change = (old: Field) => Field
@@ -49,14 +42,14 @@ function changeAt(value: Field, path: Path, change: Change, at = 0): Field {
   const next = changeAt(old, path, change, at + 1)
   if (next === old) return value
   if (value === undefined) return new JsonObject([part], [next!])
-  if (value instanceof JsonObject) {
+  if (isDocument(value)) {
     charge(4 * value.keys.length)
     if (next !== undefined) return objectOf([...value.keys, part], [...value.values, next])
     const position = value.indexOf(part)
     return new JsonObject(value.keys.toSpliced(position, 1), value.values.toSpliced(position, 1))
   }
   if (!Array.isArray(value) || index < 0)
-    throw mismatch(`cannot create "${path.join('.')}": "${path.slice(0, at).join('.')}" has type ${kindOf(value)}`)
+    throw mismatch(`cannot create "${path.join('.')}": "${path.slice(0, at).join('.')}" has type ${valueKind(value)}`)
   if (index > value.length + maxPadding)
     throw new DbError('program_limit_exceeded', `"${path.join('.')}" would pad an array by over ${maxPadding} elements`)
   // Padding stays in the result, so it is charged by its bytes.
@@ -75,31 +68,21 @@ function requireViable(document: Jsonb, path: Path): Jsonb {
 
 type Operator = (operand: Jsonb, path: string, name: string) => Change
 
-function nearestDouble(value: Numeric): Numeric | undefined {
-  const double = Number(formatNumeric(value))
-  return Number.isFinite(double) ? parseNumeric(String(double)) : undefined
-}
-
-const isDouble = (value: Numeric): boolean => compareNumeric(nearestDouble(value) ?? numericZero, value) === 0
-
 function arithmetic(compute: (a: Numeric, b: Numeric) => Numeric): Operator {
   return (operand, path, name) => {
-    if (!(operand instanceof Numeric)) throw invalid(`${name} of "${path}" needs a number, not ${kindOf(operand)}`)
+    const by = numberOf(operand)
+    if (by === undefined) throw invalid(`${name} of "${path}" needs a number, not ${valueKind(operand)}`)
     return (old = numericZero) => {
-      if (old instanceof Numeric) {
-        const result = checked(compute(old, operand))
-        // Clients read a fraction as a double, and must be able to find it by that value.
-        const isRounded = trimScale(result).scale > 0 && isDouble(old) && isDouble(operand)
-        return (isRounded && nearestDouble(result)) || result
-      }
-      throw mismatch(`cannot apply ${name} to "${path}", which has type ${kindOf(old)}`)
+      const number = numberOf(old)
+      if (number !== undefined) return typedResult(compute(number, by), [old, operand])
+      throw mismatch(`cannot apply ${name} to "${path}", which has type ${valueKind(old)}`)
     }
   }
 }
 
 function arrayAt(old: Jsonb, path: string, name: string): Jsonb[] {
   if (Array.isArray(old)) return old
-  throw mismatch(`cannot apply ${name} to "${path}", which has type ${kindOf(old)}`)
+  throw mismatch(`cannot apply ${name} to "${path}", which has type ${valueKind(old)}`)
 }
 
 function removing(test: Predicate, path: string, name: string): Change {
@@ -136,8 +119,8 @@ const operators: Readonly<Record<string, Operator>> = {
     const [items] = additions(operand, name, [])
     return (old = []) => {
       const array = arrayAt(old, path, name)
-      const seen = new Set(array.map(jsonbKey))
-      return array.concat(items.filter((item) => seen.size < seen.add(jsonbKey(item)).size))
+      const seen = new Set(array.map(valueKey))
+      return array.concat(items.filter((item) => seen.size < seen.add(valueKey(item)).size))
     }
   },
   $pop(operand, path, name) {
@@ -147,8 +130,8 @@ const operators: Readonly<Record<string, Operator>> = {
   },
   $pull: (operand, path, name) => removing(compilePull(operand), path, name),
   $pullAll(operand, path, name) {
-    const keys = new Set(listOf(operand, name).map(jsonbKey))
-    return removing((item) => keys.has(jsonbKey(item)), path, name)
+    const keys = new Set(listOf(operand, name).map(valueKey))
+    return removing((item) => keys.has(valueKey(item)), path, name)
   },
 }
 

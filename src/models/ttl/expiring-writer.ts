@@ -1,6 +1,8 @@
 /** The writer of a table with a TTL. It deletes an expired row that holds a unique key which another row needs. */
+
 import { ROW, sameBytes } from '../../base/index.ts'
 import { type Execution, patiently } from '../../sql/execute/execution.ts'
+import { readFoundRow } from '../../sql/execute/large-values.ts'
 import { latest, lock } from '../../sql/execute/modify/row-locks.ts'
 import {
   type ConflictingRow,
@@ -22,15 +24,17 @@ export class ExpiringWriter extends RowWriter {
   readonly column: number
 
   constructor(options: WriterOptions) {
-    super(options)
+    super(options, 2)
     this.column = expiryColumn(options.access.descriptor)!.number
   }
 
   /** The caller has locked the row. Returns it if its newest version is expired. */
   *expiredRow(x: Execution, key: Uint8Array): Writing<Value[] | undefined> {
     if ((yield* latest(x, key)) !== ROW) return undefined
-    const row = this.options.access.readRow(x.tx.found)
-    return isExpired(x, row[this.column - 1]) ? row : undefined
+    const { access } = this.options
+    const { slab, valueStart } = x.tx.found
+    if (!isExpired(x, access.read(this.column, slab.bytes, slab.view, valueStart))) return undefined
+    return yield* readFoundRow(x.tx, x, access, key)
   }
 
   override *findConflict(

@@ -9,7 +9,7 @@ import type { Execution } from '../../sql/execute/execution.ts'
 import { lock } from '../../sql/execute/modify/row-locks.ts'
 import { forEachPrefetched } from '../../sql/execute/prefetch.ts'
 import { isDry } from '../../sql/execute/speculation.ts'
-import { storageSpan } from '../../sql/execute/tables.ts'
+import { rowSpan, storageSpan } from '../../sql/execute/tables.ts'
 import { jobTransaction, type Steps } from '../../sql/jobs/job-session.ts'
 import type { DdlContext } from '../../sql/session/contexts.ts'
 import { Turns } from '../../sql/session/database/background.ts'
@@ -48,7 +48,7 @@ function* scan(
   start: Uint8Array | undefined,
 ): Steps<[Uint8Array[], Uint8Array?]> {
   const { access } = writer.options
-  const span = storageSpan(access.descriptor.storage)
+  const span = rowSpan(access.descriptor)
   const cursor = x.tx.cursor({ start: start ?? span.start, end: span.end }, false)
   const expired: Uint8Array[] = []
   try {

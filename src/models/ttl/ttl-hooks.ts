@@ -23,14 +23,17 @@ function checkReferenced(table: RelationDescriptor): void {
   if (hasRowTtl(table)) refuseWithTtl(table, 'a foreign key that references it')
 }
 
+const isInfinite = (table: RelationDescriptor): boolean => optionOf(table, 'ttl')!.toLowerCase() === 'infinity'
+
 function check(table: RelationDescriptor, needsColumn: boolean): void {
   if (!hasRowTtl(table)) return
   const feature = conflictingFeature(table)
   if (feature !== undefined) refuseWithTtl(table, feature)
   const column = expiryColumn(table)
-  if (column === undefined ? needsColumn : column.type !== timestamptzOid || column.generated !== undefined)
+  const needsDefault = column?.generated !== undefined && !isInfinite(table)
+  if (column === undefined ? needsColumn : column.type !== timestamptzOid || needsDefault)
     throw new DbError('invalid_table_definition', `the ttl of "${table.name}" needs the column ${expiryColumnName}`, {
-      hint: 'It must be a timestamptz that is not generated. Run ALTER TABLE … RESET (ttl) before changing it.',
+      hint: "It must be a timestamptz, generated only with ttl = 'infinity'. Run ALTER TABLE … RESET (ttl) before changing it.",
     })
 }
 
@@ -38,8 +41,8 @@ function* applyTtl(session: DdlContext, table: RelationDescriptor): Writing {
   if (!hasRowTtl(table)) return
   check(table, false)
   if (isReferenced(session.catalog, table)) checkReferenced(table)
-  const isInfinite = optionOf(table, 'ttl')!.toLowerCase() === 'infinity'
-  const expiry = isInfinite
+  if (expiryColumn(table)?.generated !== undefined) return
+  const expiry = isInfinite(table)
     ? 'null'
     : `pg_catalog.statement_timestamp() operator(pg_catalog.+) interval '${ttlMicros(table, session.types)} microseconds'`
   const action =

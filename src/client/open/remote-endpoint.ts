@@ -1,0 +1,90 @@
+/**
+ * Gives node-postgres sessions that this client has opened. The client chooses the node, sets up TLS and authenticates, as
+ * for its own sessions. The driver is told that its login succeeded, and then talks to the server directly.
+ */
+import type { Duplex } from 'node:stream'
+import { asDbError, DbError } from '../../base/index.ts'
+import { ByteWriter } from '../../encoding/index.ts'
+import type { Io, Socket } from '../../io/index.ts'
+import { FrameReader } from '../../wire/index.ts'
+import { writeError } from '../../wire/pg/server-messages.ts'
+import { readFirstMessage } from '../../wire/pg/startup.ts'
+import type { RemoteAddress } from '../../wire/pg-client/connection-string.ts'
+import type { Balancer } from '../connection/balancer.ts'
+import { closed } from '../connection/pool.ts'
+import { RemoteChannel } from '../connection/remote-channel.ts'
+import { DriverStream } from './driver-stream.ts'
+import type { PgEndpoint } from './pg-endpoint.ts'
+
+export class RemoteEndpoint implements PgEndpoint {
+  readonly user: string
+  readonly database: string
+  readonly isRemote = true
+  readonly #io: Io
+  readonly #address: RemoteAddress
+  readonly #balancer: Balancer | undefined
+  readonly #streams = new Map<Duplex, RemoteChannel | undefined>()
+  #closed = false
+
+  constructor(io: Io, address: RemoteAddress, balancer: Balancer | undefined) {
+    this.user = address.user
+    this.database = address.database
+    this.#io = io
+    this.#address = address
+    this.#balancer = balancer
+  }
+
+  connect(password?: () => Promise<string | undefined>): Duplex {
+    const stream = new DriverStream(async (driver) => {
+      if (this.#closed) throw closed()
+      this.#streams.set(stream, undefined)
+      driver.onClose(() => this.#streams.delete(stream))
+      const frames = new FrameReader()
+      driver.onData((chunk) => {
+        frames.feed(chunk)
+        if (!frames.next()) return
+        driver.onData(() => {})
+        this.#relay(stream, driver, frames, password).catch((error: unknown) => {
+          const out = new ByteWriter(256)
+          writeError(out, 'FATAL', asDbError(error))
+          driver.write(out.copy())
+          driver.end()
+        })
+      })
+    })
+    return stream
+  }
+
+  released(stream: Duplex): boolean {
+    const channel = this.#streams.get(stream)
+    return channel !== undefined && this.#balancer?.completed(channel) === true
+  }
+
+  close(): void {
+    this.#closed = true
+    for (const stream of this.#streams.keys()) stream.destroy()
+  }
+
+  async #relay(
+    stream: Duplex,
+    driver: Socket,
+    frames: FrameReader,
+    password: (() => Promise<string | undefined>) | undefined,
+  ): Promise<void> {
+    const startup = readFirstMessage(frames)
+    if (startup.kind !== 'startup' || startup.replication)
+      throw new DbError('feature_not_supported', 'the pool opens only ordinary sessions')
+    const login = {
+      user: startup.user,
+      database: startup.database,
+      password: (await password?.()) ?? this.#address.password,
+      parameters: new Map([...this.#address.parameters, ...startup.parameters]),
+    }
+    await this.#balancer?.refresh().catch(() => {})
+    const channel = await (this.#balancer?.connect(login) ??
+      RemoteChannel.connect(this.#io, { ...this.#address, ...login }))
+    if (stream.destroyed) return channel.close()
+    this.#streams.set(stream, channel)
+    channel.handOver(driver)
+  }
+}

@@ -4,17 +4,22 @@
  *   tpch   \copy of TPC-H into PostgreSQL, a standalone node, a leaseholder and a non-leaseholder of three nodes. The 22
  *          queries through the non-leaseholder must then return PostgreSQL's results.
  *   heap   shuffled COPY, UPDATE and DELETE of a whole table with a 512 MiB heap, at two sizes.
+ *   subscribe  `lattice import` of a pgbench database of about 1 GB, beside a PostgreSQL subscriber.
  *
  * Any error, wrong result or lost lease fails the run.
  *
- *   node bench/run.ts load [--json] [--only tpch|heap] [--scale 0.1] [--rows 3000000] [--no-queries]
+ *   node bench/run.ts load [--json] [--only tpch|heap|subscribe] [--scale 0.1] [--rows 3000000] [--pgbench-scale 70] [--no-queries]
  */
+
 import assert from 'node:assert/strict'
-import { chmodSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { runDatabaseImport } from '../src/cli/import/database-command.ts'
 import { SimRandom } from '../src/testing/sim-random.ts'
-import { startNode, statusOf } from '../test/cluster/node-process.ts'
+import { type NodeProcess, startNode, statusOf } from '../test/cluster/node-process.ts'
 import { ProcessCluster } from '../test/cluster/process-cluster.ts'
 import { bin, postgresPort, startPostgres } from './postgres.ts'
 import { Options, Report } from './report.ts'
@@ -28,6 +33,9 @@ const report = new Report(options.has('json'))
 const scratch = mkdtempSync(join(tmpdir(), 'lattice-load-'))
 chmodSync(scratch, 0o755)
 
+/** The running standalone target. */
+let standalone: NodeProcess | undefined
+
 async function withTarget<T>(target: Target, work: (url: string) => Promise<T>): Promise<T> {
   const directory = join(scratch, target)
   await using cleanup = new AsyncDisposableStack()
@@ -38,6 +46,7 @@ async function withTarget<T>(target: Target, work: (url: string) => Promise<T>):
   }
   if (target === 'standalone') {
     const node = await startNode(directory)
+    standalone = node
     cleanup.defer(async () => void (await node.end('SIGKILL')))
     return await work(node.url)
   }
@@ -145,9 +154,58 @@ async function heap(): Promise<void> {
   }
 }
 
+/** Both targets start empty, get the schema with its keys, and copy through a subscription. */
+async function subscribe(): Promise<void> {
+  const port = postgresPort - 1
+  const source = `postgres://postgres@127.0.0.1:${port}/postgres`
+  using cleanup = new DisposableStack()
+  cleanup.defer(startPostgres(join(scratch, 'source'), [`port=${port}`, 'wal_level=logical']))
+  const scale = options.number('pgbench-scale', 70)
+  execFileSync(`${bin}/pgbench`, ['-iq', `-s${scale}`, '-IdtGvp', source], { stdio: 'ignore' })
+  await psql(source, [
+    'alter table pgbench_history replica identity full',
+    'create publication everything for all tables',
+    'checkpoint',
+  ])
+  report.note(`source: ${(await psql(source, ["select pg_size_pretty(pg_database_size('postgres'))"])).output}`)
+  const timed = (target: Target, load: (url: string) => Promise<unknown>): Promise<number> =>
+    withTarget(target, async (url) => {
+      const started = performance.now()
+      await load(url)
+      const seconds = (performance.now() - started) / 1000
+      assert.equal((await psql(url, ['select count(*) from pgbench_accounts'])).output, String(scale * 100_000))
+      return seconds
+    })
+  const peer = await timed('postgresql-15', async (url) => {
+    execFileSync(`${bin}/psql`, ['-Xq', url], {
+      input: execFileSync(`${bin}/pg_dump`, ['-s', '--no-publications', source]),
+    })
+    await psql(url, [`create subscription s connection '${source}' publication everything`])
+    while (
+      (await psql(url, ["select count(*) from pg_subscription_rel where srsubstate in ('i', 'd')"])).output !== '0'
+    )
+      await sleep(200)
+  })
+  const ours = await timed('standalone', async (url) => {
+    await runDatabaseImport(source, { url }, () => {})
+    const node = standalone!
+    const peak = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${node.pid}/status`, 'utf8'))![1]
+    report.note(`standalone: peak resident memory ${Math.round(Number(peak) / 1024)} MiB`)
+  })
+  report.row({
+    bench: 'load',
+    row: 'import from PostgreSQL',
+    ours,
+    peer,
+    peerName: 'postgresql-15',
+    unit: 's',
+    higherIsBetter: false,
+  })
+}
+
 try {
   if (!existsSync(bin)) report.skip('load', 'PostgreSQL 15 is not installed')
-  else for (const part of [tpch, heap]) if ((options.text('only') ?? part.name) === part.name) await part()
+  else for (const part of [tpch, heap, subscribe]) if ((options.text('only') ?? part.name) === part.name) await part()
 } finally {
   rmSync(scratch, { recursive: true, force: true })
 }

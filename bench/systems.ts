@@ -22,15 +22,20 @@ export interface System extends AsyncDisposable {
   resetPeak(): void
 }
 
-/** @param args flags for each LatticeDB node */
-export async function startSystem(name: SystemName, args: readonly string[] = []): Promise<System> {
+/**
+ * @param args flags for each LatticeDB node
+ * @param cacheMiB the block cache, or shared_buffers
+ */
+export async function startSystem(name: SystemName, args: readonly string[] = [], cacheMiB?: number): Promise<System> {
   await using cleanup = new AsyncDisposableStack()
   const directory = mkdtempSync(join(tmpdir(), `bench-${name}-`))
   chmodSync(directory, 0o755)
   cleanup.defer(() => rmSync(directory, { recursive: true, force: true }))
+  const config = join(directory, 'config.json')
+  if (cacheMiB !== undefined) writeFileSync(config, JSON.stringify({ memory: { cache: `${cacheMiB}MiB` } }))
   const started = name.startsWith('postgresql')
-    ? postgres(name, directory, cleanup)
-    : await lattice(name, directory, args, cleanup)
+    ? postgres(name, directory, cleanup, cacheMiB === undefined ? [] : [`shared_buffers=${cacheMiB}MB`])
+    : await lattice(name, directory, cacheMiB === undefined ? args : [...args, '--config', config], cleanup)
   const owned = cleanup.move()
   return { name, url: started.urls[0], ...started, [Symbol.asyncDispose]: () => owned.disposeAsync() }
 }
@@ -69,9 +74,9 @@ async function lattice(
   return { urls: nodes.map(({ url }) => url), peakMiB, resetPeak }
 }
 
-function postgres(name: SystemName, directory: string, cleanup: AsyncDisposableStack): Started {
+function postgres(name: SystemName, directory: string, cleanup: AsyncDisposableStack, settings: string[]): Started {
   const data = join(directory, 'primary')
-  cleanup.defer(startPostgres(data))
+  cleanup.defer(startPostgres(data, settings))
   if (name === 'postgresql-quorum') cleanup.defer(startStandbys(directory))
   const pid = Number(readFileSync(join(data, 'postmaster.pid'), 'utf8').split('\n')[0])
   let peak = 0

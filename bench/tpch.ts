@@ -50,7 +50,7 @@ async function timeQueries(
 ): Promise<number[][]> {
   const client = await connect(url)
   const times = data.queries.map((): number[] => [])
-  // Round 0 warms caches and compilers, and is not counted. The larger scale fits in no cache, and goes without it.
+  // Round 0 warms caches and compilers, and is not counted. The larger scale goes without it.
   for (let run = size === scale ? 0 : 1; run <= count; run++) {
     if (run === 1) warmedUp()
     for (const [i, text] of data.queries.entries()) {

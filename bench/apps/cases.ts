@@ -1,0 +1,115 @@
+/**
+ * Runs a list of statements on PostgreSQL and on a standalone node, and compares their times and rows. Each round starts
+ * both servers empty, and they take turns at each case. A case's time is the median of the rounds.
+ */
+import pg from 'pg'
+import type { Options, Report } from '../report.ts'
+import { geometricMean, percentile, startSystem } from '../systems.ts'
+
+export type Statement = string | readonly [text: string, parameters: unknown[]]
+
+export interface Case {
+  readonly name: string
+  /** A function receives the number of the repetition, from 0. The rows of repetition 0 must be equal, in any order. */
+  readonly sql: string | ((repetition: number) => Statement)
+  /** Runs one time in a round, and whatever `--case` says, since later cases may depend on it. */
+  readonly once?: boolean
+  /** Like `once`, and is not reported. */
+  readonly untimed?: boolean
+}
+
+export interface Measurement {
+  readonly ms: number
+  readonly rows: string
+}
+
+export function times<T>(count: number, make: (index: number) => T): T[] {
+  return Array.from({ length: count }, (_, index) => make(index))
+}
+
+/** `$from, $from+1, …` */
+export function placeholders(count: number, from = 1): string {
+  return times(count, (index) => `$${from + index}`).join(', ')
+}
+
+/** Returns the mean time of the repetitions after the first, which fill `budgetMs`. */
+export async function measure(client: pg.Client, { sql, once, untimed }: Case, budgetMs: number): Promise<Measurement> {
+  const run = (repetition: number): Promise<pg.QueryResult> => {
+    const statement = typeof sql === 'string' ? sql : sql(repetition)
+    return typeof statement === 'string' ? client.query(statement) : client.query(statement[0], statement[1])
+  }
+  let began = performance.now()
+  const last = [await run(0)].flat().at(-1)!
+  const firstMs = performance.now() - began
+  const rows = last.rows
+    .map((row) => JSON.stringify(row))
+    .sort()
+    .join('\n')
+  if (once || untimed || firstMs > 2 * budgetMs) return { ms: firstMs, rows }
+  let count = 0
+  for (began = performance.now(); performance.now() - began < budgetMs; ) await run(++count)
+  return { ms: (performance.now() - began) / count, rows }
+}
+
+/** Returns PostgreSQL's time and ours for each case. Throws if their rows differ. */
+async function runRound(
+  cases: readonly Case[],
+  budgetMs: number,
+  cacheMiB?: number,
+): Promise<[theirs: number, ours: number][]> {
+  await using cleanup = new AsyncDisposableStack()
+  const clients: pg.Client[] = []
+  for (const name of ['postgresql', 'standalone'] as const) {
+    const client = new pg.Client(cleanup.use(await startSystem(name, [], cacheMiB)).url)
+    await client.connect()
+    cleanup.defer(() => client.end())
+    await client.query("set timezone = 'UTC'")
+    clients.push(client)
+  }
+  const results: [number, number][] = []
+  for (const one of cases) {
+    const theirs = await measure(clients[0], one, budgetMs)
+    const ours = await measure(clients[1], one, budgetMs)
+    if (ours.rows !== theirs.rows) throw new Error(`${one.name}: the rows differ from PostgreSQL's`)
+    results.push([theirs.ms, ours.ms])
+  }
+  return results
+}
+
+export async function compareCases(
+  name: string,
+  all: readonly Case[],
+  options: Options,
+  report: Report,
+  cacheMiB?: number,
+): Promise<void> {
+  const wanted = new RegExp(options.text('case') ?? '', 'i')
+  const cases = all.filter((one) => one.once || one.untimed || wanted.test(one.name))
+  const rounds: [number, number][][] = []
+  for (let round = 0; round < options.number('rounds', 3); round++)
+    rounds.push(await runRound(cases, options.number('case-ms', 1000), cacheMiB))
+  const row = (title: string, peer: number, ours: number): void =>
+    report.row({
+      bench: 'apps',
+      row: `${name}: ${title}`.padEnd(report.json ? 0 : 48),
+      ours,
+      peer,
+      peerName: 'postgresql-15',
+      unit: 'ms',
+      higherIsBetter: false,
+    })
+  const medians: number[][] = [[], []]
+  for (const [index, one] of cases.entries()) {
+    if (one.untimed || !wanted.test(one.name)) continue
+    const [theirs, ours] = [0, 1].map((side) =>
+      percentile(
+        rounds.map((round) => round[index][side]),
+        0.5,
+      ),
+    )
+    row(one.name, theirs, ours)
+    medians[0].push(theirs)
+    medians[1].push(ours)
+  }
+  if (medians[0].length > 0) row('geometric mean', geometricMean(medians[0]), geometricMean(medians[1]))
+}

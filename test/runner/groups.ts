@@ -7,7 +7,9 @@ const extended = [
   'test/sql/effort/effort.test.ts',
   'test/sql/differential/differential.test.ts',
   'test/sim/swarm.test.ts',
+  'test/sim/operations/everything.test.ts',
   'test/sql/batch.test.ts',
+  'test/sql/index-searches.test.ts',
   'test/formats/migration.test.ts',
   'test/sql/distributed/failures.test.ts',
   'test/sql/gateway/round-trips.test.ts',
@@ -16,6 +18,7 @@ const extended = [
   'src/storage/lsm/lsm-engine.test.ts',
   'test/sql/gateway/bulk.test.ts',
   'test/sql/spill.test.ts',
+  'test/torture/load.test.ts',
   'test/sql/oracle.test.ts',
   'test/sql/long-statements.test.ts',
   'test/sim/quorum/quorum.test.ts',
@@ -67,7 +70,7 @@ const slow = [
   'src/cluster/members.test.ts',
 ]
 
-/** Files that change their process for good, or need one in which nothing has run. */
+/** Files that change their process for good, as a native addon does, or need one in which nothing has run. */
 const alone = [
   'src/events/store/sync-conflicts.test.ts',
   'src/io/node/brokers/broker-url.test.ts',
@@ -76,6 +79,7 @@ const alone = [
   'src/sql/methods/index-method.test.ts',
   'src/sql/methods/table-method.test.ts',
   'src/testing/sim-test.test.ts',
+  'test/models/graph-kuzu.test.ts',
   'test/models/graph-traversal.test.ts',
   'test/sql/reference/reference.test.ts',
 ]
@@ -109,6 +113,7 @@ const groups: Record<string, Group> = {
   engines: { patterns: ['test/engines/*.test.ts'], batch: 1 },
   cluster: { patterns: ['test/cluster/*.test.ts'], batch: 1 },
   recovery: { patterns: ['test/recovery/*.test.ts'], batch: 6 },
+  apps: { patterns: ['test/apps/*.test.ts'], batch: 1 },
   brokers: { patterns: ['test/brokers/*.test.ts'], batch: 1 },
   browser: { patterns: ['test/browser/*.test.ts'], batch: 1 },
   sdk: { patterns: ['test/sdk/*.test.ts'], batch: 1 },

@@ -1,5 +1,6 @@
 /** The simulations that `--workload` runs instead of the swarm. */
 import { runBackupSeed } from './backup/run.ts'
+import { runLiveSeed } from './live/run.ts'
 import { runEverythingSeed } from './operations/everything.ts'
 import { runQuorumLossSeed } from './operations/quorum-loss.ts'
 import { runVersionGateSeed } from './operations/version-gate.ts'
@@ -9,6 +10,7 @@ import { runStreamSeed } from './stream/run.ts'
 
 export const simulations = {
   everything: runEverythingSeed,
+  live: runLiveSeed,
   quorum: runQuorumSeed,
   stream: runStreamSeed,
   backup: runBackupSeed,

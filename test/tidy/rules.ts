@@ -75,7 +75,7 @@ export const packages: Record<string, readonly string[]> = {
     'node:buffer',
   ],
   monitoring: ['node:zlib'],
-  operations: ['node:zlib'],
+  operations: ['node:zlib', 'temporal-polyfill', '@pgsql/types'],
   models: ['@pgsql/types'],
   modes: ['@pgsql/types', 'node:crypto'],
   security: ['node:crypto', 'node:module', '@peculiar/x509', 'reflect-metadata', '@mongodb-js/saslprep'],

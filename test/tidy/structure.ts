@@ -15,7 +15,7 @@ const groupedByTopic = [
 const compositionRoot = 'src/database/open-database.ts'
 const modes = [
   ...['consensus', 'local', 'quorum', 'stream'].map((name) => `src/modes/${name}/`),
-  ...['btree', 'hash', 'inverted', 'spatial', 'vector'].map((name) => `src/sql/indexes/${name}/`),
+  ...['btree', 'hash', 'inverted', 'range', 'spatial', 'vector'].map((name) => `src/sql/indexes/${name}/`),
 ]
 
 /** Data files import nothing, so they are left out. */

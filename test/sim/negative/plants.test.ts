@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
+import { stripTypeScriptTypes } from 'node:module'
 import { resolve } from 'node:path'
 import { test } from 'node:test'
 import { replaceOnce } from './plant.ts'
@@ -17,6 +18,17 @@ test('every planted bug has its place', () => {
       const text = readFileSync(`${source}/${file}`, 'utf8')
       assert.notEqual(replaceOnce(text, find, replace, `${name}: ${file}`), text, `${name} changes nothing`)
     }
+  }
+})
+
+test('every file still parses with its planted bug', () => {
+  for (const { name, edits } of plants) {
+    const texts = new Map<string, string>()
+    for (const { file, find, replace } of edits) {
+      const text = texts.get(file) ?? readFileSync(`${source}/${file}`, 'utf8')
+      texts.set(file, replaceOnce(text, find, replace, `${name}: ${file}`))
+    }
+    for (const [file, text] of texts) assert.doesNotThrow(() => stripTypeScriptTypes(text), `${name}: ${file}`)
   }
 })
 

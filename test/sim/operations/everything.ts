@@ -1,5 +1,5 @@
 /**
- * Every table kind, TTL, a continuous view, a change feed, backups and DDL together, under operator faults.
+ * Every table kind, TTL, a continuous view, a change feed, bulk loads, backups and DDL together, under operator faults.
  *
  *   rounds of: writes and DDL during one fault, then a backup ─► all tables agree
  *     ─► perhaps `lattice recover` or a promotion, more writes, and all tables agree ─► the backup restores to the same rows
@@ -10,6 +10,7 @@ import { backupServiceOf } from '../../../src/operations/backup/backup-service.t
 import type { Database } from '../../../src/sql/session/database/database.ts'
 import { difference, type Span } from '../../../src/storage/index.ts'
 import { archive, StandbySite } from '../standby/site.ts'
+import { LargeData } from './large-data.ts'
 import { copyTree, recover, removeTree } from './quorum-loss.ts'
 import { outcomeOf, runScenario, type Scenario } from './scenario.ts'
 
@@ -20,7 +21,8 @@ const schema = `create table ledger (id int primary key, n int);
   create table token (id int primary key) with (ttl = '2 seconds');
   create table reading (ts timestamptz, id int) with (time_column = 'ts');
   create materialized view hourly with (continuous) as
-    select time_bucket('1 hour', ts) as hour, count(*) as points from reading group by 1`
+    select time_bucket('1 hour', ts) as hour, count(*) as points from reading group by 1;
+  ${LargeData.schema}`
 const tables = ['ledger', 'shared', 'hit', 'note', 'reading']
 const rounds = 3
 /** Damage in event stores is only reported. */
@@ -40,6 +42,7 @@ export function runEverythingSeed({ seed }: { readonly seed: string }) {
 
 class Run {
   readonly #scenario: Scenario
+  readonly #large: LargeData
   readonly #acknowledged: number[] = []
   /** The ids that the change feed of `ledger` has delivered, and its position. */
   readonly #fed = new Set<number>()
@@ -54,6 +57,7 @@ class Run {
 
   constructor(scenario: Scenario) {
     this.#scenario = scenario
+    this.#large = new LargeData(scenario, (text) => this.#rows(text))
   }
 
   /** By name. Each ends with three healthy nodes. */
@@ -152,7 +156,7 @@ class Run {
     for (let round = 0; round < rounds; round++) {
       const [fault, node] = [cluster.random.pick(Object.keys(this.#faults)), cluster.random.pick(cluster.alive)]
       events.push(`${fault} ${node}`)
-      await Promise.all([this.#write(), this.#alter(round), this.#faults[fault](node)])
+      await Promise.all([this.#write(), this.#large.write(), this.#alter(round), this.#faults[fault](node)])
       counts.faults++
       this.#archive()
       await this.#backUp()
@@ -272,6 +276,7 @@ class Run {
     expect((await this.#rows(idsOf('token'))).length === 0, 'not-expired', 'expired rows are visible')
     const [{ points }] = await this.#rows('select sum(points)::int as points from hourly')
     expect(points === committed.length, 'view-differs', `the view counts ${points} of ${committed.length} rows`)
+    await this.#large.check()
     return committed.join()
   }
 
@@ -283,8 +288,10 @@ class Run {
 
   async #checkRestore(committed: string): Promise<void> {
     await this.#backUp()
-    for (const table of tables) {
+    for (const table of [...tables, ...LargeData.tables])
       await this.#rows(`select lattice_restore('${this.#destination}', '{"table": "${table}", "as": "${table}_copy"}')`)
+    await this.#large.check('_copy')
+    for (const table of tables) {
       const found = listed(await this.#rows(idsOf(`${table}_copy`)))
       this.#scenario.expect(
         found === committed,

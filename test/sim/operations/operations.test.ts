@@ -1,12 +1,14 @@
-/** A few seeds of the operator scenarios. More: `npm run sim -- --workload quorum-loss`, or `version-gate`. */
+/** A few seeds of the operator scenarios. More: `npm run sim -- --workload quorum-loss`, `version-gate` or `live`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { simCluster } from '../../../src/testing/index.ts'
+import { runLiveSeed } from '../live/run.ts'
 import { recover, runQuorumLossSeed } from './quorum-loss.ts'
 import { runScenario } from './scenario.ts'
 import { runVersionGateSeed } from './version-gate.ts'
 
-for (const [name, run] of Object.entries({ 'quorum-loss': runQuorumLossSeed, 'version-gate': runVersionGateSeed }))
+const runs = { 'quorum-loss': runQuorumLossSeed, 'version-gate': runVersionGateSeed, live: runLiveSeed }
+for (const [name, run] of Object.entries(runs))
   test(`${name} (replay: npm run sim -- --workload ${name} --seed 1)`, async () => {
     assert.deepEqual((await run({ seed: '1' })).violations, [])
   })

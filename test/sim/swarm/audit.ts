@@ -12,6 +12,7 @@ import { addressedSpan, nodeOfReplica, type PartitionReplica, spanOf } from '../
 import { firstReplicaStream } from '../../../src/replication/partitions/node-stream.ts'
 import type { Engine, Span } from '../../../src/storage/index.ts'
 import type { TransactionMachine } from '../../../src/transaction/index.ts'
+import { markOf } from '../../../src/transaction/partitions/partition-state.ts'
 import { checkEquality, type DumpedVersion, type ReplicaDump } from '../checkers/equality.ts'
 import type { Violation } from '../history.ts'
 import type { SimNode, SimNodes } from './sim-nodes.ts'
@@ -147,7 +148,11 @@ async function dump({ node, replica }: Copy, storages: ReadonlySet<number>): Pro
   const versions: DumpedVersion[] = []
   for (const span of [spanOf(replica.partition), addressedSpan(replica.partition)])
     await versionsOf(engine, span, versions)
+  // A replica with a full disk discards aborted chunks, with their deletions. A chunk that is left on one replica still differs.
+  const isChunk = (key: string) => key.startsWith('0000000001') && markOf(Buffer.from(key, 'hex')) === 'chunk'
+  const deletedChunks = new Set(versions.flatMap(({ key, value }) => (value === undefined && isChunk(key) ? key : [])))
   const kept = versions.filter(({ key }) => {
+    if (deletedChunks.has(key)) return false
     const storage = Number.parseInt(key.slice(0, 8), 16)
     return storage < firstTable || storages.has(storage)
   })

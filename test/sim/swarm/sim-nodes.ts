@@ -174,6 +174,7 @@ export class SimNodes {
     store.retentionMs = this.options.retentionMs ?? store.retentionMs
     store.largeBytes = this.options.largeBytes ?? store.largeBytes
     if (this.options.largeBytes !== undefined) store.spillBytes = 4 * store.largeBytes
+    if (this.options.largeBytes !== undefined) store.memory.limit = 16 * store.largeBytes
     node.id = opened.opened.host.nodeId
     node.decommissioning = new Decommissioning(opened)
     const connect = async () => new EmbeddedChannel(io, opened.database, 'lattice', 'lattice', '')

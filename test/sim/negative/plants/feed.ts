@@ -30,7 +30,7 @@ export const feedPlants: readonly Plant[] = [
     lost,
     'partitions/machine.ts',
     'if (timestamp > 0) this.history.recent.record(bytes, timestamp)',
-    '',
+    'if (timestamp > 0) void bytes',
   ),
   feedPlant(
     'feed-silent-eviction',

@@ -4,9 +4,13 @@
 
 import type { Plant } from '../plant.ts'
 import { accessPlants } from './access.ts'
+import { bulkPlants } from './bulk.ts'
+import { executionPlants } from './execution.ts'
 import { feedPlants } from './feed.ts'
 import { historyPlants } from './history.ts'
+import { importPlants } from './imports.ts'
 import { leasePlants } from './leases.ts'
+import { livePlants } from './live.ts'
 import { operationPlants } from './operations.ts'
 import { partitionPlants } from './partitions.ts'
 import { poolPlants } from './pool.ts'
@@ -23,6 +27,7 @@ import { transactionPlants } from './transactions.ts'
 
 export const plants: readonly Plant[] = [
   ...storagePlants,
+  ...bulkPlants,
   ...raftPlants,
   ...leasePlants,
   ...transactionPlants,
@@ -31,6 +36,7 @@ export const plants: readonly Plant[] = [
   ...sqlPlants,
   ...quorumPlants,
   ...feedPlants,
+  ...livePlants,
   ...streamPlants,
   ...operationPlants,
   ...historyPlants,
@@ -39,4 +45,6 @@ export const plants: readonly Plant[] = [
   ...toolPlants,
   ...timeSeriesPlants,
   ...queryPlants,
+  ...executionPlants,
+  ...importPlants,
 ]

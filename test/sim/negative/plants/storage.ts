@@ -25,6 +25,20 @@ export const storagePlants: readonly Plant[] = [
     guards: /window around a prediction/,
   },
   {
+    name: 'recycled-source-keeps-snapshot',
+    breaks: "A recycled iterator reads at its previous cursor's timestamp.",
+    edits: [
+      {
+        file: 'storage/lsm/source.ts',
+        find: 'this.priority = priority\n    this.#at = at\n    this.#deletions = deletions\n    this.#until',
+        replace: 'this.priority = priority\n    this.#at ||= at\n    this.#deletions = deletions\n    this.#until',
+      },
+    ],
+    wishes: {},
+    test: 'src/storage/lsm/dead-spans.test.ts',
+    guards: /scans equal the model/,
+  },
+  {
     name: 'dead-span-hides-write',
     breaks: 'A write into a dead span does not split it.',
     edits: [{ file: 'storage/lsm/lsm-engine.ts', find: 'this.#dead.noteWrites(reader, count)', replace: '' }],
@@ -59,7 +73,9 @@ export const storagePlants: readonly Plant[] = [
   {
     name: 'dead-spans-unused',
     breaks: 'Scans step through every tombstone.',
-    edits: [{ file: 'storage/lsm/lsm-engine.ts', find: 'deletions ? undefined : this.#dead', replace: 'undefined' }],
+    edits: [
+      { file: 'storage/lsm/lsm-engine.ts', find: 'options?.deletions ? undefined : this.#dead', replace: 'undefined' },
+    ],
     wishes: {},
     test: 'src/storage/lsm/dead-spans.test.ts',
     guards: /purged range.*forwards/,

@@ -1,0 +1,99 @@
+/** Bugs of bulk loads, index builds and out-of-line values. */
+import type { Plant } from '../plant.ts'
+
+function plantsOf(test: string, guards: RegExp) {
+  return (name: string, breaks: string, file: string, find: string, replace: string): Plant => ({
+    name,
+    breaks,
+    edits: [{ file, find, replace }],
+    wishes: {},
+    test,
+    guards,
+  })
+}
+
+const ofValues = plantsOf('test/sql/large-values.test.ts', /values follow their rows|INCLUDE columns/)
+const ofLoads = plantsOf('test/sql/bulk-load.test.ts', /staged rows are read/)
+const ofIngestion = plantsOf('test/torture/load.test.ts', /full disk during loads/)
+const ofSegments = plantsOf('test/sql/bulk-load.test.ts', /one node builds the blocks/)
+const ofFlushes = plantsOf('src/storage/lsm/faults.test.ts', /a flush needs no space/)
+
+export const bulkPlants: readonly Plant[] = [
+  ofValues(
+    'large-value-left-over',
+    'A deleted row leaves its out-of-line values behind.',
+    'sql/execute/modify/row-encoder.ts',
+    'else x.tx.delete(valueKey(key, value.slot))',
+    '',
+  ),
+  {
+    name: 'large-value-kept-though-changed',
+    breaks: 'An update keeps the old out-of-line value.',
+    edits: [
+      {
+        file: 'sql/execute/modify/row-encoder.ts',
+        find: '>= 0 && isUnchanged?.(column))',
+        replace: '>= 0 && isUnchanged)',
+      },
+    ],
+    wishes: {},
+    simulation: 'everything',
+    guards: /^torn-value|a large value of table "document" is missing/,
+  },
+  ofValues(
+    'included-column-stale',
+    'An update of an INCLUDE column leaves the index entry alone.',
+    'sql/execute/modify/row-writer.ts',
+    '(moved || keyChanged || includedChanged)',
+    '(moved || keyChanged)',
+  ),
+  ofLoads(
+    'staged-rows-survive-rollback',
+    'A rollback to a savepoint keeps the rows that were staged after it.',
+    'transaction/buffer/staged-writes.ts',
+    'this.#batches.at(-1)!.version >= mark',
+    'this.#batches.at(-1)!.version >= mark && mark === 0',
+  ),
+  ofLoads(
+    'staged-duplicates-unchecked',
+    'Staged keys are taken to be in order, so nobody looks for duplicates.',
+    'transaction/buffer/staged-writes.ts',
+    'return this.#filled().every(',
+    'return true || this.#filled().every(',
+  ),
+  ofLoads(
+    'built-index-not-unique',
+    'An index build accepts duplicates.',
+    'sql/ddl/index/sorted-build.ts',
+    'if (unique > 0) this.#hasUniqueKeys = true',
+    '',
+  ),
+  ofIngestion(
+    'load-over-other-keys',
+    'A load replaces the keys that lie between its own.',
+    'storage/lsm/bulk-load.ts',
+    'return step !== ROW',
+    'return true',
+  ),
+  ofIngestion(
+    'load-drops-unwritten-table',
+    'The keys of an SSTable that could not be written are dropped.',
+    'storage/lsm/bulk-load.ts',
+    'this.#failed = true\n      this.#handBack(batch)',
+    'this.#failed = true',
+  ),
+  ofSegments(
+    'loaded-block-unstamped',
+    'Loaded rows are visible in snapshots from before their commit.',
+    'storage/lsm/codec.ts',
+    'if (isStamped) stampBlock(out, view.getFloat64(at + sectionHeader, true))',
+    'if (isStamped) stampBlock(out, 1)',
+  ),
+  ofFlushes(
+    'flush-discards-neighbour',
+    'A flush leaves out the key at the end of a discarded span.',
+    'storage/lsm/compaction/flush.ts',
+    'high, 0, high.byteLength) < 0',
+    'high, 0, high.byteLength) <= 0',
+  ),
+]

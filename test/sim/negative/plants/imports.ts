@@ -1,0 +1,63 @@
+/** Planted bugs in subscriptions, the import's verification, foreign key locks and statistics. Ordinary tests guard these. */
+import type { Plant } from '../plant.ts'
+
+const subscriptions = 'test/recovery/subscriptions.test.ts'
+const folder = 'operations/import/subscriptions'
+
+const planted = (name: string, breaks: string, edit: Plant['edits'][number], test: string, guards: RegExp): Plant => ({
+  name,
+  breaks,
+  edits: [edit],
+  wishes: {},
+  test,
+  guards,
+})
+
+export const importPlants: readonly Plant[] = [
+  planted(
+    'subscription-repeats-copied-commit',
+    'A commit that the initial copy contains is applied again.',
+    { file: `${folder}/subscription-worker.ts`, find: ' && commitPosition >= parseLsn(copied)', replace: '' },
+    subscriptions,
+    /a commit during the initial copy/,
+  ),
+  planted(
+    'subscription-triggers-as-superuser',
+    "A table's replica triggers run as the subscription's owner.",
+    { file: `${folder}/change-writer.ts`, find: 'asOwner(this.#session, table.owner, work)', replace: 'work()' },
+    subscriptions,
+    /only a superuser names a source/,
+  ),
+  planted(
+    'subscription-password-in-activity',
+    "pg_stat_activity shows a subscription's password.",
+    { file: 'monitoring/statement-masking.ts', find: '(?:password|connection)', replace: 'password' },
+    subscriptions,
+    /only a superuser names a source/,
+  ),
+  planted(
+    'verification-counts-only',
+    'The verification of an import compares only the numbers of rows.',
+    { file: 'cli/import/table-comparison.ts', find: 'suspects.size === 0', replace: 'counts[0] === counts[1]' },
+    subscriptions,
+    /obstacles and schema changes/,
+  ),
+  planted(
+    'key-change-without-table-lock',
+    'An UPDATE that changes a key does not lock the referencing table.',
+    {
+      file: 'sql/execute/constraints/foreign-keys.ts',
+      find: 'if (values !== undefined) yield* lockRelated(',
+      replace: 'if (false) yield* lockRelated(',
+    },
+    'test/sql/moving-in.test.ts',
+    /only when it changes a key, on 1 nodes/,
+  ),
+  planted(
+    'foreign-key-scans-uncounted',
+    'An index that only a foreign key uses looks unused.',
+    { file: 'sql/execute/scan/child-scan.ts', find: '.count++', replace: '' },
+    'test/sql/diagnostics/statistics-views.test.ts',
+    /only an index that nothing reads/,
+  ),
+]

@@ -1,0 +1,7 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { runEverythingSeed } from './everything.ts'
+
+test('all features under operator faults (replay: npm run sim -- --workload everything --seed 1)', async () => {
+  assert.deepEqual((await runEverythingSeed({ seed: '1' })).violations, [])
+})

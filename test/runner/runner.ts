@@ -19,8 +19,8 @@ export interface RunOptions {
 }
 
 const batchFile = join(import.meta.dirname, 'batch.ts')
-/** Makes a hanging test fail by name. */
-const timeout = 300_000
+/** Makes a hanging test fail by name. It covers a whole file, and the longest takes five minutes on a busy machine. */
+const timeout = 1_200_000
 
 export async function runBatches(batches: readonly (readonly string[])[], options: RunOptions): Promise<void> {
   const queue = [...batches]

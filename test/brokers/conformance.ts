@@ -58,7 +58,7 @@ async function reopen(subject: Subject, texts: string[]): Promise<Topic> {
       await topic.publish(encode(...texts))
       return topic
     } catch (error) {
-      if (attempt === 20) throw error
+      if (attempt === 500) throw error
     }
   }
 }

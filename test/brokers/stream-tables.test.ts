@@ -50,6 +50,16 @@ class Peer {
   }
 }
 
+/** A request is lost if its topic has just been deleted. The error then says to retry. */
+async function repairedRows(peer: Peer, retries = 3): Promise<string[]> {
+  try {
+    return await peer.rows('select lattice_stream_check()')
+  } catch (error) {
+    if (retries === 0 || (error as { code?: string }).code !== 'connection_failure') throw error
+    return repairedRows(peer, retries - 1)
+  }
+}
+
 for (const kind of ['http', 'nats', 'rabbitmq', 'kafka'] as const)
   test(`${kind}: three peers converge through kills and a purge`, { skip: missingBroker(kind) }, async (t) => {
     const directory = mkdtempSync(join(tmpdir(), 'lattice-streams-'))
@@ -122,7 +132,7 @@ for (const kind of ['http', 'nats', 'rabbitmq', 'kafka'] as const)
       const applied = 'select count(*), count(distinct (peer, n, half)) as once from applied'
       const [foreign] = await peer.rows(`select count(*) from ledger where peer <> '${peer.name}'`)
       assert.deepEqual(await peer.rows(applied), [`${foreign} ${foreign}`])
-      assert.deepEqual(await peer.rows('select lattice_stream_check()'), ['0'])
+      assert.deepEqual(await repairedRows(peer), ['0'])
     }
     const metrics = await (await fetch(`http://127.0.0.1:${a.process!.httpPort}/metrics`)).text()
     assert.match(metrics, /^lattice_stream_peer_online\{peer="embedded"\} 1$/m)

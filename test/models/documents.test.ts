@@ -128,6 +128,9 @@ test('an indexed find keeps its plan on a large collection', async (t) => {
   const items = db.collection('items')
   await items.insertMany(Array.from({ length: 30_000 }, (_, n) => ({ n })))
   await items.createIndex({ n: 1 })
+  // The slow-query log would plan a slow find again to analyze it.
+  await db.query('alter system set lattice.slow_query_threshold = -1')
+  await db.query('select pg_reload_conf()')
   await items.findOne({ n: 6 })
   const planOf = t.mock.method(StatementCache.prototype, 'planOf')
   for (const n of [7, 8, 29_000]) assert.equal((await items.findOne({ n }))?.n, n)

@@ -54,8 +54,9 @@ before(async () => {
   server = await startTestServer('work_done', directory)
   db = new pg.Client(server.url)
   await db.connect()
-  // New statistics would have statements planned again.
+  // New statistics, or the slow-query log's analysis, would have statements planned again.
   await db.query('alter system set autovacuum = off')
+  await db.query('set lattice.slow_query_threshold = -1')
   await db.query('select pg_reload_conf(); create extension btree_gist')
   for (const size of sizes)
     await db.query(`create schema s${size}; set search_path = s${size}, public;
@@ -338,6 +339,49 @@ test('rows of a secondary index are fetched in groups', () =>
     await db.query('commit')
     assert.ok(done.groups >= size / 4 / 32 && done.groups <= size / 4 / 16, `${done.groups} groups`)
   }))
+
+const scattered = (size: number, value = 'g') => `${value} * 7919 % ${size} + 1`
+
+for (const [kind, queryOf] of Object.entries({
+  'a nested loop': (n: number) => `select t.code from generate_series(1, ${n}) g join t on t.id = ${scattered(n)}`,
+  'a lateral join': (n: number) =>
+    `select l.code from generate_series(1, ${n}) g, lateral (select code from t where id = ${scattered(n)} limit 1) l`,
+  'a correlated subquery': (n: number) =>
+    `select (select code from t where id = ${scattered(n)}) from generate_series(1, ${n}) g`,
+  'a recursive CTE': (n: number) =>
+    `with recursive r(g, code) as (select g, 0 from generate_series(1, ${n}) g
+       union all select g, t.code from r join t on t.id = ${scattered(n)} where r.code = 0)
+     select code from r where code > 0`,
+}))
+  test(`${kind} prefetches its lookups in groups`, async (t) => {
+    // A table of a few blocks gains nothing, and the engine would end the grouping.
+    const prefetch = t.mock.method(LsmEngine.prototype, 'prefetch', () => true)
+    await atEachSize(async (size) => {
+      prefetch.mock.resetCalls()
+      await db.query('begin; set local enable_hashjoin = off; set local enable_mergejoin = off')
+      const codes = (await rowsOf(queryOf(size))).flat()
+      await db.query('commit')
+      assert.deepEqual(
+        codes,
+        Array.from({ length: size }, (_, i) => (((i + 1) * 7919) % size) + 1),
+      )
+      const groups = prefetch.mock.callCount()
+      assert.ok(groups >= (size - 100) / 32 && groups <= size / 32, `${groups} groups`)
+    })
+  })
+
+test('grouped lookups reorder no error and no side effect', async (t) => {
+  t.mock.method(LsmEngine.prototype, 'prefetch', () => true)
+  await db.query('set search_path = s8000, public; create temp sequence taken')
+  const lookup = '(select code from t where id = k)'
+  const failing = `select ${lookup} from (select g + 0 / (100 - g) k from generate_series(1, 200) g offset 0) s`
+  await db.query(`begin; declare c cursor for ${failing}`)
+  assert.equal((await rowsOf('fetch 99 from c')).length, 99)
+  await assert.rejects(db.query('fetch c'), { code: '22012' })
+  await db.query('rollback')
+  const counting = `select ${lookup}, currval('taken')::int from (select nextval('taken') k from generate_series(1, 200)) s`
+  for (const [code, current] of await rowsOf(counting)) assert.equal(current, code)
+})
 
 test('a ranking window keeps no rows', () =>
   atEachSize(async () => {

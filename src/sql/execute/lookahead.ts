@@ -1,28 +1,42 @@
 /**
- * Buffers a window of an operator's rows, so that the remote reads and locks of the work on them are prefetched together.
- * This makes nested loops, correlated subqueries, row locks and writes batched. Plans of a standalone node have none.
+ * Buffers a window of an operator's rows, so that the reads and locks of the work on them are prefetched together. This makes
+ * nested loops, lateral joins, recursive CTEs, correlated subqueries, row locks and writes batched. Remote work is prefetched
+ * by dry runs (prefetch.ts), and local index lookups by their keys (lookup-groups.ts).
  */
 import { DbError, END, ROW, type Step } from '../../base/index.ts'
 import type { Value } from '../types/type.ts'
 import { rowBytes } from '../types/value-bytes.ts'
 import { type Eval, type Execution, type NodeDescription, Operator, patiently } from './execution.ts'
+import { LookupGroups, type RepeatedPlans } from './lookup-groups.ts'
 import { type DryRun, Prefetcher, windowBytes, windowRows } from './prefetch.ts'
+import { groupKeys } from './scan/key-group.ts'
 import { type Draws, speculationOf } from './speculation.ts'
 
 /** Expressions that may read tables for each row. The planner marks them in a cluster. */
 export const readingExpressions = new WeakSet<Eval>()
 
+/** The correlated subqueries of expressions. */
+export const correlatedPlans = new WeakMap<Eval, RepeatedPlans>()
+
+/** Local rows that pass straight through before the first group, and after one that gained nothing. */
+const rowsBeforeGroups = 64
+const rowsAfterFutileGroup = 2048
+
 /** Returns the input, behind a Lookahead if some of the expressions read tables. */
 export function lookaheadFor(input: Operator, expressions: readonly Eval[]): Operator {
   const reading = expressions.filter((e) => readingExpressions.has(e))
-  if (reading.length === 0) return input
-  return new Lookahead(input, { work: reading.map((e) => (x) => patiently(x, e)), kind: 'read' })
+  const correlated = expressions.flatMap((e) => correlatedPlans.get(e) ?? [])
+  if (reading.length + correlated.length === 0) return input
+  const repeated = correlated[0] && { ...correlated[0], plans: correlated.flatMap(({ plans }) => plans) }
+  return new Lookahead(input, { work: reading.map((e) => (x) => patiently(x, e)), kind: 'read', repeated })
 }
 
 export interface LookaheadOptions {
   /** Independent pieces of work on the row in the registers. */
   readonly work: readonly ((x: Execution) => DryRun)[]
   readonly kind: 'read' | 'lock' | 'write'
+  /** The plans within the work whose local lookups are prefetched. */
+  readonly repeated?: RepeatedPlans
   /** See `PrefetchOptions.single`. */
   readonly single?: boolean
   /** For 'lock': the most locks to take for the next window. */
@@ -33,9 +47,14 @@ export class Lookahead extends Operator {
   readonly #input: Operator
   readonly #options: LookaheadOptions
   #registers: readonly number[] | undefined
-  /** Undefined while this node leads all partitions: rows then pass straight through. */
+  /** Undefined while all reads are local. */
   #prefetcher: Prefetcher | undefined
+  #groups: LookupGroups | undefined
+  /** Local rows that are still to pass straight through. */
+  #ungrouped = 0
+  /** The window is the first `#count` rows. The arrays are used again. */
   #rows: Value[][] = []
+  #count = 0
   #draws: (Draws | undefined)[] = []
   #bytes = 0
   /** The next row to return, or -1 while the window fills. */
@@ -67,11 +86,12 @@ export class Lookahead extends Operator {
   }
 
   open(x: Execution): void {
-    const { kind } = this.#options
+    const { kind, work } = this.#options
     this.#clear()
-    this.#prefetcher = x.tx.batch?.remote ? this.#newPrefetcher() : undefined
+    this.#prefetcher = work.length > 0 && x.tx.batch?.remote ? this.#newPrefetcher() : undefined
     // The first row of a statement that is run again keeps its values.
     if (kind === 'write') this.#draws[0] = x.draws
+    this.#ungrouped = rowsBeforeGroups + (Number.isFinite(this.rowGoal) ? this.rowGoal : 0)
     this.#windows = 0
     this.#ended = false
     this.#stopped = false
@@ -85,7 +105,7 @@ export class Lookahead extends Operator {
   }
 
   #passThrough(x: Execution): Step {
-    if (this.#at >= 0 && this.#at < this.#rows.length) {
+    if (this.#at >= 0 && this.#at < this.#count) {
       this.#load(x, this.#at++)
       return ROW
     }
@@ -100,27 +120,25 @@ export class Lookahead extends Operator {
   next(x: Execution): Step {
     if (this.#stopped) return this.#passThrough(x)
     const { work, kind } = this.#options
-    // Even the leader of all partitions makes requests when it reads a leaderless table.
-    if (
-      this.#prefetcher === undefined &&
-      kind === 'read' &&
-      x.tx.batch?.traffic.requests &&
-      x.tx.batch.mode === 'normal'
-    )
+    if (this.#prefetcher === undefined) {
+      const { batch } = x.tx
+      // Even the leader of all partitions makes requests when it reads a leaderless table.
+      const requests = kind === 'read' && batch?.traffic.requests && batch.mode === 'normal'
+      if (!requests || this.#count > 0 || work.length === 0) return this.#nextLocal(x)
       this.#prefetcher = this.#newPrefetcher()
+    }
     const prefetcher = this.#prefetcher
-    if (prefetcher === undefined) return this.#input.next(x)
-    if (this.#at === this.#rows.length) {
+    if (this.#at === this.#count) {
       // The input goes on from the registers that it left.
       this.#load(x, this.#at - 1)
       this.#clear()
     }
     if (this.#at < 0) {
-      const step = this.#fill(x)
+      const step = this.#fill(x, Math.min(windowRows, Math.max(1, this.rowGoal) * 8 ** this.#windows))
       if (step !== ROW) return step
       this.#at = 0
       this.#windows++
-      prefetcher.start(this.#rows.length * work.length, this.#options.quota?.())
+      prefetcher.start(this.#count * work.length, this.#options.quota?.())
     }
     const step = prefetcher.before(x, this.#at * work.length)
     if (step !== ROW) return step
@@ -129,8 +147,39 @@ export class Lookahead extends Operator {
     return ROW
   }
 
+  #nextLocal(x: Execution): Step {
+    if (this.#at < 0 && this.#ungrouped > 0 && !this.#ended) {
+      this.#ungrouped--
+      return this.#input.next(x)
+    }
+    if (this.#at === this.#count) {
+      this.#load(x, this.#at - 1)
+      this.#clear()
+      return this.#nextLocal(x)
+    }
+    if (this.#at < 0) {
+      const { repeated } = this.#options
+      const groups = repeated && (this.#groups ??= new LookupGroups(repeated, this.#input.produced()))
+      if (groups === undefined || groups.isEmpty) {
+        this.#ungrouped = rowsAfterFutileGroup
+        return this.#input.next(x)
+      }
+      const step = this.#fill(x, groupKeys)
+      if (step !== ROW) return step
+      for (let row = 0; row < this.#count; row++) {
+        this.#load(x, row)
+        groups.add(x)
+      }
+      if (!groups.prefetch(x)) this.#ungrouped = rowsAfterFutileGroup
+      this.#at = 0
+    }
+    this.#load(x, this.#at++)
+    return ROW
+  }
+
   close(x: Execution): void {
     this.#clear()
+    if (this.#rows.length > 0) this.#rows = []
     this.#input.close(x)
   }
 
@@ -139,27 +188,25 @@ export class Lookahead extends Operator {
     return new Prefetcher({ locking: kind !== 'read', single, dryRun: (y, item) => this.#dryRun(y, item) })
   }
 
-  #fill(x: Execution): Step {
-    const rows = this.#rows
+  #fill(x: Execution, size: number): Step {
     const registers = (this.#registers ??= [...this.#input.produced()])
-    const size = Math.min(windowRows, Math.max(1, this.rowGoal) * 8 ** this.#windows)
     const { volatileCalls, tableCalls } = (this.#callsBefore ??= {
       volatileCalls: x.volatileCalls,
       tableCalls: x.tableCalls,
     })
-    while (!this.#ended && rows.length < size && this.#bytes < windowBytes) {
+    while (!this.#ended && this.#count < size && this.#bytes < windowBytes) {
       const step = this.#read(x)
       this.#ended = step === END
       if (this.#ended) break
       if (step !== ROW) return step
-      const row = registers.map((r) => x.r[r])
-      rows.push(row)
+      const row = (this.#rows[this.#count++] ??= new Array<Value>(registers.length))
+      for (let i = 0; i < registers.length; i++) row[i] = x.r[registers[i]]
       this.#bytes += rowBytes(row)
       // Side effects must not happen for rows that may never be asked for, or before the writes that they could see.
       if (x.volatileCalls !== volatileCalls && this.rowGoal < Number.POSITIVE_INFINITY) break
       if (x.tableCalls !== tableCalls) break
     }
-    if (rows.length > 0) return ROW
+    if (this.#count > 0) return ROW
     if (this.#failure !== undefined) throw this.#failure
     return END
   }
@@ -184,7 +231,7 @@ export class Lookahead extends Operator {
 
   *#drawing(x: Execution, row: number, run: DryRun): DryRun {
     const speculation = speculationOf(x.session)
-    speculation.rowsAhead = this.#rows.length - row
+    speculation.rowsAhead = this.#count - row
     x.draws = this.#draws[row]
     x.recordsDraws = true
     try {
@@ -205,8 +252,8 @@ export class Lookahead extends Operator {
   #clear(): void {
     this.#prefetcher?.finish()
     this.#callsBefore = undefined
-    this.#rows = []
-    this.#draws = []
+    this.#count = 0
+    if (this.#draws.length > 0) this.#draws = []
     this.#bytes = 0
     this.#at = -1
   }

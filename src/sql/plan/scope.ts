@@ -10,6 +10,7 @@ import { spend } from '../bind/effort.ts'
 import { exprKey, forEachChild, queryUsesLevel, rowKey } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
 import { type Eval, type Execution, type Operator, usualPace } from '../execute/execution.ts'
+import type { RepeatedPlans } from '../execute/lookup-groups.ts'
 import type { TableAccess, Tables } from '../execute/tables.ts'
 import type { Entry, Expr, Query } from '../query.ts'
 import { isReadable } from '../types/container/record.ts'
@@ -123,6 +124,11 @@ export class PlanBuilder {
     this.pace = rows
   }
   pace = usualPace
+
+  /** Describes plans that run once per outer row. */
+  repeated(plans: readonly Operator[]): RepeatedPlans {
+    return { plans, isPure: () => !this.callsVolatile && !this.locksRows }
+  }
 
   get clustered(): boolean {
     return this.context.fenceOf !== undefined

@@ -279,8 +279,8 @@ export class LsmEngine implements Engine {
     return this.#reader.get(this.#memtables, this.#set.version, key, at, found as LsmFound)
   }
 
-  prefetch(keys: readonly Uint8Array[], from: number, to: number): void {
-    prefetchEntries(this.#set.version, keys, from, to)
+  prefetch(keys: readonly Uint8Array[], from: number, to: number): boolean {
+    return prefetchEntries(this.#set.version, keys, from, to)
   }
 
   changed(span: Span, after: Timestamp, upTo: Timestamp, found: Found): Step {

@@ -18,10 +18,10 @@ const places = new Int32Array(groupKeys)
 const sink = new Float64Array(groupKeys)
 
 /** Touches the keys' entries in the oldest sorted run, which has most of them, as far as its blocks are cached. */
-export function prefetchEntries(version: Version, keys: readonly Uint8Array[], from: number, to: number): void {
+export function prefetchEntries(version: Version, keys: readonly Uint8Array[], from: number, to: number): boolean {
   wanted[0].set(keys[from])
   const tables = version.runs.of(wanted[0].view.getUint32(0)).at(-1)
-  if (tables === undefined || tables[0].file.index.count < minBlocks) return
+  if (tables === undefined || tables[0].file.index.count < minBlocks) return false
   let count = 0
   let previous: Run | undefined
   for (let i = from; i < to && count < groupKeys; i++) {
@@ -36,6 +36,7 @@ export function prefetchEntries(version: Version, keys: readonly Uint8Array[], f
   }
   touch(count)
   blocks.fill(undefined, 0, count)
+  return count > 1
 }
 
 function touch(all: number): void {

@@ -7,6 +7,7 @@
 import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Type } from '../../types/type.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { Lookahead } from '../lookahead.ts'
 import { type Condition, Materialize, union } from '../operators/basic.ts'
 
 const none: ReadonlySet<number> = new Set()
@@ -189,7 +190,7 @@ export class NestedLoop extends Join {
         const taken = this.leftRows >= this.leftLimit ? this.beyondLimit(x) : undefined
         if (taken !== undefined) return taken
         const step = this.left.next(x)
-        if (step === END) this.observeLeft?.(x, this.left, this.leftRows)
+        if (step === END) this.observeLeft?.(x, this.leftSource, this.leftRows)
         if (step !== ROW) return step
         this.leftRows++
         this.right.open(x)
@@ -222,6 +223,10 @@ export class NestedLoop extends Join {
       this.#endRight(x)
       if (type === 'semi') return ROW
     }
+  }
+  /** The left input as EXPLAIN shows it. */
+  protected get leftSource(): Operator {
+    return this.left instanceof Lookahead ? this.left.inputs()[0] : this.left
   }
   protected beyondLimit(_x: Execution): Step | undefined {
     return undefined

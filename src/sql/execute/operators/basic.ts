@@ -300,7 +300,7 @@ export class Limit extends OneInput {
   next(x: Execution): Step {
     if (!this.#started) {
       ;[this.#skip, this.#left] = this.#bounds(x)
-      if (x.tx.batch !== undefined) this.input.expect(this.#skip + Math.min(this.#left, this.rowGoal))
+      this.input.expect(this.#skip + Math.min(this.#left, this.rowGoal))
       this.#started = true
     }
     if (this.#left <= 0) return END
@@ -378,7 +378,7 @@ export class LimitWithTies extends OneInput {
   next(x: Execution): Step {
     if (!this.#started) {
       ;[this.#skip, this.#left] = this.#bounds(x)
-      if (x.tx.batch !== undefined) this.input.expect(this.#skip + Math.min(this.#left, this.rowGoal))
+      this.input.expect(this.#skip + Math.min(this.#left, this.rowGoal))
       this.#started = true
       if (this.#left <= 0) return END
     }

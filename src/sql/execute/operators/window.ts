@@ -340,6 +340,7 @@ class MovingAggregate implements Call {
   #to = 0
   /** The result is that of the state. */
   #finished = false
+  readonly #args: Value[] = []
 
   constructor(call: WindowFunction, argsAt: number, rows: KeptRows, frames: Frames, working: () => void) {
     this.#call = call
@@ -355,7 +356,8 @@ class MovingAggregate implements Call {
     for (; this.#start < this.#from; this.#start++) {
       this.#working()
       const args = this.#argsOf(x, this.#start)
-      if (args !== undefined) this.#state = code.unstep!(this.#state, ...args)
+      if (args !== undefined)
+        this.#state = args.length === 1 ? code.unstep!(this.#state, args[0]) : code.unstep!(this.#state, ...args)
       this.#finished = false
     }
     for (; this.#end < this.#to; this.#end++) {
@@ -399,14 +401,17 @@ class MovingAggregate implements Call {
     this.bytes += bytes
     x.grow(bytes)
   }
-  /** The arguments at a row; undefined when it does not count. */
+  /** Returns a row's arguments, valid until the next call. Undefined if the row does not count. */
   #argsOf(x: Execution, row: number): Value[] | undefined {
     const values = this.#rows.get(x, row)
     const { args, filter, aggregate } = this.#call
     const at = this.#argsAt
     if (filter !== undefined && values[at + args.length] !== true) return undefined
-    if (args.length === 1) return aggregate!.strict && values[at] === null ? undefined : [values[at]]
-    const own = values.slice(at, at + args.length)
-    return aggregate!.strict && own.includes(null) ? undefined : own
+    const own = this.#args
+    for (let i = 0; i < args.length; i++) {
+      if (values[at + i] === null && aggregate!.strict) return undefined
+      own[i] = values[at + i]
+    }
+    return own
   }
 }

@@ -9,7 +9,7 @@ import { type EngineCursor, type EntryBatch, prefixEnd } from '../../../storage/
 import { type BatchedAccess, rowsEnd } from '../../../transaction/index.ts'
 import { rowKey } from '../../bind/scope.ts'
 import type { Value } from '../../types/type.ts'
-import type { Eval, Execution, NodeDescription } from '../execution.ts'
+import type { Eval, Execution, KeyLookup, NodeDescription } from '../execution.ts'
 import { suffixStart } from '../included-columns.ts'
 import { fetchWanted, windowRows } from '../prefetch.ts'
 import type { IndexAccess, KeyCodec } from '../tables.ts'
@@ -32,6 +32,8 @@ export interface IndexRange {
   readonly notNull: boolean
   readonly text: string | undefined
   readonly uses: ReadonlySet<number>
+  /** No bound suspends, so they can be computed ahead of the scan. */
+  readonly isImmediate?: boolean
 }
 
 export interface IndexScanOptions extends ScanOptions {
@@ -114,13 +116,19 @@ export class IndexScan extends BatchedScan {
     this.startBatches(x)
   }
 
+  override leadingLookup(known: ReadonlySet<number>): KeyLookup | undefined {
+    const { equals, list, uses, isImmediate } = this.options.range
+    const varies = equals.length > 0 && list < 0 && uses.size > 0
+    return isImmediate && varies && uses.isSubsetOf(known) ? (x) => this.#equalPrefix(x) : undefined
+  }
+
   /** The values that bound the keys may have to be waited for: then this is called again. */
   #bind(x: Execution): void {
     const { unique, range } = this.options
     this.#limit = this.#remote === undefined ? 16 : this.firstBatch
     if (unique && range.list < 0) {
       this.#spans = noSpans
-      this.#pending = this.#onlyKey(x)
+      this.#pending = this.#equalPrefix(x)
     } else {
       this.#spans = this.#makeSpans(x)
       this.#pending = undefined
@@ -288,7 +296,7 @@ export class IndexScan extends BatchedScan {
     const misses = blocksRead - this.#blocksRead
     this.#blocksRead = blocksRead
     if (misses < minMisses || this.#limit < 1024 || this.#remote !== undefined || this.#reader !== null) return
-    if (Number.isFinite(this.rowGoal)) return
+    if (this.rowGoal < 2 * firstWindowRows) return
     this.#window = new RowWindow(this.options.access.descriptor.storage)
     this.#windowRows = firstWindowRows
   }
@@ -383,15 +391,15 @@ export class IndexScan extends BatchedScan {
     return rowKeyOf(this.options.access.descriptor.storage, bytes, suffixStart(bytes, start), end)
   }
 
-  /** The key of the one row that a unique look-up may find; undefined: a value is NULL. */
-  #onlyKey(x: Execution): Uint8Array | undefined {
+  /** The key of the columns with an equality, which is the whole key of a unique lookup. Undefined if a value is NULL. */
+  #equalPrefix(x: Execution): Uint8Array | undefined {
     const key = this.#key
     const { equals } = this.options.range
     this.#codec.start(key)
     for (let i = 0; i < equals.length; i++) {
       const value = equals[i](x)
       if (value === null || value === undefined) return undefined
-      this.#codec.write(i, value, key)
+      this.#codec.write(i, value === nullKey ? null : value, key)
     }
     // Never used again: the transaction keeps it, among what it relies on, locks and writes.
     return key.copy()

@@ -5,7 +5,8 @@ export const groupKeys = 32
 /** A smaller group costs more than it saves. */
 const minKeys = 6
 
-export function prefetchGroup({ tx }: Execution, keys: readonly Uint8Array[], from: number, count: number): void {
-  if (count - from >= minKeys && !tx.batch?.remote)
-    tx.store.engine.prefetch?.(keys, from, Math.min(count, from + groupKeys))
+/** Returns false if the engine had nothing to gain. */
+export function prefetchGroup({ tx }: Execution, keys: readonly Uint8Array[], from: number, count: number): boolean {
+  if (count - from < minKeys || tx.batch?.remote) return false
+  return tx.store.engine.prefetch?.(keys, from, Math.min(count, from + groupKeys)) ?? false
 }

@@ -7,7 +7,7 @@ import { exprKey } from '../../bind/scope.ts'
 import type { KeyPart } from '../../catalog/partitions.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
 import { Journal } from '../../execute/journal.ts'
-import { readingExpressions } from '../../execute/lookahead.ts'
+import { correlatedPlans, readingExpressions } from '../../execute/lookahead.ts'
 import { Filter } from '../../execute/operators/basic.ts'
 import type { KeyCondition } from '../../execute/scan/append.ts'
 import { CurrentRowScan } from '../../execute/scan/current-row.ts'
@@ -260,6 +260,8 @@ export function compileAll(conditions: readonly Condition[]): {
   const evals = parts.map((p) => (p.suspends || p.volatile ? journal.part(p.eval) : p.eval))
   const whole = journal.whole(allTrue(evals))
   if (parts.some((p) => readingExpressions.has(p.eval))) readingExpressions.add(whole)
+  const plans = parts.flatMap((p) => correlatedPlans.get(p.eval)?.plans ?? [])
+  if (plans.length > 0) correlatedPlans.set(whole, conditions[0].scope.builder.repeated(plans))
   return { eval: whole, uses, suspends, text }
 }
 

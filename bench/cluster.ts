@@ -1,20 +1,23 @@
 /**
  * `npm run bench:cluster`: three of our nodes beside three etcd nodes in one run, each client at a gateway drawn at
  * random: durable writes of one row by key, and linearizable reads of one. Then TPC-B by pgbench through three gateways
- * beside one node of its own, and where the time goes.
+ * beside one node of its own, and where the time goes. Then the CPU of a transaction on three nodes (capacity.ts).
  *
- *   node bench/run.ts cluster [--clients 64] [--seconds 10] [--rows 10000] [--scale 3] [--only kv|tpcb] [--json]
+ *   node bench/run.ts cluster [--clients 64] [--seconds 10] [--rows 10000] [--scale 3] [--only kv|tpcb|cpu] [--json]
+ *                             [--settle 60] [--workloads read-only,read-write,tpcc,hot-rows]
  *
  * All nodes and all clients share this machine.
  */
 import { spawn } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type pg from 'pg'
 import { type NodeProcess, startNode, statusOf } from '../test/cluster/node-process.ts'
 import { connect, ProcessCluster, until } from '../test/cluster/process-cluster.ts'
+import { capacity } from './capacity.ts'
 import { etcdClient, startEtcd } from './etcd.ts'
 import { Options, Report } from './report.ts'
+import { cpuSeconds } from './systems.ts'
 
 const options = new Options(process.argv.slice(2))
 const report = new Report(options.has('json'))
@@ -22,12 +25,6 @@ const clients = options.number('clients', 64)
 const seconds = options.number('seconds', 10)
 const rows = options.number('rows', 10_000)
 const wanted = (part: string) => (options.text('only') ?? part) === part
-
-/** CPU seconds that a process has used. */
-function cpuSeconds(pid: number): number {
-  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1].split(' ')
-  return (Number(fields[11]) + Number(fields[12])) / 100
-}
 
 interface Rate {
   readonly perSecond: number
@@ -208,10 +205,11 @@ async function books(cluster: ProcessCluster, directory: string): Promise<void> 
 const directory = mkdtempSync('/tmp/bench-cluster-')
 const cluster = new ProcessCluster(join(directory, 'nodes'))
 try {
-  await cluster.form()
+  if (wanted('kv') || wanted('tpcb')) await cluster.form()
   if (wanted('kv')) await keyValue(cluster, directory)
   if (wanted('tpcb')) await books(cluster, directory)
 } finally {
   await cluster.close()
   rmSync(directory, { recursive: true, force: true })
 }
+if (wanted('cpu')) await capacity(options, report)

@@ -4,32 +4,25 @@
  *   node bench/run.ts sysbench [--only standalone,cluster] [--seconds 10] [--json]
  */
 import assert from 'node:assert/strict'
-import { compareSystems, figure, type Result, runTool } from './outside-tool.ts'
+import { sysbench, sysbenchRows } from './oltp-tools.ts'
+import { compareSystems, figure, type Result } from './outside-tool.ts'
 import { Options } from './report.ts'
 import { psql } from './systems.ts'
 
 const options = new Options(process.argv.slice(2))
 const seconds = options.number('seconds', 10)
-const tableRows = 100_000
 const bothTables = '(select * from sbtest1 union all select * from sbtest2) t'
 
 await compareSystems('sysbench', options, async ({ url }) => {
-  const { hostname, port, username, pathname } = new URL(url)
-  const sysbench = (...args: string[]): Promise<string> =>
-    runTool('sysbench', [
-      ...['--db-driver=pgsql', `--pgsql-host=${hostname}`, `--pgsql-port=${port}`, `--pgsql-user=${username}`],
-      ...[`--pgsql-db=${pathname.slice(1)}`, '--tables=2', `--table-size=${tableRows}`, '--rand-type=uniform'],
-      ...['--percentile=99', ...args],
-    ])
-  await sysbench('oltp_read_write', 'prepare')
+  await sysbench(url, 'oltp_read_write', 'prepare')
   await psql(url, ['analyze'])
   const results: Result[] = []
-  let rows = 2 * tableRows
+  let rows = 2 * sysbenchRows
   for (const workload of ['point_select', 'read_only', 'read_write', 'insert']) {
     let output = ''
     // The first run warms up.
     for (const time of [Math.ceil(seconds / 3), seconds]) {
-      output = await sysbench(`oltp_${workload}`, '--threads=16', `--time=${time}`, 'run')
+      output = await sysbench(url, `oltp_${workload}`, '--threads=16', `--time=${time}`, 'run')
       if (workload === 'insert') rows += figure(output, /transactions:\s+(\d+)/)
     }
     const perSecond = figure(output, /transactions:\s+\d+\s+\(([\d.]+)/)

@@ -20,6 +20,8 @@ export interface System extends AsyncDisposable {
   peakMiB(): number
   /** Starts `peakMiB` again from the memory in use now. */
   resetPeak(): void
+  /** Of all nodes. For PostgreSQL: of the primary's running processes. */
+  cpuSeconds(): number
 }
 
 /**
@@ -40,7 +42,13 @@ export async function startSystem(name: SystemName, args: readonly string[] = []
   return { name, url: started.urls[0], ...started, [Symbol.asyncDispose]: () => owned.disposeAsync() }
 }
 
-type Started = Pick<System, 'urls' | 'peakMiB' | 'resetPeak'>
+type Started = Pick<System, 'urls' | 'peakMiB' | 'resetPeak' | 'cpuSeconds'>
+
+/** Returns the CPU seconds that the processes have used. */
+export function cpuSeconds(...pids: number[]): number {
+  const fields = pids.map((pid) => readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1].split(' '))
+  return fields.reduce((ticks, one) => ticks + Number(one[11]) + Number(one[12]), 0) / 100
+}
 
 function kibibytes(pid: number, file: string, field: string): number {
   try {
@@ -71,7 +79,12 @@ async function lattice(
   const resetPeak = (): void => {
     for (const { pid } of nodes) writeFileSync(`/proc/${pid}/clear_refs`, '5')
   }
-  return { urls: nodes.map(({ url }) => url), peakMiB, resetPeak }
+  return {
+    urls: nodes.map(({ url }) => url),
+    peakMiB,
+    resetPeak,
+    cpuSeconds: () => cpuSeconds(...nodes.map(({ pid }) => pid)),
+  }
 }
 
 function postgres(name: SystemName, directory: string, cleanup: AsyncDisposableStack, settings: string[]): Started {
@@ -80,9 +93,10 @@ function postgres(name: SystemName, directory: string, cleanup: AsyncDisposableS
   if (name === 'postgresql-quorum') cleanup.defer(startStandbys(directory))
   const pid = Number(readFileSync(join(data, 'postmaster.pid'), 'utf8').split('\n')[0])
   let peak = 0
+  const children = (): number[] =>
+    readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ').map(Number)
   const sample = (): number => {
-    const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ').map(Number)
-    const now = [pid, ...children].reduce((sum, one) => sum + kibibytes(one, 'smaps_rollup', 'Pss'), 0)
+    const now = [pid, ...children()].reduce((sum, one) => sum + kibibytes(one, 'smaps_rollup', 'Pss'), 0)
     peak = Math.max(peak, now / 1024)
     return peak
   }
@@ -92,6 +106,7 @@ function postgres(name: SystemName, directory: string, cleanup: AsyncDisposableS
     urls: [`postgres://postgres@127.0.0.1:${postgresPort}/postgres`],
     peakMiB: sample,
     resetPeak: () => void (peak = 0),
+    cpuSeconds: () => cpuSeconds(pid, ...children()),
   }
 }
 

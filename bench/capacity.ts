@@ -1,0 +1,104 @@
+/**
+ * Whether three nodes add capacity: the CPU that a transaction costs on all of them together, beside a standalone node's.
+ * Above three times, three machines serve less than one. Clients are spread over all nodes. Each workload also runs with
+ * splitting and balancing turned off, which the default settings should not lose to.
+ */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { sysbench, tpcc } from './oltp-tools.ts'
+import { figure, runTool } from './outside-tool.ts'
+import type { Options, Report } from './report.ts'
+import { psql, type SystemName, startSystem } from './systems.ts'
+
+interface Workload {
+  /** A multiple of three. */
+  readonly clients: number
+  prepare(url: string): Promise<unknown>
+  /** Returns the number of transactions. */
+  run(url: string, clients: number, seconds: number): Promise<number>
+}
+
+const warehouses = 2
+const hotRows = 4
+const transfer = `\\set a random(1, ${hotRows})
+begin;
+select balance from account where id = :a for update;
+update account set balance = balance + 1 where id = :a;
+insert into entry (account) values (:a);
+commit;`
+
+function sysbenchWorkload(name: string): Workload {
+  return {
+    clients: 15,
+    prepare: (url) => sysbench(url, name, 'prepare'),
+    run: async (url, clients, seconds) =>
+      figure(await sysbench(url, name, `--threads=${clients}`, `--time=${seconds}`, 'run'), /transactions:\s+(\d+)/),
+  }
+}
+
+const workloads: Readonly<Record<string, Workload>> = {
+  'read-only': sysbenchWorkload('oltp_read_only'),
+  'read-write': sysbenchWorkload('oltp_read_write'),
+  tpcc: {
+    clients: 9,
+    prepare: (url) => tpcc(url, warehouses, 8, 'prepare', '--no-check', '--retry-count=0'),
+    run: async (url, clients, seconds) =>
+      figure(await tpcc(url, warehouses, clients, 'run', `--time=${seconds}s`), /\[Summary\] NEW_ORDER .*Count: (\d+)/),
+  },
+  'hot-rows': {
+    clients: 15,
+    prepare: (url) =>
+      psql(url, [
+        'create table account (id int primary key, balance bigint)',
+        'create table entry (id bigserial primary key, account int)',
+        `insert into account select generate_series(1, ${hotRows}), 0`,
+      ]),
+    async run(url: string, clients: number, seconds: number): Promise<number> {
+      using cleanup = new DisposableStack()
+      const directory = mkdtempSync(join(tmpdir(), 'bench-hot-'))
+      cleanup.defer(() => rmSync(directory, { recursive: true }))
+      const script = join(directory, 'transfer.sql')
+      writeFileSync(script, transfer)
+      const args = ['-n', '-M', 'prepared', '-f', script, '-c', `${clients}`, '-T', `${seconds}`, url]
+      return figure(await runTool('pgbench', args), /actually processed: (\d+)/)
+    },
+  },
+}
+
+interface Cost {
+  readonly cpuMs: number
+  readonly perSecond: number
+}
+
+async function costOn(name: SystemName, workload: Workload, options: Options, settings: string[] = []): Promise<Cost> {
+  await using system = await startSystem(name)
+  const { url, urls } = system
+  for (const setting of settings) await psql(url, [`alter system set ${setting}`])
+  await workload.prepare(url)
+  await psql(url, ['analyze'])
+  const run = async (seconds: number): Promise<number> => {
+    const counts = await Promise.all(urls.map((one) => workload.run(one, workload.clients / urls.length, seconds)))
+    return counts.reduce((a, b) => a + b)
+  }
+  const seconds = options.number('seconds', 10)
+  // The balancer settles while the compilers warm up.
+  await run(urls.length > 1 ? options.number('settle', 60) : seconds)
+  const before = system.cpuSeconds()
+  const transactions = await run(seconds)
+  return { cpuMs: (1000 * (system.cpuSeconds() - before)) / transactions, perSecond: transactions / seconds }
+}
+
+export async function capacity(options: Options, report: Report): Promise<void> {
+  for (const name of options.text('workloads')?.split(',') ?? Object.keys(workloads)) {
+    if (!Object.hasOwn(workloads, name)) throw new Error(`--workloads takes ${Object.keys(workloads).join(', ')}`)
+    const alone = await costOn('standalone', workloads[name], options)
+    const three = await costOn('three-nodes', workloads[name], options)
+    const off = ['lattice.auto_split = off', 'lattice.auto_rebalance = off']
+    const still = await costOn('three-nodes', workloads[name], options, off)
+    const cpu = { ours: three.cpuMs, peer: alone.cpuMs, peerName: 'a standalone node' }
+    report.row({ bench: 'cluster', row: `${name}: CPU`, ...cpu, unit: 'ms', higherIsBetter: false })
+    const rate = { ours: three.perSecond, peer: still.perSecond, peerName: 'no splits or balancing' }
+    report.row({ bench: 'cluster', row: `${name}: defaults`, ...rate, unit: '/s', higherIsBetter: true })
+  }
+}

@@ -64,6 +64,8 @@ test('partitions are cut and handed over under load: clients that retry nothing 
   writeFileSync(config, JSON.stringify({ splitBytes: '1MiB' }))
   await cluster.form(3, () => ({ args: ['--config', config] }))
   const first = await connect(cluster.node(2))
+  // Node 1 founded the cluster, and keeps its leases until it is first stopped.
+  await first.query('alter system set lattice.auto_rebalance = off')
   await first.query('create table account (id int primary key, balance int not null)')
   await first.query(`insert into account select i, 100 from generate_series(1, ${accounts}) i`)
   await first.query('create table entry (n int primary key, account int not null, note text not null)')
@@ -102,6 +104,7 @@ test('partitions are cut and handed over under load: clients that retry nothing 
     handedOver += await ledBy(1)
     assert.equal(await cluster.node(1).end('SIGTERM'), 0, cluster.node(1).log())
     await cluster.start(1, [2])
+    await first.query('alter system reset lattice.auto_rebalance')
     await cluster.replicated(3)
   }
   await cutsTo(cuts)

@@ -82,7 +82,8 @@ export class AdaptiveLoop extends NestedLoop {
       this.#hashing = this.#hasSwitched = true
     }
     const step = this.#hash.next(x)
-    if (step === END && this.#remainder.ended) this.observeLeft?.(x, this.leftSource, this.leftRows + this.#remainder.rows)
+    if (step === END && this.#remainder.ended)
+      this.observeLeft?.(x, this.leftSource, this.leftRows + this.#remainder.rows)
     return step
   }
   override close(x: Execution): void {

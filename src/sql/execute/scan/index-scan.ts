@@ -119,7 +119,7 @@ export class IndexScan extends BatchedScan {
   override leadingLookup(known: ReadonlySet<number>): KeyLookup | undefined {
     const { equals, list, uses, isImmediate } = this.options.range
     const varies = equals.length > 0 && list < 0 && uses.size > 0
-    return isImmediate && varies && uses.isSubsetOf(known) ? (x) => this.#equalPrefix(x) : undefined
+    return isImmediate && varies && [...uses].every((r) => known.has(r)) ? (x) => this.#equalPrefix(x) : undefined
   }
 
   /** The values that bound the keys may have to be waited for: then this is called again. */

@@ -442,3 +442,13 @@ test('a column that only an exact search reads is not decoded', () =>
     )
     assert.equal(done.taggedRows, 0)
   }))
+
+test('IN (subquery) searches a partial index', () =>
+  atEachSize(async (size) => {
+    await db.query(`create table item as select g as id, g / 2 as lot, g % 10 = 0 as retired from generate_series(1, ${size}) g;
+      create index on item (lot) where not retired; analyze item`)
+    const text = `with recursive lots(n) as (select 1 union all select n + 1 from lots where n < 4)
+      select count(*)::int from item where lot in (select n from lots) and not retired`
+    const { entries } = await workOf(async () => assert.deepEqual(await rowsOf(text), [[8]]))
+    assert.ok(entries < 100, `${entries} entries`)
+  }))

@@ -119,14 +119,14 @@ export function rowsExpected(scope: PlanScope, expr: Expr | undefined): number |
 }
 
 /** Whether an index of all rows begins with the column. */
-export function isIndexed(scope: PlanScope, { relation, column }: ColumnRef): boolean {
+export function isIndexed(scope: PlanScope, { relation, column }: ColumnRef, countsPartial = false): boolean {
   const { catalog } = scope.builder.context.names
   return (catalog.relation(relation)?.indexes ?? []).some((oid) => {
     const info = catalog.relationOf(oid).index!
     return (
       info.columns[0].column === column &&
       !info.build &&
-      !info.predicate &&
+      (countsPartial || !info.predicate) &&
       !info.exclusion &&
       indexTraits.of(info).ordered
     )

@@ -60,7 +60,7 @@ export function keyList(link: SubLink): { left: Expr; operator: number; query: Q
 function lookup(scope: PlanScope, left: Expr, operator: number, query: Query): Condition | undefined {
   const column = columnOf(scope, left)
   const row = operatorByOid(operator)
-  if (column === undefined || row?.name !== '=' || !isIndexed(scope, column)) return undefined
+  if (column === undefined || row?.name !== '=' || !isIndexed(scope, column, true)) return undefined
   const type = typeOf(scope, query.targets.find((t) => !t.junk)!.expr.type)
   if (type.array === 0 || isTrueArray(type) || hasVolatile(scope, query)) return undefined
   const right: Expr = { kind: 'sublink', link: 'array', query, type: type.array, typmod: -1 }

@@ -7,6 +7,8 @@ export interface LedPartition extends PlacedPartition {
   /** Requests per second, and the same by gateway node. */
   readonly load: number
   readonly origins: readonly (readonly [node: NodeId, load: number])[]
+  /** The part of the load that moves with the lease: all but the reads that nodes serve from their own replicas. */
+  readonly leaseLoad: number
   /** Seconds since its lease or span last changed, and since it last split. */
   readonly age: number
   readonly spanAge: number
@@ -35,6 +37,8 @@ export const idleLoad = 10
 /** Seconds for which a lease stays after any change, and an idle lease after a split. */
 const busyRest = 5
 const idleRest = 20
+/** A split or move for load gains little unless this share of the partition's load moves with the lease. */
+const movingShare = 0.25
 /** A lease follows a region that sends this share of the requests. */
 const dominantShare = 0.6
 
@@ -102,7 +106,9 @@ export class LeaseBalance {
   }
 
   #relieve(from: PlacementNode, own: readonly LedPartition[], mean: number, rules: BalanceRules): LeaseAction[] {
-    const rested = own.filter(({ age, load }) => age >= busyRest && load >= idleLoad).sort((a, b) => b.load - a.load)
+    const rested = own
+      .filter(({ age, load, leaseLoad }) => age >= busyRest && load >= idleLoad && leaseLoad >= load * movingShare)
+      .sort((a, b) => b.load - a.load)
     const total = mean * this.#nodes.length
     const splits = rested.filter(
       ({ divisible, load, wanted }) =>

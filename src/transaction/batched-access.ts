@@ -26,7 +26,7 @@ export interface Traffic {
 }
 
 export interface BatchedAccess {
-  /** Whether reads may need requests: other nodes lead partitions, and no barrier has made the statement's reads local. */
+  /** Whether reads may need requests: other nodes lead partitions, and no barrier or read lease has made the statement's reads local. */
   readonly remote: boolean
   readonly traffic: Readonly<Traffic>
   /** Counts the transaction's reads, locks and writes, local ones included. */
@@ -36,6 +36,11 @@ export interface BatchedAccess {
    * short write needs one request. It must be the transaction's only work.
    */
   mode: 'normal' | 'dry' | 'optimistic'
+  /**
+   * A snapshot under a read lease has all acknowledged writes, but its timestamp may be older than a reading of a clock. Off
+   * for callers that compare the two, and for background work, whose reads are too rare to make commits wait for this node.
+   */
+  usesReadLeases: boolean
   /** Set when a dry run assumes a lock. The caller clears it before each row. */
   assumed: boolean
   /** Whether the last `flush` contradicted such an assumption. */
@@ -52,6 +57,8 @@ export interface BatchedAccess {
   /** Requests the recorded items: ROW or WAIT. In a dry run it throws `deferred` and leaves them to the outer batch. */
   flush(): Step
 
+  /** Says that the statement neither writes nor locks rows. Under a read lease, `remote` is then false. */
+  noteReadOnly(): void
   /** Lets this node's replicas of the spans serve the statement's snapshot (partitions/read-barrier.ts): ROW or WAIT. */
   passBarrier(spans: readonly Span[]): Step
   /**

@@ -44,6 +44,21 @@ test('ascending inserts and a single hot row cause no split', async () => {
   assert.equal((await cluster.partitionsOf('t')).length, 1)
 })
 
+test('reads that every node serves from its own replica cause no split', async () => {
+  await using cluster = await simCluster({ nodes: 3 })
+  const clients = cluster.nodes.map((node) => cluster.connect(node))
+  for (const setting of ['split_load = 50', 'read_leases = on'])
+    await clients[0].query(`alter system set lattice.${setting}`)
+  await clients[0].query('create table t (id int primary key)')
+  const load = drive(cluster, cluster.nodes, 200, (node) =>
+    clients[node - 1].query('select from t where id = $1', [cluster.random.below(1000)]),
+  )
+  await cluster.advance('20s')
+  assert.ok(loadsOf(cluster)[0] > 150, 'the load is reported')
+  await load.stop()
+  assert.equal((await cluster.partitionsOf('t')).length, 1)
+})
+
 test('undeclared regions are inferred: copies spread over them and the lease follows its clients', async () => {
   await using cluster = await simCluster({ nodes: 6 })
   const regions = [

@@ -7,8 +7,9 @@ import { Uncertainty } from '../../src/transaction/partitions/uncertainty.ts'
 const [anchor, participant, third] = [1, 2, 3]
 
 /** Each node leads one partition of `t`. Keys 1, 1001 and 2001 lie on nodes 1, 2 and 3. */
-async function start() {
+async function start(readLeases = 'off') {
   const cluster = await simCluster({ nodes: 3 })
+  await cluster.connect(1).query(`alter system set lattice.read_leases = ${readLeases}`)
   await cluster.connect(1).script(`create table t (k int primary key, v int, pad text);
     insert into t select i, 0 from generate_series(1, 3000) i; analyze t;
     alter database lattice set lattice.distributed_execution = off`)
@@ -54,6 +55,19 @@ for (const [name, read] of Object.entries(reads)) {
     assert.deepEqual((await tx.query(read)).rows, [{ v: 1 }])
   })
 }
+
+test('under a read lease, a follower reads a commit above the newest write that it knew of', async () => {
+  await using cluster = await start('on')
+  const read = reads['point read']
+  await cluster.connect(third).query(write)
+  await cluster.connect(third).query(read)
+  await cluster.advance('300ms')
+  cluster.skew(anchor, '400ms')
+  cluster.slow(anchor, participant, '200ms')
+  cluster.slow(third, participant, '10ms')
+  await cluster.connect(third).query(write)
+  assert.deepEqual((await cluster.connect(third).query(read)).rows, [{ v: 2 }])
+})
 
 test('a follower waits for a resolve that is applied in slices', async () => {
   await using cluster = await start()

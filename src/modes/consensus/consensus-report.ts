@@ -20,12 +20,15 @@ export function consensusReport(session: CallContext, table: RelationDescriptor,
     ...anomaliesAt[isolation][use],
     ...(stale ? [`stale read of up to ${session.maxStaleness} ms`] : []),
   ]
-  const reports = placesOf(session, table).map(({ leader, nodes, roundTripMs }) => {
+  const reports = placesOf(session, table).map(({ leader, nodes, roundTripMs, hasReadLease }) => {
+    if (use === 'read' && !stale && hasReadLease)
+      return { readPath: 'read lease', replicas: nodes.length, asked: 1, needed: 1, latency: 0 }
     const needed = use === 'read' ? 1 : (nodes.length >> 1) + 1
     const nearest = nodes.map(roundTripMs).sort((a, b) => a - b)
     // This node's round trips to the replicas stand in for the leaseholder's.
     const latency = stale ? nearest[0] : roundTripMs(leader) + (use === 'read' ? 0 : nearest[needed - 1])
-    return { replicas: nodes.length, asked: use === 'read' ? 1 : nodes.length, needed, latency }
+    const readPath = use === 'write' ? undefined : stale ? 'nearest replica' : 'leaseholder'
+    return { readPath, replicas: nodes.length, asked: use === 'read' ? 1 : nodes.length, needed, latency }
   })
   const { latency, ...counts } = reports.sort((a, b) => b.latency - a.latency)[0] ?? {
     replicas: 1,
@@ -39,6 +42,7 @@ export function consensusReport(session: CallContext, table: RelationDescriptor,
 interface Place {
   readonly leader: number
   readonly nodes: readonly number[]
+  readonly hasReadLease: boolean
   /** Infinite for a node that is down. */
   readonly roundTripMs: (node: number) => number
 }
@@ -46,11 +50,13 @@ interface Place {
 function placesOf({ database: { cluster } }: NodeAccess, table: RelationDescriptor): Place[] {
   if (cluster === undefined) return []
   const { store } = cluster
-  const { router, liveness, nodeId } = store.host
+  const { router, liveness, nodeId, readLeases, replicas } = store.host
   const roundTripMs = (node: number): number =>
     node === nodeId ? 0 : liveness.hears(node) ? (store.roundTripMs(node) ?? 0) : Number.POSITIVE_INFINITY
   return store.splitSpan(storageSpan(table.storage)).flatMap(({ start }) => {
     const route = router.find(start)
-    return route === undefined ? [] : { leader: route.leader || route.nodes[0], nodes: route.nodes, roundTripMs }
+    if (route === undefined) return []
+    const hasReadLease = readLeases.from(route.leader)?.partitions.has(replicas.get(route.partition.id)!) === true
+    return { leader: route.leader || route.nodes[0], nodes: route.nodes, hasReadLease, roundTripMs }
   })
 }

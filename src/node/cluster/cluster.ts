@@ -305,6 +305,9 @@ class Opening {
     const [membership, supply, allocator] = [this.#membership, this.#supply, this.#allocator]
     const rpc = new PoolRpc(host.transport)
     const controller = new Controller({ ...this.#options, host, membership, rpc })
+    const { map } = controller
+    host.readLeases.allows = (leader) =>
+      store.versionGate.finalized && map.policy.readLeases && map.isInOwnRegion(leader)
     const admission = new Admission(store, membership, rpc)
     const lastCommit = (): Timestamp => store.history.recent.newest
     supply.store = store

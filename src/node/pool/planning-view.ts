@@ -31,6 +31,7 @@ interface Seen {
   readonly placeMicros: number
   readonly spanMicros: number
   readonly load: number
+  readonly leaseLoad: number
 }
 
 export class PlanningViews {
@@ -64,6 +65,7 @@ export class PlanningViews {
         report,
         leader: route.leader,
         load: seen.load,
+        leaseLoad: seen.leaseLoad,
         origins: pinned ? [] : (report?.origins ?? []),
         age: report === undefined ? 0 : (now - seen.placeMicros) / 1e6,
         spanAge: (now - seen.spanMicros) / 1e6,
@@ -96,6 +98,7 @@ export class PlanningViews {
       spanMicros: hasSplit ? now : last.spanMicros,
       // A new leaseholder needs two seconds to measure.
       load: report?.load ?? last?.load ?? 0,
+      leaseLoad: report?.leaseLoad ?? report?.load ?? last?.leaseLoad ?? 0,
     }
     this.#seen.set(id, seen)
     return seen
@@ -120,6 +123,7 @@ function withColocated(partition: PlannedPartition, colocated: readonly PlannedP
     ...partition,
     colocated: colocated.length,
     load: all.reduce((sum, { load }) => sum + load, 0),
+    leaseLoad: all.reduce((sum, { leaseLoad }) => sum + leaseLoad, 0),
     bytes: all.reduce((sum, { bytes = 0 }) => sum + bytes, 0),
     origins: partition.fixed ? partition.origins : all.flatMap(({ origins }) => origins),
   }

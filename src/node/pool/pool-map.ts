@@ -46,6 +46,7 @@ export function leavingKey(node: number): string {
 
 /** Replicas of a node that is dead, stopping or nearly full are moved after so long. */
 const replaceAfterMicros = 30_000_000
+const regionCacheMicros = 5_000_000
 const catalogReplicas = 5
 const unknownRegion = 'inferred-unknown'
 /** The first cluster version whose nodes publish a status. */
@@ -53,7 +54,14 @@ const statusProtocol = 3
 
 export class PoolMap {
   /** Set by ALTER SYSTEM. */
-  policy: PlacementPolicy = { splits: true, rebalances: true, merges: true, splitLoad: 1_000, fillsInOrder: false }
+  policy: PlacementPolicy = {
+    splits: true,
+    rebalances: true,
+    merges: true,
+    readLeases: false,
+    splitLoad: 1_000,
+    fillsInOrder: false,
+  }
   /** Set by SQL once the catalog is loaded. Until then no table's parameters are known. */
   rules: (() => SpanRules) | undefined
   /** Whether `rules` reflects all acknowledged DDL. */
@@ -62,6 +70,7 @@ export class PoolMap {
   readonly #awaySince = new Map<NodeId, number>()
   readonly #leftSince = new Map<NodeId, number>()
   readonly #fullSince = new Map<NodeId, number>()
+  #region: { readonly nodes: ReadonlySet<NodeId>; readonly members: number; readonly micros: number } | undefined
 
   constructor(options: PoolMapOptions) {
     this.#options = options
@@ -198,6 +207,17 @@ export class PoolMap {
       if (nodeId === controller || (isFit && !leaders.has(locality.region))) leaders.set(locality.region, nodeId)
     }
     return leaders
+  }
+
+  isInOwnRegion(node: NodeId): boolean {
+    const { host, membership } = this.#options
+    const { present, self } = membership
+    if (this.#region?.members !== present.length || host.now() - this.#region.micros > regionCacheMicros) {
+      const localityOf = this.#localities(present)
+      const near = present.filter((member) => localityOf(member).region === localityOf(self).region)
+      this.#region = { nodes: new Set(near.map(({ nodeId }) => nodeId)), members: present.length, micros: host.now() }
+    }
+    return this.#region.nodes.has(node)
   }
 
   /** A node that declares no region gets an inferred one, if the coordinates show more than one. */

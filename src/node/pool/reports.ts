@@ -16,6 +16,8 @@ export interface PartitionReport {
   readonly generation: number
   readonly liveBytes: number
   readonly load: number
+  /** The part of the load that moves with the lease. The previous release does not report it. */
+  readonly leaseLoad?: number
   readonly origins: readonly (readonly [node: NodeId, load: number])[]
   /** A key that halves the load, in base64. */
   readonly split?: { readonly key: string; readonly straddled: boolean }
@@ -127,6 +129,7 @@ export class Reports {
         generation: partition.generation,
         liveBytes: this.#sizes.liveBytes(replica),
         load: Math.round(load.rate),
+        leaseLoad: Math.round(load.leaseRate),
         origins: [...load.origins].map(([node, rate]) => [node, Math.round(rate * 10) / 10]),
         split: load.split && { ...load.split, key: Buffer.from(load.split.key).toString('base64') },
       })

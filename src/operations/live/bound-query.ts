@@ -147,6 +147,8 @@ export class BoundQuery {
   /** Runs a plan, whose tables are locked, at a new snapshot. Returns that snapshot. */
   *readLatest(plan: Plan, consumer: RowConsumer): Writing<Timestamp> {
     const tx = this.session.transaction()
+    // The snapshot must not be older than the change feed's position.
+    if (tx.batch !== undefined) tx.batch.usesReadLeases = false
     tx.startStatement()
     yield* this.read(plan, [], tx, consumer)
     return tx.snapshot

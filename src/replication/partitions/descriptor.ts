@@ -72,6 +72,10 @@ export function replicaOn(node: number, n: number): number {
 /** All keys of tables lie above this. */
 export const firstKey: Uint8Array = Uint8Array.of(0, 0, 0, 1)
 
+/** The log index and term at which the replicas of a new partition begin. */
+export const birthIndex = 10
+export const birthTerm = 5
+
 export function replicaStateKey(stream: number): Uint8Array {
   const out = new ByteWriter(9)
   out.u32(0)

@@ -7,6 +7,7 @@
  *                 ├─ entries     applies configurations, splits and merges
  *                 ├─ ticker      drives Raft's timers
  *                 ├─ heartbeats  renews the promises between nodes (liveness) and closes timestamps
+ *                 ├─ readLeases  lets followers serve linearizable reads; readLeaseGrants is the leader's side
  *                 ├─ routes      publishes where partitions are (router)
  *                 └─ snapshots   catches up a replica that is too far behind
  */
@@ -15,7 +16,7 @@ import { channelRaft, type Transport } from '../../cluster/index.ts'
 import { ByteReader, beginMessage, endMessage } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import type { CommitLog, Engine } from '../../storage/index.ts'
-import { decodeMessage, encodeMessage, type Message, messageVote, replicasOf } from '../raft/index.ts'
+import { decodeMessage, encodeMessage, type Message, messageAppend, messageVote, replicasOf } from '../raft/index.ts'
 import type { ClockGuard } from './clock-guard.ts'
 import { ClosedTimestamps, Closings } from './closed-timestamps.ts'
 import { nodeOfReplica } from './descriptor.ts'
@@ -25,6 +26,9 @@ import type { PartitionMachine } from './machine.ts'
 import { PartitionEntries } from './partition-entries.ts'
 import type { PartitionReplica } from './partition-replica.ts'
 import { RaftTicker } from './raft-ticker.ts'
+import { ReadLeaseGrants } from './read-lease-grants.ts'
+import { messageGrant, messageRequest, readLeasePartition } from './read-lease-messages.ts'
+import { ReadLeases } from './read-leases.ts'
 import { ReplicaLifecycle } from './replica-lifecycle.ts'
 import { RoutePublisher } from './route-publisher.ts'
 import { type Route, Router } from './router.ts'
@@ -69,6 +73,8 @@ export class Host {
   /** The timestamps that this node has closed as a leader, and those that other nodes have closed. */
   readonly closings: Closings
   readonly closed: ClosedTimestamps
+  readonly readLeases: ReadLeases
+  readonly readLeaseGrants = new ReadLeaseGrants(this)
   readonly lifecycle: ReplicaLifecycle
   readonly entries = new PartitionEntries(this)
   readonly ticker: RaftTicker
@@ -115,6 +121,7 @@ export class Host {
     })
     this.closings = new Closings(options.incarnation, clock, () => this.clockGuard.wallMicros())
     this.closed = new ClosedTimestamps((partition) => this.#readable(partition)?.applied ?? -1)
+    this.readLeases = new ReadLeases(this)
     this.lifecycle = new ReplicaLifecycle(this)
     this.ticker = new RaftTicker(this, (replica) => this.lifecycle.checkOrphan(replica))
     this.routes = new RoutePublisher(this, options.publish)
@@ -160,6 +167,7 @@ export class Host {
     this.lifecycle.stopped = true
     void this.ticker.task.stop()
     void this.heartbeats.task.stop()
+    void this.readLeases.task.stop()
   }
 
   replicaFor(key: Uint8Array): PartitionReplica | undefined {
@@ -170,15 +178,19 @@ export class Host {
   /** Ends every lease of this node at once. */
   dropLeases(): void {
     this.liveness.dropSupports()
-    for (const replica of this.replicas.values()) replica.forgetLease()
+    for (const replica of this.replicas.values()) {
+      replica.forgetLease()
+      this.readLeases.revoke(replica)
+    }
   }
 
   sendRaft(replica: PartitionReplica, message: Message): void {
-    const out = beginMessage()
+    const node = nodeOfReplica(message.to)
+    const hasEntries = message.type === messageAppend && message.entries.length > 0
+    const out = hasEntries ? this.readLeaseGrants.beginAppend(node) : beginMessage()
     out.u32(replica.partition.id)
     encodeMessage(out, message)
     const bytes = endMessage(out)
-    const node = nodeOfReplica(message.to)
     // A candidate needs promises as soon as it has won.
     if (message.type === messageVote) this.heartbeats.monitor(node)
     this.transport.send(node, channelRaft, bytes)
@@ -187,8 +199,16 @@ export class Host {
   #receiveRaft(from: number, bytes: Uint8Array): void {
     // A stored replica that is not open yet would be mistaken for an absent one.
     if (!this.lifecycle.opened || this.lifecycle.stopped || this.io.dead) return
-    const id = new ByteReader(bytes).u32()
-    const message = decodeMessage(bytes.subarray(4))
+    const read = new ByteReader(bytes)
+    let id = read.u32()
+    if (id === readLeasePartition) {
+      const kind = read.u8()
+      if (kind === messageRequest) return this.readLeaseGrants.grant(from, read)
+      if (kind === messageGrant) return this.readLeases.receiveGrant(from, read)
+      this.readLeases.receiveClosing(from, read)
+      id = read.u32()
+    }
+    const message = decodeMessage(bytes.subarray(read.at))
     const replica = this.replicas.get(id)
     if (replica === undefined) {
       this.lifecycle.invite(id, from, message)
@@ -223,8 +243,7 @@ export class Host {
 
   #readable(partition: number): PartitionReplica | undefined {
     const replica = this.replicas.get(partition)
-    const whole = replica?.state.initialized && !replica.installing && !replica.removed && !replica.damage
-    return whole ? replica : undefined
+    return replica?.isReadable ? replica : undefined
   }
 
   /**

@@ -8,6 +8,7 @@ export { firstMachineKind, kindSplit, type LeaseEvents, type PartitionMachine } 
 export { mergeCommitOf } from './merge-entry.ts'
 export { nodeStream } from './node-stream.ts'
 export { type Outcome, PartitionReplica } from './partition-replica.ts'
+export type { ReadLease } from './read-leases.ts'
 export { repairReplicas } from './replica-repair.ts'
 export { RoutePublisher } from './route-publisher.ts'
 export { decodeRoute, encodeRoute, type Route, Router, readRoute } from './router.ts'

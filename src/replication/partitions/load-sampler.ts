@@ -15,18 +15,23 @@ export interface SplitPoint {
 
 const windowSamples = 32
 /** One request in this many is sampled, on average. */
-const sampleEvery = 8
+const sampleEvery = 4
 /** The weight of the newest interval in the moving average. */
 const smoothing = 0.2
 
 export class LoadSampler {
   /** Requests per second. Undefined until a whole interval has been measured. */
   rate: number | undefined
-  /** The same by gateway node. */
+  /** The part of `rate` that moves with the lease: all but the reads that a node serves from its own replica. */
+  leaseRate = 0
+  /** `rate` by gateway node. */
   readonly origins = new Map<number, number>()
   split: SplitPoint | undefined
   readonly #counts = new Map<number, number>()
+  #leaseCount = 0
   #samples: Sample[] = []
+  /** The newest sampled commits. A window that is mostly reads has too few. */
+  readonly #commits: Sample[] = []
   #candidate: Uint8Array | undefined
   #divided = false
   #sinceMicros: number | undefined
@@ -34,11 +39,19 @@ export class LoadSampler {
   #random = 1
 
   note(origin: number, low: Uint8Array, high?: Uint8Array): void {
-    this.#counts.set(origin, (this.#counts.get(origin) ?? 0) + 1)
-    if (this.#samples.length >= windowSamples) return
+    this.noteReplicaReads(origin, 1)
+    this.#leaseCount++
     this.#random = (Math.imul(this.#random, 1_664_525) + 1_013_904_223) >>> 0
-    if ((this.#random >>> 16) % sampleEvery === 0)
-      this.#samples.push({ low: Uint8Array.from(low), high: high && Uint8Array.from(high) })
+    const hasRoom = this.#samples.length < windowSamples
+    if ((this.#random >>> 16) % sampleEvery !== 0 || (!hasRoom && high === undefined)) return
+    const sample = { low: Uint8Array.from(low), high: high && Uint8Array.from(high) }
+    if (hasRoom) this.#samples.push(sample)
+    if (high !== undefined && this.#commits.push(sample) > windowSamples) this.#commits.shift()
+  }
+
+  /** Counts reads that a node has served from its own replica. */
+  noteReplicaReads(origin: number, count: number): void {
+    this.#counts.set(origin, (this.#counts.get(origin) ?? 0) + count)
   }
 
   /** Ends an interval. */
@@ -47,6 +60,7 @@ export class LoadSampler {
     this.#sinceMicros = nowMicros
     if (seconds > 0) {
       const weight = Math.max(smoothing, 1 / ++this.#intervals)
+      this.leaseRate += (this.#leaseCount / seconds - this.leaseRate) * weight
       this.rate = 0
       for (const node of new Set([...this.origins.keys(), ...this.#counts.keys()])) {
         const rate = (this.origins.get(node) ?? 0) * (1 - weight) + ((this.#counts.get(node) ?? 0) / seconds) * weight
@@ -56,6 +70,7 @@ export class LoadSampler {
       }
     }
     this.#counts.clear()
+    this.#leaseCount = 0
     if (this.#samples.length >= windowSamples) this.#chooseSplit()
   }
 
@@ -73,7 +88,7 @@ export class LoadSampler {
     if (Math.min(left.length, samples.length - left.length) < samples.length / 4) return
     this.#divided = true
     if (!divided) return
-    const straddling = left.filter(({ high }) => high !== undefined && compareKeys(high, key) >= 0)
-    this.split = { key, straddled: straddling.length > 0 }
+    const straddled = this.#commits.some(({ low, high }) => compareKeys(low, key) < 0 && compareKeys(high!, key) >= 0)
+    this.split = { key, straddled }
   }
 }

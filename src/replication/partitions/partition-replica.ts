@@ -26,7 +26,9 @@ import {
   Raft,
   replicasOf,
 } from '../raft/index.ts'
+import { CommitGate } from './commit-gate.ts'
 import {
+  birthIndex,
   type MergeState,
   nodeOfReplica,
   nodesOf,
@@ -37,7 +39,8 @@ import {
 import type { Host, LocalNode } from './host.ts'
 import { LoadSampler } from './load-sampler.ts'
 import type { LogWindow } from './log-window.ts'
-import { kindBase, kindConfiguration, kindMerge, kindNoop, kindSplit } from './machine.ts'
+import { firstMachineKind, kindBase, kindConfiguration, kindMerge, kindNoop, kindSplit } from './machine.ts'
+import { readLeaseMicros } from './read-lease-messages.ts'
 
 /** Entries applied between two turns of the loop. */
 const applySlice = 512
@@ -63,7 +66,7 @@ interface Sync {
 
 export type ReplicaHost = LocalNode &
   Pick<Host, 'clockGuard' | 'liveness' | 'keptEntries' | 'proposals' | 'sendRaft'> &
-  Pick<Host, 'ticker' | 'entries' | 'routes' | 'snapshots'>
+  Pick<Host, 'ticker' | 'entries' | 'routes' | 'snapshots' | 'readLeases' | 'readLeaseGrants'>
 
 export class PartitionReplica {
   readonly id: number
@@ -85,6 +88,14 @@ export class PartitionReplica {
   damage: string | undefined
   /** It is fetching a snapshot to replace damaged rows, and takes no entries, so that the snapshot covers its log. */
   rebuilding = false
+  readonly gate = new CommitGate()
+  /** The index of the last entry that began a term, or changed the span or the replicas. */
+  #changeIndex: number
+  /** The term as of the last `ready`. */
+  #term: number
+  /** The last other node that was seen to lead, and its term. */
+  #formerLeader = 0
+  #formerTerm = 0
   /** A seal is proposed and not yet applied. No entry may follow it. */
   #sealing = false
   readonly #host: ReplicaHost
@@ -114,8 +125,9 @@ export class PartitionReplica {
     this.state = state
     this.window = window
     this.applied = applied
-    this.#durable = window.lastIndex()
+    this.#durable = this.#changeIndex = window.lastIndex()
     const hardState = log.hardState(stream)
+    this.#term = hardState.term
     this.raft = new Raft({
       id: state.replica,
       log: window,
@@ -129,6 +141,7 @@ export class PartitionReplica {
       configuration: state.configuration,
       electionTimeout: () => host.ticker.electionTicks(),
       ceiling: () => liveness.highestCeiling(),
+      required: () => this.gate.replicas,
     })
   }
 
@@ -164,6 +177,15 @@ export class PartitionReplica {
     return this.#removed
   }
 
+  get isReadable(): boolean {
+    return this.state.initialized && !this.#installing && !this.#removed && this.damage === undefined
+  }
+
+  /** Whether no change of its term, span or replicas is in progress. Only then can a read lease begin. */
+  get isSteady(): boolean {
+    return this.isReadable && this.applied >= this.#changeIndex && !this.merging
+  }
+
   /** Nodes with a replica, learners too. */
   nodes(): number[] {
     return nodesOf(replicasOf(this.raft.configuration))
@@ -189,6 +211,12 @@ export class PartitionReplica {
     if (!raft.leaseHolds()) return false
     this.#measureLease()
     return this.#host.now() < this.#leaseUntil && at <= this.#ceiling
+  }
+
+  /** Returns the highest timestamp that the lease covers, or 0 if it does not cover `at`. */
+  leaseCeiling(at: Timestamp): Timestamp {
+    // Asking for more first replaces a ceiling that was measured long ago.
+    return this.holdsLease(at + readLeaseMicros / 2) || this.holdsLease(at) ? this.#ceiling : 0
   }
 
   #measureLease(): void {
@@ -220,6 +248,7 @@ export class PartitionReplica {
   forgetLease(): void {
     this.#leaseUntil = 0
     this.#ceiling = 0
+    this.#host.readLeaseGrants.stopClosing(this)
   }
 
   /**
@@ -247,6 +276,8 @@ export class PartitionReplica {
     const index = this.raft.propose([{ kind: entryData, transactionId, payload }])
     if (index === undefined) return false
     this.#host.proposals++
+    this.#host.readLeaseGrants.noteProposal(this)
+    if (payload[0] < firstMachineKind) this.#noteChange(index)
     // What was proposed there in an earlier term is in this log no more; elsewhere it may be, and be committed yet.
     this.#pending.get(index)?.done({ kind: 'unknown' })
     this.#pending.set(index, { term: this.raft.term, done })
@@ -268,6 +299,7 @@ export class PartitionReplica {
 
   proposeConfiguration(next: { voters: readonly number[]; learners: readonly number[] }): boolean {
     if (this.frozen || this.merging || this.raft.proposeConfiguration(next) === undefined) return false
+    this.#noteChange(this.raft.lastIndex)
     this.forgetLease()
     this.schedule()
     return true
@@ -288,7 +320,33 @@ export class PartitionReplica {
     if (this.#removed || this.installing) return
     if (message.type === messageAppend && message.entries.length > 0 && (this.rebuilding || this.#standsAside())) return
     this.raft.step(message)
+    if (message.type === messageAppend && message.term === this.raft.term) {
+      this.#formerLeader = nodeOfReplica(message.from)
+      this.#formerTerm = message.term
+    }
+    // Its vote may have carried this node's clock already.
+    if (this.serving && this.raft.role !== 'leader') this.forgetLease()
     this.schedule()
+  }
+
+  #noteChange(index: number): void {
+    this.#changeIndex = index
+    this.#host.readLeases.revoke(this)
+    this.#host.readLeaseGrants.stopClosing(this)
+  }
+
+  /** A new leader does not know who holds its predecessor's read leases, so it commits once each replica follows it or they have expired. */
+  #outlastReadLeases(): void {
+    const { raft, gate } = this
+    const until = this.#host.now() + readLeaseMicros
+    const before = raft.lastIndex - 1
+    gate.clear()
+    if (before === birthIndex) return
+    // A replica that the log has removed cannot be asked. No replica has this id.
+    if (raft.reconfiguring) gate.add(0, until)
+    const former = this.#formerTerm >= (this.window.term(before) ?? raft.term) ? this.#formerLeader : 0
+    for (const id of replicasOf(raft.configuration))
+      if (id !== this.id && nodeOfReplica(id) !== former) gate.add(id, until)
   }
 
   /**
@@ -321,6 +379,7 @@ export class PartitionReplica {
     if (this.installing) return
     // Even a sole voter needs a trusted clock to start its term above earlier reads.
     if (this.raft.role !== 'leader' && !this.#host.clockGuard.trusted) return
+    if (this.gate.expire(this.#host.now())) this.raft.recount()
     this.raft.tick()
     this.process()
   }
@@ -344,6 +403,8 @@ export class PartitionReplica {
 
   #handleReady(): void {
     const ready = this.raft.ready()
+    if (this.raft.term !== this.#term) this.#host.readLeases.revoke(this)
+    this.#term = this.raft.term
     try {
       this.#persist(ready.mustSync ? ready.hardState : undefined, ready.entries, ready.afterDurable)
     } catch (error) {
@@ -355,6 +416,7 @@ export class PartitionReplica {
     for (const message of ready.messages) this.#host.sendRaft(this, message)
     if (ready.lostLeadership) this.#loseLeadership()
     if (ready.becameLeader) this.#host.clock.observe(this.raft.electionCeiling)
+    if (ready.becameLeader && this.raft.role === 'leader') this.#outlastReadLeases()
     if (ready.snapshot !== undefined) this.#host.snapshots.receive(this, ready.snapshot)
     this.#apply()
   }
@@ -375,6 +437,7 @@ export class PartitionReplica {
     for (let i = 0; i < entries.length; i++) {
       const entry = entries[i]
       this.window.append(entry)
+      if (entry.kind !== entryData || entry.payload[0] < firstMachineKind) this.#noteChange(entry.index)
       const { index, term, transactionId } = entry
       const record = { stream: this.stream, index, term, transactionId, payload: toLog(entry) }
       this.#log.append(record, i === entries.length - 1 ? durable : undefined)
@@ -488,6 +551,8 @@ export class PartitionReplica {
   #entryApplied(entry: Entry, result: unknown): void {
     const { index } = entry
     this.applied = index
+    // Every holder has received the change and given its lease up, or has lost it.
+    if (index === this.#changeIndex) this.gate.clear()
     const pending = this.#pending.get(index)
     if (pending === undefined) return
     this.#pending.delete(index)
@@ -507,6 +572,7 @@ export class PartitionReplica {
     this.load = new LoadSampler()
     this.forgetLease()
     this.#host.machine.events.leaseAcquired(this)
+    this.#host.readLeaseGrants.noteServing()
     this.#host.routes.update(this)
   }
 
@@ -558,6 +624,7 @@ export class PartitionReplica {
 
   /** A snapshot has replaced everything up to `index`. */
   restored(index: number, term: number, configuration: Configuration): void {
+    this.#noteChange(index)
     this.window.reset(index, term)
     this.applied = index
     this.#durable = index
@@ -603,6 +670,7 @@ export class PartitionReplica {
   close(): void {
     if (this.#removed) return
     this.#loseLeadership()
+    this.#host.readLeases.revoke(this)
     this.#removed = true
     for (const { done } of this.#pending.values()) done({ kind: 'unknown' })
     this.#pending.clear()

@@ -15,6 +15,8 @@ import {
 } from '../raft/index.ts'
 import {
   addressedSpan,
+  birthIndex,
+  birthTerm,
   decodeReplicaState,
   encodeReplicaState,
   entryOfReplica,
@@ -35,10 +37,6 @@ import { kindBase } from './machine.ts'
 import { firstReplicaStream, NodeStream } from './node-stream.ts'
 import { fromLog, PartitionReplica, type ReplicaHost } from './partition-replica.ts'
 import { overlap, type Route } from './router.ts'
-
-/** The log index and term at which the replicas of a new partition begin. */
-const birthIndex = 10
-const birthTerm = 5
 
 type LifecycleHost = ReplicaHost & Pick<Host, 'router' | 'closed' | 'newId'>
 

@@ -155,10 +155,11 @@ export class Leadership {
     return this.#state.log.term(index) === this.#state.term
   }
 
-  /** Commits what a quorum has. False when that committed our own removal: the reign ends. */
+  /** Commits what a quorum and all required replicas have. Returns false if that committed this leader's removal. */
   advance(): boolean {
     const s = this.#state
-    const index = quorum.index(s.configuration, (replica) => this.matchOf(replica))
+    let index = quorum.index(s.configuration, (replica) => this.matchOf(replica))
+    if (index > s.commit) for (const replica of s.required()) index = Math.min(index, this.matchOf(replica))
     if (index <= s.commit || !this.countable(index)) return true
     s.commitTo(index)
     this.owes = true

@@ -109,7 +109,17 @@ export class Raft {
     return this.#lead?.transferring ?? 0
   }
 
+  /** Whether the log has a configuration that is not applied. */
+  get reconfiguring(): boolean {
+    return this.#state.configurations.currentIndex > this.#state.applied
+  }
+
   // ---- the driver's calls ----
+
+  /** Call when `RaftOptions.required` has shrunk. */
+  recount(): void {
+    if (this.#lead !== undefined) this.#continue(this.#lead.advance())
+  }
 
   /** Takes a message that is addressed to this replica. */
   step(m: Message): void {

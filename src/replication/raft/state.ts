@@ -38,6 +38,8 @@ export interface RaftOptions {
    * served up to. It is asked when the term has changed and `leader` is 0 already. Default 0.
    */
   readonly ceiling?: () => number
+  /** Replicas that must have an entry before it commits, besides a quorum. Default: none. */
+  readonly required?: () => Iterable<number>
   /** Entries on the way to one follower. Default 4 MiB. */
   readonly maxInflightBytes?: number
   /** Entries in one message; a longer one goes alone. Default 1 MiB. */
@@ -55,6 +57,7 @@ export class State implements HardState {
   readonly outbox: Outbox
   readonly electionTimeout: () => number
   readonly ceiling: () => number
+  readonly required: () => Iterable<number>
   readonly maxInflightBytes: number
   readonly maxMessageBytes: number
   readonly maxUncommittedBytes: number
@@ -76,6 +79,7 @@ export class State implements HardState {
     this.liveness = options.liveness
     this.electionTimeout = options.electionTimeout
     this.ceiling = options.ceiling ?? (() => 0)
+    this.required = options.required ?? (() => [])
     this.maxInflightBytes = options.maxInflightBytes ?? 4 * MiB
     this.maxMessageBytes = options.maxMessageBytes ?? MiB
     this.maxUncommittedBytes = options.maxUncommittedBytes ?? 64 * MiB

@@ -9,6 +9,8 @@ export type TableUse = 'read' | 'write'
 
 export interface ConsistencyReport {
   readonly level: string
+  /** Of a read from a consensus table in a cluster: who serves it. */
+  readonly readPath?: string | undefined
   readonly replicas: number
   readonly asked: number
   readonly needed: number
@@ -46,6 +48,7 @@ export function consistencyOf(
         Operation: use,
         Replication: method.name,
         Level: report.level,
+        ...(report.readPath && { 'Read Path': report.readPath }),
         Replicas: report.replicas,
         'Replicas Asked': report.asked,
         'Responses Needed': report.needed,
@@ -62,6 +65,7 @@ export function consistencyLines(entries: ReturnType<typeof consistencyOf>): str
     const [latency, anomalies] = [entry['Expected Latency'], entry['Possible Anomalies'] as readonly string[]]
     return [
       `Consistency of ${entry.Operation} on ${entry['Relation Name']}: ${entry.Level} (replication: ${entry.Replication})`,
+      ...(entry['Read Path'] ? [`  Read Path: ${entry['Read Path']}`] : []),
       `  Replicas Asked: ${entry['Replicas Asked']} of ${entry.Replicas}`,
       `  Responses Needed: ${entry['Responses Needed']}`,
       `  Expected Latency: ${latency === null ? 'unavailable, too few replicas are up' : `${Number(latency).toFixed(3)} ms in the network`}`,

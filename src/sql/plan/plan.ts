@@ -30,6 +30,8 @@ export interface Plan {
   readonly related: readonly number[]
   readonly command: Query['command']
   readonly writes: boolean
+  /** It reads tables, and locks no row. */
+  readonly onlyReads: boolean
   readonly estimatedRows: number
   readonly builder: PlanBuilder
   /** As it was when the plan was made. */
@@ -81,6 +83,7 @@ export function makePlan(
     command: query.command,
     estimatedRows: planned.rows,
     writes: locks.some((l) => l.mode === rowExclusive),
+    onlyReads,
     builder,
     catalog,
     query,

@@ -12,6 +12,7 @@ export interface PlacementPolicy {
   readonly rebalances: boolean
   readonly merges: boolean
   readonly fillsInOrder: boolean
+  readonly readLeases: boolean
   /** The requests per second in a region from which its hot partitions split. 0 means never. */
   readonly splitLoad: number
   /** Overrides the node's configuration. */

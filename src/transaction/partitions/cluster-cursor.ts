@@ -1,5 +1,5 @@
 /**
- * A scan across partitions: the engine's cursor where this node holds the lease, fetched pages elsewhere.
+ * A scan across partitions: the engine's cursor where this node holds the lease or a read lease, fetched pages elsewhere.
  *
  *   span  ├── partition (ours) ──┤├── partition (node 3) ──┤├── …
  *            engine cursor           page, page, …
@@ -20,7 +20,7 @@ import type { ScanProgram } from '../transaction.ts'
 import { ByteCache } from './byte-cache.ts'
 import type { ClusterTransaction } from './cluster-transaction.ts'
 import type { ScanAnswer, ScanItem } from './requests.ts'
-import { rest } from './scan-part.ts'
+import { intersect, rest } from './scan-part.ts'
 
 /** A fetched part of a scan. */
 export interface Page {
@@ -103,18 +103,38 @@ export class ClusterCursor implements EngineCursor {
     }
     let part = leaseholder.reads.localPart(span, reverse, latest ? 0 : snapshot.at)
     if (snapshot.stale && !latest) part ??= leaseholder.followers.localPart(span, reverse, snapshot.at)
-    if (part === undefined) return undefined
-    if (!latest) snapshot.chooseHere()
+    if (part === undefined) return latest ? undefined : this.#openFollower(span)
+    if (!latest) snapshot.chooseAsLeader()
     const at = latest ? store.clock.next() : snapshot.at
     const blocking = leaseholder.pending.blockingSpan(part.span, at, 0, latest ? at : snapshot.localLimit())
     if (blocking !== undefined) return transaction.waitFor(blocking)
-    if (!latest) {
-      const uncertain = snapshot.uncertainIn(part.span)
+    return this.#openEngine(part.span, part.rest, at, latest ? at : snapshot.localLimit())
+  }
+
+  #openFollower(span: Span): Step | undefined {
+    const transaction = this.#transaction
+    const { store, current: snapshot } = transaction
+    const { leases } = snapshot
+    const replica = leases?.replicaFor(store.edge(span, this.#reverse))
+    if (leases === undefined || replica === undefined) return undefined
+    const part = intersect(span, replica.partition)
+    store.leaseholder.leases.requireKept(snapshot.at)
+    store.host.readLeases.noteRead(replica)
+    const wait = leases.blockingSpan(replica, part)
+    if (wait !== undefined) return transaction.waitUntil(wait)
+    return this.#openEngine(part, rest(span, this.#reverse, part, undefined), snapshot.at, leases.limit)
+  }
+
+  /** @param limit the end of the uncertainty interval */
+  #openEngine(part: Span, after: Span | undefined, at: Timestamp, limit: Timestamp): Step {
+    const { store, current: snapshot, fillCache } = this.#transaction
+    if (!this.#latest) {
+      const uncertain = snapshot.uncertainIn(part, limit)
       if (uncertain !== 0) return uncertain < 0 ? WAIT : snapshot.moveUp(uncertain)
-      snapshot.trackSpan(part.span)
+      snapshot.trackSpan(part)
     }
-    this.#startPart(at, part.rest)
-    this.#local = engine.cursor(part.span, at, { reverse, fillCache: transaction.fillCache })
+    this.#startPart(at, after)
+    this.#local = store.engine.cursor(part, at, { reverse: this.#reverse, fillCache })
     return ROW
   }
 

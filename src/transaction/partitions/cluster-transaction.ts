@@ -154,7 +154,8 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
 
   getLocked(key: Uint8Array, mode: number): Step {
     const first = this.isolation === 'read committed' && this.current.chosenBy === 0 && this.batch.mode === 'normal'
-    if (!first || this.hasLocked(key) || this.writtenBy(key) >= 0 || this.current.isLocal(key)) return this.get(key)
+    if (!first || this.hasLocked(key) || this.writtenBy(key) >= 0 || this.current.isLocalWithoutReadLease(key))
+      return this.get(key)
     const requested = this.pending.byName.has(`lock ${this.text(key)}`)
     if (this.lockRow(key, mode) === WAIT) return WAIT
     // A spare lock's response is older than the statement.

@@ -1,6 +1,7 @@
 /** Reads under a lease. A read moves the clock to its timestamp, and then waits for undecided writes at or below it. */
 import { ROW, type Timestamp, WAIT } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
+import type { PartitionReplica } from '../../replication/index.ts'
 import type { Found, Span } from '../../storage/index.ts'
 import { keyText } from '../buffer/key-text.ts'
 import type { LeaseHost, Leases } from './leases.ts'
@@ -32,7 +33,7 @@ export class LeasedReads {
   readNow(request: ReadRequest): ReadAnswer | undefined {
     const replica = this.#leases.serves(request.key, request.at)
     if (replica === undefined) return undefined
-    replica.load.note(this.#leases.origin, request.key)
+    this.#noteRead(replica, request.key)
     const result = this.#tryRead(request, this.#found, this.#host.clock.last)
     return 'ready' in result ? undefined : result
   }
@@ -72,7 +73,7 @@ export class LeasedReads {
       const replica = this.#leases.serving(edge, request.at)
       this.#leases.requireKept(request.at)
       const part = intersect(span, replica.partition)
-      replica.load.note(this.#leases.origin, part.start)
+      this.#noteRead(replica, part.start)
       const at = this.#leases.chosen(request.at)
       const to = this.#leases.uncertaintyLimit(request, at, arrived)
       const blocking = this.#pending.blockingSpan(part, at, 0, to)
@@ -104,7 +105,13 @@ export class LeasedReads {
     if (replica === undefined) return undefined
     this.#leases.requireKept(at)
     const part = intersect(span, replica.partition)
-    replica.load.note(this.#leases.origin, part.start)
+    this.#noteRead(replica, part.start)
     return { span: part, rest: rest(span, reverse, part, undefined) }
+  }
+
+  #noteRead({ load }: PartitionReplica, key: Uint8Array): void {
+    const { origin } = this.#leases
+    if (origin === this.#host.nodeId) load.noteReplicaReads(origin, 1)
+    else load.note(origin, key)
   }
 }

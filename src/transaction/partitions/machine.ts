@@ -52,6 +52,7 @@ import {
 } from './entry.ts'
 import { markOf, PartitionState, Prepared, prepareKey, recordKey } from './partition-state.ts'
 import { PreparedKeys } from './prepared-keys.ts'
+import { Uncertainty } from './uncertainty.ts'
 
 /** Write sets above this are applied over several turns of the loop. Bytes. */
 const slicedBytes = 128 * 1024
@@ -71,6 +72,8 @@ export interface MachineEvents extends LeaseEvents {
 
 export class TransactionMachine implements PartitionMachine {
   readonly prepared = new PreparedKeys()
+  /** The commits that were resolved here after their commit point elsewhere, for reads under a read lease. */
+  readonly resolved = new Uncertainty()
   readonly history: NodeHistory
   readonly #engine: Engine
   readonly #clock: HybridClock
@@ -273,6 +276,7 @@ export class TransactionMachine implements PartitionMachine {
     return () => {
       const state = this.state(replica)
       if (record !== undefined) state.records.set(transaction, record)
+      else this.resolved.noteCommit(prepared.timestamp, timestamp)
       state.note(transaction, timestamp, index)
       this.#drop(state, prepared)
       return timestamp
@@ -471,6 +475,7 @@ export class TransactionMachine implements PartitionMachine {
     assert(timestamp === 0 || prepared.chunked === undefined, 'what chunks hold is made visible in slices')
     const ends = this.#endsOf(prepared, record)
     if (record !== undefined) state.records.set(transaction, record)
+    else this.resolved.noteCommit(prepared.timestamp, timestamp)
     const at = timestamp > 0 ? timestamp : prepared.timestamp
     const bytes = timestamp > 0 ? withRows(prepared.writes, ends, at) : ends.finish(at)
     this.#engine.apply(bytes, replica.stream, index)

@@ -49,6 +49,7 @@ export class RequestBatch implements BatchedAccess {
   readonly traffic: Traffic = { requests: 0, bytes: 0 }
   accesses = 0
   mode: BatchedAccess['mode'] = 'normal'
+  usesReadLeases: boolean
   assumed = false
   mispredicted = false
   readonly #transaction: ClusterTransaction
@@ -56,12 +57,17 @@ export class RequestBatch implements BatchedAccess {
 
   constructor(transaction: ClusterTransaction) {
     this.#transaction = transaction
+    this.usesReadLeases = transaction.owner.id !== 0
   }
 
   get remote(): boolean {
     const { host, nodeId } = this.#transaction.store
     if (this.#transaction.current.readsLocally(this.#transaction.statement)) return false
     return this.mode !== 'optimistic' && !(host.router.oneLeader && host.router.routes[0]?.leader === nodeId)
+  }
+
+  noteReadOnly(): void {
+    this.#transaction.current.noteReadOnly(this.#transaction.statement)
   }
 
   passBarrier(spans: readonly Span[]): Step {

@@ -1,11 +1,12 @@
 /**
- * Reads at one MVCC snapshot in a cluster: from the engine where this node holds the lease, otherwise from fetched batches.
+ * Reads at one MVCC snapshot in a cluster: from the engine where this node holds the lease or a read lease, otherwise from
+ * fetched batches.
  *
- * The first leaseholder that is read chooses the timestamp. A version slightly above it on another node may be older in
+ * The first leaseholder that is read, or its read lease, gives the timestamp. A version slightly above it on another node may be older in
  * real time (the uncertainty interval). The snapshot then moves up to that version, if nothing it has read has changed.
  */
 import { DbError, ROW, type Step, storageOfKey, type Timestamp, WAIT } from '../../base/index.ts'
-import { uncertaintyMicros } from '../../replication/index.ts'
+import { type PartitionReplica, uncertaintyMicros } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { ReadSet, type ReadSpan } from '../read-set.ts'
 import { conflict, rerunStatement, storageEnd } from '../transaction.ts'
@@ -15,14 +16,20 @@ import type { Page } from './cluster-cursor.ts'
 import type { ClusterTransaction } from './cluster-transaction.ts'
 import { Regroup } from './misrouted.ts'
 import { FinalSpans } from './read-barrier.ts'
+import { ReadLeaseView } from './read-lease-view.ts'
 import { chooseTimestamp, type ReadAnswer } from './requests.ts'
 import { validateOperation } from './routing.ts'
+
+/** In place of a node's id: the timestamp is not a reading of any node's clock. */
+const chosenByLease = 0xffff_ffff
 
 export class Snapshot {
   at: Timestamp = chooseTimestamp
   uncertainTo: Timestamp = 0
   /** The node that chose the timestamp, or 0. */
   chosenBy = 0
+  /** The timestamp as it was chosen, before any move. */
+  chosenAt: Timestamp = 0
   /** The timestamp lies in the past, so followers may serve it. */
   stale = false
   /** The newest uncertain version that any fetch has met. Moving there at once saves a refresh per version. */
@@ -40,6 +47,9 @@ export class Snapshot {
   #barriers: Map<readonly Span[], Barrier> | undefined
   /** The statement whose tables are all final here. */
   #localStatement = -1
+  /** The statement that neither writes nor locks rows. */
+  #readingStatement = -1
+  #leases: ReadLeaseView | undefined
   #final: FinalSpans | undefined
   /** The barrier's spans are in `reads` whole, so that single keys need not be. */
   #tracksSpans = false
@@ -56,10 +66,15 @@ export class Snapshot {
     return (this.#pages ??= new ByteCache())
   }
 
+  get leases(): ReadLeaseView | undefined {
+    const { batch, store } = this.#transaction
+    return this.stale || !batch.usesReadLeases ? undefined : (this.#leases ??= new ReadLeaseView(store, this))
+  }
+
   /** Sets the timestamp, unless it is set. */
   choose(at: Timestamp, node: number): void {
     if (this.chosenBy !== 0) return
-    this.at = at
+    this.at = this.chosenAt = at
     this.chosenBy = node
     this.uncertainTo = this.stale ? at : at + uncertaintyMicros
     const { clock, nodeId } = this.#transaction.store
@@ -70,6 +85,18 @@ export class Snapshot {
   chooseHere(): void {
     const { clock, nodeId } = this.#transaction.store
     if (this.chosenBy === 0) this.choose(clock.next(), nodeId)
+  }
+
+  /** @param leader the node that leads all partitions, if one does: no version is uncertain then */
+  chooseByLease(at: Timestamp, leader: number | undefined): void {
+    this.choose(at, leader ?? chosenByLease)
+    this.uncertainTo = leader === undefined ? this.#transaction.store.clock.next() + uncertaintyMicros : at
+  }
+
+  /** Chooses the timestamp for a read from a partition that this node leads. */
+  chooseAsLeader(): void {
+    if (this.chosenBy === 0) this.leases?.chooseAsLeader()
+    this.chooseHere()
   }
 
   barrierOver(spans: readonly Span[]): Barrier | undefined {
@@ -93,7 +120,13 @@ export class Snapshot {
   }
 
   readsLocally(statement: number): boolean {
-    return this.#localStatement === statement
+    return (
+      this.#localStatement === statement || (this.#readingStatement === statement && this.leases?.coversAll === true)
+    )
+  }
+
+  noteReadOnly(statement: number): void {
+    this.#readingStatement = statement
   }
 
   /** See `BatchedAccess.shareSnapshot`. */
@@ -121,6 +154,11 @@ export class Snapshot {
 
   /** Whether this node can read the key without a request. */
   isLocal(key: Uint8Array): boolean {
+    return this.isLocalWithoutReadLease(key) || this.leases?.replicaFor(key) !== undefined
+  }
+
+  /** Unlike `isLocal`, it never chooses the timestamp. */
+  isLocalWithoutReadLease(key: Uint8Array): boolean {
     const { leaseholder } = this.#transaction.store
     if (this.#isFinal(key) || leaseholder.leases.serves(key, this.at) !== undefined) return true
     return this.stale && leaseholder.followers.serves(key, this.at) !== undefined
@@ -138,8 +176,10 @@ export class Snapshot {
     for (;;) {
       let step: Step
       let uncertain: Timestamp
-      if (this.isLocal(key)) {
-        step = this.#readEngine(key)
+      const isServed = this.isLocalWithoutReadLease(key)
+      const follower = isServed ? undefined : this.leases?.replicaFor(key)
+      if (isServed || follower !== undefined) {
+        step = follower === undefined ? this.#readEngine(key) : this.#readFollower(follower, key)
         if (step === WAIT) return WAIT
         uncertain = transaction.found.timestamp
       } else {
@@ -164,13 +204,25 @@ export class Snapshot {
     const transaction = this.#transaction
     const { leaseholder, engine, host } = transaction.store
     const { leases, pending } = leaseholder
-    this.chooseHere()
+    this.chooseAsLeader()
     leases.requireKept(this.at)
-    if (!this.stale) host.replicaFor(key)?.load.note(leases.origin, key)
+    if (!this.stale) host.replicaFor(key)?.load.noteReplicaReads(host.nodeId, 1)
     const limit = this.localLimit()
     const blocking = pending.busy ? pending.blocking(transaction.text(key), this.at, 0, limit) : undefined
     if (blocking !== undefined) return transaction.waitFor(blocking)
     const step = engine.get(key, limit, transaction.found)
+    return step === WAIT ? transaction.waitFor(transaction.found) : step
+  }
+
+  #readFollower(replica: PartitionReplica, key: Uint8Array): Step {
+    const transaction = this.#transaction
+    const { leaseholder, engine, host } = transaction.store
+    const leases = this.#leases!
+    leaseholder.leases.requireKept(this.at)
+    host.readLeases.noteRead(replica)
+    const wait = leases.hasUndecided(replica) ? leases.blocking(replica, transaction.text(key)) : undefined
+    if (wait !== undefined) return transaction.waitUntil(wait)
+    const step = engine.get(key, leases.limit, transaction.found)
     return step === WAIT ? transaction.waitFor(transaction.found) : step
   }
 
@@ -180,9 +232,8 @@ export class Snapshot {
   }
 
   /** Returns an uncertain version's timestamp in a local span, 0 for none, or -1 for WAIT. */
-  uncertainIn(span: Span): Timestamp {
+  uncertainIn(span: Span, limit: Timestamp): Timestamp {
     const { store, found } = this.#transaction
-    const limit = this.localLimit()
     if (limit <= this.at) return 0
     const step = store.engine.changed(span, this.at, limit, found)
     if (step !== WAIT) return step === ROW ? found.timestamp : 0

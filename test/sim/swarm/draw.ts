@@ -37,6 +37,7 @@ export interface Plan {
   readonly faults: readonly FaultName[]
   readonly clients: number
   readonly pauseMs: number
+  readonly readLeases: boolean
 }
 
 const isolations = ['read committed', 'repeatable read', 'serializable'] as const
@@ -92,7 +93,8 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
   )
   const faults = wishes.faults ?? (drawn.length > 2 ? drawn : ([...drawn, 'crash', 'cut', 'pause'] as const))
   const clients = wishes.clients ?? 4 + random.below(8)
-  return { nodes, shape, workloads, faults, clients, pauseMs: wishes.pauseMs ?? clients * operationMs }
+  const readLeases = random.fork('read leases').chance(0.5) && free(wishes)
+  return { nodes, shape, workloads, faults, clients, readLeases, pauseMs: wishes.pauseMs ?? clients * operationMs }
 }
 
 /** Planted bugs have their own wishes. */

@@ -50,7 +50,7 @@ async function countTrips(cluster: SimCluster, work: () => Promise<unknown>): Pr
   }
 }
 
-test('round trips with one partition and with eight', async () => {
+test('round trips with one partition and with eight, and under a read lease', async () => {
   await using alone = await open(':memory:')
   await prepare(alone)
   const expected = []
@@ -59,11 +59,16 @@ test('round trips with one partition and with eight', async () => {
     expected.push(await resultOf(alone, one))
   }
   const counts = cases.map((): number[] => [])
-  for (const places of [[], splits]) {
+  for (const [places, readLeases] of [
+    [[], 'off'],
+    [splits, 'off'],
+    [[], 'on'],
+  ] as const) {
     await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m' })
     const db = cluster.connect(gateway)
     // Otherwise busy partitions would split, and their leases would follow the only client.
     for (const name of ['auto_split', 'auto_rebalance']) await db.query(`alter system set lattice.${name} = off`)
+    await db.query(`alter system set lattice.read_leases = ${readLeases}`)
     await prepare(db)
     await splitAround(cluster, places)
     for (const [i, one] of cases.entries()) {
@@ -79,7 +84,10 @@ test('round trips with one partition and with eight', async () => {
   }
   const line = (name: string, cells: readonly unknown[]) =>
     `${name.padEnd(40)}${cells.map((n) => String(n).padStart(5)).join('')}\n`
-  const table = line('partitions', [1, 8]) + cases.map(({ name }, i) => line(name, counts[i])).join('')
+  const table =
+    line('partitions', [1, 8, 1]) +
+    line('read lease', ['no', 'no', 'yes']) +
+    cases.map(({ name }, i) => line(name, counts[i])).join('')
   const file = new URL('round-trips.out', import.meta.url)
   if (process.env.UPDATE !== undefined) writeFileSync(file, table)
   const over = cases.filter(({ limit = 12 }, i) => Math.max(...counts[i]) > limit)

@@ -194,7 +194,7 @@ test('EXPLAIN (CONSISTENCY) describes every mode', async () => {
       .map((entry) => entry.replace(/\n {2}[\w ]+: /g, ' | ').replace(/;.*/, ''))
   assert.deepEqual(await explain('quorum', 'insert into t select id from c join l using (id)'), [
     'write on t: quorum (replication: quorum) | 3 of 3 | 2 | 1 | last write wins among concurrent writes',
-    'read on c: linearizable, read committed (replication: consensus) | 1 of 3 | 1 | 1 | non-repeatable read',
+    'read on c: linearizable, read committed (replication: consensus) | leaseholder | 1 of 3 | 1 | 1 | non-repeatable read',
     'read on l: eventual (replication: local) | 1 of 3 | 1 | 0 | stale read',
   ])
   assert.deepEqual(await explain('one', 'table t'), [

@@ -325,6 +325,7 @@ export class QueryPortal implements Portal {
     this.#x = x
     this.#rows = 0
     if (tx.batch !== undefined) {
+      if (plan.onlyReads) tx.batch.noteReadOnly()
       plan.operator.expect(maxRows || Number.POSITIVE_INFINITY)
       this.#optimistic = x.recordsDraws = runsOptimistically(
         session,

@@ -17,6 +17,7 @@ export const nodeParameters: ReadonlySet<string> = new Set([
   'lattice.auto_rebalance',
   'lattice.auto_merge',
   'lattice.fill_in_order',
+  'lattice.read_leases',
   'lattice.split_load',
   'lattice.split_size',
   'lattice.alert_rules',
@@ -76,6 +77,7 @@ export class SystemSettings implements DatabaseService {
       rebalances: node.on('lattice.auto_rebalance'),
       merges: node.on('lattice.auto_merge'),
       fillsInOrder: node.on('lattice.fill_in_order'),
+      readLeases: node.on('lattice.read_leases'),
       splitLoad: node.number('lattice.split_load'),
       splitBytes: node.number('lattice.split_size') * 1024 || undefined,
     })

@@ -17,6 +17,7 @@ import { poolPlants } from './pool.ts'
 import { queryPlants } from './queries.ts'
 import { quorumPlants } from './quorum.ts'
 import { raftPlants } from './raft.ts'
+import { readLeasePlants } from './read-leases.ts'
 import { repairPlants } from './repair.ts'
 import { sqlPlants } from './sql.ts'
 import { storagePlants } from './storage.ts'
@@ -30,6 +31,7 @@ export const plants: readonly Plant[] = [
   ...bulkPlants,
   ...raftPlants,
   ...leasePlants,
+  ...readLeasePlants,
   ...transactionPlants,
   ...partitionPlants,
   ...poolPlants,

@@ -1,0 +1,176 @@
+/**
+ * The holder's side of read leases (docs/protocols.md): quorum leases, after Moraru, Andersen and Kaminsky, 2014.
+ *
+ * A node asks a leader for a lease when its sessions read that leader's partitions, and renews it until they stop.
+ * It gives a lease up before it acknowledges a new term, a snapshot, or a change of a partition's span or replicas.
+ */
+import type { Timestamp } from '../../base/index.ts'
+import { channelRaft } from '../../cluster/index.ts'
+import { type ByteReader, endMessage } from '../../encoding/index.ts'
+import { PeriodicTask } from '../../io/index.ts'
+import { compareKeys } from '../../storage/index.ts'
+import { firstKey } from './descriptor.ts'
+import type { Host } from './host.ts'
+import type { PartitionReplica } from './partition-replica.ts'
+import {
+  beginReadLeaseMessage,
+  messageRequest,
+  readLeaseMarginMicros,
+  readLeaseMicros,
+  renewalMs,
+} from './read-lease-messages.ts'
+
+/** A lease is renewed so often after the last read: for 30 s. */
+const idleRenewals = 300
+
+export interface LeasedPartition {
+  readonly generation: number
+  readonly term: number
+  /** The replica's log stream. A snapshot changes it. */
+  readonly stream: number
+  /** Every write up to the lease's closed timestamp is in the log up to this index. */
+  index: number
+}
+
+export interface ReadLease {
+  readonly leader: number
+  /** Monotonic microseconds. */
+  readonly expiresMicros: number
+  /** When the leader last acquired a partition. */
+  readonly since: Timestamp
+  readonly partitions: ReadonlyMap<PartitionReplica, LeasedPartition>
+  /** The partitions make up the whole keyspace. */
+  readonly isWhole: boolean
+  /** Until the lease ends: at or above every version and prepare that is visible in the partitions. */
+  written: Timestamp
+  /** Stays true after the lease has ended. */
+  closed: Timestamp
+}
+
+type HolderHost = Pick<Host, 'io' | 'now' | 'transport' | 'replicas' | 'router' | 'clockGuard'>
+
+export class ReadLeases {
+  /** Whether this node may ask the leader for a lease. */
+  allows: (leader: number) => boolean = () => false
+  readonly task: PeriodicTask
+  readonly #host: HolderHost
+  readonly #held = new Map<number, ReadLease>()
+  /** By leader: the renewals left. */
+  readonly #wanted = new Map<number, number>()
+  /** The reads since the last renewal. The balancer leads a partition near its readers. */
+  readonly #reads = new Map<PartitionReplica, number>()
+  /** A grant is void for a replica that was revoked after the request. Monotonic microseconds. */
+  readonly #revoked = new WeakMap<PartitionReplica, number>()
+  /** By leader: the highest `written` that has arrived. After a reconnect, a closing may overtake a grant. */
+  readonly #written = new Map<number, Timestamp>()
+  /** The times of the requests whose grants may still be valid. */
+  #requests: readonly number[] = []
+
+  constructor(host: HolderHost) {
+    this.#host = host
+    const periodMs = (): number => (this.#wanted.size > 0 ? renewalMs : Number.POSITIVE_INFINITY)
+    this.task = new PeriodicTask(host.io, 'read lease renewal', periodMs, () => this.#renew())
+  }
+
+  /** Returns the lease from a leader, if one is valid now. */
+  from(leader: number): ReadLease | undefined {
+    const lease = this.#held.get(leader)
+    const isValid = lease !== undefined && this.#host.now() < lease.expiresMicros && this.#host.clockGuard.trusted
+    return isValid ? lease : undefined
+  }
+
+  /** The newest lease from each leader. It may have expired. */
+  get held(): Iterable<ReadLease> {
+    return this.#held.values()
+  }
+
+  /** Asks for a lease from the leader, or keeps renewing it. */
+  want(leader: number): void {
+    if (this.#wanted.size === 0) this.task.start(0)
+    this.#wanted.set(leader, idleRenewals)
+  }
+
+  noteRead(replica: PartitionReplica): void {
+    this.#reads.set(replica, (this.#reads.get(replica) ?? 0) + 1)
+  }
+
+  /** Ends the lease that covers the replica, and voids the grants in flight. */
+  revoke(replica: PartitionReplica): void {
+    this.#revoked.set(replica, this.#host.now())
+    this.#reads.delete(replica)
+    for (const [leader, { partitions }] of this.#held) if (partitions.has(replica)) this.#held.delete(leader)
+  }
+
+  receiveGrant(leader: number, read: ByteReader): void {
+    const [sent, since, written, closed] = [read.f64(), read.f64(), this.#noteWritten(leader, read.f64()), read.f64()]
+    const partitions = new Map<PartitionReplica, LeasedPartition>()
+    for (let n = read.u32(); n > 0; n--) {
+      const replica = this.#host.replicas.get(read.u32())
+      const [generation, term, index] = [read.u32(), read.f64(), read.f64()]
+      if (!replica?.isSteady || replica.partition.generation !== generation || replica.raft.term !== term) continue
+      if (sent > (this.#revoked.get(replica) ?? 0))
+        partitions.set(replica, { generation, term, stream: replica.stream, index })
+    }
+    // A grant to an earlier incarnation has a time of another monotonic clock.
+    if (!this.#requests.includes(sent)) return
+    const expiresMicros = sent + readLeaseMicros - readLeaseMarginMicros
+    const isWhole = partitions.size >= this.#host.router.routes.length && coverKeyspace([...partitions.keys()])
+    if (partitions.size === 0) this.#held.delete(leader)
+    else this.#held.set(leader, { leader, expiresMicros, since, partitions, isWhole, written, closed })
+  }
+
+  /** Reads up to the Raft message that follows. After a lost closing, the lease closes nothing until it is renewed. */
+  receiveClosing(leader: number, read: ByteReader): void {
+    const lease = this.#held.get(leader)
+    const written = this.#noteWritten(leader, read.f64())
+    const previous = read.f64()
+    const closed = read.f64()
+    const follows = lease?.closed === previous
+    for (let n = read.u32(); n > 0; n--) {
+      const replica = this.#host.replicas.get(read.u32())
+      const index = read.f64()
+      const partition = replica && lease?.partitions.get(replica)
+      if (partition !== undefined && follows) partition.index = index
+    }
+    if (lease === undefined) return
+    lease.written = written
+    if (follows) lease.closed = closed
+  }
+
+  #noteWritten(leader: number, written: Timestamp): Timestamp {
+    const highest = Math.max(written, this.#written.get(leader) ?? 0)
+    this.#written.set(leader, highest)
+    return highest
+  }
+
+  #renew(): void {
+    const now = this.#host.now()
+    this.#requests = [now, ...this.#requests.filter((sent) => now - sent < readLeaseMicros)]
+    const reads = Map.groupBy(this.#reads, ([replica]) => replica.leaderNode)
+    this.#reads.clear()
+    for (const [leader, { expiresMicros }] of this.#held) if (expiresMicros <= now) this.#held.delete(leader)
+    for (const [leader, left] of this.#wanted) {
+      const counts = reads.get(leader) ?? []
+      if (left === 0) this.#wanted.delete(leader)
+      else this.#wanted.set(leader, left - 1)
+      if (!this.allows(leader)) continue
+      const out = beginReadLeaseMessage(messageRequest)
+      out.f64(now)
+      out.u32(counts.length)
+      for (const [{ partition }, count] of counts) {
+        out.u32(partition.id)
+        out.u32(count)
+      }
+      this.#host.transport.send(leader, channelRaft, endMessage(out))
+    }
+  }
+}
+
+function coverKeyspace(replicas: readonly PartitionReplica[]): boolean {
+  let next: Uint8Array | undefined = firstKey
+  for (const { start, end } of replicas.map((one) => one.partition).sort((a, b) => compareKeys(a.start, b.start))) {
+    if (next === undefined || compareKeys(start, next) !== 0) return false
+    next = end
+  }
+  return next === undefined
+}

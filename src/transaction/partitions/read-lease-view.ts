@@ -1,0 +1,140 @@
+/**
+ * One snapshot's use of read leases (docs/protocols.md): which local followers may serve it, and what they must wait for.
+ *
+ * A lease has to be valid only when the snapshot first uses it. That gives an observed timestamp: no write above it was
+ * visible when the read began. From then on the snapshot relies on closed timestamps, which do not expire.
+ */
+import type { Timestamp } from '../../base/index.ts'
+import { waitAtMost } from '../../io/index.ts'
+import { covers, type PartitionReplica, type ReadLease } from '../../replication/index.ts'
+import type { Span } from '../../storage/index.ts'
+import { keyText } from '../buffer/key-text.ts'
+import type { ClusterStore } from './cluster-store.ts'
+import type { Snapshot } from './snapshot.ts'
+import { areWritesKnown, lastWriter } from './unapplied-writes.ts'
+
+/** After waiting so long for an undecided write, the snapshot reads through the leaseholders. */
+const patienceMs = 250
+
+interface Observation {
+  readonly lease: ReadLease
+  readonly observed: Timestamp
+}
+
+export class ReadLeaseView {
+  /** The end of the uncertainty interval at the replica that `replicaFor` returned last. */
+  limit: Timestamp = 0
+  readonly #store: ClusterStore
+  readonly #snapshot: Snapshot
+  readonly #observations: Observation[] = []
+  #hasGivenUp = false
+
+  constructor(store: ClusterStore, snapshot: Snapshot) {
+    this.#store = store
+    this.#snapshot = snapshot
+  }
+
+  /** Whether one lease covers all partitions and the snapshot. */
+  get coversAll(): boolean {
+    const { host, oneLeader } = this.#store
+    const { at, chosenBy } = this.#snapshot
+    if (!oneLeader || this.#hasGivenUp) return false
+    const lease = this.#observations[0]?.lease ?? host.readLeases.from(host.router.routes[0]?.leader ?? 0)
+    return lease?.isWhole === true && lease.closed >= (chosenBy === 0 ? lease.written : at)
+  }
+
+  /** Returns the follower that may serve the key in this step. Chooses the snapshot's timestamp, if it has none. */
+  replicaFor(key: Uint8Array): PartitionReplica | undefined {
+    const { host, machine } = this.#store
+    const snapshot = this.#snapshot
+    const replica = this.#hasGivenUp ? undefined : host.replicaFor(key)
+    if (replica === undefined || replica.raft.role === 'leader' || !covers(replica.partition, key)) return undefined
+    const observation = this.#observation(replica) ?? this.#observe(replica)
+    if (observation === undefined) return undefined
+    const { generation, term, stream, index } = observation.lease.partitions.get(replica)!
+    if (replica.partition.generation !== generation || replica.stream !== stream || !replica.isReadable)
+      return undefined
+    if (replica.applied < index && replica.window.term(index) !== term) return undefined
+    this.limit = machine.resolved.limit(snapshot.at, snapshot.uncertainTo, observation.observed)
+    if (observation.lease.isWhole && observation.observed <= snapshot.at) this.limit = snapshot.at
+    return areWritesKnown(replica, this.limit) ? replica : undefined
+  }
+
+  /** Returns a wait if an undecided write to the key may be visible to the snapshot. */
+  blocking(replica: PartitionReplica, text: string): Promise<void> | undefined {
+    const index = lastWriter(replica, this.limit, (one) => one === text)
+    if (index > 0) return this.#wait(replica.appliedTo(index))
+    const prepared = this.#store.machine.prepared.blocking(text, this.limit, 0)
+    return prepared && this.#wait(prepared.ready())
+  }
+
+  blockingSpan(replica: PartitionReplica, span: Span): Promise<void> | undefined {
+    if (!this.hasUndecided(replica)) return undefined
+    const start = keyText(span.start, 0, span.start.length)
+    const end = span.end && keyText(span.end, 0, span.end.length)
+    const index = lastWriter(replica, this.limit, (text) => text >= start && (end === undefined || text < end))
+    if (index > 0) return this.#wait(replica.appliedTo(index))
+    const prepared = this.#store.machine.prepared.blockingSpan(start, end, this.limit, 0)
+    return prepared && this.#wait(prepared.ready())
+  }
+
+  hasUndecided(replica: PartitionReplica): boolean {
+    return replica.applied < replica.window.lastIndex() || this.#store.machine.prepared.size > 0
+  }
+
+  /** For a first read from a partition that this node leads: chooses a timestamp that the leases close too, if they cover the rest. */
+  chooseAsLeader(): void {
+    const { host, oneLeader } = this.#store
+    if (oneLeader) return
+    let covered = 0
+    for (const { leader, partitions } of host.readLeases.held)
+      if (host.readLeases.from(leader)) covered += partitions.size
+    if (covered === 0 || host.router.routes.length > host.replicas.size) return
+    const at = this.#commonTimestamp()
+    if (at >= host.engine.collectedBefore) this.#snapshot.chooseByLease(at, undefined)
+  }
+
+  #observation(replica: PartitionReplica): Observation | undefined {
+    for (const one of this.#observations)
+      if (one.lease.closed >= this.#snapshot.at && one.lease.partitions.has(replica)) return one
+    return undefined
+  }
+
+  #observe(replica: PartitionReplica): Observation | undefined {
+    const { host, oneLeader } = this.#store
+    const snapshot = this.#snapshot
+    const leader = replica.leaderNode
+    if (leader === 0) return undefined
+    host.readLeases.want(leader)
+    const lease = host.readLeases.from(leader)
+    if (!lease?.partitions.has(replica) || lease.closed < Math.max(lease.written, snapshot.at)) return undefined
+    // Under one leader reads are not tracked, so the snapshot must never meet an uncertain version.
+    if (oneLeader && !lease.isWhole) return undefined
+    if (snapshot.chosenBy === 0) {
+      const at = Math.min(lease.closed, Math.max(lease.written, this.#commonTimestamp()))
+      if (at < host.engine.collectedBefore) return undefined
+      snapshot.chooseByLease(at, lease.isWhole ? leader : undefined)
+    }
+    const isFromLeader = snapshot.chosenBy === leader && lease.since <= snapshot.chosenAt
+    const observation = { lease, observed: isFromLeader ? snapshot.chosenAt : lease.written }
+    this.#observations.push(observation)
+    return observation
+  }
+
+  /** The timestamp that all leases have closed, or that of the newest write if it is higher. */
+  #commonTimestamp(): Timestamp {
+    const { readLeases, readLeaseGrants } = this.#store.host
+    let written = readLeaseGrants.written
+    let closed = Number.POSITIVE_INFINITY
+    for (const lease of readLeases.held) {
+      written = Math.max(written, lease.written)
+      closed = Math.min(closed, lease.closed)
+    }
+    return Math.max(written, closed)
+  }
+
+  async #wait(decided: Promise<void>): Promise<void> {
+    const isDecided = decided.then(() => true)
+    this.#hasGivenUp ||= !(await waitAtMost(this.#store.io.tasks, patienceMs, isDecided))
+  }
+}

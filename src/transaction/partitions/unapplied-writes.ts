@@ -1,0 +1,53 @@
+/** The writes in a follower's log that it has not applied. The leader may have made them visible already. */
+import type { Timestamp } from '../../base/index.ts'
+import { WriteSetReader } from '../../encoding/index.ts'
+import { entryData, type PartitionReplica } from '../../replication/index.ts'
+import { isPointer } from './chunks.ts'
+import { decodeEntry, keysOf, kindPrepare, kindWrite, prepareEntry, writeHeader } from './entry.ts'
+
+/** A reader looks through this many entries of at most this size. Beyond that, asking the leaseholder is cheaper. */
+const maxEntries = 128
+const maxBytes = 32 * 1024
+
+interface Writes {
+  readonly timestamp: Timestamp
+  /** Undefined for a large write. */
+  readonly keys: readonly string[] | undefined
+}
+
+const noWrites: Writes = { timestamp: 0, keys: [] }
+/** By payload. An entry is decoded only if a read meets it. */
+const decoded = new WeakMap<Uint8Array, Writes>()
+
+/** Whether `lastWriter` may be called, and the keys of all writes up to the timestamp are known. */
+export function areWritesKnown(replica: PartitionReplica, upTo: Timestamp): boolean {
+  const last = replica.window.lastIndex()
+  if (last - replica.applied > maxEntries) return false
+  for (let index = last; index > replica.applied; index--) {
+    const { timestamp, keys } = writesAt(replica, index)
+    if (keys === undefined && timestamp <= upTo) return false
+  }
+  return true
+}
+
+/** Returns the index of the last unapplied entry that writes or prepares a matching key up to the timestamp, or 0. */
+export function lastWriter(replica: PartitionReplica, upTo: Timestamp, matches: (text: string) => boolean): number {
+  for (let index = replica.window.lastIndex(); index > replica.applied; index--) {
+    const { timestamp, keys } = writesAt(replica, index)
+    if (timestamp <= upTo && keys!.some(matches)) return index
+  }
+  return 0
+}
+
+/** Other kinds of entries write no rows, or only rows that a prepare guards. */
+function writesAt({ window }: PartitionReplica, index: number): Writes {
+  const { kind, payload } = window.entry(index)!
+  if (kind !== entryData || (payload[0] !== kindWrite && payload[0] !== kindPrepare)) return noWrites
+  let writes = decoded.get(payload)
+  if (writes !== undefined) return writes
+  const set = payload[0] === kindWrite ? payload.subarray(writeHeader) : decodeEntry(prepareEntry, payload).writes
+  const isLarge = set.length > maxBytes || isPointer(set, 0)
+  writes = { timestamp: new WriteSetReader(set).timestamp, keys: isLarge ? undefined : keysOf(set, 0).keys }
+  decoded.set(payload, writes)
+  return writes
+}

@@ -1,0 +1,52 @@
+/** Bugs of read leases. */
+import type { Edit, Plant } from '../plant.ts'
+
+const holder = 'replication/partitions/read-leases.ts'
+const replica = 'replication/partitions/partition-replica.ts'
+const view = 'transaction/partitions/read-lease-view.ts'
+
+function plant(name: string, breaks: string, guards: RegExp, ...edits: Edit[]): Plant {
+  return { name, breaks, edits, guards, wishes: {}, test: 'test/sim/read-leases.test.ts' }
+}
+
+export const readLeasePlants: readonly Plant[] = [
+  plant('read-lease-never-expires', 'A follower reads after its lease has ended.', /cut off/, {
+    file: holder,
+    find: 'sent + readLeaseMicros - readLeaseMarginMicros',
+    replace: 'Infinity',
+  }),
+  plant('commit-before-holder', 'A commit is visible before a holder has it.', /cut off/, {
+    file: 'replication/partitions/read-lease-grants.ts',
+    find: 'replica.gate.add(progress.replica, now + readLeaseMicros)',
+    replace: '',
+  }),
+  plant('unapplied-write-ignored', 'A follower reads past a write that it has not applied.', /has received/, {
+    file: 'transaction/partitions/unapplied-writes.ts',
+    find: 'keys!.some(matches)',
+    replace: 'false',
+  }),
+  plant('read-lease-survives-leader', 'A new leader commits while an old lease is valid.', /outlasts/, {
+    file: replica,
+    find: 'if (before === birthIndex) return',
+    replace: 'return',
+  }),
+  plant('read-lease-survives-split', 'A follower serves keys that a split has given away.', /acknowledges a split/, {
+    file: replica,
+    find: 'this.#changeIndex = index\n    this.#host.readLeases.revoke(this)',
+    replace: 'this.#changeIndex = index',
+  }),
+  plant(
+    'snapshot-torn-across-leaders',
+    'A follower serves a timestamp below which its leader still commits.',
+    /has not closed/,
+    { file: view, find: 'Math.max(lease.written, snapshot.at)', replace: 'lease.written' },
+  ),
+  {
+    ...plant('resolve-above-lease-ignored', 'A follower misses a commit that was decided elsewhere.', /read lease/, {
+      file: view,
+      find: 'machine.resolved.limit(snapshot.at, snapshot.uncertainTo, observation.observed)',
+      replace: 'Math.max(snapshot.at, observation.observed)',
+    }),
+    test: 'test/sim/unresolved-commit.test.ts',
+  },
+]

@@ -82,7 +82,7 @@ export class ReadLeaseView {
     return replica.applied < replica.window.lastIndex() || this.#store.machine.prepared.size > 0
   }
 
-  /** For a first read from a partition that this node leads: chooses a timestamp that the leases close too, if they cover the rest. */
+  /** For a first read from a partition that this node leads: prefers a timestamp that its read leases have closed. */
   chooseAsLeader(): void {
     const { host, oneLeader } = this.#store
     if (oneLeader) return

@@ -32,7 +32,7 @@ export const readLeasePlants: readonly Plant[] = [
   }),
   plant('read-lease-survives-split', 'A follower serves keys that a split has given away.', /acknowledges a split/, {
     file: replica,
-    find: 'this.#changeIndex = index\n    this.#host.readLeases.revoke(this)',
+    find: 'this.#changeIndex = index\n    this.#host.readLeases.revoke(this)\n    this.#host.readLeaseGrants.stopClosing(this)',
     replace: 'this.#changeIndex = index',
   }),
   plant(

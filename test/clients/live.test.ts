@@ -164,12 +164,16 @@ test('after each random commit, every query shape has the result of running it',
     for (const query of followed) {
       const { text, values, unsecured = text, live, strategy } = query
       const wanted = canonical(text, (await db.query(unsecured, values)).rows)
-      if (query.rows !== undefined && wanted === canonical(text, query.rows)) continue
-      const { rows, changes } = await next(live)
-      assert.equal(canonical(text, rows), wanted, `SEED=${seed}, step ${step}: ${text}`)
-      assert.ok(explains(query.rows ?? [], changes, rows), text)
+      const before = query.rows && canonical(text, query.rows)
+      if (wanted === before) continue
+      // An earlier commit may have left a result that only reorders the rows.
+      do {
+        const { rows, changes } = await next(live)
+        assert.ok(explains(query.rows ?? [], changes, rows), text)
+        query.rows = rows
+      } while (canonical(text, query.rows) === before)
+      assert.equal(canonical(text, query.rows), wanted, `SEED=${seed}, step ${step}: ${text}`)
       assert.equal(live.strategy, strategy, text)
-      query.rows = rows
     }
     await db.script(randomWrite(random))
   }

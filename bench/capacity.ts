@@ -1,7 +1,7 @@
 /**
  * Whether three nodes add capacity: the CPU that a transaction costs on all of them together, beside a standalone node's.
  * Above three times, three machines serve less than one. Clients are spread over all nodes. Each workload also runs with
- * splitting and balancing turned off, which the default settings should not lose to. `--read-leases` turns those on.
+ * splitting and balancing turned off, which the default settings should not lose to.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -74,7 +74,6 @@ interface Cost {
 async function costOn(name: SystemName, workload: Workload, options: Options, settings: string[] = []): Promise<Cost> {
   await using system = await startSystem(name)
   const { url, urls } = system
-  if (options.has('read-leases')) await psql(url, ['alter system set lattice.read_leases = on'])
   for (const setting of settings) await psql(url, [`alter system set ${setting}`])
   await workload.prepare(url)
   await psql(url, ['analyze'])

@@ -64,10 +64,10 @@ export const formats = {
   catalog: { title: 'catalog', current: 4, oldest: 1, media: ['disk', 'peer'] },
   /** The CATALOG file of a cluster node. Its descriptors have the catalog format. */
   catalogCopy: { title: 'catalog copy', current: 1, oldest: 1, media: ['disk'] },
-  /** Version 2 adds merges. */
-  partitionLog: { title: 'partition log entry', current: 2, oldest: 1, media: ['disk', 'peer'] },
-  /** Replica records, prepares, commit records and chunks under storage id 0. Version 2 adds the merge state. */
-  partitionState: { title: 'partition state', current: 2, oldest: 1, media: ['disk', 'peer'] },
+  /** Version 2 adds merges, and 3 staged prepares. */
+  partitionLog: { title: 'partition log entry', current: 3, oldest: 1, media: ['disk', 'peer'] },
+  /** Replica records, prepares, commit records and chunks under storage id 0. Version 2 adds the merge state, and 3 staged prepares. */
+  partitionState: { title: 'partition state', current: 3, oldest: 1, media: ['disk', 'peer'] },
   /** The reserves of identifiers and the accepted addresses of nodes. */
   pool: { title: 'pool record', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Job records, with the payloads and checkpoints of all job kinds. Version 2 adds backups, restores and `awaited`. */
@@ -99,7 +99,8 @@ export const formats = {
   raft: { title: 'Raft message', current: 2, oldest: 1, media: ['peer'] },
   /** Version 2 adds the GC threshold and the merge state to the header. */
   snapshot: { title: 'Raft snapshot', current: 2, oldest: 1, media: ['peer'] },
-  transactionRpc: { title: 'transaction RPC', current: 2, oldest: 2, media: ['peer'] },
+  /** Version 3 adds parallel commits. */
+  transactionRpc: { title: 'transaction RPC', current: 3, oldest: 2, media: ['peer'] },
   /** Change feed requests. They share the transaction service, and an earlier release rejects them. */
   feedRpc: { title: 'change feed RPC', current: 1, oldest: 1, media: ['peer'] },
   /** Requests to all other services in cluster/services.ts. Version 2 adds services, merges and the cluster version in joins. */

@@ -1,8 +1,9 @@
 /** Decides where leases go and which hot partitions split. Pure, like placement.ts. */
+import { CommitAffinity, type CommittingPartition } from './commit-affinity.ts'
 import type { Move, PlacedPartition, Placement, PlacementNode } from './placement.ts'
 import type { NodeId } from './transport.ts'
 
-export interface LedPartition extends PlacedPartition {
+export interface LedPartition extends PlacedPartition, Omit<CommittingPartition, 'leader'> {
   readonly leader: NodeId
   /** Requests per second, and the same by gateway node. */
   readonly load: number
@@ -25,6 +26,8 @@ export type LeaseAction =
 export interface BalanceRules {
   /** Below this many requests per second in total, nothing splits by load. 0 turns such splits off. */
   readonly splitLoad: number
+  /** False while an earlier attempt to even out load is being undone. */
+  readonly relieves: boolean
   readonly movesReplicas: boolean
   /** Whether this planner may move a lease between two nodes. */
   readonly allows: (from: PlacementNode, to: PlacementNode) => boolean
@@ -53,11 +56,13 @@ export class LeaseBalance {
   readonly #loads = new Map<NodeId, number>()
   readonly #counts = new Map<NodeId, number>()
   readonly #taken = new Set<number>()
+  readonly #affinity: CommitAffinity
 
   /** @param nodes those to balance. Leases on other nodes are ignored. */
   constructor(placement: Placement, nodes: readonly PlacementNode[], partitions: readonly LedPartition[]) {
     this.#placement = placement
     this.#nodes = nodes
+    this.#affinity = new CommitAffinity(partitions)
     const ids = new Set(nodes.map(({ nodeId }) => nodeId))
     this.#partitions = partitions.filter(({ leader }) => ids.has(leader))
     for (const partition of this.#partitions) this.#account(partition.leader, partition, 1)
@@ -87,22 +92,47 @@ export class LeaseBalance {
     })
   }
 
-  /** At most one action for each overloaded node, and one for each node with too many idle leases. */
+  /** Gathers the leases of partitions that commit together, relieves overloaded nodes, and evens out idle leases. */
   balance(rules: BalanceRules): LeaseAction[] {
     const mean = this.meanLoad
     const meanCount = this.#mean(this.#counts)
-    const actions: LeaseAction[] = []
+    const actions = this.#partitions.flatMap((partition) => this.#gather(partition, mean, rules) ?? [])
     const led = Map.groupBy(this.#partitions, ({ leader }) => leader)
     const busiest = this.#nodes.toSorted((a, b) => this.#load(b.nodeId) - this.#load(a.nodeId))
     for (const from of busiest) {
       const own = (led.get(from.nodeId) ?? []).filter(({ id }) => !this.#taken.has(id))
       const load = this.#load(from.nodeId)
       // The square root allows for the noise in counting random arrivals.
-      if (load > mean * overload + Math.sqrt(mean) && load > 5 * idleLoad)
+      if (rules.relieves && load > mean * overload + Math.sqrt(mean) && load > 5 * idleLoad)
         actions.push(...this.#relieve(from, own, mean, rules))
       actions.push(...this.#evenOut(from, own, meanCount, rules))
     }
     return actions
+  }
+
+  #gather(partition: LedPartition, mean: number, rules: BalanceRules): LeaseAction | undefined {
+    if (partition.fixed || partition.age < busyRest) return undefined
+    const from = this.#placement.node(partition.leader)!
+    const gain = ({ nodeId }: PlacementNode): number => this.#affinity.gain(partition, nodeId)
+    const targets = this.#followers(partition).filter(
+      (to) =>
+        gain(to) > 0 &&
+        rules.allows(from, to) &&
+        this.#staysNearClients(partition, from, to) &&
+        (!this.#canSpreadWrites(partition) || this.#load(to.nodeId) + partition.load <= mean * overload),
+    )
+    const to = least(targets, (node) => -gain(node))
+    return to && this.#transfer(partition, to, 'commits')
+  }
+
+  /** In a smaller cluster nearly every node applies every write, so commits across leaders only add work. */
+  #canSpreadWrites({ wanted }: LedPartition): boolean {
+    return this.#nodes.length > wanted + 1
+  }
+
+  #staysNearClients(partition: LedPartition, from: PlacementNode, { locality }: PlacementNode): boolean {
+    const region = this.#clientRegion(partition)
+    return region === undefined || locality.region === region || locality.region === from.locality.region
   }
 
   #relieve(from: PlacementNode, own: readonly LedPartition[], mean: number, rules: BalanceRules): LeaseAction[] {
@@ -111,12 +141,11 @@ export class LeaseBalance {
       .sort((a, b) => b.load - a.load)
     const total = mean * this.#nodes.length
     const splits = rested.filter(
-      ({ divisible, load, wanted }) =>
+      (partition) =>
         rules.splitLoad > 0 &&
         total >= rules.splitLoad &&
-        load > mean / 6 &&
-        // Two-phase commit pays only where further nodes can take the writes.
-        (divisible === 'clean' || (divisible === 'straddled' && this.#nodes.length > wanted + 1)),
+        partition.load > mean / 6 &&
+        (partition.divisible === 'clean' || (partition.divisible === 'straddled' && this.#canSpreadWrites(partition))),
     )
     const actions: LeaseAction[] = []
     for (const partition of rested) {
@@ -130,11 +159,11 @@ export class LeaseBalance {
 
   #shed(from: PlacementNode, partition: LedPartition, mean: number, rules: BalanceRules): LeaseAction | undefined {
     if (partition.fixed) return undefined
-    const region = this.#clientRegion(partition)
     // The margin keeps noise from moving the lease back.
     const helps = (to: PlacementNode): boolean =>
       rules.allows(from, to) &&
-      (region === undefined || to.locality.region === region || to.locality.region === from.locality.region) &&
+      this.#staysNearClients(partition, from, to) &&
+      (this.#canSpreadWrites(partition) || this.#affinity.gain(partition, to.nodeId) >= 0) &&
       this.#load(to.nodeId) + partition.load < this.#load(from.nodeId) - mean / 10
     const follower = least(this.#followers(partition).filter(helps), ({ nodeId }) => this.#load(nodeId))
     const isLight = ({ nodeId }: PlacementNode): boolean => this.#load(nodeId) + partition.load <= mean * overload
@@ -149,7 +178,9 @@ export class LeaseBalance {
       const count = this.#count(from.nodeId)
       if (partition.fixed || partition.age < busyRest || partition.spanAge < idleRest || partition.load >= idleLoad)
         continue
-      const targets = this.#followers(partition).filter((to) => rules.allows(from, to))
+      const targets = this.#followers(partition).filter(
+        (to) => rules.allows(from, to) && this.#affinity.gain(partition, to.nodeId) >= 0,
+      )
       const to = least(targets, ({ nodeId }) => this.#count(nodeId))
       if (to !== undefined && this.#count(to.nodeId) <= count - Math.max(2, mean / 10))
         actions.push(this.#transfer(partition, to, 'count'))
@@ -188,6 +219,7 @@ export class LeaseBalance {
     this.#taken.add(partition.id)
     this.#account(partition.leader, partition, -1)
     this.#account(to, partition, 1)
+    this.#affinity.noteMove(partition.id, to)
     return { kind: 'transfer', partition: partition.id, to, reason }
   }
 

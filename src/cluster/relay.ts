@@ -73,8 +73,8 @@ export class Relay implements Transport {
     })
   }
 
-  send(to: NodeId, channel: number, bytes: Uint8Array): void {
-    this.#direct.send(to, channel, bytes)
+  send(to: NodeId, channel: number, bytes: Uint8Array, withinMs?: number): void {
+    this.#direct.send(to, channel, bytes, withinMs)
   }
 
   onMessage(channel: number, handler: (from: NodeId, bytes: Uint8Array) => void): void {

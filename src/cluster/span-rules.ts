@@ -7,6 +7,8 @@ export interface SpanRule {
   readonly replicas?: number
   /** Replicas stay in these regions. */
   readonly regions?: readonly string[]
+  /** Replicas in these regions may hold read leases, besides those in the leader's. */
+  readonly readLeaseRegions?: readonly string[]
   /** Storages of different groups never share a partition. */
   readonly group?: number
   /** The storage whose replicas and leases these rows follow. */
@@ -110,10 +112,10 @@ function endsAtItsStorage(
   return !isAlike || replicas === 1 || next.storage - storage > bridgedIds
 }
 
-function show({ replicas, regions, group }: SpanRule): string {
-  return JSON.stringify([replicas, regions, group])
+function show({ replicas, regions, readLeaseRegions, group }: SpanRule): string {
+  return JSON.stringify([replicas, regions, readLeaseRegions, group])
 }
 
-function isPlaced({ replicas, regions, group, problem }: SpanRule): boolean {
-  return (replicas ?? regions ?? group ?? problem) !== undefined
+function isPlaced({ replicas, regions, readLeaseRegions, group, problem }: SpanRule): boolean {
+  return (replicas ?? regions ?? readLeaseRegions ?? group ?? problem) !== undefined
 }

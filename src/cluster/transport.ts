@@ -22,8 +22,9 @@ export interface Transport {
   /**
    * Queued in order per peer and channel; dropped when the peer is unreachable or more than 64 MiB wait for it (Raft and
    * liveness retry by themselves). To `self` it is delivered in a later microtask. Never throws, never waits.
+   * @param withinMs how long it may wait to share a socket write with a later message
    */
-  send(to: NodeId, channel: number, bytes: Uint8Array): void
+  send(to: NodeId, channel: number, bytes: Uint8Array, withinMs?: number): void
   /**
    * One answer per request. Raises `RemoteFailure` connection_failure with `sent` false when the request certainly did
    * not reach the peer, `RemoteFailure` connection_failure with `sent` true (connection lost) or query_canceled (timeout)

@@ -8,6 +8,7 @@ const columns = ['id', 'a', 'b', 'c', 'd', 'e', 'f'] as const
 async function withTable(seed: number): Promise<{ cluster: SimCluster; remote: number; leader: number }> {
   const cluster = await simCluster({ nodes: 3, seed, callTimeout: '60s' })
   const db = cluster.connect(1)
+  await db.query('alter system set lattice.read_leases = off')
   await db.query(`create table things (id int primary key, a int, b text, c numeric(12, 3), d timestamptz, e boolean,
     f double precision)`)
   await db.query(`insert into things select i, nullif(i % 17, 3), case when i % 11 = 0 then null else

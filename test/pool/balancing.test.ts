@@ -47,8 +47,7 @@ test('ascending inserts and a single hot row cause no split', async () => {
 test('reads that every node serves from its own replica cause no split', async () => {
   await using cluster = await simCluster({ nodes: 3 })
   const clients = cluster.nodes.map((node) => cluster.connect(node))
-  for (const setting of ['split_load = 50', 'read_leases = on'])
-    await clients[0].query(`alter system set lattice.${setting}`)
+  await clients[0].query('alter system set lattice.split_load = 50')
   await clients[0].query('create table t (id int primary key)')
   const load = drive(cluster, cluster.nodes, 200, (node) =>
     clients[node - 1].query('select from t where id = $1', [cluster.random.below(1000)]),

@@ -1,7 +1,8 @@
 /** A follower under a read lease reads without a message, and never returns less than an acknowledged write. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { kindSplit } from '../../src/replication/index.ts'
+import { ByteReader } from '../../src/encoding/index.ts'
+import { kindSplit, mergeCommitOf } from '../../src/replication/index.ts'
 import { type SimCluster, simCluster } from '../../src/testing/index.ts'
 
 const [leader, other, holder] = [1, 2, 3]
@@ -11,7 +12,6 @@ const write = 'update t set v = v + 1 where k = 11'
 /** @param leaders of keys 1, 11 and 21 */
 async function start(leaders = [leader], options = {}) {
   const cluster = await simCluster({ nodes: 3, ...options })
-  await cluster.connect(leader).query('alter system set lattice.read_leases = on')
   await cluster
     .connect(leader)
     .script(`create table t (k int primary key, v int, w int default 0); create index on t (w);
@@ -71,6 +71,30 @@ test('without a lease, the leaseholder serves: when the setting is off, and in a
   }
 })
 
+test('a table extends its read leases to another region, also under writes', async () => {
+  await using cluster = await start([leader], { localities: ['region=a', 'region=a', 'region=b'] })
+  const [near, far] = [cluster.connect(leader), cluster.connect(holder)]
+  await near.script(`alter system set lattice.auto_rebalance = off; create table plain as select 0 as v`)
+  await assert.rejects(near.query(`alter table t set (read_lease_regions = 'b,')`), { sqlstate: '22023' })
+  await near.query(`alter table t set (read_lease_regions = 'b')`)
+  await cluster.advance('5s')
+  await far.query(read)
+  cluster.slow(holder, [leader, other], '40ms')
+  await cluster.advance('1s')
+  let local = 0
+  for (let v = 1; v <= 10; v++) {
+    await near.query(write)
+    if ((await elapsed(cluster, () => far.query('select v from t where k = 1'))) < 40) local++
+    assert.deepEqual((await far.query(read)).rows, [{ v }])
+  }
+  // At this distance one late renewal ends the lease for a moment.
+  assert.ok(local >= 8, `${local} local reads`)
+  await using tx = await far.begin({ isolation: 'repeatable read' })
+  assert.ok((await elapsed(cluster, () => near.query('update plain set v = 1'))) < 40)
+  await tx.query('select v from t where k = 1')
+  assert.deepEqual(await tx.sql`table plain`, [{ v: 1 }])
+})
+
 test('a follower waits for a write that it has received, and only for the keys of that write', async () => {
   await using cluster = await start()
   const db = cluster.connect(holder)
@@ -115,6 +139,45 @@ test('a holder gives its lease up before it acknowledges a split', async () => {
   await cluster.connect(leader).query(write)
   assert.deepEqual(await readAndHeal(cluster), [{ v: 1 }])
   await splitting
+})
+
+test('a holder gives its lease up before it acknowledges a merge', async () => {
+  await using cluster = await start([leader, leader])
+  const { host, controller } = cluster.opened(leader).opened
+  const [left, right] = host.router.routes.map(({ partition }) => partition.id)
+  const replica = cluster.opened(holder).opened.host.replicas.get(left)!
+  const step = replica.step.bind(replica)
+  replica.step = (message) => {
+    step(message)
+    if (!('entries' in message && message.entries.some(({ payload }) => mergeCommitOf(payload)))) return
+    replica.step = step
+    cluster.cutOneWay([leader, other], holder)
+  }
+  const merging = controller.changes.run({ kind: 'merge', partition: left, right })
+  while (host.replicas.size > 1) await cluster.advance('1ms')
+  await cluster.connect(leader).query(write)
+  assert.deepEqual(await readAndHeal(cluster), [{ v: 1 }])
+  await merging
+})
+
+test('a restarted holder rejects a grant to its earlier incarnation', async () => {
+  await using cluster = await start()
+  const before = cluster.opened(holder).opened.host.readLeases
+  let grant = new Uint8Array(0)
+  before.receiveGrant = (_, reader) => (grant = reader.rest().slice())
+  await cluster.advance('200ms')
+  await cluster.crash(holder)
+  await cluster.restart(holder)
+  await cluster.advance('1s')
+  const { host } = cluster.opened(holder).opened
+  // The monotonic clock of a restarted machine may be anywhere.
+  new DataView(grant.buffer).setFloat64(0, host.now() + 5e6)
+  const db = cluster.connect(holder)
+  await db.query('select')
+  cluster.partition([leader, other], [holder])
+  await cluster.connect(leader).query(write)
+  host.readLeases.receiveGrant(leader, new ByteReader(grant))
+  assert.deepEqual(await readAndHeal(cluster, db), [{ v: 1 }])
 })
 
 test('a follower does not serve a snapshot that its leader has not closed', async () => {

@@ -306,8 +306,12 @@ class Opening {
     const rpc = new PoolRpc(host.transport)
     const controller = new Controller({ ...this.#options, host, membership, rpc })
     const { map } = controller
-    host.readLeases.allows = (leader) =>
-      store.versionGate.finalized && map.policy.readLeases && map.isInOwnRegion(leader)
+    host.readLeaseRules = {
+      isEnabled: () => store.versionGate.finalized && map.policy.readLeases,
+      isNear: (node) => map.regionOf(node) === map.regionOf(host.nodeId),
+      extendsTo: (node, { start }) =>
+        map.spanRules.at(start).readLeaseRegions?.includes(map.regionOf(node) ?? '') === true,
+    }
     const admission = new Admission(store, membership, rpc)
     const lastCommit = (): Timestamp => store.history.recent.newest
     supply.store = store

@@ -2,6 +2,7 @@
 import { type LeaseAction, LeaseBalance, type PlacementNode } from '../../cluster/index.ts'
 import type { PlacementPolicy } from '../../sql/ports/cluster.ts'
 import { type ChangeRunner, movesPerNode } from './change-runner.ts'
+import type { LoadTrials } from './load-trials.ts'
 import type { PlannedPartition, PlanningView } from './planning-view.ts'
 
 export interface Scope {
@@ -10,6 +11,7 @@ export interface Scope {
   /** Partitions that must stay where they are. */
   readonly reserved: ReadonlySet<number>
   readonly splits: boolean
+  readonly trials: LoadTrials
 }
 
 /** Seconds after a change of its lease or span before a partition moves for the sake of the disks. */
@@ -23,9 +25,16 @@ export function balance(view: PlanningView, scope: Scope, policy: PlacementPolic
   const counted = anchors.map((partition) => (isFree(partition) ? partition : { ...partition, age: 0 }))
   const actions = new LeaseBalance(placement, scope.nodes, counted).balance({
     splitLoad: scope.splits && policy.splits ? policy.splitLoad : 0,
+    relieves: !scope.trials.isPaused,
     movesReplicas: !policy.fillsInOrder,
     allows: (from, to) => policy.rebalances && scope.allows(from, to),
   })
+  for (const action of actions) {
+    const id = action.kind === 'move' ? action.move.partition : action.partition
+    const { leader, report } = anchors.find((partition) => partition.id === id)!
+    if (action.kind === 'split') scope.trials.noteSplit(report!.split!.key)
+    else if (action.kind === 'move' || action.reason === 'load') scope.trials.noteMove(id, leader)
+  }
   carryOut(view, actions, runner)
   if (!policy.rebalances) return
   const rested = anchors.filter((partition) => isFree(partition) && partition.age >= diskRest)

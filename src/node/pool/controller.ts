@@ -15,6 +15,7 @@ import { balance, carryOut } from './balancer.ts'
 import { ChangeRunner, movesPerNode } from './change-runner.ts'
 import { HealthScores } from './health-scores.ts'
 import { align, MergePlanner, requiredBoundaries, splitAtBoundaries } from './layout.ts'
+import { LoadTrials } from './load-trials.ts'
 import { PartitionSizes } from './partition-sizes.ts'
 import { type PlannedPartition, type PlanningView, PlanningViews } from './planning-view.ts'
 import { PoolMap, type PoolMapOptions } from './pool-map.ts'
@@ -43,6 +44,7 @@ export class Controller {
   readonly #reports: Reports
   readonly #views: PlanningViews
   readonly #merges: MergePlanner
+  readonly #trials: LoadTrials
   readonly #health: HealthScores
   readonly #ticker: PeriodicTask
   #ticks = 0
@@ -62,6 +64,7 @@ export class Controller {
     this.#reports = new Reports(host, membership, rpc, this.#sizes, () => this.leads)
     this.#views = new PlanningViews(host, membership, this.map)
     this.#merges = new MergePlanner(membership)
+    this.#trials = new LoadTrials(host, membership)
     this.#health = new HealthScores(membership)
     this.#ticker = new PeriodicTask(options.io, 'pool control', tickMs, () => this.#tick(++this.#ticks)).start()
   }
@@ -100,7 +103,10 @@ export class Controller {
     // Without the tables' parameters, a planner would undo them.
     if (this.map.rules === undefined || !(this.leads || (leadsRegion && ticks % balanceTicks === 0))) return
     this.#remindLeaders()
-    if (ticks % balanceTicks === 0) this.#runner.dropQueued()
+    if (ticks % balanceTicks === 0) {
+      this.#runner.dropQueued()
+      this.#trials.check(this.#reports.throughput(), this.#runner)
+    }
     const view = this.#views.next(this.#reports.partitions(), this.#runner)
     if (this.leads) this.#control(view, ticks % balanceTicks === 0)
     const directive = this.leads ? this.#reports.issued : this.#reports.directive
@@ -200,7 +206,13 @@ export class Controller {
     const { region } = view.placement.node(this.#options.host.nodeId)!.locality
     const isOurs = ({ locality }: PlacementNode): boolean => locality.region === region
     const allows = (from: PlacementNode, to: PlacementNode): boolean => isOurs(from) && isOurs(to)
-    const scope = { nodes: view.nodes.filter(isOurs), allows, reserved: new Set(reserved), splits: true }
+    const scope = {
+      nodes: view.nodes.filter(isOurs),
+      allows,
+      reserved: new Set(reserved),
+      splits: true,
+      trials: this.#trials,
+    }
     balance(view, scope, this.map.policy, this.#runner)
   }
 
@@ -238,7 +250,7 @@ export class Controller {
     const reserved = new Set([...mixed, ...merging])
     const allows = (from: PlacementNode, to: PlacementNode): boolean => from.locality.region !== to.locality.region
     if (nodes.some((node) => allows(node, nodes[0])))
-      balance(view, { nodes, allows, reserved, splits: false }, policy, runner)
+      balance(view, { nodes, allows, reserved, splits: false, trials: this.#trials }, policy, runner)
     this.#reports.issued = { reserved: [...reserved, ...runner.running] }
   }
 

@@ -3,6 +3,7 @@ import { storageOfKey } from '../../base/index.ts'
 import { idleLoad, isSystemKey, type Membership, type SpanRules, storageKey, takesLeases } from '../../cluster/index.ts'
 import type { Route, Router } from '../../replication/index.ts'
 import type { ChangeRunner } from './change-runner.ts'
+import { harmfulSplitKey } from './load-trials.ts'
 import { type PlannedPartition, type PlanningView, pinnedSplitKey } from './planning-view.ts'
 import { firstUserKey } from './pool-map.ts'
 
@@ -100,10 +101,11 @@ export class MergePlanner {
       return false
     // Once apart, the catalog stays apart.
     if (isSystemKey(left.route.partition.start) && Buffer.compare(start, firstUserKey) === 0) return false
-    if (Math.min(left.spanAge, right.spanAge) < mergeRest) return false
-    if (left.load + right.load >= Math.max(idleLoad / 2, meanLoad / 32)) return false
+    const isHarmful = this.#membership.info(harmfulSplitKey(textOf(start))) === true
+    const isIdle = left.load + right.load < Math.max(idleLoad / 2, meanLoad / 32)
+    if (!isHarmful && !(isIdle && Math.min(left.spanAge, right.spanAge) >= mergeRest)) return false
     // A lease move interrupts the reports.
     if (!left.report || !right.report) return this.#chosen.has(left.id)
-    return left.report.liveBytes + right.report.liveBytes < splitBytes / 2
+    return left.report.liveBytes + right.report.liveBytes < (isHarmful ? splitBytes : splitBytes / 2)
   }
 }

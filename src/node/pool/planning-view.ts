@@ -67,6 +67,8 @@ export class PlanningViews {
         load: seen.load,
         leaseLoad: seen.leaseLoad,
         origins: pinned ? [] : (report?.origins ?? []),
+        commits: report?.commits,
+        partners: report?.partners,
         age: report === undefined ? 0 : (now - seen.placeMicros) / 1e6,
         spanAge: (now - seen.spanMicros) / 1e6,
         divisible: report?.split && (report.split.straddled ? 'straddled' : 'clean'),
@@ -76,7 +78,8 @@ export class PlanningViews {
       }
     })
     const colocated = Map.groupBy(own, ({ anchor }) => anchor)
-    const partitions = own.map((partition) => withColocated(partition, colocated.get(partition.id) ?? []))
+    const anchors = new Map(own.map(({ id, anchor }) => [id, anchor ?? id]))
+    const partitions = own.map((partition) => withColocated(partition, colocated.get(partition.id) ?? [], anchors))
     const placement = this.#map.placement(nodes)
     for (const move of runner.moves)
       placement.expect(
@@ -117,13 +120,18 @@ export class PlanningViews {
   }
 }
 
-function withColocated(partition: PlannedPartition, colocated: readonly PlannedPartition[]): PlannedPartition {
+function withColocated(
+  partition: PlannedPartition,
+  colocated: readonly PlannedPartition[],
+  anchors: ReadonlyMap<number, number>,
+): PlannedPartition {
   const all = [partition, ...colocated]
   return {
     ...partition,
     colocated: colocated.length,
     load: all.reduce((sum, { load }) => sum + load, 0),
     leaseLoad: all.reduce((sum, { leaseLoad }) => sum + leaseLoad, 0),
+    partners: all.flatMap(({ partners = [] }) => partners.map(([id, rate]) => [anchors.get(id) ?? id, rate] as const)),
     bytes: all.reduce((sum, { bytes = 0 }) => sum + bytes, 0),
     origins: partition.fixed ? partition.origins : all.flatMap(({ origins }) => origins),
   }

@@ -58,7 +58,7 @@ export class PoolMap {
     splits: true,
     rebalances: true,
     merges: true,
-    readLeases: false,
+    readLeases: true,
     splitLoad: 1_000,
     fillsInOrder: false,
   }
@@ -70,7 +70,7 @@ export class PoolMap {
   readonly #awaySince = new Map<NodeId, number>()
   readonly #leftSince = new Map<NodeId, number>()
   readonly #fullSince = new Map<NodeId, number>()
-  #region: { readonly nodes: ReadonlySet<NodeId>; readonly members: number; readonly micros: number } | undefined
+  #regions: { readonly byNode: ReadonlyMap<NodeId, string | undefined>; readonly micros: number } | undefined
 
   constructor(options: PoolMapOptions) {
     this.#options = options
@@ -209,15 +209,16 @@ export class PoolMap {
     return leaders
   }
 
-  isInOwnRegion(node: NodeId): boolean {
+  /** Returns a member's declared or inferred region, as of a few seconds ago. */
+  regionOf(node: NodeId): string | undefined {
     const { host, membership } = this.#options
-    const { present, self } = membership
-    if (this.#region?.members !== present.length || host.now() - this.#region.micros > regionCacheMicros) {
+    const { present } = membership
+    if (this.#regions?.byNode.size !== present.length || host.now() - this.#regions.micros > regionCacheMicros) {
       const localityOf = this.#localities(present)
-      const near = present.filter((member) => localityOf(member).region === localityOf(self).region)
-      this.#region = { nodes: new Set(near.map(({ nodeId }) => nodeId)), members: present.length, micros: host.now() }
+      const byNode = new Map(present.map((member) => [member.nodeId, localityOf(member).region]))
+      this.#regions = { byNode, micros: host.now() }
     }
-    return this.#region.nodes.has(node)
+    return this.#regions.byNode.get(node)
   }
 
   /** A node that declares no region gets an inferred one, if the coordinates show more than one. */

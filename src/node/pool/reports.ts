@@ -19,12 +19,17 @@ export interface PartitionReport {
   /** The part of the load that moves with the lease. The previous release does not report it. */
   readonly leaseLoad?: number
   readonly origins: readonly (readonly [node: NodeId, load: number])[]
+  /** Absent at rest, and in the previous release. */
+  readonly commits?: number
+  readonly partners?: readonly (readonly [partition: number, rate: number])[]
   /** A key that halves the load, in base64. */
   readonly split?: { readonly key: string; readonly straddled: boolean }
 }
 
 interface NodeReport {
   readonly node: NodeId
+  /** Committed by its sessions per second. Absent at rest, and in the previous release. */
+  readonly transactions?: number
   readonly partitions: readonly PartitionReport[]
   readonly scores: readonly (readonly [node: NodeId, score: number])[]
 }
@@ -37,6 +42,8 @@ export interface Directive {
 /** An unchanged report is repeated after the first time. Reports and directives expire after the second. */
 const repeatMicros = 5_000_000
 const expiryMicros = 12_000_000
+/** Reports over which the transaction rate is averaged. */
+const rateReports = 4
 /** A log write that takes this long counts as a timeout of the node's own disk. */
 const slowSyncMicros = 500_000
 
@@ -53,6 +60,8 @@ export class Reports {
   #sent = { to: 0, text: '', micros: 0 }
   #directive: { readonly value: Directive; readonly micros: number } | undefined
   #syncs = 0
+  /** Recent readings of the transaction count, oldest first. */
+  readonly #counts: { readonly count: number; readonly micros: number }[] = []
 
   constructor(host: Host, membership: Membership, rpc: PoolRpc, sizes: PartitionSizes, isController: () => boolean) {
     this.#host = host
@@ -80,6 +89,11 @@ export class Reports {
   /** The newest report of each partition, by partition. */
   partitions(): Map<number, PartitionReport> {
     return new Map(this.#current().flatMap(({ partitions }) => partitions.map((report) => [report.id, report])))
+  }
+
+  /** Transactions per second at all nodes that report here. */
+  throughput(): number {
+    return this.#current().reduce((sum, { transactions = 0 }) => sum + transactions, 0)
   }
 
   observations(): [observer: NodeId, subject: NodeId, score: number][] {
@@ -130,7 +144,9 @@ export class Reports {
         liveBytes: this.#sizes.liveBytes(replica),
         load: Math.round(load.rate),
         leaseLoad: Math.round(load.leaseRate),
-        origins: [...load.origins].map(([node, rate]) => [node, Math.round(rate * 10) / 10]),
+        origins: rounded(load.origins.byKey),
+        commits: Math.round(load.commitRate) || undefined,
+        partners: load.partners.byKey.size === 0 ? undefined : rounded(load.partners.byKey),
         split: load.split && { ...load.split, key: Buffer.from(load.split.key).toString('base64') },
       })
     }
@@ -139,6 +155,20 @@ export class Reports {
     this.#syncs = host.ticker.syncs
     const observed = new Set([host.nodeId, ...host.heartbeats.monitored, ...membership.recentlyPinged])
     const scores = [...observed].map((node) => [node, Math.round(membership.unreliability(node) * 100) / 100] as const)
-    return { node: host.nodeId, partitions, scores: scores.sort((a, b) => a[0] - b[0]) }
+    const transactions = this.#transactionRate() || undefined
+    return { node: host.nodeId, transactions, partitions, scores: scores.sort((a, b) => a[0] - b[0]) }
   }
+
+  #transactionRate(): number {
+    const last = { count: this.#host.transactions, micros: this.#host.now() }
+    if (this.#counts.push(last) > rateReports + 1) this.#counts.shift()
+    const [first] = this.#counts
+    return first.micros === last.micros
+      ? 0
+      : Math.round((1e6 * (last.count - first.count)) / (last.micros - first.micros))
+  }
+}
+
+function rounded(rates: ReadonlyMap<number, number>): [number, number][] {
+  return [...rates].map(([key, rate]) => [key, Math.round(rate * 10) / 10])
 }

@@ -5,9 +5,10 @@
  * partition's log is in timestamp order, so a participant lacks a commit only if its log ends before it.
  */
 import { maxTimestamp, type Timestamp } from '../../base/index.ts'
-import { inSpan, visitAll } from '../../storage/index.ts'
+import { compareKeys, inSpan, visitAll } from '../../storage/index.ts'
+import type { RecordEntry } from '../../transaction/partitions/entry.ts'
 import { type LogEvidence, readLogEvidence } from '../../transaction/partitions/log-evidence.ts'
-import type { PartitionState } from '../../transaction/partitions/partition-state.ts'
+import { commitTimestampOf, type PartitionState } from '../../transaction/partitions/partition-state.ts'
 import type { KeyRange, Source } from './key-ranges.ts'
 
 export interface RecoveredRange extends KeyRange {
@@ -43,6 +44,11 @@ export async function examineRange(range: KeyRange, source: Source): Promise<Rec
 
 export function findCut(ranges: readonly RecoveredRange[]): Cut {
   const commits = new Map(ranges.flatMap(({ evidence }) => [...evidence.commits]))
+  const records = new Map(ranges.flatMap(({ evidence }) => [...evidence.records]))
+  for (const record of stagedCommits(ranges)) {
+    commits.set(record.transaction, record.timestamp)
+    records.set(record.transaction, record)
+  }
   const checkedFrom = Math.max(
     0,
     ...ranges.filter(lacksOlderLog).map((range) => range.evidence.first || range.frontier),
@@ -50,7 +56,7 @@ export function findCut(ranges: readonly RecoveredRange[]): Cut {
   const collected = Math.max(...ranges.map(({ source }) => source.survivor.engine.collectedBefore))
   let at = maxTimestamp
   let inconsistency: string | undefined
-  for (const [{ frontier, source }, torn] of findTorn(ranges, commits, checkedFrom)) {
+  for (const [{ frontier, source }, torn] of findTorn(ranges, commits, records, checkedFrom)) {
     at = Math.min(at, torn - 1)
     if (frontier >= checkedFrom) continue
     // It may also lack commits that the other logs no longer show.
@@ -60,6 +66,20 @@ export function findCut(ranges: readonly RecoveredRange[]): Cut {
   if (at >= collected) return { at, commits, checkedFrom, inconsistency }
   inconsistency = 'some replicas are further behind than the MVCC history of the others reaches'
   return { at: maxTimestamp, commits, checkedFrom, inconsistency }
+}
+
+/** The parallel commits that are staged on all their partitions. They have committed, although they have no record yet. */
+function stagedCommits(ranges: readonly RecoveredRange[]): RecordEntry[] {
+  const prepared = ranges.flatMap(({ state }) => [...state.prepared.values()])
+  return prepared.flatMap(({ transaction, anchor, staging, firstKey }) => {
+    if (staging === undefined || compareKeys(firstKey, anchor) !== 0) return []
+    const { participants } = staging
+    const shares = [anchor, ...participants].map((key) =>
+      ranges.find((range) => inSpan(range, key))?.state.validityOf(transaction, key),
+    )
+    const timestamp = shares.every((share) => share !== undefined) ? commitTimestampOf(shares) : 0
+    return timestamp === 0 ? [] : { transaction, timestamp, anchor, participants }
+  })
 }
 
 /** Whether the log was truncated, merged or replaced by a snapshot. A partition's first stream has its id. */
@@ -72,9 +92,9 @@ function lacksOlderLog({ source: { survivor, replica }, evidence }: RecoveredRan
 function findTorn(
   ranges: readonly RecoveredRange[],
   commits: Cut['commits'],
+  records: ReadonlyMap<number, RecordEntry>,
   checkedFrom: Timestamp,
 ): Map<RecoveredRange, Timestamp> {
-  const records = new Map(ranges.flatMap(({ evidence }) => [...evidence.records]))
   const anchors = new Map(ranges.flatMap(({ evidence }) => [...evidence.anchors]))
   const rangeOf = (key: Uint8Array) => ranges.find((range) => inSpan(range, key))
   const torn = new Map<RecoveredRange, Timestamp>()

@@ -1,4 +1,4 @@
-/** The placement parameters of tables: `replicas`, `regions`, `colocate_with` and `sharding`. */
+/** The placement parameters of tables: `replicas`, `regions`, `read_lease_regions`, `colocate_with` and `sharding`. */
 import { DbError } from '../../base/index.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
@@ -7,7 +7,13 @@ import type { TableHooks } from '../../sql/ddl/table-hooks.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { DdlContext } from '../../sql/session/contexts.ts'
 
-const placementParameters: readonly string[] = ['replicas', 'regions', 'colocate_with', 'sharding']
+const placementParameters: readonly string[] = [
+  'replicas',
+  'regions',
+  'read_lease_regions',
+  'colocate_with',
+  'sharding',
+]
 
 /** A quorum table's `replicas` belongs to its token ring. */
 function hasPlacement(table: RelationDescriptor): boolean {
@@ -18,6 +24,7 @@ function hasPlacement(table: RelationDescriptor): boolean {
 export interface PlacementParameters {
   readonly replicas?: number
   readonly regions?: readonly string[]
+  readonly readLeaseRegions?: readonly string[]
   readonly colocateWith?: string
   readonly sharding?: string
 }
@@ -34,12 +41,15 @@ export function parametersOf(table: RelationDescriptor): PlacementParameters {
   if (!hasPlacement(table)) return {}
   const value = (name: string): string | undefined =>
     table.options!.findLast((option) => option.startsWith(`${name}=`))?.slice(name.length + 1)
+  const list = (name: string): string[] | undefined =>
+    value(name)
+      ?.split(',')
+      .map((item) => item.trim())
   const replicas = value('replicas')
   return {
     replicas: replicas === undefined ? undefined : Number(replicas),
-    regions: value('regions')
-      ?.split(',')
-      .map((region) => region.trim()),
+    regions: list('regions'),
+    readLeaseRegions: list('read_lease_regions'),
     colocateWith: value('colocate_with'),
     sharding: value('sharding')?.toLowerCase(),
   }
@@ -61,15 +71,19 @@ function invalid(message: string, hint: string): DbError {
 }
 
 function checkValues(table: RelationDescriptor): void {
-  const { replicas, regions, colocateWith, sharding } = parametersOf(table)
+  const { replicas, regions, readLeaseRegions, colocateWith, sharding } = parametersOf(table)
   if (table.persistence === 't') throw invalid('a temporary table has no placement', 'Remove the placement parameters.')
   if (replicas !== undefined && ![1, 3, 5, 7, 9].includes(replicas))
     throw invalid(
       'invalid value for option "replicas"',
       'Use 1, 3, 5, 7 or 9: an even count survives no more failures.',
     )
-  if (regions?.includes(''))
-    throw invalid('invalid value for option "regions"', "List the region tiers of --locality, as in regions = 'eu,us'.")
+  for (const [name, list] of Object.entries({ regions, read_lease_regions: readLeaseRegions }))
+    if (list?.includes(''))
+      throw invalid(
+        `invalid value for option "${name}"`,
+        `List the region tiers of --locality, as in ${name} = 'eu,us'.`,
+      )
   if (colocateWith !== undefined && (replicas ?? regions) !== undefined)
     throw invalid('a co-located table takes its replicas and regions from its parent', `Set them on "${colocateWith}".`)
   if (sharding === undefined) return

@@ -125,11 +125,13 @@ function ruleOf(catalog: Catalog, table: RelationDescriptor, children: readonly 
   const lineage = lineageOf(catalog, table)
   const parameters = lineage.map(parametersOf)
   const group = table.partitioning === undefined ? oid : undefined
+  const readLeaseRegions = parameters.find((one) => one.readLeaseRegions !== undefined)?.readLeaseRegions
   const colocated = lineage.find((_, i) => parameters[i].colocateWith !== undefined)
   if (colocated === undefined || group === undefined) {
     const replicas = parameters.find((one) => one.replicas !== undefined)?.replicas
     const regions = parameters.find((one) => one.regions !== undefined)?.regions
-    return { storage, replicas, regions, group: parameters.some(({ sharding }) => sharding) ? group : undefined }
+    const isSharded = parameters.some(({ sharding }) => sharding)
+    return { storage, replicas, regions, readLeaseRegions, group: isSharded ? group : undefined }
   }
   const root = parentOf(catalog, colocated)
   const bounds = boundsBelow(catalog, colocated, table)
@@ -142,7 +144,7 @@ function ruleOf(catalog: Catalog, table: RelationDescriptor, children: readonly 
   const { replicas, regions } = ruleOf(catalog, parent, [...children, oid])
   const parentKey = keyTypes(catalog, parent)
   const aligned = parentKey !== '' && keyTypes(catalog, table).startsWith(parentKey)
-  return { storage, replicas, regions, group, parent: parent.storage, aligned }
+  return { storage, replicas, regions, readLeaseRegions, group, parent: parent.storage, aligned }
 }
 
 /** The table, its partitioned table, and so on. */

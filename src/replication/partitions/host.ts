@@ -28,11 +28,16 @@ import type { PartitionReplica } from './partition-replica.ts'
 import { RaftTicker } from './raft-ticker.ts'
 import { ReadLeaseGrants } from './read-lease-grants.ts'
 import { messageGrant, messageRequest, readLeasePartition } from './read-lease-messages.ts'
-import { ReadLeases } from './read-leases.ts'
+import { type ReadLeaseRules, ReadLeases } from './read-leases.ts'
 import { ReplicaLifecycle } from './replica-lifecycle.ts'
 import { RoutePublisher } from './route-publisher.ts'
 import { type Route, Router } from './router.ts'
 import { SnapshotReceiver, SnapshotSender } from './snapshot.ts'
+
+/** How long the news of a commit may wait for the next append. A follower's reader of those keys waits as long. */
+const commitNoticeMs = 3
+/** The same for its acknowledgement, which only stops the leader from repeating it. */
+const commitReceiptMs = 25
 
 export interface HostOptions {
   readonly io: Io
@@ -75,6 +80,8 @@ export class Host {
   readonly closed: ClosedTimestamps
   readonly readLeases: ReadLeases
   readonly readLeaseGrants = new ReadLeaseGrants(this)
+  /** Undefined until the node has started. */
+  readLeaseRules: ReadLeaseRules | undefined
   readonly lifecycle: ReplicaLifecycle
   readonly entries = new PartitionEntries(this)
   readonly ticker: RaftTicker
@@ -88,6 +95,8 @@ export class Host {
   readonly keptEntries: number
   /** The number of entries that local replicas have proposed. */
   proposals = 0
+  /** The number of transactions that this node's sessions have committed. */
+  transactions = 0
   /** The disk still has room for replication, but this node accepts no new rows as a leaseholder. */
   nearlyFull = false
   readonly #sender: SnapshotSender
@@ -193,7 +202,8 @@ export class Host {
     const bytes = endMessage(out)
     // A candidate needs promises as soon as it has won.
     if (message.type === messageVote) this.heartbeats.monitor(node)
-    this.transport.send(node, channelRaft, bytes)
+    const delayMs = message.type === messageAppend ? commitNoticeMs : commitReceiptMs
+    this.transport.send(node, channelRaft, bytes, 'onlyCommit' in message && message.onlyCommit ? delayMs : 0)
   }
 
   #receiveRaft(from: number, bytes: Uint8Array): void {

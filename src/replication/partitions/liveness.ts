@@ -133,6 +133,7 @@ export class NodeLiveness {
   readonly #roundTrips = new Map<number, number>()
   /** What others promised to us. */
   readonly #supports = new Map<number, Support>()
+  #reserved: Timestamp = 0
 
   constructor(options: LivenessOptions) {
     this.#options = options
@@ -194,9 +195,18 @@ export class NodeLiveness {
     return this.#supports.get(node)?.ceiling ?? 0
   }
 
+  /** Keeps later leaders above a timestamp that the clock has not reached. Returns it, lowered to the lead that a clock may have. */
+  reserve(timestamp: Timestamp): Timestamp {
+    const reserved = Math.floor(
+      Math.min(timestamp, this.#clock.last + Math.max(0, ceilingMicros - this.#clock.aheadMicros)),
+    )
+    this.#reserved = Math.max(this.#reserved, reserved)
+    return reserved
+  }
+
   /** Above everything that any leader we promised to may have served: what a vote carries. */
   highestCeiling(): Timestamp {
-    let highest = this.#clock.last
+    let highest = Math.max(this.#clock.last, this.#reserved)
     for (const { ceiling } of this.#promises.values()) highest = Math.max(highest, ceiling)
     // What we promised before a restart is forgotten; it cannot have been further ahead than this.
     return this.#fresh ? highest : Math.max(highest, this.#restartCeiling)

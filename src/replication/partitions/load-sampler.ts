@@ -1,5 +1,6 @@
 /** Measures the requests that a leaseholder serves in one partition, and finds a key that would halve them. */
 import { compareKeys } from '../../storage/index.ts'
+import { Rates } from './rates.ts'
 
 interface Sample {
   readonly low: Uint8Array
@@ -24,11 +25,14 @@ export class LoadSampler {
   rate: number | undefined
   /** The part of `rate` that moves with the lease: all but the reads that a node serves from its own replica. */
   leaseRate = 0
+  commitRate = 0
   /** `rate` by gateway node. */
-  readonly origins = new Map<number, number>()
+  readonly origins = new Rates()
+  /** The commits that this partition anchors, by the other partitions that take part. */
+  readonly partners = new Rates()
   split: SplitPoint | undefined
-  readonly #counts = new Map<number, number>()
   #leaseCount = 0
+  #commitCount = 0
   #samples: Sample[] = []
   /** The newest sampled commits. A window that is mostly reads has too few. */
   readonly #commits: Sample[] = []
@@ -49,28 +53,29 @@ export class LoadSampler {
     if (high !== undefined && this.#commits.push(sample) > windowSamples) this.#commits.shift()
   }
 
+  noteCommit(origin: number, low: Uint8Array, high: Uint8Array): void {
+    this.#commitCount++
+    this.note(origin, low, high)
+  }
+
   /** Counts reads that a node has served from its own replica. */
   noteReplicaReads(origin: number, count: number): void {
-    this.#counts.set(origin, (this.#counts.get(origin) ?? 0) + count)
+    this.origins.add(origin, count)
   }
 
   /** Ends an interval. */
   measure(nowMicros: number): void {
     const seconds = (nowMicros - (this.#sinceMicros ?? nowMicros)) / 1e6
     this.#sinceMicros = nowMicros
+    const weight = seconds > 0 ? Math.max(smoothing, 1 / ++this.#intervals) : 0
+    this.origins.measure(seconds, weight)
+    this.partners.measure(seconds, weight)
     if (seconds > 0) {
-      const weight = Math.max(smoothing, 1 / ++this.#intervals)
       this.leaseRate += (this.#leaseCount / seconds - this.leaseRate) * weight
-      this.rate = 0
-      for (const node of new Set([...this.origins.keys(), ...this.#counts.keys()])) {
-        const rate = (this.origins.get(node) ?? 0) * (1 - weight) + ((this.#counts.get(node) ?? 0) / seconds) * weight
-        if (rate < 0.05) this.origins.delete(node)
-        else this.origins.set(node, rate)
-        this.rate += rate
-      }
+      this.commitRate += (this.#commitCount / seconds - this.commitRate) * weight
+      this.rate = this.origins.total
     }
-    this.#counts.clear()
-    this.#leaseCount = 0
+    this.#leaseCount = this.#commitCount = 0
     if (this.#samples.length >= windowSamples) this.#chooseSplit()
   }
 

@@ -88,6 +88,8 @@ export class PartitionReplica {
   damage: string | undefined
   /** It is fetching a snapshot to replace damaged rows, and takes no entries, so that the snapshot covers its log. */
   rebuilding = false
+  /** On a leader: the term of the last entry before its own. No leader of a term in between has served. */
+  previousTerm: number | undefined
   readonly gate = new CommitGate()
   /** The index of the last entry that began a term, or changed the span or the replicas. */
   #changeIndex: number
@@ -340,11 +342,12 @@ export class PartitionReplica {
     const { raft, gate } = this
     const until = this.#host.now() + readLeaseMicros
     const before = raft.lastIndex - 1
+    this.previousTerm = this.window.term(before)
     gate.clear()
     if (before === birthIndex) return
     // A replica that the log has removed cannot be asked. No replica has this id.
     if (raft.reconfiguring) gate.add(0, until)
-    const former = this.#formerTerm >= (this.window.term(before) ?? raft.term) ? this.#formerLeader : 0
+    const former = this.#formerTerm >= (this.previousTerm ?? raft.term) ? this.#formerLeader : 0
     for (const id of replicasOf(raft.configuration))
       if (id !== this.id && nodeOfReplica(id) !== former) gate.add(id, until)
   }
@@ -578,11 +581,12 @@ export class PartitionReplica {
 
   #loseLeadership(): void {
     this.forgetLease()
-    this.frozen = this.#sealing = false
-    if (!this.serving) return
+    const wasServing = this.serving
     this.serving = false
-    this.#host.machine.events.leaseLost(this)
-    this.#host.routes.update(this)
+    // `frozen` tells a transfer from a lapse.
+    if (wasServing) this.#host.machine.events.leaseLost(this)
+    this.frozen = this.#sealing = false
+    if (wasServing) this.#host.routes.update(this)
   }
 
   #loadWanted(): void {

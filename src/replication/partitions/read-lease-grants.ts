@@ -22,8 +22,8 @@ import {
 interface Holder {
   /** Monotonic microseconds. */
   readonly grantedMicros: number
-  /** The last index of each partition at the grant. A holder that lacks it at its next request is too slow. */
-  readonly offered: ReadonlyMap<PartitionReplica, number>
+  /** The last index of each partition at recent grants, newest first. A holder that still lacks an old one is too slow. */
+  readonly offers: readonly ReadonlyMap<PartitionReplica, number>[]
   readonly covered: ReadonlySet<PartitionReplica>
   /** The covered partitions with proposals since the last closing. */
   readonly grown: Set<PartitionReplica>
@@ -33,7 +33,10 @@ interface Holder {
   ceiling: Timestamp
 }
 
-type GrantHost = Pick<Host, 'now' | 'clock' | 'transport' | 'replicas'>
+/** The renewals within which a holder in another region must acknowledge an entry. A near one has one. */
+const farRenewals = 3
+
+type GrantHost = Pick<Host, 'now' | 'clock' | 'transport' | 'replicas' | 'readLeaseRules'>
 
 export class ReadLeaseGrants {
   /** At or above every version and prepare in the partitions that this node leads. */
@@ -76,19 +79,22 @@ export class ReadLeaseGrants {
     const closed = host.clock.next()
     const offered = new Map<PartitionReplica, number>()
     const covered = new Set<PartitionReplica>()
+    const isNear = host.readLeaseRules?.isNear(node) === true
+    const offers = [offered, ...(before?.offers ?? []).slice(0, isNear ? 1 : farRenewals)]
+    const due = offers[isNear ? 1 : farRenewals]
     let ceiling = Number.POSITIVE_INFINITY
     for (const replica of host.replicas.values()) {
       const progress = replica.raft.progress().find((one) => nodeOfReplica(one.replica) === node)
-      if (progress === undefined) continue
+      if (progress === undefined || !(isNear || host.readLeaseRules?.extendsTo(node, replica.partition))) continue
       offered.set(replica, replica.raft.lastIndex)
-      const keepsUp = progress.state === 'replicate' && progress.match >= (before?.offered.get(replica) ?? 0)
+      const keepsUp = progress.state === 'replicate' && progress.match >= (due?.get(replica) ?? 0)
       const highest = keepsUp && replica.isSteady ? replica.leaseCeiling(closed) : 0
       if (highest === 0) continue
       ceiling = Math.min(ceiling, highest)
       replica.gate.add(progress.replica, now + readLeaseMicros)
       covered.add(replica)
     }
-    this.#holders.set(node, { grantedMicros: now, offered, covered, grown: new Set(), closed, ceiling })
+    this.#holders.set(node, { grantedMicros: now, offers, covered, grown: new Set(), closed, ceiling })
     const out = beginReadLeaseMessage(messageGrant)
     for (const field of [sent, this.#since, this.written, closed]) out.f64(field)
     out.u32(covered.size)

@@ -24,9 +24,9 @@ function holder() {
     replicas: new Map([[7, replica]]),
     router: { routes: [] },
     clockGuard: { trusted: true },
+    readLeaseRules: { isEnabled: () => true, isNear: () => true },
   } as never)
-  leases.allows = () => true
-  leases.want(leader)
+  leases.want(replica)
   leases.noteRead(replica)
   leases.task.runNow()
   return { leases, replica, sent }

@@ -9,7 +9,7 @@ import { channelRaft } from '../../cluster/index.ts'
 import { type ByteReader, endMessage } from '../../encoding/index.ts'
 import { PeriodicTask } from '../../io/index.ts'
 import { compareKeys } from '../../storage/index.ts'
-import { firstKey } from './descriptor.ts'
+import { firstKey, type PartitionDescriptor } from './descriptor.ts'
 import type { Host } from './host.ts'
 import type { PartitionReplica } from './partition-replica.ts'
 import {
@@ -47,11 +47,21 @@ export interface ReadLease {
   closed: Timestamp
 }
 
-type HolderHost = Pick<Host, 'io' | 'now' | 'transport' | 'replicas' | 'router' | 'clockGuard'>
+/** Who may hold a lease. No safety property rests on these rules. */
+export interface ReadLeaseRules {
+  isEnabled(): boolean
+  /** Whether a node is in this node's region. */
+  isNear(node: number): boolean
+  /** Whether the partition's table gives leases to the node's region. */
+  extendsTo(node: number, partition: PartitionDescriptor): boolean
+}
+
+type HolderHost = Pick<
+  Host,
+  'io' | 'nodeId' | 'now' | 'transport' | 'replicas' | 'router' | 'clockGuard' | 'readLeaseRules'
+>
 
 export class ReadLeases {
-  /** Whether this node may ask the leader for a lease. */
-  allows: (leader: number) => boolean = () => false
   readonly task: PeriodicTask
   readonly #host: HolderHost
   readonly #held = new Map<number, ReadLease>()
@@ -84,8 +94,11 @@ export class ReadLeases {
     return this.#held.values()
   }
 
-  /** Asks for a lease from the leader, or keeps renewing it. */
-  want(leader: number): void {
+  /** Asks the replica's leader for a lease, or keeps renewing it, if the rules allow one. */
+  want({ leaderNode: leader, partition }: PartitionReplica): void {
+    const { readLeaseRules: rules, nodeId } = this.#host
+    if (this.#wanted.get(leader) === idleRenewals || !rules?.isEnabled()) return
+    if (!rules.isNear(leader) && !rules.extendsTo(nodeId, partition)) return
     if (this.#wanted.size === 0) this.task.start(0)
     this.#wanted.set(leader, idleRenewals)
   }
@@ -151,9 +164,11 @@ export class ReadLeases {
     for (const [leader, { expiresMicros }] of this.#held) if (expiresMicros <= now) this.#held.delete(leader)
     for (const [leader, left] of this.#wanted) {
       const counts = reads.get(leader) ?? []
-      if (left === 0) this.#wanted.delete(leader)
-      else this.#wanted.set(leader, left - 1)
-      if (!this.allows(leader)) continue
+      if (left === 0 || !this.#host.readLeaseRules?.isEnabled()) {
+        this.#wanted.delete(leader)
+        continue
+      }
+      this.#wanted.set(leader, left - 1)
       const out = beginReadLeaseMessage(messageRequest)
       out.f64(now)
       out.u32(counts.length)

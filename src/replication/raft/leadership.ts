@@ -389,7 +389,7 @@ export class Leadership {
       const news = pr.sentCommit < s.commit && pr.inflightBytes === 0
       if (sent || pr.state !== 'replicate' || !(must || news)) return
       if (this.#gone(pr)) this.#offer(pr)
-      else this.#append(pr, pr.next - 1, nothing)
+      else this.#append(pr, pr.next - 1, nothing, !must)
     }
   }
 
@@ -429,7 +429,7 @@ export class Leadership {
     return entries
   }
 
-  #append(pr: Progress, prevIndex: number, entries: readonly Entry[]): void {
+  #append(pr: Progress, prevIndex: number, entries: readonly Entry[], onlyCommit = false): void {
     const s = this.#state
     const prevTerm = s.log.term(prevIndex)
     assert(prevTerm !== undefined, 'appends follow an entry that is known')
@@ -446,6 +446,7 @@ export class Leadership {
       commit: s.commit,
       round: this.#round,
       entries,
+      onlyCommit,
     })
   }
 

@@ -32,6 +32,8 @@ export interface AppendMessage extends Envelope {
   /** Rises during a reign; replies repeat it, so that a leader knows what a reply was sent after. */
   readonly round: number
   readonly entries: readonly Entry[]
+  /** Its only news is the commit index, so no commit waits for it. Not encoded. */
+  readonly onlyCommit?: boolean
 }
 
 export interface AppendReplyMessage extends Envelope {
@@ -46,6 +48,8 @@ export interface AppendReplyMessage extends Envelope {
   readonly commit: number
   /** Of the append that this answers; 0 when it answers none. */
   readonly round: number
+  /** As in an append. */
+  readonly onlyCommit?: boolean
 }
 
 export interface VoteMessage extends Envelope {

@@ -69,6 +69,7 @@ export class Raft {
   #timeout: number
   /** The leader's node has restarted, or somebody misses the leader: our promise stands, but the timer runs until it speaks. */
   #doubtful = false
+  #lastReply: AppendReplyMessage | undefined
 
   constructor(options: RaftOptions) {
     assert(Number.isSafeInteger(options.id) && options.id > 0, 'a replica id is a positive integer')
@@ -548,7 +549,9 @@ export class Raft {
   #reply(to: number, index: number, round: number): void {
     const s = this.#state
     const out = index <= s.durable && s.durableTerm === s.term ? s.outbox.messages : s.outbox.afterDurable
-    out.push({
+    const last = this.#lastReply
+    this.#lastReply = {
+      onlyCommit: last?.term === s.term && last.index === index && last.round === round && last.commit < s.commit,
       type: messageAppendReply,
       from: this.id,
       to,
@@ -559,7 +562,8 @@ export class Raft {
       hintTerm: 0,
       commit: s.commit,
       round,
-    })
+    }
+    out.push(this.#lastReply)
   }
 
   #onAppendReply(m: AppendReplyMessage): void {

@@ -64,7 +64,7 @@ const names: Record<Kind, ReadonlySet<string>> = {
 }
 const ours: Partial<Record<Kind, string>> = {
   table:
-    'LatticeDB adds the parameters compression, replication, replicas, regions, colocate_with, sharding, shards, ttl, time_column, retention, chunk_interval, "merge.COLUMN", "publish.to" and "apply.from", and for quorum tables partition_key and clustering_order.',
+    'LatticeDB adds the parameters compression, replication, replicas, regions, read_lease_regions, colocate_with, sharding, shards, ttl, time_column, retention, chunk_interval, "merge.COLUMN", "publish.to" and "apply.from", and for quorum tables partition_key and clustering_order.',
   'materialized view': 'LatticeDB adds the parameters continuous, retention, chunk_interval and refresh_interval.',
 }
 

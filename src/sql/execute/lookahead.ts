@@ -41,6 +41,8 @@ export interface LookaheadOptions {
   readonly single?: boolean
   /** For 'lock': the most locks to take for the next window. */
   quota?(): number
+  /** Rows to add to the first window. */
+  extraRows?(): number
 }
 
 export class Lookahead extends Operator {
@@ -134,7 +136,8 @@ export class Lookahead extends Operator {
       this.#clear()
     }
     if (this.#at < 0) {
-      const step = this.#fill(x, Math.min(windowRows, Math.max(1, this.rowGoal) * 8 ** this.#windows))
+      const extra = this.#windows === 0 ? (this.#options.extraRows?.() ?? 0) : 0
+      const step = this.#fill(x, extra + Math.min(windowRows, Math.max(1, this.rowGoal) * 8 ** this.#windows))
       if (step !== ROW) return step
       this.#at = 0
       this.#windows++

@@ -24,14 +24,21 @@ import { transact } from '../transact.ts'
 import type { Isolation } from '../transaction.ts'
 import { ClusterFeedSource } from './cluster-feed-source.ts'
 import { ClusterTransaction } from './cluster-transaction.ts'
-import { finish } from './coordinator.ts'
 import { DeadlockDetector, type WaitSource } from './deadlocks.ts'
 import { Leaseholder } from './leaseholder.ts'
 import type { TransactionMachine } from './machine.ts'
 import { Regroup } from './misrouted.ts'
 import type { Prepared } from './partition-state.ts'
 import { latestTimestamp, type OwnerId, type ReadAnswer, type SpanCheck, undecided } from './requests.ts'
-import { type Operation, outcomeOperation, Routing, readOperation, validateOperation } from './routing.ts'
+import { Resolution } from './resolution.ts'
+import {
+  handoverOperation,
+  type Operation,
+  outcomeOperation,
+  Routing,
+  readOperation,
+  validateOperation,
+} from './routing.ts'
 import { scanEdge } from './scan-part.ts'
 
 /** How often leftovers are looked for. */
@@ -76,6 +83,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
   readonly machine: TransactionMachine
   readonly leaseholder: Leaseholder
   readonly routing: Routing
+  readonly resolution: Resolution
   readonly nodeId: number
   readonly newTransactionId: () => number
   readonly roundTripMs: ClusterStoreOptions['roundTripMs']
@@ -103,7 +111,12 @@ export class ClusterStore extends StoreState implements TransactionStore {
     this.#snapshots = options.snapshots
     this.leaseholder = new Leaseholder(options.host, options.machine, this.rows, options.roundTripMs)
     options.machine.events = this.leaseholder
-    this.routing = new Routing(options.host, this.leaseholder)
+    this.routing = this.leaseholder.staging.routing = new Routing(options.host, this.leaseholder)
+    this.resolution = this.leaseholder.staging.resolution = new Resolution(options.io, this.routing)
+    this.leaseholder.handover.send = (key, request) => {
+      if (this.versionGate.finalized && !this.host.lifecycle.stopped)
+        this.resolution.background(this.routing.ask(handoverOperation, key, request))
+    }
     this.leaseholder.commits.fences.read = async (key) => (await this.#readLatest(key)).timestamp
     options.host.transport.onRequest(serviceTableLocks, (from, body) => this.#answerTableLock(from, body))
     options.host.transport.onRequest(serviceEnded, (_from, body) => this.#ended(body))
@@ -351,6 +364,8 @@ export class ClusterStore extends StoreState implements TransactionStore {
 
   #sweepOnce(): void {
     this.leaseholder.pending.expire(unansweredMicros)
+    this.leaseholder.holds.expire()
+    this.leaseholder.handover.expire()
     this.#once('ended', () => this.#releaseEnded())
     const now = this.host.now()
     for (const replica of this.host.replicas.values()) {
@@ -373,8 +388,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
       }
       for (const record of state.records.values()) {
         if (this.clock.last - record.timestamp < giveUpAfterMicros) continue
-        const { transaction, timestamp, anchor, participants } = record
-        this.#once(`${transaction} of ${id}`, () => finish(this, transaction, timestamp, anchor, participants))
+        this.#once(`${record.transaction} of ${id}`, () => this.resolution.finish(record))
       }
     }
   }

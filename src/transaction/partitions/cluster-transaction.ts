@@ -327,6 +327,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
       if (got === undefined) return WAIT
       this.commitTimestamp = got.value
     }
+    if (this.owner.id !== 0) this.store.host.transactions++
     this.finish('committed')
     return END
   }

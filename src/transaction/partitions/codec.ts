@@ -26,6 +26,7 @@ import type {
   BatchRequest,
   Checks,
   CommitRequest,
+  HandoverRequest,
   KeyCheck,
   LockAnswer,
   LockItem,
@@ -33,6 +34,7 @@ import type {
   OutcomeRequest,
   OwnerId,
   PrepareRequest,
+  ProbeRequest,
   ReadAnswer,
   ReadRequest,
   ReleaseRequest,
@@ -40,7 +42,10 @@ import type {
   ScanAnswer,
   ScanItem,
   SpanCheck,
+  StageRequest,
+  StageShare,
   ValidateRequest,
+  Validity,
 } from './requests.ts'
 
 const policies = ['wait', 'nowait', 'skip'] as const
@@ -167,3 +172,15 @@ export const validateRequest = struct<ValidateRequest>({
   wait: flag,
   checks,
 })
+
+export const stageRequest = struct<StageRequest>({
+  owner: ownerId,
+  transaction: i64,
+  anchor: block,
+  participants: listOf(block),
+  windowMicros: u32,
+  shares: listOf(struct<StageShare>({ key: block, writes: optionalBlock, checks })),
+})
+export const probeRequest = struct<ProbeRequest>({ transaction: i64, key: block, above: i64 })
+export const validity = struct<Validity>({ timestamp: i64, validTo: i64 })
+export const handoverRequest = struct<HandoverRequest>({ partition: u32, term: i64, key: block, locks: block })

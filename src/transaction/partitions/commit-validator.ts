@@ -2,10 +2,12 @@
 import { END, maxTimestamp, ROW, successor, type Timestamp, WAIT } from '../../base/index.ts'
 import type { Engine, Found, Span } from '../../storage/index.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
+import { forNoKeyUpdate } from '../lock-table.ts'
 import { conflict } from '../transaction.ts'
 import { fenceBytes } from './fence-cache.ts'
 import type { Leases } from './leases.ts'
 import { mayWait, type PendingWrites } from './pending-writes.ts'
+import type { ReadHolds } from './read-holds.ts'
 import type { CommitRequest, ValidateRequest } from './requests.ts'
 import type { RowLocks } from './row-locks.ts'
 
@@ -16,13 +18,15 @@ export class CommitValidator {
   readonly #leases: Leases
   readonly #pending: PendingWrites
   readonly #locks: RowLocks
+  readonly #holds: ReadHolds
   readonly #found: Found
 
-  constructor(engine: Engine, leases: Leases, pending: PendingWrites, locks: RowLocks) {
+  constructor(engine: Engine, leases: Leases, pending: PendingWrites, locks: RowLocks, holds: ReadHolds) {
     this.#engine = engine
     this.#leases = leases
     this.#pending = pending
     this.#locks = locks
+    this.#holds = holds
     this.#found = engine.found()
   }
 
@@ -83,7 +87,11 @@ export class CommitValidator {
       const pending = this.#checkTail(tail, own, upTo, transaction)
       if (pending !== undefined) return pending
     }
-    return undefined
+    return this.#holds.blocking(transaction, own, (text) => {
+      const locks = this.#locks.heldBy(owner)
+      const id = locks?.find(text) ?? -1
+      return id >= 0 && locks!.mode(id) === forNoKeyUpdate
+    })
   }
 
   /** Looks only at SSTables with versions after `at`. Reading many cold rows instead would restart the check for each block. */

@@ -2,8 +2,9 @@
  * Commits at the gateway. Locks only schedule; validation decides.
  *
  *   one partition    commit: one request, one Raft round; of large ones the writes go ahead, in chunks
- *   several          prepare on every written partition (after chunks) ─► C = the highest prepare timestamp
- *                    ─► every partition of the checks: nothing has changed up to C ─► record at the anchor: committed
+ *   several          a parallel commit, also in one round (parallel-commit.ts)
+ *   large, DDL, or   prepare on every written partition (after chunks) ─► C = the highest prepare timestamp
+ *   a second attempt ─► every partition of the checks: nothing has changed up to C ─► record at the anchor: committed
  *                    ─► (nobody waits) resolve everywhere else, then forget the record
  *
  * When an answer is lost, the transaction is fenced where it would have been decided: from then on it is committed or
@@ -19,18 +20,11 @@ import { storageEnd } from '../transaction.ts'
 import type { ClusterStore } from './cluster-store.ts'
 import { encodeWrite } from './entry.ts'
 import { isCachedFence } from './fence-cache.ts'
-import { OutcomeUnknown, Regroup } from './misrouted.ts'
+import { Regroup } from './misrouted.ts'
+import { commitInParallel, groupByLeader } from './parallel-commit.ts'
 import type { Checks, OwnerId, SpanCheck } from './requests.ts'
-import {
-  commitOperation,
-  forgetOperation,
-  outcomeOperation,
-  prepareOperation,
-  recordOperation,
-  resolveOperation,
-  revokeFenceOperation,
-  validateOperation,
-} from './routing.ts'
+import { isUnknown } from './resolution.ts'
+import { commitOperation, prepareOperation, revokeFenceOperation, validateOperation } from './routing.ts'
 import { type Share, Shares } from './shares.ts'
 import { lockCheck, validateLocks } from './validate-locks.ts'
 
@@ -95,7 +89,7 @@ async function tryCommit(attempt: Attempt): Promise<Timestamp> {
     if (overlay.bytes > store.largeBytes || overlay.spilled) await divided.sendWrites(overlay)
     else divided.addWrites(overlay)
   } catch (error) {
-    abort(attempt, divided.list())
+    store.resolution.abort(transaction, divided.list())
     if (isUnknown(error)) return 0
     throw error
   }
@@ -108,7 +102,19 @@ async function tryCommit(attempt: Attempt): Promise<Timestamp> {
   const shares = divided.list()
   assert(shares[0].writes !== undefined, 'a transaction that commits has written')
   if (!manyLocks && cachedFences.length === 0 && isOnePhase(attempt, shares)) return commitOne(attempt, shares)
-  return commitSeveral(attempt, shares, cachedFences)
+  const isSmall = !manyLocks && shares.every(({ chunks }) => chunks === 0)
+  const isParallel = isSmall && attempt.first && fenced.length === 0 && store.versionGate.finalized
+  const groups = isParallel ? groupByLeader(store, shares) : undefined
+  if (groups === undefined) return commitSeveral(attempt, shares, cachedFences)
+  const result = await commitInParallel(attempt, groups)
+  if (typeof result === 'number') return result
+  try {
+    await allOf(shares.map((share) => validate(attempt, share, result.timestamp)))
+  } catch (error) {
+    store.resolution.abort(transaction, result.staged)
+    throw error
+  }
+  return store.resolution.record(result)
 }
 
 /** The spans of the tables whose schema fence the transaction writes. */
@@ -130,22 +136,23 @@ function isOnePhase({ store, first }: Attempt, [written, ...others]: readonly Sh
   return others.every(
     ({ key, writes, spans, keys }) =>
       writes === undefined &&
-      spans.length === 0 &&
-      (routing.leaderOf(key) === routing.leaderOf(written.key) || keys.every((c) => isCachedFence(partition, c.key))),
+      (routing.leaderOf(key) === routing.leaderOf(written.key) ||
+        (spans.length === 0 && keys.every((c) => isCachedFence(partition, c.key)))),
   )
 }
 
 async function commitOne(attempt: Attempt, shares: readonly Share[]): Promise<Timestamp> {
   const { store, owner, transaction } = attempt
-  const [{ key, writes, chunks, spans, tails }] = shares
+  const [{ key, writes, chunks, tails }] = shares
   const keys = shares.length === 1 ? shares[0].keys : shares.flatMap((share) => share.keys)
+  const spans = shares.length === 1 ? shares[0].spans : shares.flatMap((share) => share.spans)
   const request = { owner, transaction, payload: encodeWrite(writes!), checks: { keys, spans, tails } }
   try {
     const released = (node: number): unknown => chunks === 0 && attempt.lockNodes?.delete(node)
     return await store.routing.ask(commitOperation, key, request, undefined, released)
   } catch (error) {
-    if (isUnknown(error)) return await settle(store, transaction, key)
-    if (chunks > 0) abort(attempt, shares)
+    if (isUnknown(error)) return await store.resolution.settle(transaction, key)
+    if (chunks > 0) store.resolution.abort(transaction, shares)
     throw error
   }
 }
@@ -178,19 +185,11 @@ async function commitSeveral(
     if (attempt.manyLocks)
       await validateLocks(store, attempt.locks, { owner, transaction, upTo: timestamp, wait: false })
   } catch (error) {
-    abort(attempt, written)
+    store.resolution.abort(transaction, written)
     if (isUnknown(error)) return 0
     throw error
   }
-  let decided: Timestamp
-  try {
-    decided = await routing.ask(recordOperation, anchor, { transaction, timestamp, anchor, participants })
-  } catch (error) {
-    if (!isUnknown(error)) throw error
-    decided = await settle(store, transaction, anchor)
-  }
-  background(store, finish(store, transaction, decided, anchor, participants))
-  return decided
+  return store.resolution.record({ transaction, timestamp, anchor, participants })
 }
 
 /** Checks a share up to the commit timestamp. Written keys were checked by the prepare, which protects them since. */
@@ -199,38 +198,6 @@ async function validate({ store, owner, transaction, overlay }: Attempt, share: 
   if (keys.length + share.spans.length === 0) return
   const checks = { keys, spans: share.spans, tails: [] }
   await store.routing.ask(validateOperation, share.key, { owner, transaction, upTo, checks, wait: false })
-}
-
-/** Drops the attempt's chunks and prepares. */
-function abort({ store, transaction }: Attempt, shares: readonly Share[]): void {
-  for (const { key } of shares)
-    background(store, store.routing.ask(resolveOperation, key, { transaction, timestamp: 0, key }))
-}
-
-/** Tells the other participants, then lets the record go. */
-export async function finish(
-  store: ClusterStore,
-  transaction: number,
-  timestamp: Timestamp,
-  anchor: Uint8Array,
-  participants: readonly Uint8Array[],
-): Promise<void> {
-  const { routing } = store
-  await Promise.all(participants.map((key) => routing.ask(resolveOperation, key, { transaction, timestamp, key })))
-  if (timestamp > 0) await routing.ask(forgetOperation, anchor, { transaction, anchor })
-}
-
-/** Makes an outcome certain: the commit timestamp, or 0 and it never will commit. */
-async function settle(store: ClusterStore, transaction: number, key: Uint8Array): Promise<Timestamp> {
-  try {
-    return await store.routing.ask(outcomeOperation, key, { transaction, key, fence: true })
-  } catch (error) {
-    throw error instanceof DbError ? new OutcomeUnknown() : error
-  }
-}
-
-function isUnknown(error: unknown): boolean {
-  return error instanceof OutcomeUnknown || (error instanceof DbError && error.code === 'statement_completion_unknown')
 }
 
 function notCommitted(): DbError {
@@ -244,11 +211,4 @@ async function allOf<T>(promises: readonly Promise<T>[]): Promise<T[]> {
   const settled = await Promise.allSettled(promises)
   for (const one of settled) if (one.status === 'rejected') throw one.reason
   return settled.map((one) => (one as PromiseFulfilledResult<T>).value)
-}
-
-/** Nobody waits for it: what it leaves undone, recovery does. */
-function background(store: ClusterStore, work: Promise<unknown>): void {
-  work.catch((error) => {
-    if (!(error instanceof DbError) && !store.io.dead) store.io.fatal('transaction resolution failed', error)
-  })
 }

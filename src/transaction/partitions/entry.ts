@@ -7,6 +7,7 @@
  *   record    u8 19 │ u32 generation │ i64 transaction │ i64 commit timestamp │ block anchor │ u16 n │ n × block key
  *   fence     u8 20 │ u32 generation │ i64 transaction │ block anchor                aborts it unless it is known here
  *   forget    u8 21 │ u32 generation │ i64 transaction │ block anchor                every participant has resolved
+ *   stage     u8 23 │ as prepare, with block key │ i64 valid to │ u16 n │ n × block key before the write set
  *
  * The anchor is the first key that the transaction wrote; its partition holds the commit record. The keys of a record
  * say where the other prepares are: addressed by key, they follow splits. Entries of an older generation are refused
@@ -29,6 +30,7 @@ export const kindRecord = 19
 export const kindFence = 20
 export const kindForget = 21
 export const kindChunk = 22
+export const kindStage = 23
 
 /** The length of an entry's kind and generation. A write entry's write set follows them. */
 export const writeHeader = 5
@@ -57,6 +59,20 @@ export interface PrepareEntry {
   readonly writes: Uint8Array
 }
 
+/** A prepare of a parallel commit. Its write set may be empty. */
+export interface StageEntry extends PrepareEntry {
+  readonly staging: {
+    /** Addresses the share. */
+    readonly key: Uint8Array
+    /** The highest commit timestamp for which the leaseholder's checks hold. */
+    readonly validTo: Timestamp
+    /** The keys of all other staged shares. Only the anchor lists them. */
+    readonly participants: readonly Uint8Array[]
+  }
+}
+
+export type AnyPrepare = PrepareEntry & Partial<StageEntry>
+
 export interface RecordEntry {
   readonly transaction: number
   readonly timestamp: Timestamp
@@ -67,6 +83,13 @@ export interface RecordEntry {
 
 // The fields after an entry's header. Stored prepares and records, and the record and forget requests, have the same layouts.
 export const prepareEntry = struct<PrepareEntry>({ transaction: i64, gateway: u32, anchor: block, writes: rest })
+export const stageEntry = struct<StageEntry>({
+  transaction: i64,
+  gateway: u32,
+  anchor: block,
+  staging: struct({ key: ownBlock, validTo: i64, participants: listOf(ownBlock, u16) }),
+  writes: rest,
+})
 export const resolveEntry = struct({ transaction: i64, timestamp: i64 })
 export const anchorEntry = struct({ transaction: i64, anchor: block })
 export const recordEntry = struct<RecordEntry>({
@@ -92,6 +115,21 @@ export function encodePrepare({ partition }: PartitionReplica, request: PrepareR
   stampSet(new DataView(writes.buffer, writes.byteOffset, writes.length), 0, at)
   const fields = { transaction, gateway: owner.node, anchor, writes }
   return encodeEntry(kindPrepare, partition.generation, prepareEntry, fields, writes.length)
+}
+
+/** Stamps the entry's write set, and returns the entry. */
+export function encodeStage({ partition }: PartitionReplica, fields: StageEntry, at: Timestamp): Uint8Array {
+  const { writes } = fields
+  stampSet(new DataView(writes.buffer, writes.byteOffset, writes.length), 0, at)
+  return encodeEntry(kindStage, partition.generation, stageEntry, fields, writes.length)
+}
+
+export function isPrepare(payload: Uint8Array): boolean {
+  return payload[0] === kindPrepare || payload[0] === kindStage
+}
+
+export function decodePrepare(payload: Uint8Array): AnyPrepare {
+  return payload[0] === kindStage ? decodeEntry(stageEntry, payload) : decodeEntry(prepareEntry, payload)
 }
 
 export function decodeEntry<T>(codec: Codec<T>, payload: Uint8Array): T {

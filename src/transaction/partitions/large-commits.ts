@@ -28,7 +28,7 @@ import type { Checks, CommitRequest, OwnerId, PrepareRequest, SpanCheck } from '
 /** Keys that are checked between two turns of the loop. */
 const sliceKeys = 512
 
-export type CommitParts = Pick<Leaseholder, 'host' | 'machine' | 'leases' | 'pending' | 'locks'>
+export type CommitParts = Pick<Leaseholder, 'host' | 'machine' | 'leases' | 'pending' | 'locks' | 'holds'>
 
 export class LargeCommits {
   readonly #at: CommitParts
@@ -144,6 +144,7 @@ export class LargeCommits {
         await this.#wait(met, waitsFor)
         return undefined
       }
+      for (let held: Promise<void> | undefined; (held = this.#at.holds.blockingChunks(chunked)); ) await held
       this.#stillServing(replica, term, first)
       const timestamp = clock.next()
       const applied = await this.#at.pending.propose(replica, entry(replica, timestamp), transaction, timestamp, [])

@@ -11,9 +11,12 @@ import { type Distance, type FollowerHost, FollowerReads } from './follower-read
 import { LargeCommits } from './large-commits.ts'
 import { LeasedReads } from './leased-reads.ts'
 import { type LeaseHost, Leases } from './leases.ts'
+import { LockHandover } from './lock-handover.ts'
 import type { MachineEvents, TransactionMachine } from './machine.ts'
 import { PendingWrites } from './pending-writes.ts'
+import { ReadHolds } from './read-holds.ts'
 import { RowLocks } from './row-locks.ts'
+import { Staging } from './staging.ts'
 
 export class Leaseholder implements MachineEvents {
   readonly host: LeaseHost
@@ -23,6 +26,9 @@ export class Leaseholder implements MachineEvents {
   readonly reads: LeasedReads
   readonly followers: FollowerReads
   readonly locks: RowLocks
+  readonly handover: LockHandover
+  readonly holds: ReadHolds
+  readonly staging: Staging = new Staging(this)
   readonly validator: CommitValidator
   readonly large: LargeCommits
   readonly commits: Commits
@@ -38,19 +44,25 @@ export class Leaseholder implements MachineEvents {
     this.reads = new LeasedReads(host, this.leases, this.pending)
     this.followers = new FollowerReads(host, machine, this, distance)
     this.locks = new RowLocks(host, this.leases, this.pending, rows)
-    this.validator = new CommitValidator(host.engine, this.leases, this.pending, this.locks)
+    this.handover = new LockHandover(host, this.leases, this.locks)
+    this.holds = new ReadHolds(host)
+    this.validator = new CommitValidator(host.engine, this.leases, this.pending, this.locks, this.holds)
     this.large = new LargeCommits(this)
-    this.commits = new Commits(this, this.validator, this.large)
+    this.commits = new Commits(this)
     this.catalogLeases = new CatalogLeases(host, this.leases)
   }
 
   leaseAcquired(replica: PartitionReplica): void {
     this.catalogLeases.leaseAcquired(replica)
     this.leases.uncertainty.leaseStart = this.host.clock.next()
+    this.handover.leaseAcquired(replica)
   }
 
   leaseLost(replica: PartitionReplica): void {
-    if (!replica.frozen) this.leasesLost++
+    if (!replica.frozen) {
+      this.leasesLost++
+      this.handover.leaseLapsed(replica)
+    }
     this.locks.lose(replica.partition)
     for (const flight of this.pending.flightsOf(replica)) flight.wake()
     this.machine.wakeWaiters(replica)

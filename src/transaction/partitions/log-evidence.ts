@@ -5,11 +5,11 @@ import { mergeCommitOf, type PartitionReplica } from '../../replication/index.ts
 import type { CommitLog } from '../../storage/index.ts'
 import {
   decodeEntry,
-  kindPrepare,
+  decodePrepare,
+  isPrepare,
   kindRecord,
   kindResolve,
   kindWrite,
-  prepareEntry,
   type RecordEntry,
   recordEntry,
   resolveEntry,
@@ -63,8 +63,8 @@ export async function readLogEvidence(
         evidence.first = evidence.last = merge.timestamp
       } else if (payload[0] === kindWrite) noteWrites(payload.subarray(writeHeader))
       else if (payload[0] === kindRecord) noteRecord(decodeEntry(recordEntry, new Uint8Array(payload)))
-      else if (payload[0] === kindPrepare) {
-        const { transaction, anchor, writes } = decodeEntry(prepareEntry, payload)
+      else if (isPrepare(payload)) {
+        const { transaction, anchor, writes } = decodePrepare(payload)
         evidence.anchors.set(transaction, new Uint8Array(anchor))
         noteWrites(writes)
       } else if (payload[0] === kindResolve) {

@@ -5,6 +5,7 @@
  *   write     rows at the commit timestamp
  *   prepare   the writes, or what names chunks, under one addressed key       ─┐ resolve: rows at the commit timestamp,
  *   record    the commit record, and what the anchor's partition had prepared  ├─ or nothing; the addressed key goes
+ *   stage     a prepare of a parallel commit                                   │
  *   fence     "aborted" for a transaction that nothing here knows             ─┘
  *
  * A record is accepted only while its anchor's prepare stands: whoever gave the transaction up has taken that away
@@ -34,20 +35,24 @@ import { NodeHistory } from '../feed/node-history.ts'
 import { applyInSlices } from '../sliced-apply.ts'
 import { Chunked, chunkEntry, chunkKey, decodePointer, isPointer } from './chunks.ts'
 import {
+  type AnyPrepare,
   anchorEntry,
   decodeEntry,
+  decodePrepare,
+  isPrepare,
   kindChunk,
   kindFence,
   kindForget,
   kindPrepare,
   kindRecord,
   kindResolve,
+  kindStage,
   kindWrite,
-  type PrepareEntry,
   prepareEntry,
   type RecordEntry,
   recordEntry,
   resolveEntry,
+  stageEntry,
   writeHeader,
 } from './entry.ts'
 import { markOf, PartitionState, Prepared, prepareKey, recordKey } from './partition-state.ts'
@@ -122,11 +127,12 @@ export class TransactionMachine implements PartitionMachine {
   }
 
   async #readAddressed(replica: PartitionReplica, state: PartitionState): Promise<void> {
-    const prepares: PrepareEntry[] = []
+    const prepares: AnyPrepare[] = []
     await visitAll(this.#engine.cursor(addressedSpan(replica.partition), maxTimestamp), (key, value, timestamp) => {
       const mark = markOf(key)
       if (mark === 'chunk') this.#noteChunk(state, value, timestamp, false)
       else if (mark === 'prepare') prepares.push(decode(prepareEntry, value.slice()))
+      else if (mark === 'stage') prepares.push(decode(stageEntry, value.slice()))
       else {
         const record = decode(recordEntry, value)
         state.records.set(record.transaction, record)
@@ -136,10 +142,10 @@ export class TransactionMachine implements PartitionMachine {
   }
 
   /** Notes a prepare, to which its chunks belong from now on; undefined: they are not all here. */
-  #prepare(state: PartitionState, entry: PrepareEntry): Prepared | undefined {
+  #prepare(state: PartitionState, entry: AnyPrepare): Prepared | undefined {
     const { transaction, writes } = entry
     let chunked: Chunked | undefined
-    if (isPointer(writes, 0)) {
+    if (entry.staging === undefined && isPointer(writes, 0)) {
       chunked = state.chunks.get(transaction)
       if (!chunked?.complete(decodePointer(writes).count)) return undefined
       state.chunks.delete(transaction)
@@ -166,7 +172,7 @@ export class TransactionMachine implements PartitionMachine {
       if (entry === undefined || entry.transactionId === 0 || entry.payload.length === 0) continue
       const { payload, transactionId } = entry
       if (payload[0] < firstMachineKind || generationOf(payload) !== generations[index - first]) continue
-      if (payload[0] === kindPrepare) prepared.add(transactionId)
+      if (isPrepare(payload)) prepared.add(transactionId)
       else if (state.outcome(transactionId) === undefined) {
         const timestamp = decisionOf(payload, prepared.has(transactionId))
         if (timestamp !== undefined) state.note(transactionId, timestamp, index)
@@ -182,6 +188,7 @@ export class TransactionMachine implements PartitionMachine {
       case kindChunk:
         return this.#applyChunk(replica, payload, index)
       case kindPrepare:
+      case kindStage:
         return this.#applyPrepare(replica, payload, index)
       case kindResolve: {
         const { transaction, timestamp } = decodeEntry(resolveEntry, payload)
@@ -276,7 +283,7 @@ export class TransactionMachine implements PartitionMachine {
     return () => {
       const state = this.state(replica)
       if (record !== undefined) state.records.set(transaction, record)
-      else this.resolved.noteCommit(prepared.timestamp, timestamp)
+      if (record === undefined || prepared.staging) this.resolved.noteCommit(prepared.timestamp, timestamp)
       state.note(transaction, timestamp, index)
       this.#drop(state, prepared)
       return timestamp
@@ -443,13 +450,14 @@ export class TransactionMachine implements PartitionMachine {
 
   #applyPrepare(replica: PartitionReplica, payload: Uint8Array, index: number): Applied {
     const state = this.state(replica)
-    const e = decodeEntry(prepareEntry, payload)
-    if (state.outcome(e.transaction) !== undefined || state.hasOtherShare(e.transaction, firstKeyOf(e.writes)))
+    const e = decodePrepare(payload)
+    const first = e.staging?.key ?? firstKeyOf(e.writes)
+    if (state.outcome(e.transaction) !== undefined || state.hasOtherShare(e.transaction, first))
       return this.#skip(replica, index, 0)
     const prepared = this.#prepare(state, e)
     if (prepared === undefined) return this.#dropChunks(replica, state, e.transaction, index)
     const set = new WriteSetBuilder()
-    set.put(prepareKey(prepared), encode(prepareEntry, prepared, prepared.writes.length + 128))
+    set.put(prepareKey(prepared), payload.subarray(writeHeader))
     // Below the prepare's timestamp, so that the deletion at the commit timestamp is always above it.
     this.#engine.apply(set.finish(prepared.timestamp - 1), replica.stream, index)
     this.prepared.add(prepared)
@@ -475,7 +483,7 @@ export class TransactionMachine implements PartitionMachine {
     assert(timestamp === 0 || prepared.chunked === undefined, 'what chunks hold is made visible in slices')
     const ends = this.#endsOf(prepared, record)
     if (record !== undefined) state.records.set(transaction, record)
-    else this.resolved.noteCommit(prepared.timestamp, timestamp)
+    if (record === undefined || prepared.staging) this.resolved.noteCommit(prepared.timestamp, timestamp)
     const at = timestamp > 0 ? timestamp : prepared.timestamp
     const bytes = timestamp > 0 ? withRows(prepared.writes, ends, at) : ends.finish(at)
     this.#engine.apply(bytes, replica.stream, index)

@@ -36,6 +36,7 @@ test('a transaction of one node sees for minutes what it saw at first, whatever 
 
 test('what nobody has heard of is refused, and not answered wrongly', async () => {
   await using cluster = await withItems(2)
+  await cluster.connect(1).query('alter system set lattice.read_leases = off')
   const leader = await cluster.leaderOf('item')
   const gateway = cluster.nodes.find((n) => n !== leader)!
   const others = cluster.nodes.filter((n) => n !== gateway)

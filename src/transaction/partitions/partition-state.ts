@@ -12,14 +12,16 @@ import { ByteReader, ByteWriter, WriteSetReader } from '../../encoding/index.ts'
 import { addressedKey } from '../../replication/index.ts'
 import { keyText } from '../buffer/key-text.ts'
 import { type Chunked, chunkMark } from './chunks.ts'
-import type { PrepareEntry, RecordEntry } from './entry.ts'
+import type { AnyPrepare, RecordEntry } from './entry.ts'
 import { Undecided } from './pending-writes.ts'
+import type { Validity } from './requests.ts'
 
 /** Entries back in the log within which a transaction's outcome is known. */
 export const keptOutcomes = 20_000
 
 const prepareMark = 0x50
 const recordMark = 0x52
+const stageMark = 0x53
 
 /** A prepared transaction's writes in one partition. */
 export class Prepared extends Undecided {
@@ -32,13 +34,15 @@ export class Prepared extends Undecided {
   readonly chunked: Chunked | undefined
   readonly timestamp: Timestamp
   readonly firstKey: Uint8Array
+  /** Undefined in a two-phase commit. */
+  readonly staging: AnyPrepare['staging']
   /** Without those in chunks. */
   readonly keys: readonly string[]
   /** When this node learnt of it; monotonic. */
   readonly sinceMicros: number
 
   constructor(
-    { transaction, gateway, anchor, writes }: PrepareEntry,
+    { transaction, gateway, anchor, writes, staging }: AnyPrepare,
     chunked: Chunked | undefined,
     sinceMicros: number,
   ) {
@@ -48,11 +52,12 @@ export class Prepared extends Undecided {
     this.anchor = anchor.slice()
     this.writes = writes.slice()
     this.chunked = chunked
+    this.staging = staging
     this.sinceMicros = sinceMicros
     const read = new WriteSetReader(writes)
     this.timestamp = read.timestamp
     const keys: string[] = []
-    let first: Uint8Array | undefined = chunked?.first
+    let first: Uint8Array | undefined = staging?.key ?? chunked?.first
     while (read.next()) {
       first ??= writes.slice(read.keyStart, read.keyEnd)
       keys.push(keyText(writes, read.keyStart, read.keyEnd))
@@ -60,6 +65,12 @@ export class Prepared extends Undecided {
     this.firstKey = first!
     this.keys = keys
   }
+}
+
+/** Returns the timestamp at which a transaction with these staged shares has committed, or 0 if no timestamp suits all. */
+export function commitTimestampOf(shares: readonly Validity[]): Timestamp {
+  const timestamp = Math.max(...shares.map((share) => share.timestamp))
+  return shares.every(({ validTo }) => validTo >= timestamp) ? timestamp : 0
 }
 
 export class PartitionState {
@@ -82,6 +93,13 @@ export class PartitionState {
   /** The commit timestamp, 0 when aborted, undefined when the last entries say nothing of it. */
   outcome(transaction: number): Timestamp | undefined {
     return this.records.get(transaction)?.timestamp ?? this.#recent.get(transaction)?.timestamp
+  }
+
+  /** Returns undefined unless the transaction's share with this key is staged here. */
+  validityOf(transaction: number, key: Uint8Array): Validity | undefined {
+    const prepared = this.prepared.get(transaction)
+    if (prepared?.staging === undefined || this.hasOtherShare(transaction, key)) return undefined
+    return { timestamp: prepared.timestamp, validTo: prepared.staging.validTo }
   }
 
   /** Outcomes and their indexes for a snapshot, or for the left side of a merge. */
@@ -130,7 +148,7 @@ export class PartitionState {
 }
 
 export function prepareKey(prepared: Prepared): Uint8Array {
-  return addressedKey(prepared.firstKey, suffix(prepareMark, prepared.transaction))
+  return addressedKey(prepared.firstKey, suffix(prepared.staging ? stageMark : prepareMark, prepared.transaction))
 }
 
 export function recordKey(anchor: Uint8Array, transaction: number): Uint8Array {
@@ -145,7 +163,8 @@ function suffix(mark: number, transaction: number): Uint8Array {
 }
 
 /** Which of them an addressed key is: its last nine bytes say. */
-export function markOf(key: Uint8Array): 'prepare' | 'record' | 'chunk' {
+export function markOf(key: Uint8Array): 'prepare' | 'stage' | 'record' | 'chunk' {
   const mark = key[key.length - 9]
+  if (mark === stageMark) return 'stage'
   return mark === prepareMark ? 'prepare' : mark === chunkMark ? 'chunk' : 'record'
 }

@@ -66,6 +66,7 @@ export class Flight<Keys> extends Undecided implements Blocking {
 
 class Proposal extends Flight<readonly string[]> {
   sinceMicros = 0
+  isOverdue = false
   /** Tells the proposer that the outcome is unknown. The entry may still be applied. */
   giveUp!: () => void
 }
@@ -163,7 +164,10 @@ export class PendingWrites {
     for (const one of this.#inFlight) {
       if (now - one.sinceMicros < afterMicros) return
       // A committed entry will be applied, however long that takes.
-      if (one.index > one.replica.raft.commit) one.giveUp()
+      if (one.isOverdue || one.index <= one.replica.raft.commit) continue
+      one.isOverdue = true
+      one.giveUp()
+      one.wake()
     }
   }
 
@@ -173,9 +177,11 @@ export class PendingWrites {
     flight.end()
   }
 
-  /** Returns the transaction's entry in flight in the partition. */
-  proposalOf(transaction: number, replica: PartitionReplica): Blocking | undefined {
-    return [...this.#inFlight].find((one) => one.transaction === transaction && one.replica === replica)
+  /** Returns a wait if the transaction has an entry in flight in the partition. Throws OutcomeUnknown if that is overdue. */
+  awaitProposal(transaction: number, replica: PartitionReplica): Promise<void> | undefined {
+    const flight = [...this.#inFlight].find((one) => one.transaction === transaction && one.replica === replica)
+    if (flight?.isOverdue) throw new OutcomeUnknown()
+    return flight?.ready()
   }
 
   /** Blocks the keys of a large commit until `endLarge`. */

@@ -101,15 +101,15 @@ export class ReadLeaseView {
   }
 
   #observe(replica: PartitionReplica): Observation | undefined {
-    const { host, oneLeader } = this.#store
+    const { host } = this.#store
     const snapshot = this.#snapshot
     const leader = replica.leaderNode
     if (leader === 0) return undefined
-    host.readLeases.want(leader)
+    host.readLeases.want(replica)
     const lease = host.readLeases.from(leader)
     if (!lease?.partitions.has(replica) || lease.closed < Math.max(lease.written, snapshot.at)) return undefined
-    // Under one leader reads are not tracked, so the snapshot must never meet an uncertain version.
-    if (oneLeader && !lease.isWhole) return undefined
+    // A snapshot that tracks no reads must never meet an uncertain version.
+    if (!lease.isWhole && snapshot.chosenBy !== 0 && snapshot.isCertain) return undefined
     if (snapshot.chosenBy === 0) {
       const at = Math.min(lease.closed, Math.max(lease.written, this.#commonTimestamp()))
       if (at < host.engine.collectedBefore) return undefined

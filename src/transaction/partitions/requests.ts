@@ -165,6 +165,39 @@ export interface PrepareRequest {
   readonly checks: Checks
 }
 
+/** One partition's part of a parallel commit. */
+export interface StageShare {
+  /** Addresses the partition. The first written key, if there is one. */
+  readonly key: Uint8Array
+  /** A write set without timestamp. Undefined if the partition is only checked. */
+  readonly writes: Uint8Array | undefined
+  checks: Checks
+}
+
+export interface StageRequest {
+  readonly owner: OwnerId
+  readonly transaction: number
+  readonly anchor: Uint8Array
+  /** The keys of all staged shares but the anchor's, on any node. */
+  readonly participants: readonly Uint8Array[]
+  /** How far above its own timestamp the leaseholder should keep the checks true. */
+  readonly windowMicros: number
+  /** The first share and the written ones are staged. */
+  readonly shares: readonly StageShare[]
+}
+
+/** The commit timestamps that a staged share allows: from `timestamp` to `validTo`. Both are 0 if it is not staged. */
+export interface Validity {
+  readonly timestamp: Timestamp
+  readonly validTo: Timestamp
+}
+
+export interface ProbeRequest {
+  readonly transaction: number
+  readonly key: Uint8Array
+  readonly above: Timestamp
+}
+
 export interface ValidateRequest {
   readonly owner: OwnerId
   readonly transaction: number
@@ -195,6 +228,15 @@ export interface ReleaseRequest {
   readonly owner: OwnerId
   /** Undefined: everything. */
   readonly keys: readonly Uint8Array[] | undefined
+}
+
+export interface HandoverRequest {
+  readonly partition: number
+  /** The term in which the sender granted the locks. */
+  readonly term: number
+  readonly key: Uint8Array
+  /** As `RowLocks.export` encodes them. */
+  readonly locks: Uint8Array
 }
 
 /** A row travels in one message, and others wait behind it. */

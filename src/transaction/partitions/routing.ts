@@ -21,16 +21,20 @@ import {
   batchAnswer,
   batchRequest,
   commitRequest,
+  handoverRequest,
   lockAnswer,
   lockRequest,
   outcomeRequest,
   prepareRequest,
+  probeRequest,
   readAnswer,
   readRequest,
   releaseRequest,
   resolveRequest,
   span,
+  stageRequest,
   validateRequest,
+  validity,
 } from './codec.ts'
 import { anchorEntry, recordEntry } from './entry.ts'
 import { feedRequest, feedResponse, serveClock, serveHistory, serveWatch } from './feed-service.ts'
@@ -105,6 +109,9 @@ export const historyOperation = operation(19, feedRequest, feedResponse, serveHi
 export const watchOperation = operation(20, feedRequest, nothing, serveWatch)
 export const holdOperation = operation(21, i64, nothing, (at, timestamp) => at.machine.history.hold(timestamp))
 export const barrierOperation = operation(22, barrierRequest, barrierResponse, serveBarrier)
+export const stageOperation = operation(23, stageRequest, validity, (at, r) => at.commits.stage(r), false)
+export const probeOperation = operation(24, probeRequest, validity, (at, r) => at.staging.probe(r))
+export const handoverOperation = operation(25, handoverRequest, nothing, (at, r) => at.handover.accept(r))
 const releaseOperation = operation(11, releaseRequest, nothing, (at, r) => at.locks.release(r))
 
 interface Wait {

@@ -1,7 +1,7 @@
 /**
  * The row locks that this node grants as a leaseholder, to the transactions of all nodes.
  *
- * An owner is named "node:transaction". Each lock records since when it has been held: a lost lease loses its locks, and a
+ * An owner is named "node:transaction". Each lock records since when it has been held: a lease may lose its locks, and a
  * lock that is taken again is a new one. lock-table.ts queues the waiters.
  */
 import { DbError, maxTimestamp, ROW, type Timestamp, WAIT } from '../../base/index.ts'
@@ -27,6 +27,8 @@ function ownerName({ node, session }: OwnerId): string {
 const superseded = new DbError('query_canceled', 'the transaction requested another lock')
 
 export class RowLocks {
+  /** While it is set: when each row was last locked (lock-handover.ts). */
+  grants: Map<string, Timestamp> | undefined
   readonly #host: LocalNode
   readonly #leases: Leases
   readonly #pending: PendingWrites
@@ -152,6 +154,7 @@ export class RowLocks {
   #hold(owner: LockOwner, text: string, mode: number, now: Timestamp): Timestamp {
     let locks = this.#held.get(owner)
     if (locks === undefined) this.#held.set(owner, (locks = new LockSet()))
+    this.grants?.set(text, this.#host.clock.last)
     const id = locks.intern(text)
     const since = locks.mode(id) < 0 ? now : locks.timestamp(id)
     locks.set(id, Math.max(mode, locks.mode(id)), since)
@@ -194,6 +197,12 @@ export class RowLocks {
     }
   }
 
+  /** Another gateway sends no release after the response to its commit. */
+  releaseCommitted(owner: OwnerId): void {
+    if (owner.node === this.#host.nodeId) this.releaseAll(this.of(owner))
+    else this.release({ owner, keys: undefined })
+  }
+
   #releaseOne(owner: LockOwner, locks: LockSet, id: number): void {
     locks.release(id)
     this.#rows.release(owner, locks.text(id))
@@ -229,6 +238,12 @@ export class RowLocks {
     }
   }
 
+  hasAnyIn({ start, end }: Span): boolean {
+    for (const locks of this.#held.values())
+      for (let id = 0; id < locks.size; id++) if (locks.isHeldIn(id, start, end)) return true
+    return false
+  }
+
   /** Encodes a partition's locks for its next leader. Throws object_in_use if they are too many. */
   export({ start, end }: Span): Uint8Array {
     const out: [string, string, number][] = []
@@ -242,8 +257,9 @@ export class RowLocks {
     return Buffer.from(JSON.stringify(out))
   }
 
-  import(locks: Uint8Array): void {
-    for (const [name, text, modes] of JSON.parse(Buffer.from(locks).toString()) as [string, string, number][]) {
+  import(locks: Uint8Array, accepts: (text: string) => boolean = () => true): void {
+    const offered = JSON.parse(Buffer.from(locks).toString()) as [string, string, number][]
+    for (const [name, text, modes] of offered.filter(([, row]) => accepts(row))) {
       const [node, session] = name.split(':').map(Number)
       const owner = this.of({ node, session })
       for (let mode = 0; mode < 4; mode++)

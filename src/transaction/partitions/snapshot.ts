@@ -71,6 +71,11 @@ export class Snapshot {
     return this.stale || !batch.usesReadLeases ? undefined : (this.#leases ??= new ReadLeaseView(store, this))
   }
 
+  /** Nothing is uncertain while one node leads all partitions, unless a lease on only some of them gave the timestamp. */
+  get isCertain(): boolean {
+    return this.#transaction.store.oneLeader && this.chosenBy !== chosenByLease
+  }
+
   /** Sets the timestamp, unless it is set. */
   choose(at: Timestamp, node: number): void {
     if (this.chosenBy !== 0) return
@@ -248,9 +253,7 @@ export class Snapshot {
   track(start: Uint8Array, end: Uint8Array | undefined): void {
     // A stale snapshot never moves, and no write relies on it.
     if (this.stale) return
-    const { isolation, store } = this.#transaction
-    // Nothing is uncertain while one node leads all partitions.
-    if (isolation !== 'serializable' && store.oneLeader) this.#untracked = true
+    if (this.#transaction.isolation !== 'serializable' && this.isCertain) this.#untracked = true
     else this.reads.add(start, end)
   }
 

@@ -3,7 +3,7 @@ import type { Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
 import { entryData, type PartitionReplica } from '../../replication/index.ts'
 import { isPointer } from './chunks.ts'
-import { decodeEntry, keysOf, kindPrepare, kindWrite, prepareEntry, writeHeader } from './entry.ts'
+import { decodePrepare, isPrepare, keysOf, kindStage, kindWrite, writeHeader } from './entry.ts'
 
 /** A reader looks through this many entries of at most this size. Beyond that, asking the leaseholder is cheaper. */
 const maxEntries = 128
@@ -42,10 +42,11 @@ export function lastWriter(replica: PartitionReplica, upTo: Timestamp, matches: 
 /** Other kinds of entries write no rows, or only rows that a prepare guards. */
 function writesAt({ window }: PartitionReplica, index: number): Writes {
   const { kind, payload } = window.entry(index)!
-  if (kind !== entryData || (payload[0] !== kindWrite && payload[0] !== kindPrepare)) return noWrites
+  if (kind !== entryData || (payload[0] !== kindWrite && !isPrepare(payload))) return noWrites
   let writes = decoded.get(payload)
   if (writes !== undefined) return writes
-  const set = payload[0] === kindWrite ? payload.subarray(writeHeader) : decodeEntry(prepareEntry, payload).writes
+  const set = payload[0] === kindWrite ? payload.subarray(writeHeader) : decodePrepare(payload).writes
+  if (payload[0] === kindStage && new WriteSetReader(set).count === 0) return noWrites
   const isLarge = set.length > maxBytes || isPointer(set, 0)
   writes = { timestamp: new WriteSetReader(set).timestamp, keys: isLarge ? undefined : keysOf(set, 0).keys }
   decoded.set(payload, writes)

@@ -130,10 +130,11 @@ export class Outbox {
   /** Set by each message and request. The connection clears it when the peer shows a sign of life. */
   unanswered = false
 
-  message(channel: number, payload: Uint8Array): void {
+  /** @param deferred it leaves with the next write, or at the caller's `flush` */
+  message(channel: number, payload: Uint8Array, deferred = false): void {
     this.unanswered = true
     this.#messageId = (this.#messageId + 1) >>> 0
-    this.#add({ kind: kindMessage, service: channel, id: this.#messageId, payload, departure: undefined })
+    this.#add({ kind: kindMessage, service: channel, id: this.#messageId, payload, departure: undefined }, deferred)
   }
 
   request(service: number, id: number, payload: Uint8Array, departure: Departure): void {
@@ -154,7 +155,7 @@ export class Outbox {
     this.#urgently({ kind, service: 0, id: 0, payload: new Uint8Array(0), departure: undefined })
   }
 
-  #add(item: Transmission): void {
+  #add(item: Transmission, deferred = false): void {
     this.#queuedBytes += item.payload.length
     const flow = item.kind === kindMessage ? this.#channels.get(item.service) : undefined
     if (flow !== undefined) flow.items.push(item)
@@ -165,7 +166,7 @@ export class Outbox {
       this.#smallBytes += headerBytes + item.payload.length
       this.#smallAdded++
     }
-    this.#schedule()
+    if (!deferred) this.#schedule()
   }
 
   #urgently(item: Transmission): void {

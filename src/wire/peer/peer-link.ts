@@ -59,6 +59,8 @@ export class PeerLink {
   /** The number of the last connection that was lost. */
   #lost = 0
   #closed = false
+  /** The delays for which a timer is running. */
+  readonly #flushes = new Set<number>()
 
   constructor(context: LinkContext, node: NodeId) {
     this.#context = context
@@ -89,14 +91,24 @@ export class PeerLink {
     this.#dial()
   }
 
-  send(channel: number, bytes: Uint8Array): void {
+  send(channel: number, bytes: Uint8Array, withinMs = 0): void {
     const connection = this.#connection
     if (bytes.length > maxPayloadBytes) this.#context.dropped()
     else if (connection !== undefined) {
       if (connection.outbox.full) this.#context.dropped()
-      else connection.outbox.message(channel, bytes)
+      else connection.outbox.message(channel, bytes, withinMs > 0)
+      if (withinMs > 0) this.#flushWithin(withinMs)
     } else if (!this.#reachable() || this.#waitingBytes + bytes.length > maxQueuedBytes) this.#context.dropped()
     else this.#wait(undefined, channel, bytes)
+  }
+
+  #flushWithin(ms: number): void {
+    if (this.#flushes.has(ms)) return
+    this.#flushes.add(ms)
+    this.#context.io.tasks.after(ms, () => {
+      this.#flushes.delete(ms)
+      this.#connection?.outbox.flush()
+    })
   }
 
   request(service: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {

@@ -157,11 +157,11 @@ export class PeerTransport implements Transport {
     this.#join = join
   }
 
-  send(to: NodeId, channel: number, bytes: Uint8Array): void {
+  send(to: NodeId, channel: number, bytes: Uint8Array, withinMs?: number): void {
     if (this.#closed || this.#io.dead) return
     if (to === this.self) {
       microtask(() => this.#deliver(to, channel, bytes))
-    } else this.#link(to).send(channel, bytes)
+    } else this.#link(to).send(channel, bytes, withinMs)
   }
 
   request(to: NodeId, service: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {

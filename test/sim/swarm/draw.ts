@@ -93,7 +93,7 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
   )
   const faults = wishes.faults ?? (drawn.length > 2 ? drawn : ([...drawn, 'crash', 'cut', 'pause'] as const))
   const clients = wishes.clients ?? 4 + random.below(8)
-  const readLeases = random.fork('read leases').chance(0.5) && free(wishes)
+  const readLeases = random.fork('read leases').chance(0.75) && free(wishes)
   return { nodes, shape, workloads, faults, clients, readLeases, pauseMs: wishes.pauseMs ?? clients * operationMs }
 }
 

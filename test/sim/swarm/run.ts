@@ -123,7 +123,7 @@ class Run {
     const { seconds, leastCommitted = 500, leastFaults = 10 } = this.#options
     const nodes = this.#nodes
     await nodes.start()
-    if (this.#plan.readLeases) await nodes.nodes[0].client!.script('alter system set lattice.read_leases = on')
+    if (!this.#plan.readLeases) await nodes.nodes[0].client!.script('alter system set lattice.read_leases = off')
     await nodes.nodes[0].client!.script(this.#workloads.map((w) => w.setup).join('\n'))
     this.#enter('chaos')
     const { nowMicros } = nodes.world

@@ -6,13 +6,12 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { type Client, open } from '../../../src/client/index.ts'
-import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
+import { simCluster } from '../../../src/testing/index.ts'
 import { SimSocket } from '../../../src/testing/sim-network.ts'
 import { RequestBatch } from '../../../src/transaction/partitions/request-batch.ts'
+import { countTrips } from './count-trips.ts'
 import { gateway, splitAround } from './placement.ts'
 import { type Case, cases, compared, schema, splits } from './statements.ts'
-
-const roundTripMs = 100
 
 async function prepare(db: Client): Promise<void> {
   await db.script('create extension vector; create role app; grant create on schema public to app')
@@ -26,29 +25,6 @@ async function resultOf(db: Client, { run }: Case): Promise<unknown> {
 }
 
 const digest = `select ${compared.map((name) => `(select sum(hashtext(r::text)) from ${name} r) as ${name}`)}`
-
-/** Simulated sockets have one chunk in flight. Delaying each write instead gives pure latency, which counts round trips exactly. */
-async function countTrips(cluster: SimCluster, work: () => Promise<unknown>): Promise<number> {
-  const { write } = SimSocket.prototype
-  const queues = new Map<SimSocket, Uint8Array[]>()
-  const deliver = (socket: SimSocket, count: number) => {
-    for (const bytes of queues.get(socket)!.splice(0, count)) write.call(socket, bytes)
-  }
-  SimSocket.prototype.write = function (bytes) {
-    queues.set(this, [...(queues.get(this) ?? []), bytes])
-    this.io.later(roundTripMs * 500, () => deliver(this, 1))
-    return true
-  }
-  using _instant = cluster.delay(0.001)
-  const began = cluster.now
-  try {
-    await work()
-    return Math.round((cluster.now - began) / roundTripMs)
-  } finally {
-    SimSocket.prototype.write = write
-    for (const socket of queues.keys()) deliver(socket, Number.POSITIVE_INFINITY)
-  }
-}
 
 test('round trips with one partition and with eight, and under a read lease', async () => {
   await using alone = await open(':memory:')
@@ -105,4 +81,17 @@ test('planted: without prefetching, the count shows a request per row', async (t
   await db.query('create table t (id int primary key)')
   t.mock.getter(RequestBatch.prototype, 'remote', () => false)
   assert.ok((await countTrips(cluster, () => db.query('insert into t select generate_series(1, 50)'))) > 50)
+})
+
+test('a commit costs each follower one socket write in each direction', async (t) => {
+  await using cluster = await simCluster({ nodes: 3, seed: 1 })
+  const db = cluster.connect(1)
+  await db.query('create table t (id int primary key)')
+  const { mock } = t.mock.method(SimSocket.prototype, 'write')
+  for (let id = 0; id < 100; id++) {
+    await db.query('insert into t values ($1)', [id])
+    await cluster.advance('1ms')
+  }
+  // Heartbeats and gossip add some. Commit notices of their own would add 400.
+  assert.ok(mock.callCount() < 500, `${mock.callCount()} writes`)
 })

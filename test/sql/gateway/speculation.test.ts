@@ -4,10 +4,12 @@ import { test } from 'node:test'
 import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
 import { FenceCache } from '../../../src/transaction/partitions/fence-cache.ts'
 import { GatewayLocks } from '../../../src/transaction/partitions/gateway-locks.ts'
+import { batchOperation, lockOperation } from '../../../src/transaction/partitions/routing.ts'
 import { gateway, splitAround } from './placement.ts'
 
 async function withRows(): Promise<SimCluster> {
   const cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m' })
+  await cluster.connect(1).query('alter system set lattice.read_leases = off')
   await cluster.connect(1).script(`create table t (id int primary key, n int);
     insert into t select i, 0 from generate_series(1, 200) i; create sequence s`)
   await splitAround(cluster, [['t', 100]])
@@ -156,4 +158,27 @@ test('a LIMIT bounds what a scan fetches from its first run on', async () => {
     const bytes = Number(/Remote Bytes: (\d+)/.exec(plan.join())?.[1])
     assert.ok(bytes > 20_000 && bytes < 25_000, plan.join('\n'))
   }
+})
+
+test('SKIP LOCKED takes one request however many rows its last run skipped', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 1 })
+  await cluster
+    .connect(1)
+    .script('create table job (id int primary key); insert into job select generate_series(1, 5000)')
+  await using holder = await cluster.connect(1).begin()
+  await holder.query('select from job where id <= 3000 for update')
+  const db = cluster.connect(gateway)
+  const claim = 'select id from job where id > $1 order by id limit 1 for update skip locked'
+  const { routing } = cluster.opened(gateway).opened.store
+  const ask = routing.ask.bind(routing)
+  let requests = 0
+  routing.ask = (op, ...rest) => {
+    if (op === batchOperation || op === lockOperation) requests++
+    return ask(op, ...rest)
+  }
+  for (let run = 0; run < 12; run++) {
+    requests = 0
+    assert.deepEqual((await db.query(claim, [0])).rows, [{ id: 3001 }])
+  }
+  assert.equal(requests, 1)
 })

@@ -19,8 +19,9 @@ import { movedAt } from './moved-rows.ts'
 import { concurrent, latest, newest } from './row-locks.ts'
 import type { Writing } from './row-writer.ts'
 
-/** SKIP LOCKED offers this many candidates beyond its row goal in one request. */
+/** SKIP LOCKED offers this many candidates beyond its row goal in one request, plus twice those that it skipped lately. */
 const spareCandidates = 32
+const maxCandidates = 15_000
 
 /** How a locked row is looked at again. */
 export interface Recheck {
@@ -113,11 +114,17 @@ export class LockRows extends Operator {
   readonly locks: readonly RowLock[]
   #running: Writing<boolean> | undefined
   #returned = 0
+  #skipped = 0
+  /** The rows that earlier runs skipped. It halves with each run. */
+  #skippedBefore = 0
 
   constructor(input: Operator, locks: readonly RowLock[], clustered: boolean) {
     super()
     const quota = (): number => locks.length * Math.min(windowRows, Math.max(1, this.rowGoal - this.#returned))
-    this.input = clustered ? new Lookahead(input, { kind: 'lock', quota, work: [(x) => this.#lock(x)] }) : input
+    const extraRows = (): number => Math.min(maxCandidates, 2 * this.#skippedBefore)
+    this.input = clustered
+      ? new Lookahead(input, { kind: 'lock', quota, extraRows, work: [(x) => this.#lock(x)] })
+      : input
     this.locks = locks
   }
   produces(): readonly number[] {
@@ -135,7 +142,8 @@ export class LockRows extends Operator {
   }
   open(x: Execution): void {
     this.#running = undefined
-    this.#returned = 0
+    this.#skippedBefore = Math.max(this.#skipped, this.#skippedBefore >> 1)
+    this.#returned = this.#skipped = 0
     this.input.open(x)
   }
   next(x: Execution): Step {
@@ -149,7 +157,10 @@ export class LockRows extends Operator {
       const result = this.#running.next()
       if (!result.done) return result.value
       this.#running = undefined
-      if (!result.value) continue
+      if (!result.value) {
+        this.#skipped++
+        continue
+      }
       this.#returned++
       x.volatileCalls++
       return ROW

@@ -187,7 +187,7 @@ function load(): void {
   ofNode('lattice.auto_rebalance', 'bool', 'on', 'Moves replicas and leases to balance the nodes. Repairs always run.')
   ofNode('lattice.auto_merge', 'bool', 'on', 'Merges small, idle neighbouring partitions.')
   ofNode('lattice.fill_in_order', 'bool', 'off', 'Fills the nodes in the order of their ids instead of evenly.')
-  ofNode('lattice.read_leases', 'bool', 'off', "Lets followers in the leader's region serve reads without a message.")
+  ofNode('lattice.read_leases', 'bool', 'on', "Lets followers in the leader's region serve reads without a message.")
   const splitLoad = 'Sets the requests per second in a region from which hot partitions split. 0 means never.'
   ofNode('lattice.split_load', 'integer', '1000', splitLoad, '0', '2147483647')
   const splitSize = "Sets the size above which partitions split. 0 uses the node's splitBytes."

@@ -12,6 +12,7 @@ import { importPlants } from './imports.ts'
 import { leasePlants } from './leases.ts'
 import { livePlants } from './live.ts'
 import { operationPlants } from './operations.ts'
+import { parallelCommitPlants } from './parallel-commits.ts'
 import { partitionPlants } from './partitions.ts'
 import { poolPlants } from './pool.ts'
 import { queryPlants } from './queries.ts'
@@ -32,6 +33,7 @@ export const plants: readonly Plant[] = [
   ...raftPlants,
   ...leasePlants,
   ...readLeasePlants,
+  ...parallelCommitPlants,
   ...transactionPlants,
   ...partitionPlants,
   ...poolPlants,

@@ -5,6 +5,13 @@ const holder = 'replication/partitions/read-leases.ts'
 const replica = 'replication/partitions/partition-replica.ts'
 const view = 'transaction/partitions/read-lease-view.ts'
 
+/** Either line alone protects the reader in the tests. */
+const keepsLease: Edit = {
+  file: replica,
+  find: 'index\n    this.#host.readLeases.revoke(this)\n    this.#host.readLeaseGrants.stopClosing(this)',
+  replace: 'index',
+}
+
 function plant(name: string, breaks: string, guards: RegExp, ...edits: Edit[]): Plant {
   return { name, breaks, edits, guards, wishes: {}, test: 'test/sim/read-leases.test.ts' }
 }
@@ -30,10 +37,22 @@ export const readLeasePlants: readonly Plant[] = [
     find: 'if (before === birthIndex) return',
     replace: 'return',
   }),
-  plant('read-lease-survives-split', 'A follower serves keys that a split has given away.', /acknowledges a split/, {
-    file: replica,
-    find: 'this.#changeIndex = index\n    this.#host.readLeases.revoke(this)\n    this.#host.readLeaseGrants.stopClosing(this)',
-    replace: 'this.#changeIndex = index',
+  plant(
+    'read-lease-survives-split',
+    'A follower serves keys that a split has moved.',
+    /acknowledges a split/,
+    keepsLease,
+  ),
+  plant(
+    'read-lease-survives-merge',
+    'A follower serves keys that a merge has moved.',
+    /acknowledges a merge/,
+    keepsLease,
+  ),
+  plant('read-lease-survives-restart', 'A follower takes a grant to its earlier incarnation.', /restarted holder/, {
+    file: holder,
+    find: 'if (!this.#requests.includes(sent)) return',
+    replace: '',
   }),
   plant(
     'snapshot-torn-across-leaders',

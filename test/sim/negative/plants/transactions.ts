@@ -12,6 +12,8 @@ const store = 'transaction/partitions/cluster-store.ts'
 
 /** Keys in many partitions, so that most transactions have several participants. */
 const spread = { nodes: 3, keys: 6, pauseMs: 40 } as const
+/** Every transaction counts as large, so it commits in two phases. */
+const twoPhase = { ...spread, largeBytes: 50 } as const
 
 export const transactionPlants: readonly Plant[] = [
   {
@@ -65,7 +67,7 @@ export const transactionPlants: readonly Plant[] = [
         replace: 'allOf(shares.map((s) => validate(attempt, s, 1)))',
       },
     ],
-    wishes: { ...spread, isolation: 'serializable', faults: ['split', 'transfer'], workloads: ['lists'] },
+    wishes: { ...twoPhase, isolation: 'serializable', faults: ['split', 'transfer'], workloads: ['lists'] },
     seconds: 10,
     guards: /^G/,
   },
@@ -117,7 +119,7 @@ export const transactionPlants: readonly Plant[] = [
       },
     ],
     // The gateway stands still between the prepares and the record, until others have given it up and not all have.
-    wishes: { ...spread, faults: ['split', 'transfer', 'coma'], workloads: ['bank'], pauseMs: 100 },
+    wishes: { ...twoPhase, faults: ['split', 'transfer', 'coma'], workloads: ['bank'], pauseMs: 100 },
     guards: /^(wrong-total|failed-write-visible|lost-write|lost-append|G1)/,
   },
   {
@@ -138,8 +140,8 @@ export const transactionPlants: readonly Plant[] = [
     breaks: 'the commit record goes before the other participants are told',
     edits: [
       {
-        file: coordinator,
-        find: '  await Promise.all(participants.map((key) => routing.ask(resolveOperation, key, { transaction, timestamp, key })))\n  if (timestamp > 0) await routing.ask(forgetOperation, anchor, { transaction, anchor })',
+        file: 'transaction/partitions/resolution.ts',
+        find: '  await Promise.all(participants.map((key) => routing.ask(resolveOperation, key, { transaction, timestamp, key })))\n    if (timestamp > 0) await routing.ask(forgetOperation, anchor, { transaction, anchor })',
         replace:
           '  if (timestamp > 0) await routing.ask(forgetOperation, anchor, { transaction, anchor })\n  if (participants.length > 99) await routing.ask(resolveOperation, anchor, { transaction, timestamp, key: anchor })',
       },
@@ -172,7 +174,7 @@ export const transactionPlants: readonly Plant[] = [
     edits: [
       {
         file: coordinator,
-        find: 'return await settle(store, transaction, key)\n',
+        find: 'return await store.resolution.settle(transaction, key)\n',
         replace: 'return transaction * 0\n',
       },
     ],

@@ -1,0 +1,156 @@
+/**
+ * The leaseholder's side of parallel commits (docs/protocols.md): it stages all of a transaction's shares that it leads in
+ * one step, and as the anchor's leaseholder it recovers the outcome from the staged prepares.
+ */
+import { maxTimestamp, type Timestamp } from '../../base/index.ts'
+import { WriteSetBuilder } from '../../encoding/index.ts'
+import type { PartitionReplica } from '../../replication/index.ts'
+import { compareKeys } from '../../storage/index.ts'
+import { conflict } from '../transaction.ts'
+import { encodeStage, keysOf } from './entry.ts'
+import type { Leaseholder } from './leaseholder.ts'
+import { Misrouted, OutcomeUnknown } from './misrouted.ts'
+import { commitTimestampOf, type Prepared } from './partition-state.ts'
+import {
+  type Checks,
+  type ProbeRequest,
+  type StageRequest,
+  type StageShare,
+  undecided,
+  type Validity,
+} from './requests.ts'
+import { isUnknown, type Resolution } from './resolution.ts'
+import { probeOperation, type Routing } from './routing.ts'
+
+const notStaged: Validity = { timestamp: 0, validTo: 0 }
+
+interface Part {
+  readonly share: StageShare
+  readonly written: readonly string[]
+  readonly replica: PartitionReplica
+  /** Without a cached fence. */
+  readonly checks: Checks
+}
+
+export class Staging {
+  routing!: Routing
+  resolution!: Resolution
+  readonly #at: Leaseholder
+
+  constructor(leaseholder: Leaseholder) {
+    this.#at = leaseholder
+  }
+
+  /** A timestamp of 0, and any error but statement_completion_unknown, mean that some share will never be staged. */
+  async stage(request: StageRequest, turn: { readonly givenUp: boolean }): Promise<Validity> {
+    const { host, leases } = this.#at
+    const written = request.shares.map(({ writes }) => {
+      if (writes === undefined) return []
+      const { keys, first, last } = keysOf(writes, 0)
+      host.replicaFor(first)?.load.noteCommit(leases.origin, first, last)
+      return keys
+    })
+    for (;;) {
+      if (turn.givenUp) throw conflict('recovery intervened before it was prepared')
+      const parts = this.#partsOf(request, written)
+      const wait = host.engine.stalled ? host.engine.unstalled() : this.#check(request, parts)
+      if (wait === undefined) return await this.#propose(request, parts)
+      await wait
+    }
+  }
+
+  /** Throws Misrouted unless this node leads the first share, and Regroup if the gateway has misplaced another. */
+  #partsOf({ transaction, shares }: StageRequest, written: readonly (readonly string[])[]): Part[] {
+    const { leases, machine, commits } = this.#at
+    const first = leases.serving(shares[0].key, 0)
+    const replicas = new Set<PartitionReplica>()
+    return shares.map((share, i) => {
+      if (leases.serves(share.key, 0) === undefined) throw leases.regroup(first)
+      const replica = leases.writable(share.key, written[i])
+      if (replicas.has(replica) || machine.state(replica).hasOtherShare(transaction, share.key))
+        throw leases.regroup(replica)
+      replicas.add(replica)
+      const checks = commits.fences.without(replica, share.checks)
+      leases.inside(replica, checks)
+      return { share, written: written[i], replica, checks }
+    })
+  }
+
+  #check({ owner, transaction }: StageRequest, parts: readonly Part[]): Promise<void> | undefined {
+    const { commits, validator } = this.#at
+    for (const { share, written, replica, checks } of parts) {
+      const wait =
+        commits.fences.check(replica, share.checks) ??
+        validator.check({ owner, transaction, checks }, written, maxTimestamp)
+      if (wait !== undefined) return wait
+    }
+    return undefined
+  }
+
+  async #propose(request: StageRequest, parts: readonly Part[]): Promise<Validity> {
+    const { host, leases, pending, commits, holds, locks } = this.#at
+    const { owner, transaction, anchor, participants, windowMicros } = request
+    const staged = parts.filter(({ share }, i) => i === 0 || share.writes !== undefined)
+    for (const { share, replica } of staged) if (share.writes) leases.requireSpace(replica, share.writes)
+    const timestamp = host.clock.next()
+    const ceiling = Math.min(...parts.map(({ replica }) => replica.leaseCeiling(timestamp)))
+    if (ceiling === 0) throw new Misrouted(undefined)
+    const validTo = host.liveness.reserve(Math.min(ceiling, timestamp + windowMicros))
+    for (const { share, replica, checks } of parts)
+      if (checks !== share.checks) commits.fences.noteUse(replica, validTo)
+    const held = parts.map(({ checks }) => checks)
+    if (validTo > timestamp) holds.add(transaction, held, validTo)
+    const results = await Promise.allSettled(
+      staged.map(({ share: { key, writes = new WriteSetBuilder().finish(0) }, written, replica }) => {
+        const staging = { key, validTo, participants: compareKeys(key, anchor) === 0 ? participants : [] }
+        const entry = encodeStage(replica, { transaction, gateway: owner.node, anchor, staging, writes }, timestamp)
+        return pending.propose(replica, entry, transaction, timestamp, written)
+      }),
+    )
+    if (results.some((one) => (one.status === 'fulfilled' ? one.value !== timestamp : !isUnknown(one.reason))))
+      return notStaged
+    if (results.some(({ status }) => status === 'rejected')) throw new OutcomeUnknown()
+    if (staged.length > participants.length) {
+      this.resolution.background(this.resolution.record({ transaction, timestamp, anchor, participants }))
+      locks.releaseCommitted(owner)
+    }
+    return { timestamp, validTo }
+  }
+
+  /** Returns the validity of a staged share. If there is none, a later one will have a timestamp above `request.above`. */
+  async probe({ transaction, key, above }: ProbeRequest): Promise<Validity> {
+    const { leases, pending, machine } = this.#at
+    for (;;) {
+      const replica = leases.serving(key, above)
+      const flight = pending.awaitProposal(transaction, replica)
+      if (flight === undefined) return machine.state(replica).validityOf(transaction, key) ?? notStaged
+      await flight
+    }
+  }
+
+  /**
+   * Decides a transaction whose anchor is staged here, and returns as `Commits.outcome` does.
+   * @param fence abort it unless it has committed
+   */
+  async recover({ transaction, timestamp, anchor, staging }: Prepared, fence: boolean): Promise<Timestamp> {
+    const { validTo, participants } = staging!
+    const above = fence ? validTo : 0
+    const probes = participants.map((key) => this.routing.ask(probeOperation, key, { transaction, key, above }))
+    // One missing share decides, even if another partition is unavailable.
+    const results = await Promise.allSettled(probes)
+    const shares = results.flatMap((one) => (one.status === 'fulfilled' ? one.value : []))
+    const committed = commitTimestampOf([{ timestamp, validTo }, ...shares])
+    if (committed > 0) await Promise.all(probes)
+    if (committed > 0) return await this.resolution.record({ transaction, timestamp: committed, anchor, participants })
+    if (!fence) return undecided
+    // A share is also missing once it is resolved. The record then precedes this abort, which changes nothing.
+    await this.#at.commits.resolve({ transaction, timestamp: 0, key: anchor })
+    const outcome = await this.#at.commits.outcome({ transaction, key: anchor, fence })
+    if (outcome === 0)
+      this.resolution.abort(
+        transaction,
+        participants.map((key) => ({ key })),
+      )
+    return outcome
+  }
+}

@@ -1,0 +1,56 @@
+/** Bugs of parallel commits, and of row locks that outlive a lease. */
+import type { Edit, Plant } from '../plant.ts'
+
+const staging = 'transaction/partitions/staging.ts'
+const handover = 'transaction/partitions/lock-handover.ts'
+
+const guardedBy =
+  (test: string) =>
+  (name: string, breaks: string, guards: RegExp, ...edits: Edit[]): Plant => ({
+    name,
+    breaks,
+    edits,
+    guards,
+    wishes: {},
+    test,
+  })
+const commit = guardedBy('test/sim/parallel-commit.test.ts')
+const locks = guardedBy('test/sim/lock-handover.test.ts')
+
+export const parallelCommitPlants: readonly Plant[] = [
+  commit('staged-commit-aborted', 'Recovery aborts a transaction that is staged everywhere.', /survives a gateway/, {
+    file: 'transaction/partitions/commits.ts',
+    find: 'prepared?.staging && state.validityOf(transaction, prepared.anchor)',
+    replace: 'false',
+  }),
+  commit('partly-staged-committed', 'Recovery commits a transaction that lacks a share.', /only one partition/, {
+    file: staging,
+    find: '[{ timestamp, validTo }, ...shares]',
+    replace: '[{ timestamp, validTo }]',
+  }),
+  commit('late-share-commits', 'Recovery does not keep a missing share from being staged in time.', /arrives after/, {
+    file: staging,
+    find: 'fence ? validTo : 0',
+    replace: '0',
+  }),
+  commit('checks-not-held', 'A checked key may change before the commit timestamp.', /write skew/, {
+    file: staging,
+    find: 'holds.add(transaction, held, validTo)',
+    replace: '{}',
+  }),
+  commit('recovery-drops-staged', 'Recovery after quorum loss needs a commit record.', /quorum loss/, {
+    file: 'node/recovery/consistent-cut.ts',
+    find: 'of stagedCommits(ranges)',
+    replace: 'of []',
+  }),
+  locks('granted-lock-handed-over', 'A lock comes back although its row was locked since.', /at the new/, {
+    file: handover,
+    find: 'isUntouched(text) && ',
+    replace: '',
+  }),
+  locks('lock-skips-a-leader', 'A lock comes back although another leader has served since.', /at an earlier/, {
+    file: handover,
+    find: ' || tenure.previousTerm !== term',
+    replace: '',
+  }),
+]

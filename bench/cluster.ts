@@ -1,9 +1,10 @@
 /**
  * `npm run bench:cluster`: three of our nodes beside three etcd nodes in one run, each client at a gateway drawn at
  * random: durable writes of one row by key, and linearizable reads of one. Then TPC-B by pgbench through three gateways
- * beside one node of its own, and where the time goes. Then the CPU of a transaction on three nodes (capacity.ts).
+ * beside one node of its own, and where the time goes. Then the CPU of a transaction on three nodes (capacity.ts),
+ * and of loading a schema (schema-load.ts).
  *
- *   node bench/run.ts cluster [--clients 64] [--seconds 10] [--rows 10000] [--scale 3] [--only kv|tpcb|cpu] [--json]
+ *   node bench/run.ts cluster [--clients 64] [--seconds 10] [--rows 10000] [--scale 3] [--only kv|tpcb|cpu|schema] [--json]
  *                             [--settle 60] [--workloads read-only,read-write,tpcc,hot-rows]
  *
  * All nodes and all clients share this machine.
@@ -17,6 +18,7 @@ import { connect, ProcessCluster, until } from '../test/cluster/process-cluster.
 import { capacity } from './capacity.ts'
 import { etcdClient, startEtcd } from './etcd.ts'
 import { Options, Report } from './report.ts'
+import { schemaLoad } from './schema-load.ts'
 import { cpuSeconds } from './systems.ts'
 
 const options = new Options(process.argv.slice(2))
@@ -213,3 +215,4 @@ try {
   rmSync(directory, { recursive: true, force: true })
 }
 if (wanted('cpu')) await capacity(options, report)
+if (wanted('schema')) await schemaLoad(options, report)

@@ -81,15 +81,26 @@ export interface CatalogVersions {
 /** Entries by key, which the forks of one database share so that each decodes only what has changed. */
 export type DecodedEntries = Map<string, CatalogEntry>
 
+type Decode = (key: Uint8Array, value: Uint8Array, timestamp: Timestamp) => StoredChange
+
+export function decodingOnce(decoded: DecodedEntries): Decode {
+  return (key, value, timestamp) => {
+    const text = keyText(key, 0, key.length)
+    let entry = decoded.get(text)
+    if (entry?.timestamp !== timestamp)
+      decoded.set(text, (entry = { change: decodeStoredChange(key, value), timestamp }))
+    return entry.change
+  }
+}
+
 /** Every stored object with the commit that wrote it. */
-export async function readCatalogVersions(store: TransactionStore, decoded?: DecodedEntries): Promise<CatalogVersions> {
+export async function readCatalogVersions(
+  store: TransactionStore,
+  decode: Decode = decodeStoredChange,
+): Promise<CatalogVersions> {
   const entries: CatalogEntry[] = []
   const at = await readAll(store, catalogStorage, (key, value, timestamp) => {
-    const text = keyText(key, 0, key.length)
-    let entry = decoded?.get(text)
-    if (entry?.timestamp !== timestamp) entry = { change: decodeStoredChange(key, value), timestamp }
-    decoded?.set(text, entry)
-    entries.push(entry)
+    entries.push({ change: decode(key, value, timestamp), timestamp })
   })
   return { at, entries }
 }

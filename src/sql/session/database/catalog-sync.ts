@@ -19,6 +19,7 @@ import {
   type CatalogEntry,
   type CatalogVersions,
   catalogStorage,
+  decodeStoredChange,
   isShared,
   readCatalogVersions,
   type StoredChange,
@@ -250,7 +251,10 @@ export class CatalogSync {
   }
 
   async #refresh(): Promise<void> {
-    const read = await readCatalogVersions(this.#database.store)
+    const read = await readCatalogVersions(this.#database.store, (key, value, timestamp) => {
+      const known = this.versions.get(nameOf(decodeStoredChange(key, undefined)))
+      return known?.at === timestamp ? known.change : decodeStoredChange(key, value)
+    })
     const byDatabase = new Map<number, Change[]>()
     const add = (database: number, change: Change) => {
       const list = byDatabase.get(database)

@@ -1,6 +1,6 @@
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
-import { angleAt, inferRegions, orderRelays } from './topology.ts'
+import { angleAt, inferRegions, orderRelays, SettledRegions } from './topology.ts'
 
 const at = (x: number, y: number) => ({ x, y, z: 0, height: 0, error: 0 })
 
@@ -32,4 +32,12 @@ test('relays toward the target come first, then those behind, then those without
     orderRelays(1, 2, [3, 4, 5, 6], (node) => places.get(node)),
     [6, 5, 4, 3],
   )
+})
+
+test('a node changes its region only after three seconds elsewhere', () => {
+  const settled = new SettledRegions()
+  const seen = [5, 6, 5, 6, 6, 6, 6].map((region, second) =>
+    settled.update(new Map([[6, region]]), second * 1e6).get(6),
+  )
+  assert.deepEqual(seen, [5, 5, 5, 5, 5, 6, 6])
 })

@@ -31,6 +31,26 @@ export function inferRegions(coordinates: ReadonlyMap<NodeId, Coordinate>): Map<
   return regions
 }
 
+/** Coordinates jitter, and one move made on a wrong region can put a majority of replicas into one. */
+const settleMicros = 3_000_000
+
+/** Keeps each node in its region until it has been inferred to be elsewhere for a while. */
+export class SettledRegions {
+  #known = new Map<NodeId, { readonly region: NodeId; readonly confirmedMicros: number }>()
+
+  /** @param now monotonic microseconds */
+  update(inferred: ReadonlyMap<NodeId, NodeId>, now: number): Map<NodeId, NodeId> {
+    const before = this.#known
+    this.#known = new Map()
+    for (const [node, region] of inferred) {
+      const last = before.get(node)
+      const stays = last !== undefined && last.region !== region && now - last.confirmedMicros < settleMicros
+      this.#known.set(node, stays ? last : { region, confirmedMicros: now })
+    }
+    return new Map(Array.from(this.#known, ([node, { region }]) => [node, region]))
+  }
+}
+
 /**
  * Orders relays by the length of the detour. Distant ones that lie in the direction opposite to the target, and those
  * without coordinates, come last.

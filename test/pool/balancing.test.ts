@@ -138,9 +138,10 @@ test('a nearly full host turns read-only and its data overflows; a full pool rej
 })
 
 test('with lattice.fill_in_order, new replicas go to the lowest nodes with space', async () => {
-  await using cluster = await simCluster({ nodes: 4 })
-  const db = cluster.connect(4)
-  await db.query('alter system set lattice.fill_in_order = on')
+  await using cluster = await simCluster({ nodes: 3 })
+  // The first replicas would otherwise be placed before the setting applies.
+  await cluster.connect(1).query('alter system set lattice.fill_in_order = on')
+  const db = cluster.connect(await cluster.add())
   await db.query('create table t (id int primary key) with (shards = 6, replicas = 1)')
   await eventually(
     cluster,

@@ -16,6 +16,7 @@ import {
   type PlacedPartition,
   Placement,
   type PlacementNode,
+  SettledRegions,
   SpanRules,
   storageKey,
 } from '../../cluster/index.ts'
@@ -70,6 +71,7 @@ export class PoolMap {
   readonly #awaySince = new Map<NodeId, number>()
   readonly #leftSince = new Map<NodeId, number>()
   readonly #fullSince = new Map<NodeId, number>()
+  readonly #settled = new SettledRegions()
   #regions: { readonly byNode: ReadonlyMap<NodeId, string | undefined>; readonly micros: number } | undefined
 
   constructor(options: PoolMapOptions) {
@@ -223,12 +225,12 @@ export class PoolMap {
 
   /** A node that declares no region gets an inferred one, if the coordinates show more than one. */
   #localities(members: readonly Member[]): (member: Member) => Member['locality'] {
-    const { membership } = this.#options
+    const { membership, host } = this.#options
     const undeclared = members.filter(({ locality }) => locality.region === undefined)
     const coordinates = new Map<NodeId, Coordinate>(
       undeclared.flatMap(({ nodeId }) => entry(nodeId, membership.status(nodeId)?.coordinate)),
     )
-    const regions = inferRegions(coordinates)
+    const regions = this.#settled.update(inferRegions(coordinates), host.now())
     if (new Set(regions.values()).size < 2) return ({ locality }) => locality
     return ({ nodeId, locality }) =>
       locality.region === undefined ? { region: `inferred-${regions.get(nodeId) ?? 'unknown'}`, ...locality } : locality

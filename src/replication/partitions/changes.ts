@@ -218,7 +218,9 @@ export class Changes {
 
   /** The next leader is told of our locks, then leads. */
   async #transfer(replica: PartitionReplica, to: number): Promise<void> {
-    const { machine, transport } = this.#host
+    const { machine, transport, liveness } = this.#host
+    // The planner may not know yet that the node has failed, and writes would pause until the request timed out.
+    if (!liveness.hears(to)) throw new DbError('object_not_in_prerequisite_state', `node ${to} is unreachable`)
     replica.frozen = true
     try {
       const locks = Buffer.from(machine.events.exportLocks(replica)).toString('base64')

@@ -230,8 +230,9 @@ export class NodeLiveness {
   #measure(node: number, micros: number): void {
     // No lease could rest on such a node: a connection was broken, and what had waited in it comes now.
     if (micros > leaseMicros) return
-    const known = this.#roundTrips.get(node)
-    this.#roundTrips.set(node, known === undefined ? micros : known + (micros - known) / 4)
+    // It falls at once, because a node that has stalled answers its backlog of heartbeats, the newest last.
+    const known = this.#roundTrips.get(node) ?? micros
+    this.#roundTrips.set(node, Math.min(micros, known + (micros - known) / 4))
   }
 
   heartbeat(to: number): Uint8Array {

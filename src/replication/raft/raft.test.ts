@@ -46,6 +46,26 @@ test('three replicas elect, replicate and commit', () => {
   )
 })
 
+test('two followers that time out together do not split the vote', () => {
+  const network = group()
+  network.at(1).crash()
+  for (const id of [2, 3]) {
+    network.at(id).raft.campaign()
+    network.at(id).drive()
+  }
+  settle(network)
+  assert.deepEqual([network.at(2).raft.role, network.at(2).raft.term], ['leader', 2])
+})
+
+test('the election timeout is drawn when the leader is lost', () => {
+  const network = group()
+  const follower = network.at(2)
+  follower.timeout = 3
+  network.at(1).crash()
+  for (let tick = 0; tick < 3; tick++) follower.raft.tick()
+  assert.equal(follower.raft.role, 'precandidate')
+})
+
 test('only leaders take proposals, reads, changes and transfers', () => {
   const { raft } = group().at(2)
   assert.equal(raft.propose([data('x')]), undefined)

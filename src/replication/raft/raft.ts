@@ -160,6 +160,8 @@ export class Raft {
       return
     }
     if (this.#idle()) return
+    // The timeout follows the network as it is now. It may have been slow when this leader was elected.
+    if (this.#elapsed === 0 && this.#role === 'follower') this.#timeout = s.electionTimeout()
     if (++this.#elapsed >= this.#timeout || s.alone) this.campaign()
     // Nobody else should lead: a voter that was not there yet when it was asked, as after a cut, does not decide it.
     else if (this.#role === 'candidate' && this.#named) this.#askAll(false, true)
@@ -467,6 +469,8 @@ export class Raft {
       s.vote = m.from
       this.#elapsed = 0
     }
+    // Two precandidates that granted each other would both stand and split the vote, so the higher id yields.
+    if (granted && this.#role === 'precandidate' && m.from < this.id) this.#role = 'follower'
     this.#answer(m, granted)
   }
 

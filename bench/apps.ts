@@ -1,5 +1,6 @@
 /**
  * `npm run bench:apps`: the statements of ordinary applications, on a standalone node and on PostgreSQL.
+ * `forum-cluster` goes through a non-leaseholder of three nodes.
  *
  *   node bench/run.ts apps [--only NAME[,NAME]] [--case REGEXP] [--rounds 3] [--json]
  *
@@ -22,11 +23,12 @@ const report = new Report(options.has('json'))
 
 const applications: Record<string, () => Promise<void>> = {
   forum: () => compareCases('forum', forum, options, report),
+  'forum-cluster': () => compareCases('forum, three nodes', forum, options, report, { system: 'three-nodes' }),
   shop: () => compareCases('shop', shop, options, report),
   clinic: () => compareCases('clinic', clinic, options, report),
   captured: () => compareCases('captured', captured, options, report),
   events: () => compareCases('events', events(5_000_000), options, report),
-  'events-128': () => compareCases('events, 128 MiB', events(5_000_000), options, report, 128),
+  'events-128': () => compareCases('events, 128 MiB', events(5_000_000), options, report, { cacheMiB: 128 }),
   builds: () => compareCases('builds', builds, options, report),
   growth: () => growth(options, report),
   queue: () => queue('queue', plainQueue, options, report),

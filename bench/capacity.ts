@@ -83,7 +83,7 @@ async function costOn(name: SystemName, workload: Workload, options: Options, se
   }
   const seconds = options.number('seconds', 10)
   // The balancer settles while the compilers warm up.
-  await run(urls.length > 1 ? options.number('settle', 60) : seconds)
+  await run(options.number('settle', 60))
   const before = system.cpuSeconds()
   const transactions = await run(seconds)
   return { cpuMs: (1000 * (system.cpuSeconds() - before)) / transactions, perSecond: transactions / seconds }

@@ -1,19 +1,21 @@
 /**
- * `npm run bench:failover`: three real nodes, writers at the gateways that survive, and a leader that is killed with
- * kill -9 again and again: how long nobody's write is acknowledged.
+ * `npm run bench:failover`: how long no write is acknowledged when one of three real nodes fails. The node is the leader
+ * or a follower that holds a read lease, and it is killed with kill -9 or frozen with SIGSTOP. Writers use the other two.
  *
- *   node bench/run.ts failover [--kills 20] [--writers 8] [--json]
+ *   node bench/run.ts failover [--kills 20] [--writers 8] [--only leader-killed,leader-frozen,holder-killed,holder-frozen] [--json]
  *
  * Every row has a number of its own. What was acknowledged has to be there at the end, what was refused must not.
  */
 import { mkdtempSync } from 'node:fs'
-import { connect, ProcessCluster, until } from '../test/cluster/process-cluster.ts'
+import { connect, ProcessCluster, signal, until } from '../test/cluster/process-cluster.ts'
 import { type Outcome, Writers } from '../test/cluster/writers.ts'
 import { Options } from './report.ts'
 
 const options = new Options(process.argv.slice(2))
 const json = options.has('json')
 const kills = options.number('kills', 20)
+const scenarios = ['leader-killed', 'leader-frozen', 'holder-killed', 'holder-frozen']
+const all = [1, 2, 3]
 
 const say = (text: string) => void (json || console.log(text))
 
@@ -25,50 +27,67 @@ async function grow(writers: Writers, by: number): Promise<void> {
   })
 }
 
-async function run(): Promise<void> {
+async function takeReadLease(cluster: ProcessCluster, follower: number): Promise<void> {
+  const client = await connect(cluster.node(follower))
+  const read = 'select n from written where n = 0'
+  await until(`a read lease at node ${follower}`, 20_000, async () => {
+    await client.query(read)
+    const { rows } = await client.query(`explain (consistency) ${read}`)
+    return JSON.stringify(rows).includes('Read Path: read lease')
+  }).finally(() => client.end())
+}
+
+async function run(scenario: string): Promise<void> {
   const cluster = new ProcessCluster(mkdtempSync('/tmp/bench-failover-'))
   try {
     await cluster.form()
     const first = await connect(cluster.node(1))
     await first.query('create table written (n int primary key)')
     await first.end()
-    let usable = [1, 2, 3]
+    let usable = all
     const writers = new Writers('written', () => usable.map((n) => cluster.node(n).url))
     writers.start(options.number('writers', 8))
+    const [isHolder, isFrozen] = [scenario.startsWith('holder'), scenario.endsWith('frozen')]
     const gaps: number[] = []
     for (let kill = 1; kill <= kills; kill++) {
       const leader = await cluster.leader(usable[0])
-      usable = [1, 2, 3].filter((n) => n !== leader)
+      const victim = isHolder ? (leader % 3) + 1 : leader
+      usable = all.filter((n) => n !== victim)
       await grow(writers, 500)
+      if (isHolder) await takeReadLease(cluster, victim)
       const errors = writers.errors.length
-      const killed = performance.now()
-      await cluster.node(leader).end('SIGKILL')
+      const failed = performance.now()
+      if (isFrozen) signal(cluster.node(victim), 'SIGSTOP')
+      else await cluster.node(victim).end('SIGKILL')
       await grow(writers, 500)
-      const gap = writers.longestGap(killed, performance.now())
+      const gap = writers.longestGap(failed, performance.now())
       gaps.push(gap)
       const came = writers.errors.slice(errors)
       const count = (outcome: Outcome) => came.filter((e) => e.outcome === outcome).length
       say(
-        `kill ${String(kill).padStart(2)}  node ${leader}  gap ${gap.toFixed(0).padStart(5)} ms  ` +
+        `${scenario} ${String(kill).padStart(2)}  node ${victim}  gap ${gap.toFixed(0).padStart(5)} ms  ` +
           `errors: ${count('refused')} not applied, ${count('unknown')} unknown`,
       )
-      await cluster.start(leader)
+      if (isFrozen) signal(cluster.node(victim), 'SIGCONT')
+      else await cluster.start(victim)
       await cluster.replicated(3)
-      usable = [1, 2, 3]
     }
     await writers.stop()
-    const client = await connect(cluster.node(1))
+    const client = await connect(cluster.node(usable[0]))
     await writers.check(client)
     await client.end()
     gaps.sort((a, b) => a - b)
     const [median, worst] = [gaps[gaps.length >> 1], gaps[gaps.length - 1]]
     const rows = writers.acknowledged
-    if (json) console.log(JSON.stringify({ bench: 'failover', kills, median, worst, lost: 0, rows }))
-    else
-      console.log(`median ${median.toFixed(0)} ms, worst ${worst.toFixed(0)} ms, lost 0 of ${rows} acknowledged rows`)
+    if (json) console.log(JSON.stringify({ bench: 'failover', scenario, kills, median, worst, lost: 0, rows }))
+    say(
+      `${scenario}: median ${median.toFixed(0)} ms, worst ${worst.toFixed(0)} ms, lost 0 of ${rows} acknowledged rows`,
+    )
   } finally {
     await cluster.close()
   }
 }
 
-await run()
+const chosen = options.text('only')?.split(',') ?? scenarios
+if (chosen.some((name) => !scenarios.includes(name))) throw new Error(`--only takes ${scenarios.join(', ')}`)
+for (const scenario of chosen) await run(scenario)

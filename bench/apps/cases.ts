@@ -1,10 +1,10 @@
 /**
- * Runs a list of statements on PostgreSQL and on a standalone node, and compares their times and rows. Each round starts
+ * Runs a list of statements on PostgreSQL and on LatticeDB, and compares their times and rows. Each round starts
  * both servers empty, and they take turns at each case. A case's time is the median of the rounds.
  */
 import pg from 'pg'
 import type { Options, Report } from '../report.ts'
-import { geometricMean, percentile, startSystem } from '../systems.ts'
+import { geometricMean, percentile, type SystemName, startSystem } from '../systems.ts'
 
 export type Statement = string | readonly [text: string, parameters: unknown[]]
 
@@ -16,6 +16,12 @@ export interface Case {
   readonly once?: boolean
   /** Like `once`, and is not reported. */
   readonly untimed?: boolean
+}
+
+export interface Setup {
+  /** A standalone node by default. Three nodes are reached through a non-leaseholder. */
+  readonly system?: SystemName
+  readonly cacheMiB?: number
 }
 
 export interface Measurement {
@@ -55,11 +61,11 @@ export async function measure(client: pg.Client, { sql, once, untimed }: Case, b
 async function runRound(
   cases: readonly Case[],
   budgetMs: number,
-  cacheMiB?: number,
+  { system = 'standalone', cacheMiB }: Setup,
 ): Promise<[theirs: number, ours: number][]> {
   await using cleanup = new AsyncDisposableStack()
   const clients: pg.Client[] = []
-  for (const name of ['postgresql', 'standalone'] as const) {
+  for (const name of ['postgresql', system] as const) {
     const client = new pg.Client(cleanup.use(await startSystem(name, [], cacheMiB)).url)
     await client.connect()
     cleanup.defer(() => client.end())
@@ -81,13 +87,13 @@ export async function compareCases(
   all: readonly Case[],
   options: Options,
   report: Report,
-  cacheMiB?: number,
+  setup: Setup = {},
 ): Promise<void> {
   const wanted = new RegExp(options.text('case') ?? '', 'i')
   const cases = all.filter((one) => one.once || one.untimed || wanted.test(one.name))
   const rounds: [number, number][][] = []
   for (let round = 0; round < options.number('rounds', 3); round++)
-    rounds.push(await runRound(cases, options.number('case-ms', 1000), cacheMiB))
+    rounds.push(await runRound(cases, options.number('case-ms', 1000), setup))
   const row = (title: string, peer: number, ours: number): void =>
     report.row({
       bench: 'apps',

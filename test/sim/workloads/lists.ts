@@ -56,6 +56,8 @@ export class Lists implements Workload {
   async judge(): Promise<Violation[]> {
     const rows = await this.#bench.read<{ k: number; v: number[] }>('select k, v from lists order by k')
     const steps = rows.map(({ k, v }): ListStep => ({ kind: 'read', key: String(k), values: v }))
-    return checkListAppend([...this.#history, { ...this.#bench.final(), steps }], this.#bench.shape.isolation)
+    const { isolation } = this.#bench.shape
+    const level = isolation === 'serializable' ? 'strict serializable' : isolation
+    return checkListAppend([...this.#history, { ...this.#bench.final(), steps }], level)
   }
 }

@@ -169,11 +169,11 @@ async function bank(seed: number): Promise<void> {
   const reading = async (node: number) => {
     const bound = 400 + cluster.random.below(3_000)
     let newest = 0
-    await cluster.connect(node).query(`set lattice.max_staleness = ${bound}`)
+    const db = cluster.connect(node)
+    await db.query(`set lattice.max_staleness = ${bound}`)
     while (cluster.now < end) {
       const began = cluster.now
-      await cluster
-        .connect(node)
+      await db
         .query<{ sum: number; v: number }>(
           'select (select sum(balance)::int from accounts) as sum, (select v from ticks) as v',
         )

@@ -13,6 +13,7 @@
  */
 import type { Step, Timestamp } from '../base/index.ts'
 import type { Span } from '../storage/index.ts'
+import type { RowUpdate } from './partitions/requests.ts'
 
 /** Thrown by a dry run that can get further after the next `flush`. */
 export const deferred = Symbol('deferred')
@@ -23,6 +24,11 @@ export const abandoned = Symbol('abandoned')
 export interface Traffic {
   requests: number
   bytes: number
+}
+
+export interface PendingUpdate extends RowUpdate {
+  /** After the commit, if `returnsRow`: the version that the leaseholder wrote, unless it is the run's own. */
+  row?: Uint8Array | undefined
 }
 
 export interface BatchedAccess {
@@ -81,6 +87,9 @@ export interface BatchedAccess {
   /** Makes the next `cursorLatest` read again instead of using prefetched entries. */
   forgetScans(): void
 
-  /** Commits an optimistic run: END or WAIT. On a conflict it throws `abandoned`, and the transaction stays open. */
-  commitOptimistic(): Step
+  /**
+   * Commits an optimistic run: END or WAIT. On a conflict it throws `abandoned`, and the transaction stays open.
+   * @param update lets the leaseholder compute the written row again if it has changed
+   */
+  commitOptimistic(update?: PendingUpdate): Step
 }

@@ -52,6 +52,7 @@ for (const type of ['int', 'text', 'numeric'])
 
 test('a non-leaseholder makes requests per hop, not per vertex', async () => {
   await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m' })
+  await cluster.connect(1).query('alter system set lattice.read_leases = off')
   await randomGraph(cluster.connect(1), 2000, 12_000)
   await splitAround(cluster, [['v', 1000], ['e'], ['e', 6000]])
   const query = (text: string) => `graph_query('g', $$ ${text} $$)`

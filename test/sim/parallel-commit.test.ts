@@ -33,8 +33,8 @@ for (const [name, leaders, isolation, statements] of [
 ] as const)
   test(`two round trips at a follower: ${name}`, async () => {
     await using cluster = await start([...leaders])
-    await cluster.connect(gateway).query('set role app')
     await using tx = await cluster.connect(gateway).begin({ isolation })
+    await tx.query('set local role app')
     for (const statement of statements) await tx.query(statement)
     assert.equal(await countTrips(cluster, () => tx.commit()), 2)
   })

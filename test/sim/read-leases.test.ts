@@ -211,3 +211,16 @@ test('a holder with a slow disk loses its lease', async () => {
   }
   assert.ok(slow <= 3, `${slow} slow commits`)
 })
+
+test('a heavy query needs no message either, and sees a write that the follower has not applied', async () => {
+  await using cluster = await start([leader, leader])
+  await cluster.connect(leader).script('insert into t select i, 0 from generate_series(31, 30000) i; analyze t')
+  const db = cluster.connect(holder)
+  const sum = 'select sum(v)::int from t'
+  await db.script(`set lattice.distributed_execution = off; ${read}`)
+  await cluster.advance('1s')
+  cluster.slow(holder, [leader, other], '20ms')
+  assert.ok((await elapsed(cluster, () => db.query(sum))) < 20)
+  await cluster.connect(leader).query(write)
+  assert.deepEqual((await db.query(sum)).rows, [{ sum: 1 }])
+})

@@ -16,11 +16,11 @@
 import { functionRow } from '../bind/calls.ts'
 import { mapChildren } from '../bind/scope.ts'
 import { newBuiltinOf } from '../catalog/previous-release.ts'
-import type { Execution } from '../execute/execution.ts'
+import type { Eval, Execution } from '../execute/execution.ts'
 import type { TableAccess } from '../execute/tables.ts'
 import type { Aggregate, Expr } from '../query.ts'
 import { firstUserOid } from '../types/oids.ts'
-import { plainContext, type Value } from '../types/type.ts'
+import { plainContext } from '../types/type.ts'
 import { constantValue } from './expressions/compile.ts'
 import { exprText } from './expressions/expr-text.ts'
 import type { Condition, Rel } from './joins/rel.ts'
@@ -74,7 +74,7 @@ export class RemoteWork {
   readonly #tests: readonly Expr[]
   /** Every condition of the scan is among the tests. */
   readonly #whole: boolean
-  readonly #sources: { readonly type: number; readonly value: (x: Execution) => Value }[] = []
+  readonly #values: ProgramValues
   /** As of planning. */
   readonly #fence: number
   #gather: Gathering | undefined
@@ -84,9 +84,14 @@ export class RemoteWork {
     this.#rel = rel
     this.#access = access
     this.#fence = scope.builder.context.fenceOf!(access.descriptor.oid)
+    this.#values = new ProgramValues(
+      (e) => e.kind === 'const' || e.kind === 'param',
+      (e) =>
+        e.kind === 'const' ? () => constantValue(scope, e) : (x) => x.p[(e as Expr & { kind: 'param' }).number - 1],
+    )
     const usable = conditions.filter((c) => c.scope === scope && isPortable(scope, rel.entry, c.expr))
     this.#whole = usable.length === conditions.length
-    this.#tests = usable.map((c) => this.#lift(c.expr))
+    this.#tests = usable.map((c) => this.#values.lift(c.expr))
     this.text = usable.map((c) => exprText(c.scope, c.expr)).join(' AND ')
   }
 
@@ -119,11 +124,11 @@ export class RemoteWork {
       )
     if (!fits) return false
     this.#gather = {
-      keys: keys.map((e) => this.#lift(e)),
+      keys: keys.map((e) => this.#values.lift(e)),
       calls: calls.map((c) => ({
         ...c,
-        args: c.args.map((e) => this.#lift(e)),
-        filter: c.filter === undefined ? undefined : this.#lift(c.filter),
+        args: c.args.map((e) => this.#values.lift(e)),
+        filter: c.filter === undefined ? undefined : this.#values.lift(c.filter),
       })),
     }
     return true
@@ -132,11 +137,8 @@ export class RemoteWork {
   /** Undefined while nodes of the previous release may lack one of its functions. */
   program(x: Execution): Uint8Array | undefined {
     const { context } = this.#rel.scope.builder
-    const plain = plainContext(x.types)
-    const values = this.#sources.map(({ type, value }): [number, string | null] => {
-      const v = value(x)
-      return [type, v === null ? null : x.types.types.type(type).format(v, plain)]
-    })
+    const { types } = this.#values
+    const values = this.#values.texts(x).map((text, i) => [types[i], text] as const)
     const program: RemoteProgram = {
       database: context.names.catalog.databaseOid,
       table: this.#access.descriptor.oid,
@@ -148,14 +150,34 @@ export class RemoteWork {
     if (!x.tx.store.versionGate.finalized && newBuiltinOf(program) !== undefined) return undefined
     return Buffer.from(JSON.stringify(program))
   }
+}
 
-  readonly #lift = (expr: Expr): Expr => {
-    const { scope } = this.#rel
+/** The values that a program takes from the gateway's execution, as $1, $2, … */
+export class ProgramValues {
+  readonly types: number[] = []
+  readonly #evals: Eval[] = []
+  readonly #isValue: (e: Expr) => boolean
+  readonly #compile: (e: Expr) => Eval
+
+  constructor(isValue: (e: Expr) => boolean, compile: (e: Expr) => Eval) {
+    this.#isValue = isValue
+    this.#compile = compile
+  }
+
+  /** Returns the expression over entry 0, with parameters in place of its values. */
+  readonly lift = (expr: Expr): Expr => {
     if (expr.kind === 'var') return { ...expr, entry: 0 }
-    if (expr.kind !== 'const' && expr.kind !== 'param') return mapChildren(expr, this.#lift)
-    const value = expr.kind === 'const' ? () => constantValue(scope, expr) : (x: Execution) => x.p[expr.number - 1]
-    this.#sources.push({ type: expr.type, value })
-    return { kind: 'param', type: expr.type, typmod: expr.typmod, number: this.#sources.length }
+    if (!this.#isValue(expr)) return mapChildren(expr, this.lift)
+    this.#evals.push(this.#compile(expr))
+    return { kind: 'param', type: expr.type, typmod: expr.typmod, number: this.types.push(expr.type) }
+  }
+
+  texts(x: Execution): (string | null)[] {
+    const plain = plainContext(x.types)
+    return this.#evals.map((evaluate, i) => {
+      const value = evaluate(x)
+      return value === null ? null : x.types.types.type(this.types[i]).format(value, plain)
+    })
   }
 }
 
@@ -166,7 +188,9 @@ export function remoteWork(rel: Rel, access: TableAccess, conditions: readonly C
   return new RemoteWork(rel, access, conditions)
 }
 
-export function isPortable(scope: PlanScope, entry: number, expr: Expr): boolean {
+/** @param isValue says which further expressions the gateway evaluates itself */
+export function isPortable(scope: PlanScope, entry: number, expr: Expr, isValue?: (e: Expr) => boolean): boolean {
+  if (isValue?.(expr)) return true
   if (!kinds.has(expr.kind) || expr.type >= firstUserOid) return false
   switch (expr.kind) {
     case 'const':
@@ -193,7 +217,7 @@ export function isPortable(scope: PlanScope, entry: number, expr: Expr): boolean
   }
   let portable = true
   mapChildren(expr, (e) => {
-    if (portable && !isPortable(scope, entry, e)) portable = false
+    if (portable && !isPortable(scope, entry, e, isValue)) portable = false
     return e
   })
   return portable

@@ -16,7 +16,7 @@ import {
 } from '../../base/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { slabOf } from '../../storage/index.ts'
-import { abandoned } from '../batched-access.ts'
+import { abandoned, type PendingUpdate } from '../batched-access.ts'
 import { keyText } from '../buffer/key-text.ts'
 import { withOwnWrites } from '../cursor.ts'
 import { type LockOwner, rowExclusive } from '../lock-table.ts'
@@ -304,11 +304,11 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     }
   }
 
-  commitOptimistic(): Step {
+  commitOptimistic(update?: PendingUpdate): Step {
     // Without a write nothing would validate the reads.
     if (this.overlay.empty || this.overlay.spilled || this.overlay.bytes > this.store.largeBytes) throw abandoned
     try {
-      return this.#commit()
+      return this.#commit(this.store.versionGate.finalized ? update : undefined)
     } catch (error) {
       this.state = 'active'
       if (!(error instanceof DbError) || error.code !== 'serialization_failure') throw error
@@ -318,12 +318,12 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     }
   }
 
-  #commit(): Step {
+  #commit(update?: PendingUpdate): Step {
     if (this.state === 'committed') return END
     assert(this.state !== 'aborted', 'an aborted transaction cannot commit')
     if (!this.overlay.empty) {
       this.state = 'committing'
-      const got = this.pending.get('commit', () => this.#commitAll(), 'commit')
+      const got = this.pending.get('commit', () => this.#commitAll(update), 'commit')
       if (got === undefined) return WAIT
       this.commitTimestamp = got.value
     }
@@ -332,7 +332,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     return END
   }
 
-  async #commitAll(): Promise<Timestamp> {
+  async #commitAll(update: PendingUpdate | undefined): Promise<Timestamp> {
     const { store, current } = this
     const optimistic = this.#access()?.checks() ?? []
     for (const { key } of optimistic) this.locks.noteLeaderOf(key)
@@ -343,6 +343,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
       overlay: this.overlay,
       locks: this.rowLocks,
       lockNodes: this.#locks?.nodes,
+      update,
       checks: { keys: [...this.#fences.values(), ...optimistic], spans, tails: [...(this.tails?.values() ?? [])] },
     })
     store.clock.observe(timestamp)

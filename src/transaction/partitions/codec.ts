@@ -39,11 +39,14 @@ import type {
   ReadRequest,
   ReleaseRequest,
   ResolveRequest,
+  RowUpdate,
   ScanAnswer,
   ScanItem,
   SpanCheck,
   StageRequest,
   StageShare,
+  UpdateRequest,
+  UpdateResponse,
   ValidateRequest,
   Validity,
 } from './requests.ts'
@@ -184,3 +187,8 @@ export const stageRequest = struct<StageRequest>({
 export const probeRequest = struct<ProbeRequest>({ transaction: i64, key: block, above: i64 })
 export const validity = struct<Validity>({ timestamp: i64, validTo: i64 })
 export const handoverRequest = struct<HandoverRequest>({ partition: u32, term: i64, key: block, locks: block })
+export const updateRequest = struct<UpdateRequest>({
+  commit: commitRequest,
+  update: struct<RowUpdate>({ program: block, values: block, returnsRow: flag }),
+})
+export const updateResponse = struct<UpdateResponse>({ timestamp: i64, row: optionalBlock })

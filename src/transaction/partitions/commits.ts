@@ -47,11 +47,11 @@ export class Commits {
   }
 
   /** Commits a transaction that writes one partition: one Raft round. */
-  async commit(request: CommitRequest): Promise<Timestamp> {
+  async commit(request: CommitRequest, gateway = this.#at.leases.origin): Promise<Timestamp> {
     const { payload, transaction, owner } = request
     if (isPointer(payload, writeHeader)) return await this.#at.large.commit(request)
     const { keys, first, last } = keysOf(payload, writeHeader)
-    this.#at.host.replicaFor(first)?.load.noteCommit(this.#at.leases.origin, first, last)
+    this.#at.host.replicaFor(first)?.load.noteCommit(gateway, first, last)
     for (;;) {
       const replica = this.#at.leases.writable(first, keys)
       const checks = this.#reachable(replica, request.checks)

@@ -8,6 +8,7 @@ import { CatalogLeases } from './catalog-leases.ts'
 import { CommitValidator } from './commit-validator.ts'
 import { Commits } from './commits.ts'
 import { type Distance, type FollowerHost, FollowerReads } from './follower-reads.ts'
+import { HotRows } from './hot-rows.ts'
 import { LargeCommits } from './large-commits.ts'
 import { LeasedReads } from './leased-reads.ts'
 import { type LeaseHost, Leases } from './leases.ts'
@@ -29,6 +30,7 @@ export class Leaseholder implements MachineEvents {
   readonly handover: LockHandover
   readonly holds: ReadHolds
   readonly staging: Staging = new Staging(this)
+  readonly hotRows: HotRows = new HotRows(this)
   readonly validator: CommitValidator
   readonly large: LargeCommits
   readonly commits: Commits

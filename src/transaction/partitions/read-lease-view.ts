@@ -6,9 +6,10 @@
  */
 import type { Timestamp } from '../../base/index.ts'
 import { waitAtMost } from '../../io/index.ts'
-import { covers, type PartitionReplica, type ReadLease } from '../../replication/index.ts'
+import { covers, coversSpan, type PartitionReplica, type ReadLease } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { keyText } from '../buffer/key-text.ts'
+import type { Barrier } from './barrier-gateway.ts'
 import type { ClusterStore } from './cluster-store.ts'
 import type { Snapshot } from './snapshot.ts'
 import { areWritesKnown, lastWriter } from './unapplied-writes.ts'
@@ -69,13 +70,32 @@ export class ReadLeaseView {
   }
 
   blockingSpan(replica: PartitionReplica, span: Span): Promise<void> | undefined {
+    const writer = this.#writerIn(replica, span)
+    return writer && this.#wait(writer.ready())
+  }
+
+  /** Returns a read barrier that needs no message, if one lease covers all partitions and no write to the spans is undecided. */
+  barrier(spans: readonly Span[]): Barrier | undefined {
+    if (!this.coversAll) return undefined
+    const replicas: [PartitionReplica, Span[]][] = []
+    for (const span of spans.flatMap((one) => this.#store.splitSpan(one))) {
+      const replica = this.replicaFor(span.start)
+      if (replica === undefined || !coversSpan(replica.partition, span)) return undefined
+      if (this.limit > this.#snapshot.at || this.#writerIn(replica, span) !== undefined) return undefined
+      replicas.push([replica, [span]])
+    }
+    for (const [replica] of replicas) this.#store.host.readLeases.noteRead(replica)
+    const { at, chosenBy } = this.#snapshot
+    return { at, chosenBy, spans, certain: true, local: true, replicas }
+  }
+
+  #writerIn(replica: PartitionReplica, span: Span): { ready(): Promise<void> } | undefined {
     if (!this.hasUndecided(replica)) return undefined
     const start = keyText(span.start, 0, span.start.length)
     const end = span.end && keyText(span.end, 0, span.end.length)
     const index = lastWriter(replica, this.limit, (text) => text >= start && (end === undefined || text < end))
-    if (index > 0) return this.#wait(replica.appliedTo(index))
-    const prepared = this.#store.machine.prepared.blockingSpan(start, end, this.limit, 0)
-    return prepared && this.#wait(prepared.ready())
+    if (index > 0) return { ready: () => replica.appliedTo(index) }
+    return this.#store.machine.prepared.blockingSpan(start, end, this.limit, 0)
   }
 
   hasUndecided(replica: PartitionReplica): boolean {

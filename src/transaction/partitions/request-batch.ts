@@ -1,7 +1,7 @@
 /** The gateway's side of batched access: collects reads, scans and locks, and sends one request to each leaseholder. */
 import { ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import type { Span } from '../../storage/index.ts'
-import { type BatchedAccess, deferred, type Traffic } from '../batched-access.ts'
+import { type BatchedAccess, deferred, type PendingUpdate, type Traffic } from '../batched-access.ts'
 import { passBarrier } from './barrier-gateway.ts'
 import type { ByteCache } from './byte-cache.ts'
 import { type Page, pageName } from './cluster-cursor.ts'
@@ -74,7 +74,9 @@ export class RequestBatch implements BatchedAccess {
     const transaction = this.#transaction
     const { current, pending, store, statement } = transaction
     if (this.mode !== 'normal' || current.stale || !store.versionGate.finalized || spans.length === 0) return ROW
-    const passed = current.barrierOver(spans) ?? pending.get('barrier', () => passBarrier(transaction, spans))?.value
+    const known =
+      current.barrierOver(spans) ?? (pending.byName.has('barrier') ? undefined : current.leases?.barrier(spans))
+    const passed = known ?? pending.get('barrier', () => passBarrier(transaction, spans))?.value
     if (passed === undefined) return WAIT
     current.adopt(passed, statement)
     return ROW
@@ -151,8 +153,8 @@ export class RequestBatch implements BatchedAccess {
     this.#transaction.locks.forgetScans()
   }
 
-  commitOptimistic(): Step {
-    return this.#transaction.commitOptimistic()
+  commitOptimistic(update?: PendingUpdate): Step {
+    return this.#transaction.commitOptimistic(update)
   }
 
   /** Forgets the items of a statement that has failed. */

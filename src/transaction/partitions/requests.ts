@@ -156,6 +156,25 @@ export interface CommitRequest {
   readonly checks: Checks
 }
 
+/** How to compute a row's next version from its newest one (hot-rows.ts). Only the SQL layer reads the bytes. */
+export interface RowUpdate {
+  readonly program: Uint8Array
+  readonly values: Uint8Array
+  /** The gateway needs the version that was written, even if the response is lost. */
+  readonly returnsRow: boolean
+}
+
+export interface UpdateRequest {
+  readonly commit: CommitRequest
+  readonly update: RowUpdate
+}
+
+export interface UpdateResponse {
+  readonly timestamp: Timestamp
+  /** The version that was written, unless it is the gateway's own. */
+  readonly row: Uint8Array | undefined
+}
+
 export interface PrepareRequest {
   readonly owner: OwnerId
   readonly transaction: number

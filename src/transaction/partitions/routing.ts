@@ -33,6 +33,8 @@ import {
   resolveRequest,
   span,
   stageRequest,
+  updateRequest,
+  updateResponse,
   validateRequest,
   validity,
 } from './codec.ts'
@@ -112,6 +114,7 @@ export const barrierOperation = operation(22, barrierRequest, barrierResponse, s
 export const stageOperation = operation(23, stageRequest, validity, (at, r) => at.commits.stage(r), false)
 export const probeOperation = operation(24, probeRequest, validity, (at, r) => at.staging.probe(r))
 export const handoverOperation = operation(25, handoverRequest, nothing, (at, r) => at.handover.accept(r))
+export const updateOperation = operation(26, updateRequest, updateResponse, (at, r) => at.hotRows.update(r), false)
 const releaseOperation = operation(11, releaseRequest, nothing, (at, r) => at.locks.release(r))
 
 interface Wait {

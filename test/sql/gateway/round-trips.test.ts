@@ -40,7 +40,9 @@ test('round trips with one partition and with eight, and under a read lease', as
     [splits, 'off'],
     [[], 'on'],
   ] as const) {
-    await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m' })
+    // The delay that counts round trips must not pass for a distance between regions.
+    const localities = Array(3).fill('region=one')
+    await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m', localities })
     const db = cluster.connect(gateway)
     // Otherwise busy partitions would split, and their leases would follow the only client.
     for (const name of ['auto_split', 'auto_rebalance']) await db.query(`alter system set lattice.${name} = off`)

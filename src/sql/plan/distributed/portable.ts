@@ -7,6 +7,7 @@
  */
 
 import { functionRow } from '../../bind/calls.ts'
+import type { BindContext } from '../../bind/context.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../../bind/scope.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { isNondeterministic } from '../../catalog/collations.ts'
@@ -67,29 +68,33 @@ function isPlainTable(table: RelationDescriptor | undefined): boolean {
   return (table.relkind === 'r' || table.relkind === 'm') && supports(table, 'rewrite')
 }
 
+function volatilityOf(context: BindContext, func: number): string | undefined {
+  return func < firstUserOid ? functionRow(context, func)?.volatility : undefined
+}
+
+/** Whether the gateway can evaluate it before the query starts. */
+export function isInvariant(context: BindContext, e: Expr): boolean {
+  if (e.kind === 'const' || e.kind === 'sqlvalue') return true
+  if (e.kind === 'param') return context.parameters.collationOf?.(e.number) === undefined
+  if (e.kind === 'func')
+    return 'is'.includes(volatilityOf(context, e.func) ?? 'v') && e.args.every((arg) => isInvariant(context, arg))
+  return (e.kind === 'relabel' || e.kind === 'viatext') && isInvariant(context, e.arg)
+}
+
 export function portable(scope: PlanScope, query: Query): Portable | undefined {
   const { context } = scope.builder
   const { catalog } = context.names
   const constants = new Map<unknown, { readonly value: Eval; readonly type: Type }>()
-  const volatilityOf = (func: number): string | undefined =>
-    func < firstUserOid ? functionRow(context, func)?.volatility : undefined
-  /** Whether the gateway can evaluate it before the query starts. */
-  const isInvariant = (e: Expr): boolean => {
-    if (e.kind === 'const' || e.kind === 'sqlvalue') return true
-    if (e.kind === 'param') return context.parameters.collationOf?.(e.number) === undefined
-    if (e.kind === 'func') return 'is'.includes(volatilityOf(e.func) ?? 'v') && e.args.every(isInvariant)
-    return (e.kind === 'relabel' || e.kind === 'viatext') && isInvariant(e.arg)
-  }
   const isFolding = ({ collation = 0 }: { collation?: number }): boolean => isNondeterministic(catalog, collation)
   let holds = true
   const visit = (e: Expr): void => {
     if (!holds) return
-    if (isInvariant(e) && isShippable(typeOf(scope, e.type))) {
+    if (isInvariant(context, e) && isShippable(typeOf(scope, e.type))) {
       constants.set(e, { value: compile(scope, e).eval, type: typeOf(scope, e.type) })
       return
     }
     const funcs = 'funcs' in e ? (e.funcs ?? []) : 'func' in e ? [e.func] : []
-    holds = pureKinds.has(e.kind) && funcs.every((func) => volatilityOf(func) === 'i')
+    holds = pureKinds.has(e.kind) && funcs.every((func) => volatilityOf(context, func) === 'i')
     if (e.kind === 'collate' && isFolding(e)) holds = false
     if (e.kind === 'sublink') visitQuery(e.query)
     forEachChild(e, visit)

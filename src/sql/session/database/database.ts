@@ -13,6 +13,7 @@ import {
   type CatalogEntry,
   type CatalogVersions,
   type DecodedEntries,
+  decodingOnce,
   descriptorKey,
   encodeDescriptor,
   isShared,
@@ -52,6 +53,7 @@ import { CatalogSync } from './catalog-sync.ts'
 import { deadStorages } from './dead-storages.ts'
 import { PasswordQueue } from './passwords.ts'
 import { RemotePrograms } from './remote-programs.ts'
+import { RemoteUpdates } from './remote-updates.ts'
 import { DiskSpill } from './spill-files.ts'
 import { within } from './within.ts'
 
@@ -189,6 +191,8 @@ export class Database implements SqlDatabase {
       sync.copy = this.#copy
       this.fenceOf = (table) => sync.fenceOf(table)
       options.cluster!.store.leaseholder.reads.compileProgram = (bytes) => programs.compile(bytes)
+      const updates = new RemoteUpdates(this)
+      options.cluster!.store.leaseholder.hotRows.run = (update, key, row) => updates.run(update, key, row)
     }
     this.jobs = new JobRunner(options.io, options.store, options.cluster)
     this.parses = new ParseQueue(options.io.tasks)
@@ -240,7 +244,7 @@ export class Database implements SqlDatabase {
   async #readStored(): Promise<CatalogVersions> {
     await this.#loadSequences()
     for (;;) {
-      const read = await readCatalogVersions(this.store, this.#inherited)
+      const read = await readCatalogVersions(this.store, this.#inherited && decodingOnce(this.#inherited))
       this.#inherited = undefined
       if (read.entries.length > 0) return read
       await this.#bootstrap()

@@ -8,6 +8,7 @@ import { bulkPlants } from './bulk.ts'
 import { executionPlants } from './execution.ts'
 import { feedPlants } from './feed.ts'
 import { historyPlants } from './history.ts'
+import { hotRowPlants } from './hot-rows.ts'
 import { importPlants } from './imports.ts'
 import { leasePlants } from './leases.ts'
 import { livePlants } from './live.ts'
@@ -34,6 +35,7 @@ export const plants: readonly Plant[] = [
   ...leasePlants,
   ...readLeasePlants,
   ...parallelCommitPlants,
+  ...hotRowPlants,
   ...transactionPlants,
   ...partitionPlants,
   ...poolPlants,

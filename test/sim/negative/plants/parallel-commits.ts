@@ -4,7 +4,7 @@ import type { Edit, Plant } from '../plant.ts'
 const staging = 'transaction/partitions/staging.ts'
 const handover = 'transaction/partitions/lock-handover.ts'
 
-const guardedBy =
+export const guardedBy =
   (test: string) =>
   (name: string, breaks: string, guards: RegExp, ...edits: Edit[]): Plant => ({
     name,

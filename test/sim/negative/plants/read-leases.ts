@@ -54,6 +54,11 @@ export const readLeasePlants: readonly Plant[] = [
     find: 'if (!this.#requests.includes(sent)) return',
     replace: '',
   }),
+  plant('barrier-skips-unapplied', 'A heavy query misses a write that its replica has not applied.', /heavy query/, {
+    file: view,
+    find: ' || this.#writerIn(replica, span) !== undefined',
+    replace: '',
+  }),
   plant(
     'snapshot-torn-across-leaders',
     'A follower serves a timestamp below which its leader still commits.',

@@ -1,0 +1,173 @@
+/** A contended single-row UPDATE runs at the leaseholder, with the results and errors that it has anywhere else. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Client } from '../../src/client/index.ts'
+import { RemoteFailure } from '../../src/cluster/index.ts'
+import { type SimCluster, simCluster } from '../../src/testing/index.ts'
+import { countTrips } from '../sql/gateway/count-trips.ts'
+
+const gateway = 3
+const add = 'update t set n = n + $1, changed = now() where k = $2 and n < 1000 returning n, k, note'
+
+/** An unprivileged client at the gateway. */
+let app: Client
+
+async function start(ddl = '') {
+  const cluster = await simCluster({ nodes: 3 })
+  await cluster.connect(1).script(`create table t (k int primary key, n int not null check (n >= 0), gone int,
+      changed timestamptz, note text, doc jsonb);
+    insert into t values (1, 0, 0, null, 'one', '{"a": [1]}');
+    alter table t drop gone, add later numeric(4, 1) default 1.5;
+    create role app; grant all on t to app; ${ddl}`)
+  await cluster.advance('1s')
+  app = cluster.connect(gateway)
+  await app.query('set role app')
+  await behind(cluster, 'n = n', [0, 1])
+  return cluster
+}
+
+/** Runs `add` at the gateway while a transaction at the leaseholder changes the row. */
+async function behind(cluster: SimCluster, change: string, values = [1, 1], holdMs = 20) {
+  const tx = await cluster.connect(1).begin()
+  await tx.query(`update t set ${change}`)
+  const result = app.query(add, values)
+  result.catch(() => {})
+  await cluster.advance(holdMs)
+  await tx.commit()
+  return await result
+}
+
+const leaseholder = (cluster: SimCluster) => cluster.opened(1).opened.store.leaseholder
+
+/** Counts the rows that the leaseholder computes. */
+function watch(cluster: SimCluster) {
+  const { hotRows } = leaseholder(cluster)
+  const { run } = hotRows
+  const seen = { rows: 0 }
+  hotRows.run = (...args) => {
+    const row = run!(...args)
+    if (row !== undefined) seen.rows++
+    return row
+  }
+  return seen
+}
+
+test('an update behind another one needs no second request, and returns what it wrote', async () => {
+  await using cluster = await start()
+  const seen = watch(cluster)
+  let rows: unknown
+  const trips = await countTrips(cluster, async () => {
+    const first = cluster.connect(1).query("update t set n = 10, note = 'ten' where k = 1")
+    ;({ rows } = await app.query(add, [2, 1]))
+    await first
+  })
+  assert.deepEqual([rows, seen.rows], [[{ n: 12, k: 1, note: 'ten' }], 1])
+  // The request and its Raft round, after the rest of the first update's round.
+  assert.ok(trips <= 3, `${trips} round trips`)
+  assert.deepEqual(await cluster.connect(2).sql`select n, changed is not null as changed, doc, later from t`, [
+    { n: 12, changed: true, doc: { a: [1] }, later: '1.5' },
+  ])
+})
+
+test('concurrent increments through all nodes each return a number of their own', async () => {
+  await using cluster = await start()
+  const seen = watch(cluster)
+  const count = async (node: number) => {
+    const numbers: number[] = []
+    for (let i = 0; i < 50; i++)
+      numbers.push((await (node === gateway ? app : cluster.connect(node)).query(add, [1, 1])).rows[0].n as number)
+    return numbers
+  }
+  const numbers = (await Promise.all([1, 2, 3].map(count))).flat().sort((a, b) => a - b)
+  assert.deepEqual(
+    numbers,
+    Array.from({ length: 150 }, (_, i) => i + 1),
+  )
+  assert.ok(seen.rows > 80, `${seen.rows} of 100`)
+})
+
+test('the newest version must match the condition and the constraints', async () => {
+  await using cluster = await start()
+  assert.equal((await behind(cluster, 'n = 1000')).rowCount, 0)
+  await app.query('update t set n = 5')
+  await assert.rejects(behind(cluster, 'n = 0', [-1, 1]), { sqlstate: '23514' })
+  await assert.rejects(behind(cluster, 'n = 999', [2147483647, 1]), { sqlstate: '22003' })
+  assert.deepEqual(await cluster.connect(2).sql`select n from t`, [{ n: 999 }])
+})
+
+for (const [name, change] of [
+  ['a large value', "note = repeat('x', 20000), n = 7"],
+  ['a moved row', 'k = 2'],
+])
+  test(`${name} is left to the gateway`, async () => {
+    await using cluster = await start()
+    const seen = watch(cluster)
+    const { rows } = await behind(cluster, change)
+    assert.deepEqual(rows, change === 'k = 2' ? [] : [{ n: 8, k: 1, note: 'x'.repeat(20000) }])
+    assert.equal(seen.rows, 0)
+  })
+
+for (const [name, ddl, query, rows] of [
+  [
+    'a partial index',
+    'create index on t (note) where n > 5',
+    "select k from t where note = 'one' and n > 5",
+    [{ k: 1 }],
+  ],
+  [
+    'a generated column',
+    'alter table t add twice int generated always as (2 * n) stored',
+    'select twice from t',
+    [{ twice: 12 }],
+  ],
+  [
+    'a trigger',
+    `create function f() returns trigger language plpgsql as $$ begin new.later = new.n; return new; end $$;
+      create trigger f before update on t for each row execute function f()`,
+    'select later from t',
+    [{ later: '6.0' }],
+  ],
+] as const)
+  test(`an update with ${name} runs at the gateway`, async () => {
+    await using cluster = await start(ddl)
+    const seen = watch(cluster)
+    await behind(cluster, 'n = 5')
+    assert.deepEqual(
+      [
+        await cluster
+          .connect(2)
+          .query(query)
+          .then((r) => r.rows),
+        seen.rows,
+      ],
+      [rows, 0],
+    )
+  })
+
+test('a policy is checked on the newest version', async () => {
+  await using cluster = await start('alter table t enable row level security; create policy p on t using (n < 5)')
+  assert.equal((await behind(cluster, 'n = 5')).rowCount, 0)
+})
+
+test('a long wait for the lock obeys lock_timeout', async () => {
+  await using cluster = await start()
+  await app.query("set lock_timeout = '200ms'")
+  await assert.rejects(behind(cluster, 'n = 5', [1, 1], 1000), { sqlstate: '55P03' })
+  assert.deepEqual((await behind(cluster, 'n = 6', [1, 1], 150)).rows, [{ n: 7, k: 1, note: 'one' }])
+})
+
+test('after a lost response, the update counts once and returns what the leaseholder wrote', async () => {
+  await using cluster = await start()
+  const { transport } = cluster.opened(gateway).opened.host
+  const { request } = transport
+  const seen = watch(cluster)
+  transport.request = async (...args) => {
+    const response = await request.apply(transport, args)
+    if (seen.rows === 0) return response
+    transport.request = request
+    await cluster.connect(2).query('update t set n = n + 100')
+    throw new RemoteFailure('connection_failure', 'the response was lost', true)
+  }
+  assert.deepEqual((await behind(cluster, 'n = 5')).rows, [{ n: 6, k: 1, note: 'one' }])
+  assert.deepEqual([await cluster.connect(2).sql`select n from t`, seen.rows], [[{ n: 106 }], 1])
+})

@@ -13,7 +13,6 @@
  */
 import type { Step, Timestamp } from '../base/index.ts'
 import type { Span } from '../storage/index.ts'
-import type { RowUpdate } from './partitions/requests.ts'
 
 /** Thrown by a dry run that can get further after the next `flush`. */
 export const deferred = Symbol('deferred')
@@ -24,6 +23,14 @@ export const abandoned = Symbol('abandoned')
 export interface Traffic {
   requests: number
   bytes: number
+}
+
+/** How to compute a row's next version from its newest one (partitions/hot-rows.ts). Only the SQL layer reads the bytes. */
+export interface RowUpdate {
+  readonly program: Uint8Array
+  readonly values: Uint8Array
+  /** The gateway needs the version that was written, even if the response is lost. */
+  readonly returnsRow: boolean
 }
 
 export interface PendingUpdate extends RowUpdate {

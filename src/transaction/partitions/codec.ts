@@ -7,6 +7,7 @@
  *
  * Not here: framing, errors of other kinds (the transport carries DbErrors).
  */
+
 import {
   block,
   type Codec,
@@ -21,6 +22,7 @@ import {
   varint,
 } from '../../encoding/codec.ts'
 import type { Span } from '../../storage/index.ts'
+import type { RowUpdate } from '../batched-access.ts'
 import type {
   BatchAnswer,
   BatchRequest,
@@ -39,7 +41,6 @@ import type {
   ReadRequest,
   ReleaseRequest,
   ResolveRequest,
-  RowUpdate,
   ScanAnswer,
   ScanItem,
   SpanCheck,

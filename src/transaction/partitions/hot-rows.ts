@@ -3,13 +3,15 @@
  * version. If the row is locked or has changed, the leaseholder waits for the lock and runs the program, so that the lock is
  * held for the Raft round alone. Whatever else goes wrong is a conflict, after which the statement runs the normal way.
  */
+
 import { DbError, sameBytes } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
+import type { RowUpdate } from '../batched-access.ts'
 import { conflict } from '../transaction.ts'
 import { encodeWrite, keysOf, writeHeader } from './entry.ts'
 import type { Leaseholder } from './leaseholder.ts'
 import { Misrouted } from './misrouted.ts'
-import type { LockAnswer, LockRequest, RowUpdate, UpdateRequest, UpdateResponse } from './requests.ts'
+import type { LockAnswer, LockRequest, UpdateRequest, UpdateResponse } from './requests.ts'
 
 /** A commit cannot be cancelled, so a longer wait is left to the normal run. */
 const maxWaitMs = 100

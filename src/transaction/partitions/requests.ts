@@ -6,6 +6,7 @@
  */
 import { DbError, type Timestamp } from '../../base/index.ts'
 import type { Span } from '../../storage/index.ts'
+import type { RowUpdate } from '../batched-access.ts'
 
 /** A session of a gateway, as lock owners are known to other nodes. */
 export interface OwnerId {
@@ -154,14 +155,6 @@ export interface CommitRequest {
   /** A write entry (entry.ts) that lacks generation and timestamp. It is the leaseholder's from now on. */
   readonly payload: Uint8Array
   readonly checks: Checks
-}
-
-/** How to compute a row's next version from its newest one (hot-rows.ts). Only the SQL layer reads the bytes. */
-export interface RowUpdate {
-  readonly program: Uint8Array
-  readonly values: Uint8Array
-  /** The gateway needs the version that was written, even if the response is lost. */
-  readonly returnsRow: boolean
 }
 
 export interface UpdateRequest {

@@ -174,8 +174,8 @@ export const transactionPlants: readonly Plant[] = [
     edits: [
       {
         file: coordinator,
-        find: 'return await store.resolution.settle(transaction, key)\n',
-        replace: 'return transaction * 0\n',
+        find: 'timestamp = await store.resolution.settle(transaction, key)\n',
+        replace: 'timestamp = 0\n',
       },
     ],
     wishes: { nodes: 3, faults: ['isolate', 'crash', 'slow'], workloads: ['bank', 'orders', 'registers'], pauseMs: 40 },

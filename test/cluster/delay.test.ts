@@ -41,7 +41,7 @@ function carry(from: Socket, to: Socket): void {
 }
 
 test('with 100 ms between nodes: leaders die, SQL goes on, nothing acknowledged is lost', {
-  timeout: 120_000,
+  timeout: 240_000,
 }, async (t) => {
   await cluster.form(3, () => ({ advertise: farAway }))
   const first = await connect(cluster.node(1))

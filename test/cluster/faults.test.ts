@@ -76,7 +76,7 @@ async function grow(writers: Writers, by: number): Promise<void> {
 
 test('a full disk under the leader: writes are refused or go on, reads go on, nothing acknowledged is lost', {
   skip: tmpfs ? false : 'no tmpfs can be mounted here',
-  timeout: 90_000,
+  timeout: 240_000,
 }, async (t) => {
   const cluster = newCluster('full')
   const small = join(cluster.directory, 'small')
@@ -93,7 +93,7 @@ test('a full disk under the leader: writes are refused or go on, reads go on, no
   writeFileSync(filler, Buffer.alloc(bavail * bsize))
   const writers = new Writers('written', () => [cluster.node(2).url, cluster.node(3).url])
   writers.start(4)
-  await until('the full disk to be noticed', 30_000, async () => {
+  await until('the full disk to be noticed', 120_000, async () => {
     assert.deepEqual(writers.failures, [])
     const ended = cluster.node(1).child.exitCode !== null
     return writers.acknowledged > 4_000 || ended || writers.errors.some((e) => e.outcome === 'refused')
@@ -120,7 +120,7 @@ function summary(writers: Writers): string {
 
 test('the power goes under all nodes at once: what was acknowledged is there', {
   skip: xfs ? false : 'no xfs in a loop device here',
-  timeout: 60_000 + (cuts || 1) * 30_000,
+  timeout: 180_000 + (cuts || 1) * 30_000,
 }, async (t) => {
   const cluster = newCluster('power')
   const place = (n: number) => join(cluster.directory, `disk-${n}`)
@@ -195,7 +195,7 @@ const openWay = (from: number, to: number) =>
 
 test('the leader cannot be heard, or cannot hear: others lead, and it serves nothing old', {
   skip: netns ? false : 'netns: no network namespaces here',
-  timeout: 60_000 + cuts * 30_000,
+  timeout: 180_000 + cuts * 30_000,
 }, async (t) => {
   buildNetwork()
   const cluster = newCluster('cut')

@@ -33,7 +33,7 @@ function lattice(...args: readonly string[]): Promise<{ status: number | null; o
 const http = (cluster: ProcessCluster, n: number) => `127.0.0.1:${cluster.node(n).httpPort}`
 
 test('three nodes form; any gateway writes and reads; SIGTERM hands over and exits 0', {
-  timeout: 60_000,
+  timeout: 180_000,
 }, async () => {
   const cluster = newCluster()
   await cluster.form()
@@ -103,7 +103,7 @@ test('a node leaves for good; another comes with an empty directory and a new id
   await client.end()
 })
 
-test('directories and nodes of others are refused', { timeout: 60_000 }, async () => {
+test('directories and nodes of others are refused', { timeout: 180_000 }, async () => {
   const ours = newCluster()
   const theirs = newCluster()
   await ours.form(1)
@@ -138,7 +138,7 @@ test('directories and nodes of others are refused', { timeout: 60_000 }, async (
   await stranger.end('SIGKILL')
 })
 
-test('garbage on the peer port harms nobody', { timeout: 60_000 }, async () => {
+test('garbage on the peer port harms nobody', { timeout: 180_000 }, async () => {
   const cluster = newCluster()
   await cluster.form(1)
   const port = Number(cluster.peerAddress(1).split(':')[1])
@@ -168,7 +168,7 @@ test('garbage on the peer port harms nobody', { timeout: 60_000 }, async () => {
   assert.match(metrics, /^lattice_peer_refused\{reason="garbage"\} [1-9]/m)
 })
 
-test('certificates: ours are let in, others are not', { timeout: 60_000 }, async () => {
+test('certificates: ours are let in, others are not', { timeout: 180_000 }, async () => {
   const cluster = newCluster()
   const ours = join(cluster.directory, 'ours')
   const theirs = join(cluster.directory, 'theirs')

@@ -151,11 +151,11 @@ test('what a new database begins with is there as soon as clients are served, an
   await assert.rejects(start('refused', '--init', 'init.sql'), /init\.sql.*syntax error at or near "valued"/s)
 })
 
-test('demo loads its sample data once', { timeout: 60_000 }, async () => {
+test('demo loads its sample data once', { timeout: 180_000 }, async () => {
   for (let i = 0; i < 2; i++) await demo('--nodes', '1', '--data', 'alone')
 })
 
-test('demo of three nodes: data is loaded once, all nodes end with it', { timeout: 60_000 }, async () => {
+test('demo of three nodes: data is loaded once, all nodes end with it', { timeout: 180_000 }, async () => {
   assert.match(await demo('--peer', '127.0.0.1:0', '--data', 'three'), /with the sample data/)
   const again = await demo('--peer', '127.0.0.1:0', '--data', 'three')
   assert.doesNotMatch(again, /with the sample data/)

@@ -35,6 +35,8 @@ for (const moves of [false, true])
     await using _ = cluster
     cluster.partition([1], [2, 3])
     await cluster.connect(2).query('select from t where k = 1 for update')
+    // The release of that lock may still be on its way.
+    await cluster.advance('50ms')
     if (moves) {
       const [replica] = cluster.opened(2).opened.host.replicas.values()
       const next = replica.serving ? 3 : 2

@@ -2,7 +2,7 @@
  * `npm run bench:goals`: the product's goals for one node beside this machine's figures, embedded and over the wire.
  * Every write is a commit of its own, synced before it is acknowledged. pgbench generates the load over the wire.
  *
- *   node bench/run.ts goals [--only embedded,wire] [--seconds 5] [--json]
+ *   node bench/run.ts goals [--only embedded,wire,threads] [--seconds 5] [--json]
  */
 import assert from 'node:assert/strict'
 import { globSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs'
@@ -98,10 +98,12 @@ async function embedded(): Promise<void> {
   assert.deepEqual(await db.sql`select sum(balance)::int from account`, [{ sum: writes }])
 }
 
-async function wire(): Promise<void> {
-  await using system = await startSystem('standalone')
+/** With threads, it also prints the rate at which either the ordering thread or eight cores would be fully busy. */
+async function wire(threads: number): Promise<void> {
+  await using system = await startSystem('standalone', ['--threads', String(threads)])
   await psql(system.url, setup)
-  await measure('wire', async ({ statements, clients }, length) => {
+  await measure(threads === 1 ? 'wire' : 'threads', async ({ name, statements, clients }, length) => {
+    const before = [system.cpuSeconds(), system.mainThreadSeconds()]
     using directory = mkdtempDisposableSync(join(tmpdir(), 'bench-goals-'))
     const scripts = statements.map((text, i) => {
       const path = join(directory.path, `${i}.sql`)
@@ -115,10 +117,15 @@ async function wire(): Promise<void> {
       readFileSync(path, 'utf8').trim().split('\n'),
     )
     const latenciesMs = lines.map((line) => Number(line.split(' ')[2]) / 1000)
+    const [cpu, serial] = [system.cpuSeconds() - before[0], system.mainThreadSeconds() - before[1]]
+    const projected = Math.round(lines.length / Math.max(serial, cpu / 8))
+    if (threads > 1 && clients > 1 && length === seconds)
+      report.note(`${name}: serial share ${Math.round((100 * serial) / cpu)} %, projected to 8 cores ${projected}/s`)
     return { perSecond: figure(output, /tps = ([\d.]+) \(without/), latenciesMs }
   })
 }
 
-const parts = options.text('only')?.split(',') ?? ['embedded', 'wire']
+const parts = options.text('only')?.split(',') ?? ['embedded', 'wire', 'threads']
 if (parts.includes('embedded')) await embedded()
-if (parts.includes('wire')) await wire()
+if (parts.includes('wire')) await wire(1)
+if (parts.includes('threads')) await wire(2)

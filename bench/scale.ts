@@ -1,7 +1,7 @@
 /**
- * `npm run bench:scale`: the self-managing pool from 3 to 100 nodes. It exits with 1 if a correctness check fails.
+ * `npm run bench:scale`: threads on one node, and the pool from 3 to 100 nodes. It exits with 1 if a correctness check fails.
  *
- *   node bench/run.ts scale [--only joins,growth,overhead,hot,disks,regions,failover,connections] [--seed 1]
+ *   node bench/run.ts scale [--only tpch,sysbench,goals,joins,growth,overhead,hot,disks,regions,failover,connections] [--seed 1]
  *
  * `--nodes 3,10` limits the cluster sizes of the growth row.
  * `--costs statement,request,write,entry,sync` repeats a run with the microseconds of an earlier calibration.
@@ -13,19 +13,24 @@ import { disks, hotTable, regions } from './scale/balancing.ts'
 import { useCosts } from './scale/cpu-model.ts'
 import { growth, joins } from './scale/growth.ts'
 import { overhead } from './scale/overhead.ts'
+import { sysbenchOnThreads, tpchOnThreads } from './scale/threads.ts'
 
 const options = new Options(process.argv.slice(2))
 const seed = options.number('seed', 1)
+const rounds = options.number('rounds', 3)
 const given = options.text('costs')?.split(',').map(Number)
 if (given !== undefined)
   useCosts({ statement: given[0], request: given[1], write: given[2], entry: given[3], sync: given[4] })
 
-function realNodes(program: string): void {
-  const { status } = spawnSync(process.execPath, [join(import.meta.dirname, program)], { stdio: 'inherit' })
+function realNodes(program: string, ...args: string[]): void {
+  const { status } = spawnSync(process.execPath, [join(import.meta.dirname, program), ...args], { stdio: 'inherit' })
   if (status !== 0) throw new Error(`${program} failed`)
 }
 
 const rows: Record<string, () => unknown> = {
+  tpch: () => tpchOnThreads(options.number('scale', 0.1), rounds),
+  sysbench: () => sysbenchOnThreads(options.number('seconds', 5), rounds),
+  goals: () => realNodes('goals.ts', '--only', 'threads'),
   joins: () => joins(seed),
   growth: () => growth(seed, (options.text('nodes') ?? '3,10,30,100').split(',').map(Number)),
   overhead: () => overhead(seed),

@@ -22,6 +22,8 @@ export interface System extends AsyncDisposable {
   resetPeak(): void
   /** Of all nodes. For PostgreSQL: of the primary's running processes. */
   cpuSeconds(): number
+  /** Of the nodes' main threads, which order their commits. 0 for PostgreSQL. */
+  mainThreadSeconds(): number
 }
 
 /**
@@ -42,7 +44,7 @@ export async function startSystem(name: SystemName, args: readonly string[] = []
   return { name, url: started.urls[0], ...started, [Symbol.asyncDispose]: () => owned.disposeAsync() }
 }
 
-type Started = Pick<System, 'urls' | 'peakMiB' | 'resetPeak' | 'cpuSeconds'>
+type Started = Pick<System, 'urls' | 'peakMiB' | 'resetPeak' | 'cpuSeconds' | 'mainThreadSeconds'>
 
 /** Returns the CPU seconds that the processes have used. */
 export function cpuSeconds(...pids: number[]): number {
@@ -84,6 +86,11 @@ async function lattice(
     peakMiB,
     resetPeak,
     cpuSeconds: () => cpuSeconds(...nodes.map(({ pid }) => pid)),
+    mainThreadSeconds: () =>
+      nodes.reduce(
+        (sum, { pid }) => sum + Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, 'utf8'), 10) / 1e9,
+        0,
+      ),
   }
 }
 
@@ -107,6 +114,7 @@ function postgres(name: SystemName, directory: string, cleanup: AsyncDisposableS
     peakMiB: sample,
     resetPeak: () => void (peak = 0),
     cpuSeconds: () => cpuSeconds(pid, ...children()),
+    mainThreadSeconds: () => 0,
   }
 }
 

@@ -6,4 +6,4 @@ export { type SqlStreams, type StreamOptions, StreamStats } from '../sql/ports/s
 export { type DatabaseOptions, firstUnusedOid } from '../sql/session/database/database.ts'
 export * from '../sql/session-api.ts'
 export type { Type, TypeContext, Value } from '../sql/types/type.ts'
-export { openDatabase, registerBuiltins } from './open-database.ts'
+export { openDatabase, openWorkerDatabase, registerBuiltins } from './open-database.ts'

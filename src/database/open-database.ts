@@ -1,5 +1,6 @@
 /** The composition root of a database, and the only file that imports a table or index method. */
 
+import { requireOrderingThread } from '../base/index.ts'
 import { registerDocumentFunctions } from '../models/documents/document-functions.ts'
 import { registerGraphs } from '../models/graph/index.ts'
 import { registerTimeSeries, TimeSeriesService } from '../models/time-series/index.ts'
@@ -39,7 +40,7 @@ import { vectorMethod } from '../sql/indexes/vector/vector-method.ts'
 import { schemaJobs } from '../sql/jobs/index.ts'
 import { indexMethodServices, registerIndexMethod } from '../sql/methods/index-method.ts'
 import { registerTableMethod, tableMethodServices } from '../sql/methods/table-method.ts'
-import { loadParser } from '../sql/parse/parser.ts'
+import { loadParser, type Node } from '../sql/parse/parser.ts'
 import { Procedures } from '../sql/plpgsql/procedures.ts'
 import type { SqlDiagnostics } from '../sql/ports/diagnostics.ts'
 import type { SqlStreams } from '../sql/ports/stream.ts'
@@ -78,7 +79,7 @@ export async function openDatabase(
       (opened, given) => new Diagnostics(opened, given.directory),
       tablePlacement,
       (opened, { quorum }) => new Scrub(opened, quorum),
-      (opened) => opened.cluster && new FragmentService(opened),
+      (opened) => opened.hosts && new FragmentService(opened),
       (opened) => new ReplicationSlots(opened),
       (opened) => new LiveQueries(opened),
       (opened, { connectPublisher }) => new SubscriptionService(opened, connectPublisher),
@@ -100,6 +101,29 @@ export async function openDatabase(
   return Object.assign(database, {
     streams: database.service(StreamService),
     diagnostics: database.service(Diagnostics),
+  })
+}
+
+/** Opens a worker thread's copy of the SQL layer, which runs queries, BEGIN, COMMIT and ROLLBACK. `loadCopy` starts it. */
+export async function openWorkerDatabase(options: DatabaseOptions): Promise<Database> {
+  await registerBuiltins()
+  const requireTransactionControl = (node: Node): undefined => {
+    const { kind = '' } = (node as { TransactionStmt?: { kind: string } }).TransactionStmt ?? {}
+    if (!/^TRANS_STMT_(BEGIN|START|COMMIT|ROLLBACK)$/.test(kind)) requireOrderingThread()
+  }
+  return new Database(options, {
+    services: [
+      (opened) => new SystemSettings(opened),
+      (opened) => new UsageCounters(opened.io.clock),
+      (opened) => new IndexUse(opened.io.clock),
+      (opened) => new FragmentService(opened),
+    ],
+    routines: (session) => new Procedures(session),
+    utilityPortal: (session, node, ...rest) => requireTransactionControl(node) ?? utilityPortal(session, node, ...rest),
+    utilityFields: (_session, node) => requireTransactionControl(node),
+    replicationPortal,
+    endWithin,
+    endTemporaryTables,
   })
 }
 

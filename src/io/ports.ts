@@ -7,6 +7,7 @@
 import type { Machine } from './machine.ts'
 import type { ObjectStore } from './object-store.ts'
 import type { Problems } from './problems.ts'
+import type { Threads } from './threads.ts'
 
 export interface Clock {
   /** Wall clock, microseconds since the Unix epoch, a safe integer. May jump either way. */
@@ -41,6 +42,8 @@ export interface Disk {
   totalBytes(path: string): Promise<number>
   /** Holds the directory for this process until released; a second holder gets lock_file_exists. */
   lock(directory: string): Promise<DirectoryLock>
+  /** Reads a file that another thread has open. Absent where there are no threads. */
+  borrow?(path: string, descriptor: number): Required<Pick<File, 'read' | 'readNow'>>
   /** Until this process releases the directory, passes it the connections that the directory's owner makes to the lock. */
   acceptAtLock?(directory: string, accept: (socket: Socket) => void): void
 }
@@ -62,6 +65,8 @@ export interface DirectoryLock {
 
 export interface File {
   readonly path: string
+  /** Set if other threads may read the file with `Disk.borrow` until it is closed. */
+  readonly descriptor?: number | undefined
   size(): Promise<number>
   /** Reads up to `length` bytes; fewer only at the end of the file. Returns the count. */
   read(into: Uint8Array, intoOffset: number, length: number, position: number): Promise<number>
@@ -111,8 +116,14 @@ export interface Network {
   /**
    * Listens; port 0 picks a free one. A host that begins with '/' is the path of a Unix domain socket, for its owner only:
    * one that a dead process left is replaced, lock_file_exists when somebody listens there.
+   * @param options `paused` leaves accepted TCP sockets unread until `resume`, so that another thread can take them over
    */
-  listen(host: string, port: number, accept: (socket: Socket) => void): Promise<Listener>
+  listen(
+    host: string,
+    port: number,
+    accept: (socket: Socket) => void,
+    options?: { readonly paused: boolean },
+  ): Promise<Listener>
   /** The host as for `listen`. */
   connect(host: string, port: number, options?: ConnectOptions): Promise<Socket>
   /**
@@ -225,6 +236,8 @@ export interface Io {
   readonly problems: Problems
   /** Absent in simulation. */
   readonly machine?: Machine
+  /** Absent in simulation and in browsers. */
+  readonly threads?: Threads
   /** Opens an `s3://` location. Callers use `openObjectStore`. */
   readonly openS3?: (location: string) => ObjectStore
   /** True once this incarnation has crashed or stopped. */

@@ -13,12 +13,23 @@ export interface EstimateError {
 export class EstimateErrors {
   readonly byOperator = new Map<string, EstimateError>()
 
-  note(operator: string, estimated: number, actual: number): void {
+  #of(operator: string): EstimateError {
     let error = this.byOperator.get(operator)
     if (error === undefined) {
       error = { observations: 0, logSum: 0, worst: 1, underestimates: 0, overestimates: 0 }
       this.byOperator.set(operator, error)
     }
+    return error
+  }
+
+  merge(operator: string, more: EstimateError): void {
+    const error = this.#of(operator)
+    for (const sum of ['observations', 'logSum', 'underestimates', 'overestimates'] as const) error[sum] += more[sum]
+    error.worst = Math.max(error.worst, more.worst)
+  }
+
+  note(operator: string, estimated: number, actual: number): void {
+    const error = this.#of(operator)
     const ratio = Math.max(1, actual) / Math.max(1, estimated)
     error.observations++
     error.logSum += Math.abs(Math.log(ratio))

@@ -14,6 +14,11 @@ export function upperMicros(bucket: number): number {
   return bucket < 8 ? bucket + 1 : ((bucket & 7) + 9) * 2 ** ((bucket >> 3) - 1)
 }
 
+export interface HistogramDelta {
+  readonly buckets: readonly (readonly [bucket: number, count: number])[]
+  readonly sumMicros: number
+}
+
 export class Histogram {
   readonly counts = new Float64Array(bucketCount)
   sumMicros = 0
@@ -22,6 +27,21 @@ export class Histogram {
   add(micros: number): void {
     this.counts[bucketOf(Math.min(micros, maxMicros))]++
     this.sumMicros += micros
+  }
+
+  /** Returns all observations, and forgets them. */
+  take(): HistogramDelta {
+    const { counts, sumMicros } = this
+    const buckets: [number, number][] = []
+    for (let bucket = 0; bucket < bucketCount; bucket++) if (counts[bucket] > 0) buckets.push([bucket, counts[bucket]])
+    counts.fill(0)
+    this.sumMicros = 0
+    return { buckets, sumMicros }
+  }
+
+  merge({ buckets, sumMicros }: HistogramDelta): void {
+    for (const [bucket, count] of buckets) this.counts[bucket] += count
+    this.sumMicros += sumMicros
   }
 
   get count(): number {

@@ -43,6 +43,13 @@ export class IndexUse {
     this.#usedMicros.set(index, this.#clock.monotonicMicros() - idleSeconds * 1e6)
   }
 
+  /** Returns the indexes that have been used, and forgets them. */
+  take(): number[] {
+    const used = [...this.#usedMicros.keys()]
+    this.#usedMicros.clear()
+    return used
+  }
+
   has(index: number): boolean {
     return this.#usedMicros.has(index)
   }

@@ -21,16 +21,22 @@ import { connectPublisher } from '../wire/pg-client/publisher-client.ts'
 import { type ClusterOptions, type OpenedCluster, openCluster } from './cluster/cluster.ts'
 import { type OpenedQuorum, openQuorum, type QuorumConfig } from './cluster/quorum.ts'
 import { NodeSqlCluster } from './cluster/sql-cluster.ts'
+import { workerCount } from './config/threads.ts'
 import type { NodeEventDatabases } from './events/event-databases.ts'
 import { type EventOptions, NodeSqlEvents } from './events/sql-events.ts'
 import { obeyFences } from './identity/fencing.ts'
 import { Standby } from './standby/standby.ts'
 import { prepareStandby } from './standby/standby-directory.ts'
 import { type OpenedStore, openStore, type StoreOptions } from './store/store.ts'
+import type { ThreadPool } from './threads/thread-pool.ts'
 
 interface ModeOptions {
   readonly quorum?: QuorumConfig
   readonly streams?: StreamOptions | undefined
+}
+
+interface ThreadOptions {
+  readonly threads?: number | 'auto' | undefined
 }
 
 export interface OpenedDatabase<Opened extends OpenedStore = OpenedStore> {
@@ -42,6 +48,8 @@ export interface OpenedDatabase<Opened extends OpenedStore = OpenedStore> {
   readonly quorum: OpenedQuorum
   /** Set if the node started as a standby. */
   readonly standby?: Standby
+  /** Set if it has worker threads. */
+  readonly workers?: ThreadPool | undefined
   /** Opened when first asked for: most programs that open a directory have no events. */
   events(): Promise<NodeEventDatabases>
   close(): Promise<void>
@@ -49,7 +57,7 @@ export interface OpenedDatabase<Opened extends OpenedStore = OpenedStore> {
 
 /** Raises what `openStore` raises. */
 export async function openDatabase(
-  options: StoreOptions & EventOptions & ModeOptions & { readonly standbyOf?: StandbySource },
+  options: StoreOptions & EventOptions & ModeOptions & ThreadOptions & { readonly standbyOf?: StandbySource },
 ): Promise<OpenedDatabase<OpenedStore<StandaloneStore>>> {
   const { standbyOf } = options
   if (standbyOf !== undefined) await prepareStandby(options, standbyOf)
@@ -63,6 +71,7 @@ export async function openDatabase(
       diagnostics,
       streams,
       quorum,
+      workers,
       close: closeSql,
     } = await openStandaloneSql({
       io,
@@ -71,6 +80,7 @@ export async function openDatabase(
       events,
       quorum: options.quorum,
       streams: options.streams,
+      threads: options.threads,
       recovery: standby,
     })
     const closeAboveStore = async () => {
@@ -88,7 +98,7 @@ export async function openDatabase(
       await closeAboveStore()
       await opened.close()
     }
-    return { database, diagnostics, streams, opened, quorum, standby, events: () => events.databases(), close }
+    return { database, diagnostics, streams, opened, quorum, standby, workers, events: () => events.databases(), close }
   } catch (error) {
     await opened.close()
     throw error
@@ -98,15 +108,19 @@ export async function openDatabase(
 /** Starts SQL over a store and event databases that the caller closes afterwards. */
 export async function openStandaloneSql(
   options: StoreOptions &
-    ModeOptions & {
+    ModeOptions &
+    ThreadOptions & {
       readonly opened: OpenedStore<StandaloneStore>
       readonly events: NodeSqlEvents
       readonly recovery?: Standby
       readonly forkOf?: SqlDatabase
     },
-): Promise<Pick<OpenedDatabase, 'database' | 'diagnostics' | 'streams' | 'quorum' | 'close'>> {
+): Promise<Pick<OpenedDatabase, 'database' | 'diagnostics' | 'streams' | 'quorum' | 'workers' | 'close'>> {
   const { io, directory, opened, events } = options
   const temporaryDirectory = directory === undefined ? undefined : `${directory}/temporary`
+  const count = workerCount(io, options.threads)
+  const workers =
+    count === 0 ? undefined : new (await import('./threads/thread-pool.ts')).ThreadPool(opened.store, count)
   const quorum = await openQuorum(io, opened, options.quorum)
   const database = await openSql({
     io,
@@ -119,13 +133,19 @@ export async function openStandaloneSql(
     streams: options.streams,
     standby: options.recovery,
     forkOf: options.forkOf,
+    workers: workers?.hosts,
     connectPublisher: (connection) => connectPublisher(io, connection),
   })
   const close = async () => {
+    await workers?.stop()
     await database.close()
     await quorum.close()
   }
-  return { database, diagnostics: database.diagnostics, streams: database.streams, quorum, close }
+  await workers?.start(database as SqlDatabase as Database).catch(async (error: unknown) => {
+    await close()
+    throw error
+  })
+  return { database, diagnostics: database.diagnostics, streams: database.streams, quorum, workers, close }
 }
 
 const pauseMs = 200

@@ -168,13 +168,17 @@ class StartingNode {
   }
 
   async #open(): Promise<OpenedDatabase> {
-    const { data, memory, engine, compaction } = this.#config
+    const { data, memory, engine, compaction, threads } = this.#config
     const { io, failpoints, open } = this.#options
     const budget = serverBudget(io, memory, this.#options.supervision?.stores)
     const syncPeers = allowedPeers(this.#config)
     const streams = await streamOptions(this.#config)
     const standbyOf = await standbySource(io, this.#config)
     if (open === undefined && (await isMember(io, this.#config))) {
+      if (threads !== 1)
+        throw new DbError('feature_not_supported', 'a node of a cluster runs its statements on one thread', {
+          hint: 'Remove --threads. Use --processes to run one node for each core.',
+        })
       const ports = { pg: this.#pg!.port, http: this.#http!.port }
       this.#member = await openClusterDatabase({
         ...(await clusterOptions(io, this.#config, ports, await this.#tls('peerTls'))),
@@ -193,6 +197,7 @@ class StartingNode {
       budget,
       engine,
       compaction,
+      threads,
       standbyOf,
       failpoints,
       syncPeers,
@@ -249,6 +254,7 @@ class StartingNode {
         port: pg.port,
         socket,
         sharedPort: this.#options.supervision,
+        workers: this.#config.threads === 1 ? undefined : () => this.#opened?.workers,
         maxConnections: limits.connections,
         messageBytes: limits.messageBytes,
         authenticationTimeoutMs: limits.authenticationSeconds * 1000,

@@ -45,6 +45,8 @@ export interface ConnectOptions {
   readonly tls?: TlsParameters | undefined
   /** The session also accepts logical replication commands. */
   readonly replication?: boolean
+  /** A worker thread's copy of a session, which gets its settings from the original. */
+  readonly isCopy?: boolean
 }
 
 export interface Notice {

@@ -15,6 +15,7 @@
 import type { DbError, Step, Timestamp } from '../base/index.ts'
 import type { ColumnKind } from '../encoding/index.ts'
 import type { Codec } from './codec-names.ts'
+import type { EngineView, SharedCache, ViewSubscription } from './engine-view.ts'
 import type { Resealable } from './resealable.ts'
 
 /** A piece of memory that holds keys and values: a memtable's arena, a decoded block. */
@@ -226,6 +227,12 @@ export interface Engine extends Resealable {
    * that is rewritten or deleted after a flush is overcounted until compaction merges its versions.
    */
   liveKeys(span: Span): number
+  /** Returns up to `parts` - 1 ascending keys that divide a bounded span evenly. Absent in engines without SSTables. */
+  splitKeys?(span: Span, parts: number): Uint8Array[]
+  /** Divides the block cache among this thread and so many others. Absent in engines without SSTables. */
+  shareCache?(threads: number): SharedCache
+  /** Sends a view now, and the next before any data that it lacks is written. Absent in engines without SSTables. */
+  publishViews?(send: (view: EngineView) => void): ViewSubscription
   /** Sets the source of codecs by storage id, which new SSTables use. Absent in engines without SSTables. */
   compressWith?(codecs: () => ReadonlyMap<number, Codec>): void
   /** Sets the source of the storage ids whose rows new SSTables store by column. Absent in engines without SSTables. */

@@ -81,8 +81,6 @@ export interface BatchedAccess {
   shareSnapshot(spans: readonly Span[]): Timestamp | undefined
   /** Reads at the timestamp that another node's `shareSnapshot` returned. */
   joinSnapshot(at: Timestamp): void
-  /** Sets the transaction's blocker to a wait that a cancellation ends. */
-  waitFor(event: Promise<void>): void
 
   /**
    * Dry runs that lock, and their real runs, go between these calls. Prefetched locks never wait for another lock. Unused

@@ -93,6 +93,11 @@ class Lock {
     return at < 0 ? 0 : this.modes[at]
   }
 
+  /** Of a table: whether a lock that conflicts with a weak one is held or awaited. */
+  get isStrong(): boolean {
+    return this.modes.some((modes) => (modes & strongModes) !== 0) || this.queue.some(({ mode }) => mode >= share)
+  }
+
   /** Whether somebody else holds one of the modes. */
   othersHold(owner: LockOwner, modes: number): boolean {
     for (let i = 0; i < this.modes.length; i++)
@@ -173,7 +178,19 @@ export interface HeldLock {
   readonly granted: boolean
 }
 
+/** Weak table locks that are held outside the lock table (threads/worker-sessions.ts). */
+export interface FastPath {
+  /** Runs before a strong lock is requested. It grants the key's weak locks in the lock table, and allows no new ones. */
+  contest(key: string): void
+  /** Runs when the key has no strong holder or waiter. */
+  relax(key: string): void
+  held(): Iterable<HeldLock>
+}
+
+const strongModes = allModes & ~((1 << share) - 1)
+
 export class LockTable {
+  fastPath: FastPath | undefined
   readonly #locks = new Map<string, Lock>()
   /** Keys that ACCESS EXCLUSIVE was asked of, and perhaps still is. */
   readonly #closed = new Set<string>()
@@ -228,6 +245,13 @@ export class LockTable {
     // Any other wait goes on: locks that come with a lease find their owners waiting for something else.
     if (owner.waiting?.granted && owner.waiting.lock.key === key) owner.waiting = undefined
     return true
+  }
+
+  /** Adds a holder whose lock was granted on the fast path. */
+  grant(owner: LockOwner, key: string, mode: number): void {
+    const lock = this.#locks.get(key)
+    if (lock === undefined) this.#locks.set(key, new Lock(key, owner, 1 << mode))
+    else lock.add(owner, 1 << mode)
   }
 
   /** Gives up a mode of the key; without one, all that the owner holds on it. */
@@ -300,6 +324,7 @@ export class LockTable {
 
   /** Everything held and waited for, for pg_locks. */
   *held(): Iterable<HeldLock> {
+    yield* this.fastPath?.held() ?? []
     for (const lock of this.#locks.values()) {
       for (const [i, owner] of lock.holders.entries()) {
         for (let mode = 0; mode < 8; mode++) {
@@ -340,6 +365,7 @@ export class LockTable {
   /** Grants what conflicts with no holder, and with nobody who would wait before it. */
   #take(owner: LockOwner, key: string, mode: number): boolean {
     if (mode === accessExclusive) this.#closed.add(key)
+    if (mode >= share) this.fastPath?.contest(key)
     const lock = this.#locks.get(key) ?? (this.#implicit.size === 0 ? undefined : this.#makeExplicit(owner, key))
     if (lock === undefined) {
       if (!this.#implicit.has(owner)) this.#locks.set(key, new Lock(key, owner, 1 << mode))
@@ -388,6 +414,7 @@ export class LockTable {
         i++
       }
     }
+    if (this.fastPath !== undefined && !lock.isStrong) this.fastPath.relax(lock.key)
     if (lock.holders.length > 0) return
     if (this.#closed.size > 0) this.#closed.delete(lock.key)
     if (this.#locks.size > keptLocks) this.#locks.delete(lock.key)

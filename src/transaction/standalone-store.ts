@@ -21,6 +21,7 @@ import { StandaloneTransaction } from './standalone-transaction.ts'
 import { readOnlyStandby, type TransactionStore, type VersionVisitor } from './store.ts'
 import { StoreFeed } from './store-feed.ts'
 import { StoreState } from './store-state.ts'
+import type { WorkerSessions } from './threads/worker-sessions.ts'
 import type { Isolation, Transaction } from './transaction.ts'
 import type { TransactionState } from './transaction-state.ts'
 
@@ -43,6 +44,8 @@ export class StandaloneStore extends StoreState implements TransactionStore, Sta
   readonly largeCommits = new Set<StandaloneTransaction>()
   /** The number of commits in flight that have added rows without a lock. */
   appending = 0
+  /** Set if worker threads run sessions. */
+  workers: WorkerSessions | undefined
   #replica: Replica | undefined
   #nextTransactionId: number
   readonly #builders: WriteSetBuilder[] = []
@@ -66,6 +69,10 @@ export class StandaloneStore extends StoreState implements TransactionStore, Sta
     return snapshot === this.visible
   }
 
+  override oldestSnapshot(): Timestamp {
+    return Math.min(super.oldestSnapshot(), this.workers?.oldestSnapshot() ?? Number.POSITIVE_INFINITY)
+  }
+
   /** Wires the replica in once it has replayed the log into this store. */
   attach(replica: Replica): void {
     assert(this.#replica === undefined, 'one replica')
@@ -82,6 +89,7 @@ export class StandaloneStore extends StoreState implements TransactionStore, Sta
   #show(timestamp: Timestamp): void {
     assert(timestamp > this.visible, 'commits apply in timestamp order')
     this.visible = timestamp
+    this.workers?.show(timestamp)
     this.clock.observe(timestamp)
   }
 

@@ -1,13 +1,13 @@
-/** A transaction on a standalone node: reads go straight to the engine, and commit is one log entry. */
-import { assert, END, maxTimestamp, ROW, type Step, type Timestamp, WAIT } from '../base/index.ts'
-import type { EngineCursor, Found, Span } from '../storage/index.ts'
+/** A transaction on a standalone node: it takes its locks in the process, and its commit is one log entry. */
+import { assert, END, ROW, type Step, WAIT } from '../base/index.ts'
+import { WriteSetReader } from '../encoding/index.ts'
 import { addToWriteSet } from './buffer/overlay.ts'
-import { withOwnWrites } from './cursor.ts'
+import { LocalTransaction, type TransactionImage } from './local-transaction.ts'
 import { addParts, type LoggedParts } from './parts.ts'
 import { ReadSet } from './read-set.ts'
 import type { StandaloneStore } from './standalone-store.ts'
 import { type LockPolicy, rowLockNotAvailable, type Transaction } from './transaction.ts'
-import { type LatestScan, TransactionState } from './transaction-state.ts'
+import type { TransactionState } from './transaction-state.ts'
 import { checkAppends, checkLocks, checkReads, checkTails, interleave } from './validation.ts'
 
 /** A transaction with more row locks validates them over several turns of the event loop. */
@@ -22,106 +22,28 @@ interface Preparation {
   readonly concurrent: TransactionState[]
 }
 
-export class StandaloneTransaction extends TransactionState<StandaloneStore> implements Transaction {
-  readonly batch = undefined
-  snapshot: Timestamp = 0
-  #firstSuspended: Timestamp = 0
-  #reads: ReadSet | undefined
-  #secondFound: Found | undefined
+export class StandaloneTransaction extends LocalTransaction<StandaloneStore> implements Transaction {
   #preparation: Preparation | undefined
-
-  /** For reads that must not overwrite `found`. */
-  get probe(): Found {
-    this.#secondFound ??= this.store.engine.found()
-    return this.#secondFound
-  }
-
-  get oldestSnapshot(): Timestamp {
-    return this.#firstSuspended || this.snapshot
-  }
-
-  startStatement(): void {
-    this.statement = ++this.statements
-    this.#reads?.keep()
-    if (this.snapshot === 0 || this.isolation === 'read committed') this.snapshot = this.store.visible
-  }
-
-  suspendStatement(): () => void {
-    const { statement, snapshot } = this
-    this.#firstSuspended ||= snapshot
-    this.#reads?.keep()
-    return () => {
-      this.statement = statement
-      this.#reads?.keep()
-      if (this.isolation === 'read committed') this.snapshot = snapshot
-    }
-  }
-
-  refreshSnapshot(): void {
-    assert(this.isolation === 'read committed', 'only a statement snapshot moves')
-    this.snapshot = this.store.visible
-  }
-
-  readAt(timestamp: Timestamp): void {
-    this.store.requireReadable(timestamp, this.store.visible)
-    this.snapshot = timestamp
-  }
-
-  // A standalone node has no nearer replica and no peers to tell, and its table locks exclude all DDL.
-  boundStaleness(): void {}
-  onPublish(): void {}
-  require(): void {}
-
-  get(key: Uint8Array): Step {
-    if (this.isolation === 'serializable') (this.#reads ??= new ReadSet()).add(key, undefined)
-    return this.readOwn(key, this.statement) ?? this.#read(key, this.snapshot, this.found)
-  }
-
-  getLocked(key: Uint8Array): Step {
-    return this.get(key)
-  }
-
-  getLatest(key: Uint8Array): Step {
-    const own = this.readOwn(key, Number.POSITIVE_INFINITY)
-    return own ?? (this.isMade(key) ? END : this.#read(key, maxTimestamp, this.found))
-  }
-
-  newest(key: Uint8Array): Timestamp {
-    const { probe } = this
-    probe.timestamp = 0
-    return this.#read(key, maxTimestamp, probe) === WAIT ? -1 : probe.timestamp
-  }
-
-  #read(key: Uint8Array, at: Timestamp, found: Found): Step {
-    const step = this.store.engine.get(key, at, found)
-    return step === WAIT ? this.waitFor(found) : step
-  }
-
-  cursor(span: Span, reverse = false): EngineCursor {
-    if (this.isolation === 'serializable') (this.#reads ??= new ReadSet()).add(span.start, span.end)
-    const cursor = this.store.engine.cursor(span, this.snapshot, { reverse, fillCache: this.fillCache })
-    return withOwnWrites(cursor, this.overlay, span, this.statement, reverse)
-  }
-
-  cursorRelied(span: Span): EngineCursor {
-    return this.cursorLatest(span)
-  }
-
-  protected scanLatest(span: Span, reverse: boolean): LatestScan {
-    const { engine, visible } = this.store
-    return { cursor: engine.cursor(span, maxTimestamp, { reverse }), read: { at: visible } }
-  }
-
-  discardReads(): void {
-    this.#reads?.discardRecent()
-  }
-
-  hasRead(storage: number): boolean {
-    return this.#reads?.hasStorage(storage) ?? false
-  }
 
   protected admitsWrite(): boolean {
     return true
+  }
+
+  /** Continues a transaction that began on a worker thread. It has taken its row locks through this one. */
+  adopt(image: TransactionImage): void {
+    this.isolation = image.isolation
+    this.readOnly = image.readOnly
+    this.startMicros = image.startMicros
+    this.statement = this.statements = image.statements
+    this.snapshot = image.snapshot
+    for (const { start, end } of image.reads) (this.reads ??= new ReadSet()).add(start, end)
+    if (image.writes === undefined) return
+    for (const writes = new WriteSetReader(image.writes); writes.left > 0; ) {
+      writes.next()
+      const key = image.writes.subarray(writes.keyStart, writes.keyEnd)
+      if (writes.valueStart < 0) this.delete(key)
+      else this.put(key, image.writes, writes.valueStart, writes.valueEnd)
+    }
   }
 
   lockRow(key: Uint8Array, mode: number, policy: LockPolicy = 'wait'): Step {
@@ -240,10 +162,10 @@ export class StandaloneTransaction extends TransactionState<StandaloneStore> imp
     else if (tails !== undefined) {
       for (const step of checkTails(this)) if (step === WAIT) return false
     }
-    if (store.appending === 0 && tails === undefined && this.#reads === undefined) return true
+    if (store.appending === 0 && tails === undefined && this.reads === undefined) return true
     const inFlight = store.inFlight()
     checkAppends(this, inFlight)
-    return this.#reads === undefined || checkReads(this, this.#reads.spans(this.snapshot), inFlight)
+    return this.reads === undefined || checkReads(this, this.reads.spans(this.snapshot), inFlight)
   }
 
   #propose(): void {

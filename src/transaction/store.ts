@@ -22,7 +22,7 @@ export interface TransactionStore {
   readonly tables: LockTable
   readonly advisory: LockTable
   /** This node's open transactions. */
-  readonly active: Iterable<Pick<Transaction, 'id' | 'owner'>> & { readonly size: number }
+  readonly active: Iterable<Pick<Transaction, 'id' | 'owner' | 'startMicros'>> & { readonly size: number }
   /** Counts of ended transactions, for pg_stat_database and metrics. */
   readonly commits: number
   readonly rollbacks: number

@@ -40,7 +40,8 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   readonly found: Found
   /** The index in the store's list of active transactions. */
   place = -1
-  readonly startMicros: number
+  startMicros: number
+  isMirrored = false
   blocker: { ready(): Promise<void> } | undefined
   commitTimestamp: Timestamp = 0
   rerunnable = false
@@ -223,6 +224,17 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     this.#unlockDownTo(remaining)
   }
 
+  /** Releases one row lock, whatever the isolation level. */
+  unlockRow(text: string): void {
+    const order = this.#lockOrder
+    const id = this.rowLocks.find(text)
+    const at = order.subarray(0, this.lockCount).lastIndexOf(id)
+    if (at < 0) return
+    order.copyWithin(at, at + 1, this.lockCount)
+    order[this.lockCount - 1] = id
+    this.#unlockDownTo(this.lockCount - 1)
+  }
+
   #unlockDownTo(count: number): void {
     const { rowLocks } = this
     while (this.lockCount > count) {
@@ -242,14 +254,23 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
       if (!tables.tryAcquire(this.owner, table, mode))
         throw new DbError('lock_not_available', 'could not obtain lock on relation')
     } else if (!tables.acquire(this.owner, table, mode)) return this.waitUntil(this.owner.waiting!.promise)
-    this.#tableLocks.push(table)
-    this.#tableModes.push(mode)
+    this.noteTableLock(table, mode)
     return ROW
   }
 
+  /** Records a granted lock. */
+  noteTableLock(table: string, mode: number): void {
+    this.#tableLocks.push(table)
+    this.#tableModes.push(mode)
+  }
+
+  /** Releases the newest of the table locks. */
+  protected releaseTable(table: string, mode: number): void {
+    this.store.tables.release(this.owner, table, mode)
+  }
+
   #releaseTables(kept: number): void {
-    while (this.#tableLocks.length > kept)
-      this.store.tables.release(this.owner, this.#tableLocks.pop()!, this.#tableModes.pop())
+    while (this.#tableLocks.length > kept) this.releaseTable(this.#tableLocks.pop()!, this.#tableModes.pop()!)
   }
 
   savepoint(): Savepoint {
@@ -282,7 +303,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     const { store } = this
     this.state = state
     // Owner 0 is the node itself, whose transactions are left out of the statistics.
-    const counts = this.owner.id !== 0
+    const counts = this.owner.id !== 0 && !this.isMirrored
     if (state === 'committed') {
       if (counts) store.commits++
       for (const hook of this.#onCommit) hook()

@@ -6,7 +6,7 @@
  *   SERIALIZABLE      the same, and all reads must be unchanged up to the commit timestamp (40001)
  *
  * After a method returns WAIT, await `blocker.ready()` and call it again with the same arguments.
- * Implementations: standalone-transaction.ts and partitions/cluster-transaction.ts.
+ * Implementations: standalone-transaction.ts, threads/worker-transaction.ts and partitions/cluster-transaction.ts.
  */
 import { DbError, largeValueMark, type Step, type Timestamp } from '../base/index.ts'
 import type { EngineCursor, Found, Span } from '../storage/index.ts'
@@ -61,6 +61,10 @@ export interface Transaction {
   readonly hasWritten: boolean
   readonly committing: boolean
   readonly ended: boolean
+  /** On a worker thread: the ordering thread has a copy, which counts in the statistics instead. */
+  readonly isMirrored: boolean
+  /** On a worker thread: the current statement would have been faster on the ordering thread. */
+  readonly prefersOrderingThread?: boolean
 
   /** Begins the next statement; under READ COMMITTED, with a new snapshot. */
   startStatement(): void
@@ -82,6 +86,8 @@ export interface Transaction {
    * No effect once it has written or has a snapshot, or on a standalone node.
    */
   boundStaleness(sinceMicros: number, floor: Timestamp, spans: readonly Span[]): void
+  /** As `BatchedAccess.shareSnapshot`, for the threads of a standalone node. */
+  shareSnapshot?(spans: readonly Span[]): Timestamp | undefined
   /** Whether `boundStaleness` chose the current snapshot. Absent on a standalone node. */
   readonly readsStale?: boolean
 

@@ -1,13 +1,14 @@
 /**
  * A server for one suite of client tests: LatticeDB in this process on a free port, or, when PGURL names a PostgreSQL
- * server, a database of its own there, which proves that the tests ask for nothing but PostgreSQL.
+ * server, a database of its own there, which proves that the tests ask for nothing but PostgreSQL. THREADS gives
+ * LatticeDB worker threads.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import pg from 'pg'
 import { nodeIo } from '../../src/io/node/index.ts'
-import { checkConfig, openDatabase, startNode } from '../../src/node/index.ts'
+import { checkConfig, type OpenedDatabase, openDatabase, startNode } from '../../src/node/index.ts'
 import { PgServer } from '../../src/wire/index.ts'
 
 export interface TestServer {
@@ -21,7 +22,7 @@ export interface TestServer {
 
 /** @param directory for the LSM engine; without one the data is in memory */
 export async function startTestServer(suite: string, directory?: string): Promise<TestServer> {
-  return process.env.PGURL === undefined ? startOurs(directory) : usePostgres(process.env.PGURL, `clients_${suite}`)
+  return process.env.PGURL === undefined ? startOurs(directory) : useDatabase(process.env.PGURL, `clients_${suite}`)
 }
 
 /** The only node of a cluster, where sequences, advisory locks and row ids are asked for and waited for. */
@@ -44,12 +45,18 @@ export async function startMember(): Promise<TestServer> {
   }
 }
 
-async function startOurs(directory: string | undefined): Promise<TestServer> {
+export async function startOurs(
+  directory: string | undefined,
+  threads = Number(process.env.THREADS ?? 1),
+): Promise<TestServer & { readonly opened: OpenedDatabase }> {
   const io = nodeIo({ logLevel: 'warn' })
-  const opened = await openDatabase({ io, directory })
-  const server = await PgServer.start({ io, database: opened.database, host: '127.0.0.1', port: 0 })
+  const own = threads > 1 && directory === undefined ? mkdtempSync(join(tmpdir(), 'lattice-threads-')) : undefined
+  const opened = await openDatabase({ io, directory: directory ?? own, threads })
+  const workers = opened.workers && (() => opened.workers)
+  const server = await PgServer.start({ io, database: opened.database, host: '127.0.0.1', port: 0, workers })
   const { port } = server
   return {
+    opened,
     url: `postgres://lattice@127.0.0.1:${port}/lattice`,
     host: '127.0.0.1',
     port,
@@ -61,11 +68,13 @@ async function startOurs(directory: string | undefined): Promise<TestServer> {
       await server.stop(1000)
       await opened.close()
       await io.stop()
+      if (own !== undefined) rmSync(own, { recursive: true })
     },
   }
 }
 
-async function usePostgres(text: string, database: string): Promise<TestServer> {
+/** Creates a database on a running server. `close` drops it. */
+export async function useDatabase(text: string, database: string): Promise<TestServer> {
   const url = new URL(text)
   const admin = async (statement: string) => {
     const client = new pg.Client({ connectionString: text })

@@ -70,6 +70,20 @@ const slow = [
   'src/cluster/members.test.ts',
 ]
 
+/** The SQL, isolation and privilege suites that run again with THREADS=2. */
+const onThreads = [
+  'test/sql/scripts/scripts.test.ts',
+  'test/sql/interleaved/interleaved.test.ts',
+  'test/sql/rights.test.ts',
+  'test/sql/tenants.test.ts',
+  'test/sql/lock-timeout.test.ts',
+  'test/sql/portal-rows.test.ts',
+  'test/sql/concurrent-bookings.test.ts',
+  'test/sql/deferrable-unique.test.ts',
+  'test/clients/node-postgres.test.ts',
+  'test/clients/postgres-js.test.ts',
+]
+
 /** Files that change their process for good, as a native addon does, or need one in which nothing has run. */
 const alone = [
   'src/events/store/sync-conflicts.test.ts',
@@ -108,6 +122,7 @@ const groups: Record<string, Group> = {
   tidy: { patterns: ['test/tidy/*.test.ts'], batch: 45 },
   extended: { patterns: extended, batch: 11 },
   slow: { patterns: slow, batch: 4 },
+  threads: { patterns: onThreads, batch: 5 },
   pool: { patterns: ['test/pool/*.test.ts'], batch: 4 },
   models: { patterns: ['test/models/*.test.ts'], batch: 7 },
   engines: { patterns: ['test/engines/*.test.ts'], batch: 1 },

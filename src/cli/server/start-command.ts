@@ -14,6 +14,7 @@ import { serveNode } from './serve-node.ts'
 
 export interface StartOptions {
   readonly data?: string
+  readonly threads?: string
   readonly processes?: string
   readonly pg?: string
   readonly socket?: string

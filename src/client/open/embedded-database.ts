@@ -8,7 +8,7 @@ import type { ListenOptions } from '../client.ts'
 import { InProcessServer } from './in-process-server.ts'
 import type { DirectoryReference } from './shared-directory.ts'
 
-export type SqlOptions = Pick<Parameters<typeof openStandaloneSql>[0], 'streams' | 'forkOf'>
+export type SqlOptions = Pick<Parameters<typeof openStandaloneSql>[0], 'streams' | 'threads' | 'forkOf'>
 type OpenedSql = Awaited<ReturnType<typeof openStandaloneSql>>
 
 interface Entry {

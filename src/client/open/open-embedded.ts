@@ -48,7 +48,7 @@ async function openTarget(target: string, options: OpenOptions, onClosed: () => 
   return openClient(
     await acquireDirectory(target, options),
     options,
-    { streams: streams || undefined },
+    { streams: streams || undefined, threads: options.threads },
     settings,
     onClosed,
   )

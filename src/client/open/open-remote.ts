@@ -35,6 +35,13 @@ export interface OpenOptions extends DirectoryOptions {
   /** The compaction strategy of a data directory. Default 'leveled'. Other targets reject it. */
   readonly compaction?: 'leveled' | 'size-tiered'
   /**
+   * The number of threads that share a heavy query on a data directory, or 'auto' for one per core. Default 1. The first
+   * `open` of a directory sets it.
+   *
+   *   await open('./data', { threads: 4 })
+   */
+  readonly threads?: number | 'auto'
+  /**
    * The broker URL of an embedded database's stream tables.
    *
    *   await open('./data', { broker: 'nats://hub:4222', peerName: 'till-1' })

@@ -33,10 +33,16 @@ export async function open(target: string, options: OpenOptions = {}): Promise<C
 
 async function openTarget(target: string, options: OpenOptions): Promise<Client> {
   requireTarget(target)
-  warnOfOptions(options, [...sessionSettings, 'engine', 'compaction', ...directoryOptions, ...streamSettings], 'open')
+  warnOfOptions(
+    options,
+    [...sessionSettings, 'engine', 'compaction', 'threads', ...directoryOptions, ...streamSettings],
+    'open',
+  )
   if (typeof options.discovery === 'object')
     warnOfOptions(options.discovery, ['refreshMs', 'breakerCooldownMs'], 'open')
-  const local = (['engine', 'compaction', ...directoryOptions] as const).find((name) => options[name] !== undefined)
+  const local = (['engine', 'compaction', 'threads', ...directoryOptions] as const).find(
+    (name) => options[name] !== undefined,
+  )
   if (local !== undefined && (target === ':memory:' || isConnectionString(target)))
     throw new DbError('invalid_parameter_value', `the option "${local}" applies only to a data directory`, {
       hint: `For a server, use lattice start --${local.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}.`,

@@ -105,6 +105,10 @@ export class NodeDisk implements Disk {
     return lockDirectory(directory)
   }
 
+  borrow(path: string, descriptor: number): NodeFile {
+    return new NodeFile(path, descriptor, false)
+  }
+
   readonly acceptAtLock = acceptAtLock
 }
 
@@ -119,6 +123,10 @@ class NodeFile implements File {
     this.path = path
     this.#fd = fd
     this.#syncs = syncs
+  }
+
+  get descriptor(): number {
+    return this.#fd
   }
 
   size(): Promise<number> {

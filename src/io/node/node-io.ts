@@ -14,6 +14,7 @@ import { NodeMachine } from './node-machine.ts'
 import { NodeNetwork } from './node-network.ts'
 import { NodeRandom } from './node-random.ts'
 import { NodeTasks } from './node-tasks.ts'
+import { nodeThreads } from './node-threads.ts'
 import { RetainingLog } from './retaining-log.ts'
 import { S3ObjectStore } from './s3-object-store.ts'
 
@@ -54,6 +55,7 @@ export function nodeIo(options: NodeIoOptions = {}): NodeIo {
     log,
     problems: new Problems(clock, log),
     machine: new NodeMachine(recent),
+    threads: nodeThreads,
     openS3: (location) => new S3ObjectStore({ tasks, random }, location),
     get dead() {
       return dead

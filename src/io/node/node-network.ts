@@ -31,9 +31,9 @@ export class NodeNetwork implements Network {
     this.#pauseOnConnect = options.pauseOnConnect === true
   }
 
-  listen(host: string, port: number, accept: (socket: Socket) => void): Promise<Listener> {
-    const pauseOnConnect = this.#pauseOnConnect
-    if (host.startsWith('/')) return listenLocally(host, pauseOnConnect, accept)
+  listen(host: string, port: number, accept: (socket: Socket) => void, { paused = false } = {}): Promise<Listener> {
+    if (host.startsWith('/')) return listenLocally(host, this.#pauseOnConnect, accept)
+    const pauseOnConnect = this.#pauseOnConnect || paused
     return new Promise((done, fail) => {
       const options = { noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveMs, pauseOnConnect }
       const server = createServer(options, (socket) => accept(new TcpSocket(socket)))
@@ -145,6 +145,11 @@ export class TcpSocket implements Socket {
   release(): NetSocket {
     this.#socket.pause()
     this.#socket.removeAllListeners('data')
+    return this.#socket
+  }
+
+  /** The stream below, which must not have been read, for another thread. */
+  get stream(): NetSocket {
     return this.#socket
   }
 

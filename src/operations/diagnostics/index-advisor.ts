@@ -64,6 +64,10 @@ function isCurrent({ tables }: Example, catalog: Catalog): boolean {
   })
 }
 
+export function isExample({ text, plan, values }: SlowExecution): boolean {
+  return plan !== undefined && plan.locks.length > 0 && text.length + rowBytes(values) <= maxExampleBytes
+}
+
 export class IndexAdvisor {
   readonly #database: Database
   /** Least recently slow first. */
@@ -73,19 +77,35 @@ export class IndexAdvisor {
     this.#database = database
   }
 
-  observe({ counts, text, plan, values, micros }: SlowExecution): void {
-    if (plan === undefined || plan.locks.length === 0 || text.length + rowBytes(values) > maxExampleBytes) return
+  observe(execution: SlowExecution): void {
+    if (!isExample(execution)) return
+    const { counts, plan, values, micros } = execution
+    const planned = {
+      query: plan!.query,
+      parameterTypes: [...plan!.builder.context.parameters.oids],
+      values: [...values],
+    }
+    this.add(
+      counts,
+      planned,
+      plan!.locks.map(({ key }) => Number(key)),
+      plan!.catalog,
+      micros,
+    )
+  }
+
+  add(
+    counts: StatementCounts,
+    planned: PlannedQuery,
+    tables: readonly number[],
+    catalog: Catalog,
+    micros: number,
+  ): void {
     const known = this.#examples.get(counts)
-    const { parameters } = plan.builder.context
     const example: Example =
-      known !== undefined && isCurrent(known, plan.catalog)
+      known !== undefined && isCurrent(known, catalog)
         ? known
-        : {
-            calls: 0,
-            micros: 0,
-            planned: { query: plan.query, parameterTypes: [...parameters.oids], values: [...values] },
-            tables: plan.locks.flatMap(({ key }) => plan.catalog.relation(Number(key)) ?? []),
-          }
+        : { calls: 0, micros: 0, planned, tables: tables.flatMap((oid) => catalog.relation(oid) ?? []) }
     example.calls++
     example.micros += micros
     this.#examples.delete(counts)

@@ -8,8 +8,13 @@ import { hideStrings, mayHoldCredentials, redactStatement } from '../../monitori
 import { instrument, type Measured } from '../../sql/commands/instrument.ts'
 import { PlanReport } from '../../sql/commands/plan-report.ts'
 import type { Plan } from '../../sql/plan/plan.ts'
+import type { Query } from '../../sql/query.ts'
 import type { Database } from '../../sql/session/database/database.ts'
-import type { SlowExecution, SlowQuerySink } from '../../sql/session/statements/statement-monitor.ts'
+import {
+  maxFingerprints,
+  type SlowExecution,
+  type SlowQuerySink,
+} from '../../sql/session/statements/statement-monitor.ts'
 import type { StatementCounts } from '../../sql/session/statements/statement-statistics.ts'
 import { IndexAdvisor } from './index-advisor.ts'
 import { type PlanNode, planSuggestions } from './plan-suggestions.ts'
@@ -43,6 +48,13 @@ export interface SlowQuery {
   readonly suggestions?: readonly string[]
 }
 
+/** What a worker thread tells of a slow execution. */
+export interface SlowReport {
+  readonly counts: StatementCounts
+  readonly entry?: SlowQuery
+  readonly example?: { readonly query: Query; readonly tables: readonly number[]; readonly micros: number }
+}
+
 export class SlowQueryLog implements SlowQuerySink {
   readonly advisor: IndexAdvisor
   /** Oldest first. */
@@ -68,7 +80,7 @@ export class SlowQueryLog implements SlowQuerySink {
     const { clock, log } = this.#database.io
     const now = clock.monotonicMicros()
     const mostlyWaited = lockMicros > micros / 2
-    if (!mostlyWaited) this.advisor.observe(execution)
+    if (!mostlyWaited) this.advise(execution)
     if (now - (this.#reportedMicros.get(counts) ?? Number.NEGATIVE_INFINITY) >= repeatMicros) {
       this.#reportedMicros.set(counts, now)
       counts.analyzeNext = plan !== undefined
@@ -94,7 +106,24 @@ export class SlowQueryLog implements SlowQuerySink {
       ...(plan && this.#describe(plan, mayHoldCredentials(text))),
       ...(mostlyWaited && { suggestions: [lockSuggestion(execution)] }),
     }
+    this.keep(counts, entry)
+  }
+
+  protected advise(execution: SlowExecution): void {
+    this.advisor.observe(execution)
+  }
+
+  protected keep(counts: StatementCounts, entry: SlowQuery): void {
     if (this.entries.push({ counts, entry }) > maxEntries) this.entries.shift()
+  }
+
+  receive({ counts: theirs, entry, example }: SlowReport): void {
+    const database = this.#database
+    const counts = database.monitor.statistics.entry(theirs.user, theirs.database, theirs, maxFingerprints)
+    if (entry !== undefined) this.keep(counts, entry)
+    if (example === undefined) return
+    const planned = { query: example.query, parameterTypes: [], values: [] }
+    this.advisor.add(counts, planned, example.tables, database.catalog(counts.database), example.micros)
   }
 
   #describe(plan: Plan, sensitive: boolean): Partial<SlowQuery> {

@@ -4,7 +4,7 @@
 import type { DbError } from '../../base/index.ts'
 import type { NameScope } from '../catalog/names.ts'
 import { characterPosition } from '../parse/parser.ts'
-import type { SqlCluster } from '../ports/cluster.ts'
+import type { FragmentHosts, SqlCluster } from '../ports/cluster.ts'
 import type { Expr } from '../query.ts'
 import { unknownOid } from '../types/oids.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
@@ -81,6 +81,7 @@ export interface BindContext {
   /** Absent: no batches, no way disabled. */
   readonly planning?: PlanSettings
   readonly cluster?: SqlCluster
+  readonly hosts?: FragmentHosts
 }
 
 /** Ways to run a query that enable_… turns off; a way that is off is still taken when there is no other. */
@@ -97,6 +98,8 @@ export interface PlanSettings {
   readonly batchRows: number
   /** lattice.distributed_execution. */
   readonly distribution: (typeof distributionModes)[number]
+  /** max_parallel_workers_per_gather is not 0. */
+  readonly parallel: boolean
   /** lattice.adaptive_join_rows. */
   readonly adaptiveJoinRows: number
   /** work_mem, in bytes. */

@@ -1,20 +1,18 @@
-/** Plans one fragment and runs it in a session of its own, at the gateway's snapshot. The gateway has checked the privileges. */
+/** Runs one fragment at the gateway's snapshot. The gateway has checked the privileges. */
 import { DbError, END, ROW, type Step, WAIT } from '../../base/index.ts'
-import { ParameterTypes } from '../bind/context.ts'
 import { instrument } from '../commands/instrument.ts'
 import { PlanReport } from '../commands/plan-report.ts'
 import type { Fragment } from '../execute/distributed/fragment.ts'
 import { type KeyPart, keyValue } from '../execute/join/join.ts'
 import { RowSerializer } from '../execute/spill.ts'
-import { FragmentInputs } from '../plan/distributed/fragment-inputs.ts'
 import { digestOf } from '../plan/distributed/portable.ts'
-import { makePlan, type Plan } from '../plan/plan.ts'
+import type { Plan } from '../plan/plan.ts'
 import type { QueryContext, TransactionControl } from '../session/contexts.ts'
-import { type Database, superuser } from '../session/database/database.ts'
-import { ownSession } from '../session/database/internal-sessions.ts'
+import type { Database } from '../session/database/database.ts'
 import { PlanRun } from '../session/portals/run-plan.ts'
 import { textOid } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'
+import type { FragmentPlanner, FragmentPlans } from './fragment-plans.ts'
 import { Outflow } from './outflow.ts'
 
 export class FragmentRun {
@@ -23,45 +21,49 @@ export class FragmentRun {
   readonly finished: Promise<void>
   readonly #fragment: Fragment
   readonly #session: QueryContext & TransactionControl
+  /** The session may then be running another fragment. */
+  #hasSucceeded = false
 
   /** Throws if this node defines a table differently. */
-  constructor(database: Database, fragment: Fragment) {
+  constructor(database: Database, fragment: Fragment, plans: FragmentPlans) {
     const catalog = database.knows(fragment.database) ? database.catalog(fragment.database) : undefined
     for (const [oid, digest] of fragment.tables) {
       const table = catalog?.relation(oid)
       if (table === undefined || digestOf(table) !== digest)
         throw new DbError(
           'object_not_in_prerequisite_state',
-          `node ${database.cluster!.nodeId} has another definition of a table`,
+          `node ${database.hosts!.nodeId} has another definition of a table`,
         )
     }
     this.#fragment = fragment
-    this.#session = ownSession(database, fragment.database, superuser)
+    const planner = plans.take(fragment)
+    this.#session = planner.session
     this.outflow = new Outflow(database.io.tasks, fragment.buckets)
-    this.finished = this.#run()
-      .catch((error: unknown) => this.outflow.fail(error))
-      .finally(() => this.#session.close())
+    this.finished = this.#run(planner)
+      .then(() => (this.#hasSucceeded = true))
+      .catch((error: unknown) => this.outflow.fail(typeof error === 'symbol' ? needsGateway() : error))
+      .then(() => plans.release(planner, this.#hasSucceeded))
   }
 
   cancel(error: DbError): void {
-    this.#session.cancel(error)
+    if (!this.#hasSucceeded) this.#session.cancel(error)
     this.outflow.fail(error)
   }
 
-  async #run(): Promise<void> {
+  async #run(planner: FragmentPlanner): Promise<void> {
     const session = this.#session
-    const { query, at, micros, settings, analyze } = this.#fragment
+    const { at, micros, settings, analyze } = this.#fragment
     const began = session.clock.monotonicMicros()
     for (const [name, value] of Object.entries({ ...settings, IntervalStyle: 'postgres' }))
       session.settings.set(name, value, false)
     const tx = session.transaction()
     tx.isolation = 'repeatable read'
     tx.readOnly = true
-    tx.batch!.joinSnapshot(at)
+    if (tx.batch === undefined) tx.readAt(at)
+    else tx.batch.joinSnapshot(at)
     session.startStatement()
     ;[session.types.transactionMicros, session.types.statementMicros] = micros
-    const inputs = new FragmentInputs(query, this.#fragment.inputs)
-    const plan = this.#plan(inputs)
+    const { plan, inputs } = planner.plan(this.#fragment)
     const roots = [plan.operator, ...plan.builder.subplans.map((s) => s.plan)]
     const measured = analyze === 'no' ? undefined : instrument(roots, session.clock, analyze === 'timing')
     const run = new PlanRun(session, plan, [], Number.POSITIVE_INFINITY)
@@ -75,27 +77,6 @@ export class FragmentRun {
     const options = { verbose: false, costs: false, timing: analyze === 'timing' }
     const lines = measured && new PlanReport(plan.operator, plan.builder, measured, options).text()
     this.outflow.end({ micros: session.clock.monotonicMicros() - began, plan: lines ?? [] })
-  }
-
-  #plan(inputs: FragmentInputs): Plan {
-    const session = this.#session
-    const { query, tables, partial, readsLocally } = this.#fragment
-    const rows = new Map(tables.map(([oid, , count]) => [oid, count]))
-    const context = session.bindContext('', new ParameterTypes([]))
-    const plan = makePlan(
-      context,
-      query,
-      session.tables,
-      (oid) => rows.get(oid),
-      false,
-      (builder) => {
-        builder.fragmentInputs = inputs
-        builder.readsLocally = readsLocally
-        if (partial) builder.partialQueries.add(query)
-      },
-    )
-    inputs.verify()
-    return plan
   }
 
   /** Takes steps until END or ROW. */
@@ -137,6 +118,10 @@ export class FragmentRun {
       if (this.#session.cancelled !== undefined) throw this.#session.cancelled
     }
   }
+}
+
+function needsGateway(): DbError {
+  return new DbError('feature_not_supported', 'the fragment cannot run on a worker thread')
 }
 
 /** Part of the fragment format: all nodes must send equal keys to the same bucket. */

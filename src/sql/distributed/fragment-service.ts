@@ -5,6 +5,7 @@ import { Exchange, type ExchangeRequest, type Pulled, renewMs } from '../execute
 import type { Fragment } from '../execute/distributed/fragment.ts'
 import type { Database } from '../session/database/database.ts'
 import type { DatabaseService } from '../session/modules.ts'
+import { FragmentPlans } from './fragment-plans.ts'
 import { FragmentRun } from './fragment-run.ts'
 
 /** A gateway whose fragment is refused runs the query by itself. */
@@ -13,11 +14,13 @@ const maxFragments = 96
 export class FragmentService extends Exchange implements DatabaseService {
   readonly running = new Map<string, { readonly run: FragmentRun; expiry: Timer }>()
   readonly #database: Database
+  readonly #plans: FragmentPlans
   #serving = false
 
   constructor(database: Database) {
-    super(database.cluster!, database.io.tasks)
+    super(database.hosts!, database.io.tasks)
     this.#database = database
+    this.#plans = new FragmentPlans(database)
     this.serve((request) => this.#handle(request))
   }
 
@@ -46,7 +49,7 @@ export class FragmentService extends Exchange implements DatabaseService {
   #start(id: string, fragment: Fragment): void {
     if (!this.#serving) throw this.#lost('it is starting or stopping')
     if (this.running.size >= maxFragments) throw this.#lost(`it runs ${maxFragments} fragments already`)
-    this.running.set(id, { run: new FragmentRun(this.#database, fragment), expiry: this.#expiry(id) })
+    this.running.set(id, { run: new FragmentRun(this.#database, fragment, this.#plans), expiry: this.#expiry(id) })
   }
 
   #expiry(id: string): Timer {
@@ -68,6 +71,6 @@ export class FragmentService extends Exchange implements DatabaseService {
   }
 
   #lost(reason: string): DbError {
-    return new DbError('connection_failure', `node ${this.cluster.nodeId} does not run the fragment: ${reason}`)
+    return new DbError('connection_failure', `node ${this.hosts.nodeId} does not run the fragment: ${reason}`)
   }
 }

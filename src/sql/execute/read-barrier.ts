@@ -3,10 +3,15 @@ import { type Step, WAIT } from '../../base/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { type Execution, type NodeDescription, Operator } from './execution.ts'
 
-/** Returns the timestamp at which other nodes may read the execution's tables, if there is one. */
+/** Names the spans that the execution's fragments may read. */
+export function noteSharedSpans(x: Execution, spans: readonly Span[]): void {
+  x.shared.set(ReadBarrier, spans)
+}
+
+/** Returns the timestamp at which other nodes or threads may read the execution's tables, if there is one. */
 export function sharedSnapshot(x: Execution): number | undefined {
   const spans: readonly Span[] | undefined = x.shared.get(ReadBarrier)
-  return spans && x.tx.batch!.shareSnapshot(spans)
+  return spans && (x.tx.batch ?? x.tx).shareSnapshot?.(spans)
 }
 
 export class ReadBarrier extends Operator {
@@ -37,7 +42,7 @@ export class ReadBarrier extends Operator {
         x.blocker = x.tx.blocker
         return WAIT
       }
-      x.shared.set(ReadBarrier, this.#spans)
+      noteSharedSpans(x, this.#spans)
       this.#opened = true
       this.#input.open(x)
     }

@@ -8,7 +8,7 @@
  *   key   u32 2 │ u32 storage id of the sequence        value   reserved value in text form │ ' ' │ t or f (was it handed out)
  */
 
-import { DbError, ROW, type Step, storageIds, WAIT } from '../../base/index.ts'
+import { DbError, ROW, requireOrderingThread, type Step, storageIds, WAIT } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import {
   readForUpdate,
@@ -172,6 +172,7 @@ export class Sequences {
 
   /** A number that no row of the table has had. */
   nextRowId(storage: number): number {
+    requireOrderingThread()
     if (this.#cluster !== undefined) return this.#cluster.newRowId()
     let range = this.#rowIds.get(storage)
     if (range === undefined) {

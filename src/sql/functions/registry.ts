@@ -6,6 +6,7 @@
  * Not here: the catalogs' rows (catalog-rows.ts), the functions themselves (builtin-code.ts names their files).
  */
 
+import { requireOrderingThread } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import { byteaOid } from '../types/oids.ts'
 import type { TypeContext } from '../types/type.ts'
@@ -24,14 +25,24 @@ const setMakers = new Map<string, FunctionMaker>(Object.entries(builtinSetMakers
 const aggregates = new Map<string, AggregateCode>(Object.entries(builtinAggregates))
 const windows = new Map<string, WindowCode>(Object.entries(builtinWindows))
 
+/** The functions of higher layers, which may use any state of the node. */
+const needOrderingThread = new Set<string>()
+
+/** Declares that registered functions read only the catalog and their own session's settings. */
+export function allowOnWorkers(...sources: readonly string[]): void {
+  for (const source of sources) needOrderingThread.delete(source)
+}
+
 /** Adds the code of functions of this prosrc; what is registered later replaces what was there. */
 export function registerCode(source: string, maker: FunctionMaker): void {
   makers.set(source, maker)
+  needOrderingThread.add(source)
 }
 
 /** Adds the code of set-returning functions of this prosrc. */
 export function registerSetCode(source: string, maker: FunctionMaker): void {
   setMakers.set(source, maker)
+  needOrderingThread.add(source)
 }
 
 /** int8send, uuid_send and their like give the binary form that the protocol has. */
@@ -50,6 +61,7 @@ function makerOf({ source, result }: FunctionRow): FunctionMaker | undefined {
 
 /** The code for one call site, or undefined when the function is not implemented. */
 export function codeOf(row: FunctionRow, site: CallSite, context: TypeContext): FunctionCode | undefined {
+  if (needOrderingThread.has(row.source)) requireOrderingThread()
   const maker = makerOf(row)
   const code = maker === undefined ? plain.get(row.source) : maker(site, context)
   return code && meterFunction(row, site, context, code)
@@ -57,6 +69,7 @@ export function codeOf(row: FunctionRow, site: CallSite, context: TypeContext): 
 
 /** The code of a set-returning function: it returns an iterable of values. */
 export function setCodeOf(row: FunctionRow, site: CallSite, context: TypeContext): FunctionCode | undefined {
+  if (needOrderingThread.has(row.source)) requireOrderingThread()
   const code = setMakers.get(row.source)?.(site, context)
   return code && meterFunction(row, site, context, code)
 }

@@ -5,6 +5,7 @@
 import { Backoff } from '../../io/index.ts'
 import type { Job } from '../../jobs/index.ts'
 import { accessShare, type Transaction } from '../../transaction/index.ts'
+import type { SessionSlot } from '../../transaction/threads/session-slot.ts'
 import type { Database } from '../session/database/database.ts'
 
 const topic = 'drain'
@@ -12,17 +13,30 @@ const topic = 'drain'
 /** The writers of a table, or the transactions in a database that keep one snapshot. */
 type Selector = { readonly writersOf: number } | { readonly snapshotsIn: number }
 
-function localTransactions({ store, sessions }: Database, selector: Selector): number[] {
+/** A transaction changes its id when it leaves a worker thread, so a node with workers names each by its start. */
+function localTransactions(database: Database, selector: Selector): number[] {
+  const { store, sessions, hosts, cluster } = database
+  const nameOf = (tx: Pick<Transaction, 'id' | 'startMicros'>): number => (hosts === cluster ? tx.id : tx.startMicros)
+  const onWorkers = [...sessions.values()].flatMap(({ onWorker, databaseOid }) =>
+    onWorker !== undefined && isSelected(onWorker.slot, databaseOid, selector) ? onWorker.slot.transactionMicros : [],
+  )
   if ('writersOf' in selector) {
     const writes = (tx: Pick<Transaction, 'owner'>): boolean =>
       (store.tables.modesOf(tx.owner, String(selector.writersOf)) & ~(1 << accessShare)) !== 0
-    return [...store.active].filter(writes).map(({ id }) => id)
+    return [...[...store.active].filter(writes).map(nameOf), ...onWorkers]
   }
-  return [...sessions.values()].flatMap(({ tx, databaseOid }) =>
+  const here = [...sessions.values()].flatMap(({ tx, databaseOid }) =>
     databaseOid === selector.snapshotsIn && tx && !tx.ended && tx.statement > 0 && tx.isolation !== 'read committed'
-      ? tx.id
+      ? nameOf(tx)
       : [],
   )
+  return [...here, ...onWorkers]
+}
+
+function isSelected(slot: SessionSlot, databaseOid: number, selector: Selector): boolean {
+  return 'writersOf' in selector
+    ? slot.locks().some(({ key, mode }) => key === String(selector.writersOf) && mode !== accessShare)
+    : databaseOid === selector.snapshotsIn && slot.snapshot !== 0 && slot.keepsSnapshot
 }
 
 export function serveDrains(database: Database): void {

@@ -1,9 +1,12 @@
-/** Heavy queries in a cluster start with a read barrier, which lets this node read its own replicas as a standalone node does. */
+/**
+ * Heavy queries may run on several nodes or threads. In a cluster they start with a read barrier, which lets this node read its
+ * own replicas as a standalone node does.
+ */
 import type { Span } from '../../storage/index.ts'
 import type { BindContext } from '../bind/context.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { supports } from '../catalog/table-traits.ts'
-import { ReadBarrier } from '../execute/read-barrier.ts'
+import { noteSharedSpans, ReadBarrier } from '../execute/read-barrier.ts'
 import { storageSpan } from '../execute/tables.ts'
 import { planEstimate } from './cost/plan-estimates.ts'
 import type { Planned } from './plan-query.ts'
@@ -28,11 +31,8 @@ export function planClusterRead(
   setUpFragment: ((builder: PlanBuilder) => void) | undefined,
 ): Made {
   const cluster = context.cluster!
-  const mode = context.planning?.distribution ?? 'off'
-  if (setUpFragment === undefined && (mode === 'auto' || mode === 'off')) {
-    const usual = plan()
-    if (planEstimate(usual.planned.operator, usual.builder).cost < heavyCost) return usual
-  }
+  const light = setUpFragment === undefined ? lightPlan(context, plan) : undefined
+  if (light !== undefined) return light
   const spans = storedSpans(context.names.catalog, locks)
   const held = spans.flatMap((span) => cluster.replicasOver(span)).map(({ nodes }) => nodes.includes(cluster.nodeId))
   const setUp = (builder: PlanBuilder): void => {
@@ -42,6 +42,31 @@ export function planClusterRead(
   const { builder, planned } = plan(setUpFragment ?? setUp)
   if (!builder.isDistributed && !held.includes(true)) return { builder, planned }
   return { builder, planned: { ...planned, operator: new ReadBarrier(planned.operator, spans) } }
+}
+
+/** The same on a standalone node with worker threads. */
+export function planParallelRead(
+  context: BindContext,
+  locks: readonly { readonly key: string }[],
+  plan: Planner,
+  setUpFragment: ((builder: PlanBuilder) => void) | undefined,
+): Made {
+  if (setUpFragment !== undefined || context.planning?.parallel === false) return plan(setUpFragment)
+  // Weighing the parallel plans enumerates the joins several times, which a query over many tables must be worth.
+  const made =
+    lightPlan(context, plan, heavyCost * 2 ** Math.min(6, Math.max(0, locks.length - 2))) ??
+    plan((builder) => (builder.distributes = true))
+  if (!made.builder.isDistributed) return made
+  const spans = storedSpans(context.names.catalog, locks)
+  made.builder.resets.push((x) => noteSharedSpans(x, spans))
+  return made
+}
+
+function lightPlan(context: BindContext, plan: Planner, maxCost = heavyCost): Made | undefined {
+  const mode = context.planning?.distribution ?? 'off'
+  if (mode !== 'auto' && mode !== 'off') return undefined
+  const usual = plan()
+  return planEstimate(usual.planned.operator, usual.builder).cost < maxCost ? usual : undefined
 }
 
 /** The spans of the tables, and of their indexes. */

@@ -1,20 +1,23 @@
 /** A bound query made executable, with what tells whether it may be used again. */
 
+import { requireOrderingThread, thread } from '../../base/index.ts'
 import type { Clock } from '../../io/index.ts'
 import { accessShare, rowExclusive, rowShare } from '../../transaction/index.ts'
 import type { BindContext } from '../bind/context.ts'
 import { bounded, isBounded } from '../bind/effort.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
 import type { Catalog } from '../catalog/catalog.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { withHeirs } from '../catalog/inheritance.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
+import { supports } from '../catalog/table-traits.ts'
 import { referencesTo } from '../execute/constraints/foreign-keys.ts'
 import type { Execution, Operator } from '../execute/execution.ts'
 import type { Tables } from '../execute/tables.ts'
 import type { Entry, Expr, Query } from '../query.ts'
 import type { Field } from '../session-api.ts'
 import { ObservedRows } from './cost/observed-rows.ts'
-import { type Planner, planClusterRead } from './heavy-reads.ts'
+import { type Planner, planClusterRead, planParallelRead } from './heavy-reads.ts'
 import { planQuery } from './plan-query.ts'
 import { checkRights } from './query-privileges.ts'
 import { PlanBuilder } from './scope.ts'
@@ -59,6 +62,8 @@ export function makePlan(
   const { catalog, rights } = context.names
   const { locks, related, guarded } = lockList(query, catalog)
   if (guarded || !rights.superuser) checkRights(rights, query)
+  if (thread.isWorker && !locks.every(({ key }) => isPlainlyStored(catalog.relation(Number(key)))))
+    requireOrderingThread()
   const plan: Planner = (adjust) => {
     const builder = new PlanBuilder(context, tables, rows, explained)
     builder.runsWhole = true
@@ -67,8 +72,8 @@ export function makePlan(
     return { builder, planned: planQuery(builder, query, undefined) }
   }
   const onlyReads = query.command === 'select' && locks.length > 0 && locks.every((l) => l.mode === accessShare)
-  const { builder, planned } =
-    context.cluster !== undefined && onlyReads ? planClusterRead(context, locks, plan, setUpFragment) : plan()
+  const planRead = context.cluster !== undefined ? planClusterRead : context.hosts && planParallelRead
+  const { builder, planned } = planRead && onlyReads ? planRead(context, locks, plan, setUpFragment) : plan()
   builder.complete(planned.operator, planned.outputs)
   // A cached plan must not keep them alive.
   context.parameters.values = undefined
@@ -94,12 +99,17 @@ export function makePlan(
   }
 }
 
+/** Whether statements on it need nothing but the transactional store. */
+function isPlainlyStored(relation: RelationDescriptor | undefined): boolean {
+  return supports(relation, 'rewrite') && relation!.streamName === undefined && relation!.persistence !== 't'
+}
+
 const distributedPlanMicros = 10_000_000
 
 /** Returns whether a plan may run again at this monotonic time. Call it when the plan is made, too. */
 export function isReusable({ builder }: Plan, clock: Clock): boolean {
   if (builder.reuse === 'never') return false
-  if (!builder.isDistributed) return true
+  if (!builder.isDistributed || builder.context.cluster === undefined) return true
   const now = clock.monotonicMicros()
   builder.expiresMicros = Math.min(builder.expiresMicros, now + distributedPlanMicros)
   return now < builder.expiresMicros

@@ -5,7 +5,7 @@
  * What a call runs are statements within the one that calls: that goes on as if nothing had happened since.
  */
 
-import { DbError, YIELD } from '../../base/index.ts'
+import { DbError, requireOrderingThread, YIELD } from '../../base/index.ts'
 import { outputsOf } from '../bind/call-statement.ts'
 import { formatType } from '../bind/type-name.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
@@ -143,6 +143,7 @@ export class Procedures {
    * @param dynamic by EXECUTE, whose transaction is not the procedure's to end
    */
   procedure(f: FunctionDescriptor, args: readonly Value[], dynamic: boolean): Running<ProcedureResult> {
+    requireOrderingThread()
     requireExecute(this.#session.rights, f)
     const outer = this.#running
     const mayEnd = outer === undefined ? this.#alone : !outer.atomic && !dynamic
@@ -355,6 +356,7 @@ export class Procedures {
 
   /** Calls a trigger function: the row that it returns, with the table's columns, or null. */
   trigger(f: FunctionDescriptor, call: TriggerCall): Running<SqlRecord | null> {
+    requireOrderingThread()
     const level = this.#levelOf(f)
     level.transitions = call.transitions
     return this.#within(level, this.#trigger(f, call, level), termsOf(f))

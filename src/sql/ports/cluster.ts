@@ -61,14 +61,28 @@ export interface ReplicatedSpan extends Span {
   readonly bytes: number
 }
 
-export interface SqlCluster {
+/** Where plan fragments run: on the nodes of a cluster, or on the worker threads of a standalone node, which count as nodes here. */
+export interface FragmentHosts {
   readonly nodeId: number
+  /** For EXPLAIN. Default 'Node'. */
+  readonly hostKind?: 'Worker'
+  /** A number that no row of any table has had; they ascend on one node. */
+  newRowId(): number
+  /** Sends a request of distributed execution. Throws connection_failure if the node does not respond in time. */
+  exchange(node: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array>
+  onExchange(handler: (body: Uint8Array) => Promise<Uint8Array>): void
+  replicasOver(span: Span): ReplicatedSpan[]
+  /** Undefined until it is measured. */
+  roundTripMs(node: number): number | undefined
+  /** Approximate size of a span, wherever its replicas are. */
+  estimate(span: Span): { bytes: number; entries: number }
+}
+
+export interface SqlCluster extends FragmentHosts {
   /** The database's store, with the operations that only a cluster has. */
   readonly store: ClusterStore
   /** An id that no object of the cluster has had: of objects and of storages. */
   newObjectId(): number
-  /** A number that no row of any table has had; they ascend on one node. */
-  newRowId(): number
   /** Tells every other node that can be reached; resolves with the answers, by node, of those that have handled it in time. */
   broadcast(topic: string, message: unknown): Promise<Map<number, unknown>>
   /** Sends a message to the handler on the leaseholder of a key. Resolves to null if that node is unknown or unreachable. */
@@ -83,14 +97,6 @@ export interface SqlCluster {
   lease(): Promise<number>
   /** One handler per topic. What it returns, or resolves with, is its answer. */
   onBroadcast(topic: string, handler: (message: any, from: number) => unknown): void
-  /** Sends a request of distributed execution. Throws connection_failure if the node does not respond in time. */
-  exchange(node: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array>
-  onExchange(handler: (body: Uint8Array) => Promise<Uint8Array>): void
-  replicasOver(span: Span): ReplicatedSpan[]
-  /** Undefined until it is measured. */
-  roundTripMs(node: number): number | undefined
-  /** Approximate size of a span, wherever its replicas are. */
-  estimate(span: Span): { bytes: number; entries: number }
   /** Whether this node has replicas of the whole span. */
   holds(span: Span): boolean
   setPlacementPolicy(policy: PlacementPolicy): void

@@ -5,6 +5,7 @@
 import type { DbError, ErrorCode, ErrorFields, Step } from '../../base/index.ts'
 import type { Timer } from '../../io/index.ts'
 import type { Isolation, LockOwner, Transaction } from '../../transaction/index.ts'
+import type { SessionSlot } from '../../transaction/threads/session-slot.ts'
 import type { BindContext, ParameterTypes } from '../bind/context.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import type { Descriptor, Kind, RelationDescriptor, RoleDescriptor } from '../catalog/descriptors.ts'
@@ -153,6 +154,8 @@ export interface ConnectionState {
   readonly currentText: string
   readonly startedMicros: number
   readonly stateMicros: number
+  /** Set while a worker thread runs the session's statements. `tx` is then only the mirror of its transaction. */
+  onWorker: { readonly slot: SessionSlot; cancel(): void } | undefined
   dropTemporary(): void
 }
 
@@ -213,3 +216,7 @@ export type WorkerContext = DdlContext & RoutineContext & TransactionControl
 
 /** For portals and the dispatch of commands, which drive a client's statement and may run any kind. */
 export type CommandContext = WorkerContext & StatementLifecycle
+
+/** For the code that moves a client's session between threads. */
+export type ClientSession = CommandContext &
+  SqlSession & { onText: ((text: string, micros: number) => void) | undefined }

@@ -4,7 +4,15 @@
  * Its public members are documented in contexts.ts, session-api.ts and execute/session.ts, through which other code uses it.
  */
 
-import { DbError, END, type ErrorCode, type ErrorFields, type Step, WAIT } from '../../base/index.ts'
+import {
+  DbError,
+  END,
+  type ErrorCode,
+  type ErrorFields,
+  requireOrderingThread,
+  type Step,
+  WAIT,
+} from '../../base/index.ts'
 import type { Clock, Timer } from '../../io/index.ts'
 import { type DatabaseUsage, UsageCounters } from '../../monitoring/usage-counters.ts'
 import { endWait, type Isolation, LockOwner, type Transaction } from '../../transaction/index.ts'
@@ -29,7 +37,7 @@ import { PlanBuilder } from '../plan/scope.ts'
 import type { ConnectOptions, Portal, Prepared, Script, SessionEvents, SqlSession } from '../session-api.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
 import { Casts } from './casts.ts'
-import type { CommandContext } from './contexts.ts'
+import type { ClientSession, CommandContext } from './contexts.ts'
 import type { Database } from './database/database.ts'
 import { DiskSpill } from './database/spill-files.ts'
 import type { RoutineRuntime } from './modules.ts'
@@ -109,6 +117,8 @@ export class Session implements SqlSession, CommandContext {
   currentText = ''
   readonly startedMicros: number
   stateMicros = 0
+  onWorker: ClientSession['onWorker']
+  onText: ClientSession['onText']
   closed = false
   nextIsolation: Isolation | undefined
   nextReadOnly: boolean | undefined
@@ -272,6 +282,8 @@ export class Session implements SqlSession, CommandContext {
   }
   defer(constraint: Deferrable, check: (x: Execution) => Writing): boolean {
     const deferred = this.deferred.defer(constraint, check)
+    // A pending check cannot move to another thread.
+    if (deferred) requireOrderingThread()
     // The commit would run the check with other privileges, unless it belongs to the same restricted operation.
     if (deferred && !this.commitsRestricted) requireUnrestricted(this, 'fire deferred trigger')
     return deferred
@@ -316,6 +328,7 @@ export class Session implements SqlSession, CommandContext {
       fenceOf: this.database.fenceOf,
       planning: this.settings.planning,
       cluster: this.database.cluster,
+      hosts: this.database.hosts,
     }
   }
 
@@ -465,6 +478,7 @@ export class Session implements SqlSession, CommandContext {
     return this.#statementTimeout === 0 ? undefined : this.timeout.start(this.repetition.leftOf(this.#statementTimeout))
   }
   cancel(error = new DbError('query_canceled', 'canceling statement due to user request')): void {
+    if (this.onWorker !== undefined) return this.onWorker.cancel()
     this.cancelled = error
     this.owner.waiting?.abort(error)
     this.owner.remote?.abort(error)
@@ -511,6 +525,7 @@ export class Session implements SqlSession, CommandContext {
   noteText(text: string): void {
     this.currentText = text
     this.stateMicros = this.clock.wallMicros()
+    this.onText?.(text, this.stateMicros)
   }
 
   // ---- transactions
@@ -575,7 +590,8 @@ export class Session implements SqlSession, CommandContext {
     return END
   }
   #wait(on: Pick<TransactionParticipant, 'blocker'>): Step {
-    if (this.monitored && this.#commitSince < 0) this.#commitSince = this.clock.monotonicMicros()
+    if (this.monitored && this.#commitSince < 0 && !this.tx?.isMirrored)
+      this.#commitSince = this.clock.monotonicMicros()
     this.blocker = on.blocker
     return WAIT
   }
@@ -608,7 +624,7 @@ export class Session implements SqlSession, CommandContext {
       if (committed) this.database.monitor.commitLatency.add(this.clock.monotonicMicros() - this.#commitSince)
       this.#commitSince = -1
     }
-    if (this.tx !== undefined && this.processId !== 0) {
+    if (this.tx !== undefined && this.processId !== 0 && !this.tx.isMirrored) {
       if (committed) this.#usage.commits++
       else this.#usage.rollbacks++
     }

@@ -3,7 +3,8 @@ import { assert, END, ROW, type Step, type Timestamp } from '../../base/index.ts
 import { WriteSetReader } from '../../encoding/index.ts'
 import type { ApplyTask, Found, Span } from '../engine.ts'
 import type { Arenas } from '../lsm/arenas.ts'
-import { lengthMask, Memtable } from '../lsm/memtable.ts'
+import { Memtable } from '../lsm/memtable.ts'
+import { lengthMask } from '../lsm/memtable-tree.ts'
 import { boundView, SearchKey } from '../lsm/order.ts'
 
 /** A memtable reserves the worst case for each entry of a slice. */

@@ -11,6 +11,7 @@
  */
 import type { ReadCounts } from '../engine.ts'
 import type { Run } from './run.ts'
+import type { SharedBlocks } from './shared-blocks.ts'
 
 interface CachedBlock {
   readonly run: Run
@@ -22,7 +23,9 @@ interface CachedBlock {
 const overheadBytes = 600
 
 export class BlockCache {
-  readonly #totalBytes: number
+  #totalBytes: number
+  /** With worker threads: the second level, which all of them use. */
+  shared: SharedBlocks | undefined
   bytes = 0
   /** The indexes and filters of open tables. */
   pinnedBytes = 0
@@ -41,6 +44,17 @@ export class BlockCache {
   /** The room for blocks. They keep a quarter of the total, however much is pinned. */
   get budgetBytes(): number {
     return Math.max(this.#totalBytes / 4, this.#totalBytes - this.pinnedBytes)
+  }
+
+  /** Keeps only `ownBytes` for this thread. */
+  share(blocks: SharedBlocks, ownBytes: number): void {
+    this.shared = blocks
+    this.#totalBytes = ownBytes
+  }
+
+  /** Offers a block that was read from a file to the other threads, unless each can keep all that it reads. */
+  offer(file: number, block: number, raw: Uint8Array): void {
+    if (this.shared !== undefined && 2 * this.bytes > this.budgetBytes) this.shared.put(file, block, raw)
   }
 
   add(run: Run, slots: (Run | undefined)[], slot: number): void {

@@ -35,6 +35,10 @@ export class KeyCounts {
     this.#last.count += delta
   }
 
+  storages(): Iterable<number> {
+    return this.#counters.keys()
+  }
+
   get full(): boolean {
     return this.#counters.size >= maxStorages
   }

@@ -31,6 +31,7 @@ import type {
   TableWriter,
   VersionWriter,
 } from '../engine.ts'
+import type { EngineView, SharedCache, ViewSubscription } from '../engine-view.ts'
 import { compareKeys } from '../key-order.ts'
 import type { ResealProgress } from '../resealable.ts'
 import { Retention } from '../retention.ts'
@@ -51,10 +52,12 @@ import { LsmFound, LsmReader } from './lsm-reader.ts'
 import { LsmVersionWriter } from './lsm-version-writer.ts'
 import { Memtable } from './memtable.ts'
 import { MemtableFeed } from './memtable-feed.ts'
-import { boundView, SearchKey } from './order.ts'
+import { boundView } from './order.ts'
 import { prefetchEntries } from './prefetch-entries.ts'
+import { SharedBlocks } from './shared-blocks.ts'
 import { SkipCounter } from './skip-counter.ts'
 import { SourcePool } from './source-pool.ts'
+import { estimateLiveKeys, estimateSpan, splitKeys } from './span-estimates.ts'
 import { TableFeed } from './table-feed.ts'
 import { TableIntegrity } from './table-integrity.ts'
 import { metaOf, type TableMeta } from './table-meta.ts'
@@ -63,6 +66,7 @@ import { type SetChange, TableSet } from './table-set.ts'
 import { TableStorage } from './table-storage.ts'
 import type { Version } from './version.ts'
 import { VersionCursor } from './version-cursor.ts'
+import { ViewPublisher } from './view-publisher.ts'
 
 /**
  * Opens or creates the store of a data directory. Errors: incompatible_format, data_corrupted (with file and offset),
@@ -103,6 +107,7 @@ export class LsmEngine implements Engine {
   readonly #flushing: PeriodicTask
   readonly #compacting: PeriodicTask
   readonly #applied: Map<number, number>
+  readonly #publishers = new Set<ViewPublisher>()
   readonly #built = new Map<number, TableMeta>()
   readonly #arenas: Arenas
   /** Where memtables are turned into tables. */
@@ -138,6 +143,7 @@ export class LsmEngine implements Engine {
     this.reads = cache.reads
     this.#retention = new Retention(set.collected)
     set.currentCollected = () => this.#retention.collected
+    set.onEdit = () => this.#publish()
     this.#applied = new Map(set.positions)
     this.#arenas = new Arenas(io.tasks, settings.memtableBytes, memtablesKept)
     this.#rooms = new Arenas(io.tasks, tableRoom(settings.memtableBytes), 1)
@@ -450,35 +456,33 @@ export class LsmEngine implements Engine {
   }
 
   estimate(span: Span): { bytes: number; entries: number } {
-    const start = new SearchKey()
-    start.set(span.start)
-    const end = span.end && boundView(span.end)
-    let bytes = 0
-    let entries = 0
-    for (const memtable of this.#memtables) {
-      const part = memtable.measure(start, end)
-      bytes += part.bytes
-      entries += part.entries
-    }
-    for (const tables of this.#set.version.levels) {
-      for (const table of tables) {
-        const part = table.estimate(span)
-        bytes += part.bytes
-        entries += part.entries
-      }
-    }
-    return { bytes, entries }
+    return estimateSpan(this.#memtables, this.#set.version, span)
   }
 
   liveKeys(span: Span): number {
-    const start = new SearchKey()
-    start.set(span.start)
-    const storage = start.view.getUint32(0)
-    let keys = 0
-    for (const memtable of this.#memtables)
-      keys += memtable.keyCounts.get(storage) ?? memtable.measure(start, span.end && boundView(span.end)).entries
-    for (const tables of this.#set.version.levels) for (const table of tables) keys += table.liveKeys(storage, span)
-    return keys
+    return estimateLiveKeys(this.#memtables, this.#set.version, span)
+  }
+
+  splitKeys(span: Span, parts: number): Uint8Array[] {
+    return splitKeys(this.#memtables, this.#set.version, span, parts)
+  }
+
+  shareCache(threads: number): SharedCache {
+    const { cacheBytes } = this.#settings
+    const shared = { blocks: SharedBlocks.allocate(cacheBytes / 2), ownBytes: cacheBytes / 2 / (threads + 1) }
+    this.#cache.share(new SharedBlocks(shared.blocks), shared.ownBytes)
+    return shared
+  }
+
+  publishViews(send: (view: EngineView) => void): ViewSubscription {
+    const publisher = new ViewPublisher(send, () => this.#publishers.delete(publisher))
+    this.#publishers.add(publisher)
+    publisher.publish(this.#memtables, this.#set.version)
+    return publisher
+  }
+
+  #publish(): void {
+    for (const publisher of this.#publishers) publisher.publish(this.#memtables, this.#set.version)
   }
 
   sstables(): SSTableInfo[] {
@@ -561,6 +565,7 @@ export class LsmEngine implements Engine {
     // A memtable that nothing was written to is just too small: there is nothing in it to flush.
     if (!this.#memtables[0].written) this.#memtables[0] = memtable
     else this.#memtables = [memtable, ...this.#memtables]
+    this.#publish()
     if (!this.#settings.holdFlush) this.#flushing.runNow()
   }
 

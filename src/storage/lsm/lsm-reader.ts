@@ -11,7 +11,7 @@ import type { Found, Slab, Span } from '../engine.ts'
 import { filterHas, hashKey } from './hash.ts'
 import { storageIdBytes } from './key-counts.ts'
 import type { LevelTable } from './level-table.ts'
-import { lengthMask, type Memtable } from './memtable.ts'
+import { lengthMask, type MemtableTree } from './memtable-tree.ts'
 import { type BoundView, compareAt, firstEndingAfter, SearchKey } from './order.ts'
 import { deletionBit, type Run } from './run.ts'
 import type { TableFile } from './table-file.ts'
@@ -69,7 +69,7 @@ export class LsmReader {
   #hash = 0
   #hashed = false
 
-  get(memtables: readonly Memtable[], version: Version, key: Uint8Array, at: Timestamp, found: LsmFound): Step {
+  get(memtables: readonly MemtableTree[], version: Version, key: Uint8Array, at: Timestamp, found: LsmFound): Step {
     const wanted = this.#key
     wanted.set(key)
     this.#hashed = false
@@ -94,7 +94,7 @@ export class LsmReader {
   }
 
   changed(
-    memtables: readonly Memtable[],
+    memtables: readonly MemtableTree[],
     version: Version,
     span: Span,
     after: Timestamp,
@@ -126,7 +126,7 @@ export class LsmReader {
     return END
   }
 
-  #inMemtable(memtable: Memtable, header: number, found: LsmFound): Step {
+  #inMemtable(memtable: MemtableTree, header: number, found: LsmFound): Step {
     const { words } = memtable
     const at32 = header >>> 2
     found.timestamp = memtable.doubles[header >>> 3]

@@ -2,11 +2,11 @@
  * Reads a memtable in order. Entries of one leaf at a time are copied into a run, which later inserts do not change.
  * A seek copies only a few, because most scans are short and each entry costs a cache miss.
  *
- * Not here: point reads (memtable.ts).
+ * Not here: point reads (memtable-tree.ts).
  */
 import { assert, END, ROW, type Step } from '../../base/index.ts'
 import type { Feed } from './feed.ts'
-import { fanout, lengthMask, type Memtable, slotsAt, wordsAt } from './memtable.ts'
+import { fanout, lengthMask, type MemtableTree, slotsAt, wordsAt } from './memtable-tree.ts'
 import { smallArray } from './order.ts'
 import { deletionBit, noRun, Run, sameKeyBit } from './run.ts'
 
@@ -18,7 +18,7 @@ export class MemtableFeed implements Feed {
   low = 0
   high = 0
   readonly inside = false
-  #attached: Memtable | undefined
+  #attached: MemtableTree | undefined
   #leaf = 0
   /** The slots of the leaf that the run has. */
   #first = 0
@@ -29,7 +29,7 @@ export class MemtableFeed implements Feed {
   readonly #limit: number
 
   /** @param limit what was inserted when so many bytes of the arena were in use, or later, is dated to infinity. */
-  constructor(memtable: Memtable, limit: number = Number.POSITIVE_INFINITY) {
+  constructor(memtable: MemtableTree, limit: number = Number.POSITIVE_INFINITY) {
     this.#attached = memtable
     this.#limit = limit
     this.run = new Run(
@@ -44,12 +44,12 @@ export class MemtableFeed implements Feed {
     this.run.words = smallArray(Uint32Array, fanout)
   }
 
-  get #memtable(): Memtable {
+  protected get memtable(): MemtableTree {
     return this.#attached!
   }
 
   /** Makes a recycled feed like a new one. */
-  attach(memtable: Memtable): void {
+  attach(memtable: MemtableTree): void {
     this.#attached = memtable
     this.run.bytes = memtable.bytes
     this.run.view = memtable.view
@@ -62,13 +62,13 @@ export class MemtableFeed implements Feed {
   }
 
   seek(key: DataView, keyStart: number, keyLength: number, at: number): Step {
-    const memtable = this.#memtable
+    const { memtable } = this
     const leaf = memtable.seek(key, keyStart, keyLength, at)
     return this.#from(leaf, memtable.slot, firstEntries)
   }
 
   seekBefore(key: DataView | undefined, keyStart: number, keyLength: number): Step {
-    const memtable = this.#memtable
+    const { memtable } = this
     if (key === undefined) {
       const leaf = memtable.lastLeaf()
       return this.#before(leaf, memtable.words[leaf])
@@ -77,8 +77,18 @@ export class MemtableFeed implements Feed {
     return this.#before(leaf, memtable.slot, firstEntries)
   }
 
+  /** Makes the next move start from a version, after a read that a writer on another thread has torn. */
+  protected returnTo(keyStart: number, keyLength: number, timestamp: number): void {
+    const { run } = this
+    run.count = 1
+    run.start[0] = keyStart
+    run.info[0] = keyLength
+    this.#firstTimestamp = this.#lastTimestamp = timestamp
+    this.#changes = -1
+  }
+
   next(): Step {
-    const memtable = this.#memtable
+    const { memtable } = this
     if (memtable.changes === this.#changes) return this.#from(this.#leaf, this.#end)
     // The tree has changed: find the last entry that was handed out, and go on behind it.
     const { run } = this
@@ -90,11 +100,11 @@ export class MemtableFeed implements Feed {
   nextKey(): Step {
     const { run } = this
     const last = run.count - 1
-    return this.seek(this.#memtable.view, run.start[last], run.keyLength(last), -1)
+    return this.seek(this.memtable.view, run.start[last], run.keyLength(last), -1)
   }
 
   previous(): Step {
-    const memtable = this.#memtable
+    const { memtable } = this
     if (memtable.changes === this.#changes) return this.#before(this.#leaf, this.#first)
     const { run } = this
     const leaf = memtable.seek(memtable.view, run.start[0], run.keyLength(0), this.#firstTimestamp)
@@ -102,7 +112,7 @@ export class MemtableFeed implements Feed {
   }
 
   previousVersion(at: number): Step {
-    const memtable = this.#memtable
+    const { memtable } = this
     const { words } = memtable
     const { run } = this
     const leaf = memtable.seek(memtable.view, run.start[0], run.keyLength(0), at)
@@ -120,7 +130,7 @@ export class MemtableFeed implements Feed {
 
   /** Takes the leaf from a slot on; at its end the leaf behind it. */
   #from(leaf: number, slot: number, most = fanout): Step {
-    const { words } = this.#memtable
+    const { words } = this.memtable
     if (leaf !== 0 && slot >= words[leaf]) {
       leaf = words[leaf + 2]
       slot = 0
@@ -132,7 +142,7 @@ export class MemtableFeed implements Feed {
 
   /** Takes the leaf up to a slot; at its beginning the leaf before it. */
   #before(leaf: number, slot: number, most = fanout): Step {
-    const { words } = this.#memtable
+    const { words } = this.memtable
     if (slot === 0) {
       leaf = words[leaf + 3]
       if (leaf === 0) return END
@@ -143,7 +153,7 @@ export class MemtableFeed implements Feed {
   }
 
   #copy(leaf: number, first: number, end: number): void {
-    const { words, doubles, changes } = this.#memtable
+    const { words, doubles, changes } = this.memtable
     const { run } = this
     const count = end - first
     for (let i = 0; i < count; i++) {

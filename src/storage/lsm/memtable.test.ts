@@ -2,7 +2,8 @@ import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
 import { WriteSetBuilder, WriteSetReader } from '../../encoding/index.ts'
 import { SimRandom } from '../../testing/index.ts'
-import { fanout, lengthMask, Memtable, slotsAt } from './memtable.ts'
+import { Memtable } from './memtable.ts'
+import { fanout, lengthMask, slotsAt } from './memtable-tree.ts'
 import { SearchKey } from './order.ts'
 
 function contents(memtable: Memtable): string[] {

@@ -11,7 +11,7 @@
 import { assert, END, ROW, type Step, WAIT } from '../../base/index.ts'
 import type { EngineCursor, EntryBatch } from '../engine.ts'
 import { batchCapacity, returnBatch, type SlabBatch, takeBatch } from '../entry-batch.ts'
-import type { Memtable } from './memtable.ts'
+import type { MemtableTree } from './memtable-tree.ts'
 import { type BoundView, borrowKey, commonPrefix, compareBounds, returnKey, type SearchKey } from './order.ts'
 import type { SkipCounter } from './skip-counter.ts'
 import type { Source } from './source.ts'
@@ -22,7 +22,7 @@ const noBytes = new Uint8Array(0)
 export class MergeCursor implements EngineCursor {
   #batch: SlabBatch | undefined = takeBatch()
   readonly #version: Pick<Version, 'retain' | 'release'>
-  readonly #memtables: readonly Memtable[]
+  readonly #memtables: readonly MemtableTree[]
   readonly #reverse: boolean
   readonly #all: Source[]
   readonly #skips: SkipCounter
@@ -49,7 +49,7 @@ export class MergeCursor implements EngineCursor {
 
   constructor(
     version: Pick<Version, 'retain' | 'release'>,
-    memtables: readonly Memtable[],
+    memtables: readonly MemtableTree[],
     sources: Source[],
     reverse: boolean,
     start: SearchKey,

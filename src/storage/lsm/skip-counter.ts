@@ -5,11 +5,13 @@ import type { DeadSpans } from './dead-spans.ts'
 import type { BoundView } from './order.ts'
 import { keyLengthMask, type Run } from './run.ts'
 
+export type DeadSpanIndex = Pick<DeadSpans, 'minVersions' | 'generation' | 'boundAfter' | 'discover'>
+
 export class SkipCounter {
   /** Versions that the scan visited and did not return. */
   skipped = 0
   #pauseAt = Number.MAX_SAFE_INTEGER
-  readonly #dead: DeadSpans | undefined
+  readonly #dead: DeadSpanIndex | undefined
   readonly #totals: ReadCounts | undefined
   /** The part of `skipped` that is in the totals. */
   #reported = 0
@@ -24,7 +26,7 @@ export class SkipCounter {
   #target: BoundView | undefined
 
   /** @param dead absent for a scan that must visit every key */
-  constructor(at: Timestamp, totals?: ReadCounts, dead?: DeadSpans) {
+  constructor(at: Timestamp, totals?: ReadCounts, dead?: DeadSpanIndex) {
     this.#totals = totals
     this.#at = at
     this.#dead = dead
@@ -73,7 +75,7 @@ export class SkipCounter {
     return target
   }
 
-  #restart(dead: DeadSpans): void {
+  #restart(dead: DeadSpanIndex): void {
     this.#target = undefined
     this.#discoveryInterval = dead.minVersions
     this.#discoverAt = this.skipped + dead.minVersions

@@ -6,8 +6,8 @@ import type { Timestamp } from '../../base/index.ts'
 import type { CursorOptions, Span } from '../engine.ts'
 import type { Feed } from './feed.ts'
 import { reaches } from './level-table.ts'
-import type { Memtable } from './memtable.ts'
 import { MemtableFeed } from './memtable-feed.ts'
+import type { MemtableTree } from './memtable-tree.ts'
 import { MergeCursor } from './merge-cursor.ts'
 import { borrowKey } from './order.ts'
 import type { SkipCounter } from './skip-counter.ts'
@@ -22,9 +22,14 @@ const maxIdle = 64
 export class SourcePool {
   readonly #ofTables: Source[] = []
   readonly #ofMemtables: Source[] = []
+  readonly #MemtableFeed: typeof MemtableFeed
+
+  constructor(memtableFeed = MemtableFeed) {
+    this.#MemtableFeed = memtableFeed
+  }
 
   cursor(
-    all: readonly Memtable[],
+    all: readonly MemtableTree[],
     version: Version,
     span: Span,
     at: Timestamp,
@@ -38,13 +43,13 @@ export class SourcePool {
     const until = reverse ? undefined : end
     const storage = storageOfSpan(start, end)
     const sources: Source[] = []
-    const memtables: Memtable[] = []
+    const memtables: MemtableTree[] = []
     for (let i = 0; i < all.length; i++) {
       const memtable = all[i]
       if (memtable.oldest > at || !memtable.mayHold(storage) || !memtable.overlaps(start, end)) continue
       memtable.retain()
       memtables.push(memtable)
-      const source = this.#ofMemtables.pop() ?? idleSource(new MemtableFeed(memtable), skips)
+      const source = this.#ofMemtables.pop() ?? idleSource(new this.#MemtableFeed(memtable), skips)
       ;(source.feed as MemtableFeed).attach(memtable)
       sources.push(source.restart(sources.length, at, deletions, until, skips))
     }

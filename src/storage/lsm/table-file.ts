@@ -11,6 +11,7 @@ import { assert, checkVersion, DbError, formats, storageIds } from '../../base/i
 import { getSafe } from '../../encoding/index.ts'
 import type { File, Io } from '../../io/index.ts'
 import { ColdFile } from '../cold/cold-file.ts'
+import type { SharedTable } from '../engine-view.ts'
 import { blockForScan, openBlock } from './block.ts'
 import type { BlockCache } from './block-cache.ts'
 import { type BlockSection, blockSections } from './block-sections.ts'
@@ -76,6 +77,7 @@ export class TableFile {
   readonly #cache: BlockCache
   #pinnedBytes: number
   readonly #loading = new Map<number, Promise<Run>>()
+  #shared: SharedTable | undefined
 
   constructor(io: Io, number: number, file: File, cache: BlockCache, bytes: number, parts: TableParts) {
     this.#io = io
@@ -88,12 +90,31 @@ export class TableFile {
     this.lastKey = parts.lastKey
     this.keyCounts = parts.keyCounts
     this.slots = new Array(parts.index.count).fill(undefined)
-    this.#pinnedBytes = parts.filter.length + parts.index.bytes.length + 16 * parts.index.count
+    const isShared = parts.filter.buffer instanceof SharedArrayBuffer
+    this.#pinnedBytes = (isShared ? 0 : parts.filter.length + parts.index.bytes.length) + 16 * parts.index.count
     cache.pinnedBytes += this.#pinnedBytes
   }
 
   get path(): string {
     return this.#file.path
+  }
+
+  /** Returns what another thread needs to read the table. All of them use one copy of the index and the filter. */
+  share(): SharedTable {
+    if (this.#shared === undefined) {
+      const { number, bytes, path, lastKey, index, filter } = this
+      const filterAt = 8 + index.bytes.length
+      const buffer = new SharedArrayBuffer(filterAt + filter.length)
+      const memory = new Uint8Array(buffer)
+      memory.set(index.bytes, 8)
+      memory.set(filter, filterAt)
+      const descriptor = new Int32Array(buffer, 0, 1).fill(this.#file.descriptor ?? -1)
+      const parts = { index: memory.subarray(8, filterAt), filter: memory.subarray(filterAt), lastKey }
+      this.#shared = { number, bytes, path, descriptor, ...parts, keyCounts: this.keyCounts?.encode() }
+      this.#pinnedBytes += memory.length
+      this.#cache.pinnedBytes += memory.length
+    }
+    return this.#shared
   }
 
   get stored(): File {
@@ -121,7 +142,7 @@ export class TableFile {
   async image(): Promise<Buffer> {
     const bytes = allocate(this.bytes)
     for (let at = 0; at < bytes.length; at += imageChunk)
-      await this.#readAt(bytes.subarray(at, at + imageChunk), Math.min(imageChunk, bytes.length - at), at)
+      await this.readAt(bytes.subarray(at, at + imageChunk), Math.min(imageChunk, bytes.length - at), at)
     return bytes
   }
 
@@ -129,6 +150,7 @@ export class TableFile {
   async switchTo(file: File): Promise<void> {
     const [old, reads] = [this.#file, this.#reads]
     this.#file = file
+    if (this.#shared !== undefined) Atomics.store(this.#shared.descriptor, 0, file.descriptor ?? -1)
     this.#reads = new Set()
     await Promise.allSettled(reads)
     await old.close()
@@ -137,7 +159,7 @@ export class TableFile {
     await this.#io.disk.syncDirectory(old.path.slice(0, old.path.lastIndexOf('/')))
   }
 
-  async #readAt(into: Buffer, length: number, position: number): Promise<void> {
+  async readAt(into: Buffer, length: number, position: number): Promise<void> {
     const reads = this.#reads
     const reading = this.#file.read(into, 0, length, position)
     reads.add(reading)
@@ -211,8 +233,10 @@ export class TableFile {
   block(index: number): Run | undefined {
     const run = this.slots[index]
     if (run === undefined) {
-      this.#cache.misses++
-      return undefined
+      const raw = this.#cache.shared?.get(this.number, index)
+      if (raw === undefined) this.#cache.misses++
+      else this.#cache.hits++
+      return raw && this.#keep(index, raw)
     }
     this.#cache.hits++
     if (!run.used) run.used = true
@@ -351,7 +375,7 @@ export class TableFile {
     const from = offset[first]
     const length = offset[end - 1] + stored[end - 1] - from
     const bytes = room(length)
-    await this.#readAt(bytes, length, from)
+    await this.readAt(bytes, length, from)
     return bytes
   }
 
@@ -359,7 +383,7 @@ export class TableFile {
   release(): void {
     this.references--
     if (this.references > 0 || !this.dropped) return
-    void this.#remove()
+    void this.remove()
   }
 
   async close(): Promise<void> {
@@ -370,7 +394,7 @@ export class TableFile {
     await this.#file.close()
   }
 
-  async #remove(): Promise<void> {
+  protected async remove(): Promise<void> {
     try {
       await this.close()
       await this.#io.disk.remove(this.path)
@@ -395,8 +419,13 @@ export class TableFile {
     return this.#open(wanted, this.#decode(wanted, own))
   }
 
-  /** Each block has memory of its own, so that they can leave one by one. */
   #open(index: number, raw: Uint8Array): Run {
+    this.#cache.offer(this.number, index, raw)
+    return this.#keep(index, raw)
+  }
+
+  /** Each block has memory of its own, so that they can leave one by one. */
+  #keep(index: number, raw: Uint8Array): Run {
     const run = openOutline(raw)
     if (this.slots[index] === undefined) this.#cache.add(run, this.slots, index)
     return run
@@ -482,16 +511,22 @@ async function readParts(file: File, number: number, size: number): Promise<Tabl
   const propertiesView = new DataView(properties.buffer, properties.byteOffset, properties.byteLength)
   const lastKey = Uint8Array.prototype.slice.call(properties, 60, 60 + propertiesView.getUint32(56, true))
   const keyCounts = view.getUint32(8, true) < 4 ? undefined : KeyCounts.decode(propertiesView, 60 + lastKey.length)
-  return { keyCounts, index: openIndex(section(indexAt)), filter: Uint8Array.from(section(filterAt)), lastKey }
+  return {
+    keyCounts,
+    index: openIndex(Uint8Array.from(section(indexAt))),
+    filter: Uint8Array.from(section(filterAt)),
+    lastKey,
+  }
 }
 
-function openIndex(raw: Uint8Array): TableIndex {
-  const bytes = Uint8Array.from(raw) // its own buffer: columns must be aligned
-  const view = new DataView(bytes.buffer)
+/** @param bytes aligned to 8 */
+export function openIndex(bytes: Uint8Array): TableIndex {
+  const { buffer, byteOffset } = bytes
+  const view = new DataView(buffer, byteOffset, bytes.length)
   const count = view.getUint32(0, true)
   assert(count > 0, 'a table has a block')
-  const words = 8 + 24 * count
-  const keyStart = new Uint32Array(bytes.buffer, words + 8 * count, count + 1)
+  const words = byteOffset + 8 + 24 * count
+  const keyStart = new Uint32Array(buffer, words + 8 * count, count + 1)
   const lengthOf = (block: number) => keyStart[block + 1] - keyStart[block]
   const last = count - 1
   const prefix = commonPrefix(view, keyStart[0], lengthOf(0), view, keyStart[last], lengthOf(last))
@@ -501,11 +536,11 @@ function openIndex(raw: Uint8Array): TableIndex {
     count,
     bytes,
     view,
-    first: new Float64Array(bytes.buffer, 8, count),
-    newest: new Float64Array(bytes.buffer, 8 + 8 * count, count),
-    offset: new Float64Array(bytes.buffer, 8 + 16 * count, count),
-    stored: new Uint32Array(bytes.buffer, words, count),
-    entries: new Uint32Array(bytes.buffer, words + 4 * count, count),
+    first: new Float64Array(buffer, byteOffset + 8, count),
+    newest: new Float64Array(buffer, byteOffset + 8 + 8 * count, count),
+    offset: new Float64Array(buffer, byteOffset + 8 + 16 * count, count),
+    stored: new Uint32Array(buffer, words, count),
+    entries: new Uint32Array(buffer, words + 4 * count, count),
     keyStart,
     prefix,
     words: keyWords,

@@ -62,6 +62,8 @@ export class TableSet {
   collected: Timestamp = 0
   /** Asked before each edit: what the threshold is by then. */
   currentCollected: () => Timestamp = () => this.collected
+  /** Runs in the step that makes an edit visible. */
+  onEdit: () => void = () => {}
   readonly #mutex = new Mutex()
   /** Streams that were forgotten; their numbers are not used again. */
   readonly #forgotten = new Set<number>()
@@ -217,6 +219,7 @@ export class TableSet {
       }
       this.#install(removed, added)
       installed?.()
+      this.onEdit()
       if (this.#manifest!.overgrown) await this.#renew()
     }
     return this.#mutex.run(run)

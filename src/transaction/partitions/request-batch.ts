@@ -92,10 +92,6 @@ export class RequestBatch implements BatchedAccess {
     this.#transaction.readAt(at)
   }
 
-  waitFor(event: Promise<void>): void {
-    this.#transaction.waitUntil(this.#transaction.owner.interruptible(event, false).catch(() => {}))
-  }
-
   wantRead(key: Uint8Array): boolean {
     const transaction = this.#transaction
     const { current, overlay, statement } = transaction

@@ -22,6 +22,7 @@ import type { SharedPort } from './pg-server.ts'
 import { applicationProtocol, localAddress } from './protocol.ts'
 import type { Rounds } from './rounds.ts'
 import * as messages from './server-messages.ts'
+import type { SessionCarrier } from './session-carrier.ts'
 import { readFirstMessage, type StartupMessage } from './startup.ts'
 
 /** What a connection needs to know of its server. */
@@ -58,6 +59,7 @@ const clientHello = 0x16
 export class Connection {
   readonly #context: ConnectionContext
   readonly #address: string
+  readonly #carrier: SessionCarrier | undefined
   #socket: Socket
   #outbox: Outbox
   #frames = new FrameReader()
@@ -80,7 +82,9 @@ export class Connection {
   #paused = false
   #timer: { cancel(): void } | undefined
 
-  constructor(context: ConnectionContext, socket: Socket) {
+  /** @param carrier set if a worker thread owns the socket */
+  constructor(context: ConnectionContext, socket: Socket, carrier?: SessionCarrier) {
+    this.#carrier = carrier
     this.#context = context
     this.#socket = socket
     this.#address = socket.remoteAddress
@@ -99,7 +103,7 @@ export class Connection {
   /** Ends the connection as soon as what runs on it is through. */
   stop(): void {
     this.answer()
-    if (this.#phase === 'closed') return
+    if (this.#phase === 'closed' || this.#carrier?.recall(() => this.stop())) return
     if (this.#conversation === undefined) {
       this.#fatal(new DbError('admin_shutdown', 'terminating connection due to administrator command'))
       return
@@ -187,6 +191,7 @@ export class Connection {
         }
       }
       if (this.#conversation === undefined) this.#outbox.flush()
+      else if (this.#carrier !== undefined) this.#flushToCarrier(this.#carrier, this.#conversation)
       else if (this.#conversation.takeFlushDue()) this.#context.rounds.flush(this.#outbox)
     } catch (error) {
       this.#fatal(asDbError(error))
@@ -194,6 +199,13 @@ export class Connection {
       this.#handling = false
     }
     return END
+  }
+
+  #flushToCarrier(carrier: SessionCarrier, conversation: Conversation): void {
+    if (conversation.takeFlushDue()) this.#outbox.flush()
+    const session = this.#session
+    if (conversation.isReady && this.#frames.isEmpty && session?.status === 'I' && this.#phase === 'session')
+      carrier.lend(session, this.#context.messageBytes)
   }
 
   /** Sees to it that what is under way comes to its end, then deals with the input that came meanwhile. */
@@ -300,7 +312,8 @@ export class Connection {
     this.#phase = 'upgrading'
     const tls = this.#context.tls!
     this.#certificate = tls.certificate
-    this.#context.io.network.secure!(plain, tls, begun).then(
+    const securing = this.#carrier?.secure(tls, begun) ?? this.#context.io.network.secure!(plain, tls, begun)
+    securing.then(
       (socket: SecureSocket) => {
         if (this.#phase !== 'upgrading') {
           socket.destroy()

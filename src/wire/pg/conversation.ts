@@ -111,6 +111,10 @@ export class Conversation implements RowSink, SessionEvents {
   statements = 0
   /** Called when something is to be sent while no message is being handled. */
   onIdleOutput: () => void = () => {}
+  /** Sees each error first. It returns the error to report, or undefined to drop the request without a response. */
+  divert: ((thrown: unknown) => unknown) | undefined
+  /** True from ReadyForQuery to the next message. */
+  isReady = true
 
   constructor(session: SqlSession, outbox: Outbox, log: Log) {
     this.#session = session
@@ -138,6 +142,11 @@ export class Conversation implements RowSink, SessionEvents {
     return this.#doing === idle
   }
 
+  /** True while a Sync ends the implicit transaction. */
+  get isCommitting(): boolean {
+    return this.#doing === sync
+  }
+
   /** Whether output waits that must not be held back. Asking resets it. */
   takeFlushDue(): boolean {
     const due = this.#flushDue
@@ -163,6 +172,7 @@ export class Conversation implements RowSink, SessionEvents {
 
   /** Deals with the frame's message. END: done. WAIT, YIELD: `resume` until END. */
   handle(frame: FrameReader): Step {
+    this.isReady = false
     try {
       if (frame.oversized !== undefined) return this.#rejectOversized(frame.type, frame.oversized)
       if (this.#doing === streaming) return this.#duringStream(frame)
@@ -487,18 +497,23 @@ export class Conversation implements RowSink, SessionEvents {
   #finishSync(): Step {
     const step = this.#session.sync()
     if (step !== END) return step
-    this.#doing = idle
-    this.#outbox.release()
-    this.#text = ''
-    this.#binding = undefined
-    this.#executed = 0
-    this.#syncDue = false
+    this.#endRequest()
     const status = this.#session.status
     if (status === 'I') this.#formats.clear()
     messages.writeReady(this.#outbox.writer, status)
     this.#flushDue = true
     if (this.#stopping) this.#refuse()
     return END
+  }
+
+  #endRequest(): void {
+    this.#doing = idle
+    this.#outbox.release()
+    this.#text = ''
+    this.#binding = undefined
+    this.#executed = 0
+    this.#syncDue = false
+    this.isReady = true
   }
 
   /** Announces a COPY. True when the client speaks next. */
@@ -597,10 +612,16 @@ export class Conversation implements RowSink, SessionEvents {
   }
 
   /** An error reached the conversation: tell it, abort, and go to where the protocol continues. */
-  #failed(thrown: unknown): Step {
+  #failed(caught: unknown): Step {
     this.#portal?.close()
     this.#portal = undefined
     this.#script = undefined
+    const thrown = this.divert === undefined ? caught : this.divert(caught)
+    if (thrown === undefined && this.divert !== undefined) {
+      this.#rowStart = -1
+      this.#endRequest()
+      return END
+    }
     if (this.#outbox.holding && this.#session.repeat(thrown)) {
       this.#outbox.takeBack()
       this.#rowStart = -1

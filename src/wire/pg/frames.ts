@@ -69,6 +69,11 @@ export class FrameReader {
     return this.#input.length - this.#at + this.#filled + this.#queuedBytes
   }
 
+  /** Whether the input ends between two messages. */
+  get isEmpty(): boolean {
+    return this.unread === 0 && this.#discarding === 0
+  }
+
   /** Moves to the next whole message; false when more input is needed. Raises protocol_violation for a bad length. */
   next(): boolean {
     while (!this.#nextInInput()) {

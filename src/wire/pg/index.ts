@@ -1,6 +1,8 @@
 export { BodyReader } from './body.ts'
 export * from './client-messages.ts'
+export { Conversation } from './conversation.ts'
 export { FrameReader } from './frames.ts'
+export { Outbox } from './outbox.ts'
 export {
   isLoopback,
   listenForClients,
@@ -11,3 +13,5 @@ export {
   socketPath,
 } from './pg-server.ts'
 export * from './protocol.ts'
+export { Rounds } from './rounds.ts'
+export type * from './session-carrier.ts'

@@ -24,7 +24,7 @@ const copiedBytes = 8 * 1024
 
 export class Outbox {
   readonly writer = new ByteWriter(startBytes)
-  readonly #socket: Socket
+  readonly #socket: Pick<Socket, 'write'>
   #blocked = false
   /** Where what is held begins, else -1. */
   #held = -1
@@ -35,7 +35,7 @@ export class Outbox {
   /** Those that went there since the peer began to read too slowly. */
   unreadBytes = 0
 
-  constructor(socket: Socket) {
+  constructor(socket: Pick<Socket, 'write' | 'onDrain'>) {
     this.#socket = socket
     socket.onDrain(() => this.#unblock())
   }

@@ -15,6 +15,7 @@ import type { SqlDatabase } from '../../sql/session-api.ts'
 import { Connection, type ConnectionContext } from './connection.ts'
 import { applicationProtocol, defaultMessageBytes, localAddress } from './protocol.ts'
 import { Rounds } from './rounds.ts'
+import type { ConnectionWorkers } from './session-carrier.ts'
 
 /** A port on which another process accepts connections for several servers. */
 export interface SharedPort {
@@ -34,6 +35,8 @@ export interface PgServerOptions {
   readonly socket?: string
   /** Replaces `host`, `port` and `socket`. */
   readonly sharedPort?: SharedPort
+  /** Set if the node has worker threads. Returns them once they run. */
+  readonly workers?: (() => ConnectionWorkers | undefined) | undefined
   /** Clients at once; one more gets too_many_connections. Default 500. */
   readonly maxConnections?: number
   /** From accept to the end of authentication. Default 60,000. */
@@ -62,10 +65,10 @@ export function socketPath(directory: string, port: number): string {
 /** Listens on the TCP port, and then on the Unix domain socket if there is one. */
 export async function listenForClients(
   network: Network,
-  { host, port, socket }: Pick<PgServerOptions, 'host' | 'port' | 'socket'>,
+  { host, port, socket, workers }: Pick<PgServerOptions, 'host' | 'port' | 'socket' | 'workers'>,
   accept: (socket: Socket) => void,
 ): Promise<Listener[]> {
-  const listeners = [await network.listen(host, port, accept)]
+  const listeners = [await network.listen(host, port, accept, { paused: workers !== undefined })]
   try {
     if (socket !== undefined) listeners.push(await network.listen(socketPath(socket, listeners[0].port), 0, accept))
   } catch (error) {
@@ -141,7 +144,9 @@ export class PgServer {
       // Who is refused and stays must not use up the descriptors that storage needs.
       server.#cutOff(pendingConnections)
       server.#accepted++
-      server.#connections.add(new Connection(context, socket))
+      const carried = options.workers?.()?.adopt(socket)
+      server.#connections.add(new Connection(context, carried ?? socket, carried))
+      if (options.workers !== undefined && carried === undefined) socket.resume()
     }
     const { sharedPort, io } = options
     const listeners = sharedPort ? [sharedPort.listen(accept)] : await listenForClients(io.network, options, accept)
@@ -164,7 +169,7 @@ export class PgServer {
   }
 
   stats(): PgServerStats {
-    let statements = this.#finishedStatements
+    let statements = this.#finishedStatements + (this.#options.workers?.()?.requests ?? 0)
     for (const connection of this.#connections) statements += connection.statements
     return { connections: this.#connections.size, connectionsAccepted: this.#accepted, statements }
   }

@@ -11,17 +11,20 @@
  * Not here: output that is too long to wait (outbox.ts), statements that wait (connection.ts).
  */
 import type { Tasks } from '../../io/index.ts'
-import type { Outbox } from './outbox.ts'
 
 interface Asking {
   /** Deals with the input that has come; never throws. */
   answer(): void
 }
 
+interface Output {
+  flush(): unknown
+}
+
 export class Rounds {
   readonly #tasks: Tasks
   #asking: Asking[] = []
-  #leaving: Outbox[] = []
+  #leaving: Output[] = []
   #due = false
 
   constructor(tasks: Tasks) {
@@ -35,7 +38,7 @@ export class Rounds {
   }
 
   /** To be flushed before the loop waits for input. */
-  flush(outbox: Outbox): void {
+  flush(outbox: Output): void {
     this.#leaving.push(outbox)
     this.#schedule()
   }

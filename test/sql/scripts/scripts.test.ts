@@ -11,8 +11,8 @@
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { test } from 'node:test'
-import { startTestServer } from '../../clients/server.ts'
+import { after, test } from 'node:test'
+import { startTestServer, useDatabase } from '../../clients/server.ts'
 import { isRecording } from '../oracle.ts'
 import { answersTo, scripts } from './run-script.ts'
 
@@ -25,9 +25,14 @@ async function check(name: string, url: string): Promise<void> {
   else assert.deepEqual(`${answers.join('\n\n')}\n`.split('\n'), readFileSync(file, 'utf8').split('\n'))
 }
 
+// Threads take a second to start.
+const shared = process.env.THREADS === undefined ? undefined : await startTestServer('scripts')
+after(() => shared?.close())
+
 for (const name of scripts) {
   test(name, async (t) => {
-    const server = await startTestServer(`script_${name.slice(0, -'.sql'.length).replaceAll('-', '_')}`)
+    const suite = `script_${name.slice(0, -'.sql'.length).replaceAll('-', '_')}`
+    const server = await (shared === undefined ? startTestServer(suite) : useDatabase(shared.url, suite))
     t.after(() => server.close())
     await check(name, server.url)
   })

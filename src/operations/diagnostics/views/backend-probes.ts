@@ -1,7 +1,7 @@
 /** The probes that describe a node's sessions and locks. */
 import { hideSecrets, redactStatement } from '../../../monitoring/statement-masking.ts'
 import { type ProgressReport, progressOf } from '../../../sql/execute/progress.ts'
-import type { TransactionControl, Waiting } from '../../../sql/session/contexts.ts'
+import { activityOf } from '../../../sql/session/activity.ts'
 import type { Database } from '../../../sql/session/database/database.ts'
 import type { ConnectOptions } from '../../../sql/session-api.ts'
 import type { LockOwner } from '../../../transaction/index.ts'
@@ -61,18 +61,10 @@ const modes: Record<string, readonly string[]> = {
 }
 const maxTextLength = 16_384
 
-function stateOf(session: TransactionControl & Waiting, waitsForLock: boolean): string {
-  const { tx, block, running, owner } = session
-  if (waitsForLock || (tx !== undefined && (running !== undefined || owner.remote !== undefined || block === 'none')))
-    return 'active'
-  if (session.failed) return 'idle in transaction (aborted)'
-  return block === 'explicit' ? 'idle in transaction' : 'idle'
-}
-
 function backendsOf(database: Database): Backend[] {
   return Array.from(database.sessions.values(), (session) => {
-    const { owner, tx, options, currentText } = session
-    const waitsForLock = owner.waiting !== undefined || owner.remote?.forLock === true
+    const { tx, options } = session
+    const { state, waitsForLock, transactionMicros, text: currentText, micros } = activityOf(session)
     const [query, text] = [redactStatement(currentText), hideSecrets(currentText).slice(0, maxTextLength)]
     return {
       pid: session.processId,
@@ -82,11 +74,11 @@ function backendsOf(database: Database): Backend[] {
       client: options.client,
       tls: options.tls,
       isWalsender: options.replication,
-      state: stateOf(session, waitsForLock),
+      state,
       waitsForLock,
       startedMicros: session.startedMicros,
-      transactionMicros: tx?.startMicros,
-      queryMicros: session.stateMicros,
+      transactionMicros,
+      queryMicros: micros,
       query,
       text: text === query ? undefined : text,
       transaction: tx && database.cluster && `${database.cluster.nodeId}:${tx.id}`,

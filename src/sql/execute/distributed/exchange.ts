@@ -7,7 +7,7 @@
 import { DbError, formats } from '../../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../../encoding/index.ts'
 import type { Tasks } from '../../../io/index.ts'
-import type { SqlCluster } from '../../ports/cluster.ts'
+import type { FragmentHosts } from '../../ports/cluster.ts'
 import type { Fragment, FragmentSummary, StreamAddress } from './fragment.ts'
 
 /** A pull returns after this long even without rows, so that a silent node is known to be lost. */
@@ -30,23 +30,23 @@ export interface Pulled {
 export type ExchangeHandler = (request: ExchangeRequest) => Promise<Pulled | undefined>
 
 export class Exchange {
-  readonly cluster: SqlCluster
+  readonly hosts: FragmentHosts
   readonly tasks: Tasks
   #handler: ExchangeHandler | undefined
 
-  constructor(cluster: SqlCluster, tasks: Tasks) {
-    this.cluster = cluster
+  constructor(hosts: FragmentHosts, tasks: Tasks) {
+    this.hosts = hosts
     this.tasks = tasks
   }
 
   serve(handler: ExchangeHandler): void {
     this.#handler = handler
-    this.cluster.onExchange((body) => this.#respond(body))
+    this.hosts.onExchange((body) => this.#respond(body))
   }
 
   async send(node: number, request: ExchangeRequest): Promise<Uint8Array> {
     const body = Buffer.concat([Uint8Array.of(formats.fragment.current), Buffer.from(JSON.stringify(request))])
-    return node === this.cluster.nodeId ? this.#respond(body) : this.cluster.exchange(node, body, requestMs)
+    return node === this.hosts.nodeId ? this.#respond(body) : this.hosts.exchange(node, body, requestMs)
   }
 
   async pull({ node, fragment, bucket }: StreamAddress): Promise<Pulled> {

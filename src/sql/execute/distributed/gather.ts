@@ -36,6 +36,7 @@ export interface GatherOptions {
   readonly types: readonly Type[]
   /** Returns stages that start one after the other. The last one's output is gathered. */
   stages(x: Execution, dispatch: Dispatch): readonly (readonly Task[])[] | undefined
+  readonly hostKind: string
   readonly details: readonly (readonly [string, string])[]
 }
 
@@ -98,7 +99,7 @@ export class Gather extends Operator {
     const at = sharedSnapshot(x)
     if (at === undefined) return this.#runLocally(x, 'other nodes cannot read this transaction’s snapshot')
     const exchange = x.session.service(Exchange)
-    const id = (): string => `${exchange.cluster.nodeId}.${exchange.cluster.newRowId()}`
+    const id = (): string => `${exchange.hosts.nodeId}.${exchange.hosts.newRowId()}`
     const stages = this.#options.stages(x, { at, analyze: this.analyze, id })
     if (stages === undefined) return this.#runLocally(x, 'no node can take a part of the query')
     const start = ({ node, id, fragment }: Task) => exchange.send(node, { kind: 'start', id, fragment })
@@ -163,7 +164,7 @@ export class Gather extends Operator {
       .toSorted(([a], [b]) => a - b)
       .map(([node, { rows, bytes, micros, plan }]): [string, string] => {
         const time = this.analyze === 'timing' ? ` time=${(micros / 1000).toFixed(3)}` : ''
-        return [`Node ${node}`, [`rows=${rows} bytes=${bytes}${time}`, ...plan].join('\n')]
+        return [`${this.#options.hostKind} ${node}`, [`rows=${rows} bytes=${bytes}${time}`, ...plan].join('\n')]
       })
     const fallback: [string, string][] = this.#fallback === undefined ? [] : [['Ran Locally', this.#fallback]]
     return { name: 'Gather', details: [...this.#options.details, ...fallback, ...shares] }

@@ -89,8 +89,8 @@ export class Inflow {
   }
 
   wait(x: Execution): Step {
-    x.tx.batch!.waitFor(this.#changed.promise)
-    x.blocker = x.tx.blocker
+    const changed = x.tx.owner.interruptible(this.#changed.promise, false).catch(() => {})
+    x.blocker = { ready: () => changed }
     return WAIT
   }
 

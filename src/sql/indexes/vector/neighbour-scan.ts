@@ -9,7 +9,7 @@
  *
  * Under SERIALIZABLE the table is read instead: upkeep would change what the transaction relies on.
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { END, ROW, requireOrderingThread, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { type EngineCursor, prefixSpan } from '../../../storage/index.ts'
 import { keyText } from '../../../transaction/index.ts'
@@ -94,6 +94,7 @@ export class NeighbourScan extends FetchingScan {
 
   constructor(options: NeighbourScanOptions) {
     super(options)
+    requireOrderingThread()
   }
 
   override require(needed: ReadonlySet<number>): void {

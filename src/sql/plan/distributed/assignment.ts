@@ -3,7 +3,7 @@ import { prefixEnd, type Span } from '../../../storage/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { present, storageSpan } from '../../execute/tables.ts'
-import type { ReplicatedSpan, SqlCluster } from '../../ports/cluster.ts'
+import type { FragmentHosts, ReplicatedSpan } from '../../ports/cluster.ts'
 import type { Type } from '../../types/type.ts'
 
 export interface Share {
@@ -15,8 +15,8 @@ export interface Share {
 }
 
 /** Gives each partition to one of its live replicas, so that the bytes are even. Undefined if a partition has none. */
-export function divide(cluster: SqlCluster, storages: readonly number[]): Share[] | undefined {
-  const parts = storages.flatMap((storage) => cluster.replicasOver(storageSpan(storage)))
+export function divide(hosts: FragmentHosts, storages: readonly number[]): Share[] | undefined {
+  const parts = storages.flatMap((storage) => hosts.replicasOver(storageSpan(storage)))
   if (parts.some(({ nodes }) => nodes.length === 0)) return undefined
   const weightOf = (part: ReplicatedSpan): number => Math.max(1, part.bytes)
   const loads = new Map<number, number>()

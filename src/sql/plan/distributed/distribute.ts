@@ -13,12 +13,12 @@ import { type PlanScope, refersOut } from '../scope.ts'
 import { divide } from './assignment.ts'
 import { digestOf, type Portable, portable, tableEntries, tablesOf } from './portable.ts'
 import { type SplitQuery, splitsOf } from './split-query.ts'
-import { Strategies, type Strategy, sliceInputs } from './strategies.ts'
+import { minDriverRows, Strategies, type Strategy, sliceInputs } from './strategies.ts'
 
 /** A query over fewer rows is over before its fragments have started. */
 const minRows = 20_000
 /** Estimates are rough and other nodes have work of their own, so distribution must promise a clear gain. */
-const maxCostRatio = 0.7
+const maxCostRatio = { Node: 0.7, Worker: 0.85 }
 /** The settings that a fragment's plan and memory follow. */
 const sharedSettings = ['work_mem', 'lattice.statement_memory', 'lattice.batch_rows', 'lattice.adaptive_join_rows']
 
@@ -50,12 +50,14 @@ export function planDistributed(scope: PlanScope): { operator: Operator; rows: n
   })
   const states = split.aggregates.map(() => builder.allocate(types.at(-1)))
   if (isPartial) scope.partialStates = new Map(split.aggregates.map((a, i) => [exprKey(a), states[i]]))
+  const { hostKind = 'Node' } = builder.context.hosts!
   const operator = new Gather({
     local: local.operator,
     localOutputs: local.outputs,
     outputs: [...values, ...states],
     types,
-    details: describe(choice),
+    hostKind,
+    details: describe(choice, hostKind),
     stages: (x, dispatch) => stagesOf(scope, choice, x, dispatch),
   })
   operator.estimate = { rows: strategy.rows, startup: strategy.cost, cost: strategy.cost }
@@ -72,16 +74,22 @@ function choose(scope: PlanScope): Choice | undefined {
   for (const split of splitsOf(scope)) {
     const sent = portable(scope, split.query)
     if (sent === undefined) continue
-    const strategies = new Strategies(scope, split, sent.tables)
-    const all = strategies.all().sort((a, b) => a.cost - b.cost)
+    const { strategies, localCost } = new Strategies(scope, split, sent.tables).all()
+    const isEven = ({ driver }: Strategy): boolean => mode !== 'auto' || driver.rows >= minDriverRows
+    const all = strategies.filter(isEven).sort((a, b) => a.cost - b.cost)
     const strategy = all.find(({ producers }) => mode === (producers.length > 0 ? 'shuffle' : 'broadcast')) ?? all[0]
-    const pays = strategy !== undefined && (mode !== 'auto' || strategy.cost < maxCostRatio * strategies.localCost())
+    const pays =
+      strategy !== undefined &&
+      (mode !== 'auto' || strategy.cost < maxCostRatio[builder.context.hosts!.hostKind ?? 'Node'] * localCost)
     return pays ? { split, portable: sent, strategy } : undefined
   }
   return undefined
 }
 
-function describe({ split, strategy: { driver, aligned, producers, nodes } }: Choice): [string, string][] {
+function describe(
+  { split, strategy: { driver, aligned, producers, nodes } }: Choice,
+  hostKind: string,
+): [string, string][] {
   const cut = [driver, ...aligned.map(({ table }) => table), ...producers.map(({ table }) => table)]
   const roles: [string, readonly { alias: string }[]][] = [
     ['Parallel Scan', producers.length === 0 ? [driver.entry] : []],
@@ -91,7 +99,7 @@ function describe({ split, strategy: { driver, aligned, producers, nodes } }: Ch
   ]
   const used = roles.filter(([, entries]) => entries.length > 0)
   return [
-    ['Nodes Planned', String(nodes)],
+    [`${hostKind}s Planned`, String(nodes)],
     ['Fragment', split.kind],
     ...used.map(([label, entries]): [string, string] => [label, entries.map(({ alias }) => alias).join(', ')]),
   ]
@@ -99,7 +107,7 @@ function describe({ split, strategy: { driver, aligned, producers, nodes } }: Ch
 
 /** Assigns the work by where the replicas are now. */
 function stagesOf(scope: PlanScope, choice: Choice, x: Execution, dispatch: Dispatch): Task[][] | undefined {
-  const { cluster, names } = scope.builder.context
+  const { hosts, names } = scope.builder.context
   const { driver, producers } = choice.strategy
   const settings = Object.fromEntries(sharedSettings.map((name) => [name, String(x.session.numberSetting(name))]))
   const taskMaker = ({ tables, bind }: Portable, partial: boolean, buckets: number) => {
@@ -122,8 +130,8 @@ function stagesOf(scope: PlanScope, choice: Choice, x: Execution, dispatch: Disp
       fragment: { ...common, inputs },
     })
   }
-  const shares = divide(cluster!, driver.storages)
-  const sideShares = producers.map(({ table }) => divide(cluster!, table.storages))
+  const shares = divide(hosts!, driver.storages)
+  const sideShares = producers.map(({ table }) => divide(hosts!, table.storages))
   if (!shares?.length || sideShares.includes(undefined)) return undefined
   try {
     const task = taskMaker(choice.portable, choice.split.kind === 'Partial Aggregate', 0)

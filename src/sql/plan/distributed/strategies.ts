@@ -1,5 +1,6 @@
 /**
- * The ways to run a fragment on several nodes, with their costs. The largest table drives: each node takes a share of it.
+ * The ways to run a fragment on several nodes, with their costs. One table drives: each node takes a share of it.
+ * That is the largest one, or the one that the gateway's own plan would start from.
  *
  *   co-located   a table that is joined on the driving table's key is cut at the same keys
  *   broadcast    each node reads any other table whole, from its own replica or from the leaseholders
@@ -10,8 +11,10 @@ import { emptyQuery } from '../../bind/select.ts'
 import { conjunction } from '../../bind/view-target.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { type FragmentInput, spanText } from '../../execute/distributed/fragment.ts'
+import type { Operator } from '../../execute/execution.ts'
+import { TableScan } from '../../execute/scan/scan.ts'
 import { storageSpan } from '../../execute/tables.ts'
-import type { SqlCluster } from '../../ports/cluster.ts'
+import type { FragmentHosts } from '../../ports/cluster.ts'
 import type { Expr, Query } from '../../query.ts'
 import { textOid } from '../../types/oids.ts'
 import { relationRows } from '../cost/estimate.ts'
@@ -40,6 +43,8 @@ const shippedByteCost = 0.0003
 const pullBytes = 512 * 1024
 /** The barrier on the worker, the start, and the first pull. */
 const startRounds = 3
+/** A smaller table cannot be divided evenly. */
+export const minDriverRows = 5_000
 
 export interface Table {
   readonly rel: Rel
@@ -79,7 +84,7 @@ export function sliceInputs({ driver, aligned }: Pick<Strategy, 'driver' | 'alig
 
 export class Strategies {
   readonly #scope: PlanScope
-  readonly #cluster: SqlCluster
+  readonly #hosts: FragmentHosts
   readonly #split: SplitQuery
   readonly #read: readonly RelationDescriptor[]
   /** The tables whose rows the result is the union over, the largest first. */
@@ -89,7 +94,7 @@ export class Strategies {
   /** @param read all tables that the fragment reads */
   constructor(scope: PlanScope, split: SplitQuery, read: readonly RelationDescriptor[]) {
     this.#scope = scope
-    this.#cluster = scope.builder.context.cluster!
+    this.#hosts = scope.builder.context.hosts!
     this.#split = split
     this.#read = read
     const { query } = split
@@ -103,21 +108,28 @@ export class Strategies {
     this.#tables = tables.filter(({ position }) => position >= 0).sort((a, b) => b.rows - a.rows)
   }
 
-  /** The cost of the fragment on the gateway alone. */
-  localCost(): number {
-    return this.#estimate(this.#split.query, [], this.#holds([this.#cluster.nodeId], this.#read)).cost
+  /** Also returns the cost of the fragment on the gateway alone. */
+  all(): { strategies: Strategy[]; localCost: number } {
+    const local = this.#estimate(this.#split.query, [], this.#holds([this.#hosts.nodeId], this.#read))
+    const first = outermostTable(local.operator)
+    const drivers = this.#tables.filter(
+      ({ descriptor, rows }, i) => i === 0 || (descriptor.oid === first && rows >= minDriverRows),
+    )
+    return { strategies: drivers.flatMap((driver) => this.#drivenBy(driver)), localCost: local.cost }
   }
 
-  all(): Strategy[] {
-    const [driver, ...others] = this.#tables
-    const shares = driver && divide(this.#cluster, driver.storages)
-    if (shares === undefined || shares.every(({ node }) => node === this.#cluster.nodeId)) return []
+  #drivenBy(driver: Table): Strategy[] {
+    const others = this.#tables.filter((table) => table !== driver)
+    const shares = divide(this.#hosts, driver.storages)
+    if (shares === undefined || shares.every(({ node }) => node === this.#hosts.nodeId)) return []
     const aligned = others.flatMap((table) => {
       const align = this.#alignment(driver, table)
       return align === undefined ? [] : [{ table, align }]
     })
     const partner = others.find((table) => this.#keys(driver, table).length > 0)
-    const shuffle = partner && this.#shuffle(driver, partner, shares)
+    // Threads read any table without copying it.
+    const mayShuffle = driver === this.#tables[0] && this.#hosts.hostKind === undefined
+    const shuffle = partner && mayShuffle ? this.#shuffle(driver, partner, shares) : undefined
     return [this.#sliced(driver, aligned, shares), ...(shuffle === undefined ? [] : [shuffle])]
   }
 
@@ -145,7 +157,7 @@ export class Strategies {
       const columns = [...(rest.inputs.columns.get(inputs[i])?.keys() ?? [-1])]
       const query = this.#producerQuery(table, columns, key.condition.scope, i === 0 ? key.left : key.right)
       const sent = query && portable(this.#scope, query)
-      const own = divide(this.#cluster, table.storages)
+      const own = divide(this.#hosts, table.storages)
       if (sent === undefined || own === undefined) return undefined
       const largest = own.reduce((a, b) => (b.fraction > a.fraction ? b : a))
       const scan = this.#estimate(
@@ -250,7 +262,7 @@ export class Strategies {
     if (query === this.#split.query && this.#split.kind === 'Partial Aggregate') builder.partialQueries.add(query)
     const { operator } = planQuery(builder, query, undefined)
     const width = query.targets.reduce((sum, { expr }) => sum + RowWidths.guess(typeOf(this.#scope, expr.type)), 0)
-    return { ...planEstimate(operator, builder), width, inputs }
+    return { ...planEstimate(operator, builder), width, inputs, operator }
   }
 
   #holds(nodes: readonly number[], tables: readonly RelationDescriptor[]): boolean {
@@ -261,12 +273,12 @@ export class Strategies {
   }
 
   #holdsSpans(nodes: readonly number[], spans: Share['spans']): boolean {
-    const parts = spans.flatMap((span) => this.#cluster.replicasOver(span))
+    const parts = spans.flatMap((span) => this.#hosts.replicasOver(span))
     return parts.every((part) => nodes.every((node) => part.nodes.includes(node)))
   }
 
   #roundTripCost(shares: readonly Share[]): number {
-    return 100 * Math.max(...shares.map(({ node }) => this.#cluster.roundTripMs(node) ?? 1))
+    return 100 * Math.max(...shares.map(({ node }) => this.#hosts.roundTripMs(node) ?? 1))
   }
 
   #shipping(rows: number, width: number, from: readonly Share[]): number {
@@ -276,9 +288,15 @@ export class Strategies {
 
   /** The cost of sending all stored rows of a table once. */
   #tableShipping({ oid, storage }: RelationDescriptor): number {
-    const bytes = storage === 0 ? 0 : this.#cluster.estimate(storageSpan(storage)).bytes
+    const bytes = storage === 0 ? 0 : this.#hosts.estimate(storageSpan(storage)).bytes
     return relationRows(this.#scope, oid) * rowCost + bytes * shippedByteCost
   }
+}
+
+/** Returns the oid of the table whose rows the plan loops over. */
+function outermostTable(operator: Operator | undefined): number | undefined {
+  if (operator instanceof TableScan) return operator.options.access.descriptor.oid
+  return operator && outermostTable(operator.inputs()[0])
 }
 
 function tableOf(rel: Rel, entries: readonly TableEntry[]): Table {

@@ -4,7 +4,7 @@
  *
  * Not here: functions in PL/pgSQL, and those in SQL that run other commands than queries (plpgsql/procedures.ts).
  */
-import { DbError, END, ROW, type Step, unreachable, WAIT, YIELD } from '../../../base/index.ts'
+import { DbError, END, ROW, requireOrderingThread, type Step, unreachable, WAIT, YIELD } from '../../../base/index.ts'
 import { rowExclusive } from '../../../transaction/index.ts'
 import { functionRow, settlePolymorphic } from '../../bind/calls.ts'
 import { baseType, canCoerce, coerce, isPolymorphic } from '../../bind/coerce.ts'
@@ -411,6 +411,7 @@ export function compileRoutine(
   argTypes: readonly number[],
   columns?: readonly OutputType[],
 ): FunctionCode {
+  requireOrderingThread()
   requireExecute(scope.builder.context.names.rights, f)
   noteRights(scope, f)
   return onTerms(f, scalarCode(scope, asCalled(scope, f, argTypes), columns))
@@ -489,6 +490,7 @@ export function setRoutine(
   argTypes: readonly number[],
   columns: readonly OutputType[] | undefined,
 ): FunctionCode {
+  requireOrderingThread()
   requireExecute(scope.builder.context.names.rights, f)
   noteRights(scope, f)
   return onTerms(f, setCode(scope, asCalled(scope, f, argTypes), columns))

@@ -1,5 +1,6 @@
 /** Access paths of system catalogs and views. */
 
+import { requireOrderingThread } from '../../../base/index.ts'
 import { systemRelation } from '../../catalog/system-schema.ts'
 import { LateRegisters } from '../../execute/operators/rename.ts'
 import { SystemScan } from '../../execute/scan/sources.ts'
@@ -30,6 +31,7 @@ function systemBounds(rel: Rel, oid: number, conditions: readonly Condition[]): 
 }
 
 export function systemPaths(rel: Rel): Item['paths'] {
+  requireOrderingThread()
   return (available, conditions) => {
     const { scope } = rel
     const entry = scope.entry(rel.entry) as Entry & { kind: 'relation' }

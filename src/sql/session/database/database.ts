@@ -2,7 +2,7 @@
  * The SQL side of a node: catalogs of all databases, sessions, notifications.
  */
 
-import { DbError, END, type Timestamp } from '../../../base/index.ts'
+import { DbError, END, requireOrderingThread, type Timestamp } from '../../../base/index.ts'
 import type { Io } from '../../../io/index.ts'
 import { JobRunner } from '../../../jobs/index.ts'
 import { UsageCounters } from '../../../monitoring/usage-counters.ts'
@@ -28,7 +28,7 @@ import { Rights } from '../../catalog/privileges.ts'
 import { CatalogTypes } from '../../catalog/type-lookup.ts'
 import { Sequences, sequenceKey, sequenceStorage } from '../../execute/sequences.ts'
 import { storageSpan } from '../../execute/tables.ts'
-import type { SqlCluster } from '../../ports/cluster.ts'
+import type { FragmentHosts, SqlCluster } from '../../ports/cluster.ts'
 import type { SqlEvents } from '../../ports/local.ts'
 import type { ConnectPublisher } from '../../ports/publisher.ts'
 import type { SqlQuorum } from '../../ports/quorum.ts'
@@ -38,7 +38,7 @@ import type { ConnectOptions, SqlDatabase, SqlSession } from '../../session-api.
 import { timestamptzOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import { plainContext, type Type, type TypeContext } from '../../types/type.ts'
-import type { NodeAccess, Notices, WorkerContext } from '../contexts.ts'
+import type { ClientSession, NodeAccess, Notices, WorkerContext } from '../contexts.ts'
 import type { DatabaseService, SqlModules } from '../modules.ts'
 import type { Command } from '../portals/utility-portal.ts'
 import { Session } from '../session.ts'
@@ -77,6 +77,8 @@ interface NodeOptions {
   readonly encryption?: KeyRotation
   readonly streams?: StreamOptions | undefined
   readonly standby?: SqlStandby
+  /** The worker threads of a standalone node. */
+  readonly workers?: FragmentHosts | undefined
   readonly connectPublisher: ConnectPublisher
   /** The database whose store this one's was forked from. */
   readonly forkOf?: SqlDatabase
@@ -129,6 +131,9 @@ export class Database implements SqlDatabase {
   readonly temporaryDirectory: string | undefined
   readonly encryption: KeyRotation | undefined
   readonly cluster: SqlCluster | undefined
+  readonly hosts: FragmentHosts | undefined
+  /** Runs after each `install`. */
+  onInstall: (database: number, changes: readonly Change[]) => void = () => {}
   /** Keeps this catalog like those of the cluster's other nodes. */
   readonly sync: CatalogSync | undefined
   /** See BindContext. */
@@ -179,6 +184,7 @@ export class Database implements SqlDatabase {
     this.encryption = options.encryption
     options.store.spill = new DiskSpill(options.io, options.temporaryDirectory, this.encryption?.keys)
     this.cluster = options.cluster
+    this.hosts = options.cluster ?? options.workers
     this.#standalone = options.cluster === undefined ? options.store : undefined
     this.standby = options.standby
     this.inRecovery = options.standby !== undefined
@@ -437,6 +443,22 @@ export class Database implements SqlDatabase {
 
   /** Lays committed changes over the current snapshots. */
   install(database: number, changes: readonly Change[]): void {
+    this.#install(database, changes)
+    this.onInstall(database, changes)
+  }
+
+  /** The current catalogs, by database. */
+  catalogs(): ReadonlyMap<number, Catalog> {
+    return new Map(this.#catalogs)
+  }
+
+  /** Starts a worker thread's copy of the node's SQL layer, instead of `load`. */
+  loadCopy(contents: ReadonlyMap<number, readonly Change[]>): void {
+    for (const [oid, changes] of contents) this.#catalogs.set(oid, Catalog.empty(oid).with(changes))
+    for (const service of this.services) service.start?.()
+  }
+
+  #install(database: number, changes: readonly Change[]): void {
     this.#copy?.changed(changes)
     const shared = changes.filter((c) => isShared(c.kind))
     const own = changes.filter((c) => !isShared(c.kind))
@@ -496,6 +518,7 @@ export class Database implements SqlDatabase {
 
   service<T>(kind: new (...args: never[]) => T): T {
     for (const service of this.services) if (service instanceof kind) return service
+    requireOrderingThread()
     throw new Error(`no service ${kind.name} is registered`)
   }
 
@@ -593,9 +616,15 @@ export class Database implements SqlDatabase {
     const { connectionLimit } = database
     if (!role.superuser && connectionLimit !== undefined && this.#sessionsIn(database.oid).length >= connectionLimit)
       throw new DbError('too_many_connections', `too many connections for database "${database.name}"`)
-    const session = new Session(this, this.#nextProcess++, database.oid, role.oid, options)
-    this.sessions.set(session.processId, session)
+    const session = this.addSession(this.#nextProcess++, database.oid, role.oid, options)
     this.service(UsageCounters).of(database.oid).sessions++
+    return session
+  }
+
+  /** Creates a client's session without any check. */
+  addSession(processId: number, databaseOid: number, role: number, options: ConnectOptions): ClientSession {
+    const session = new Session(this, processId, databaseOid, role, options)
+    this.sessions.set(processId, session)
     return session
   }
 

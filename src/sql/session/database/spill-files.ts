@@ -5,6 +5,7 @@
  * Not here: what is in them (execute/spill.ts).
  */
 
+import { requireOrderingThread } from '../../../base/index.ts'
 import type { File, Io } from '../../../io/index.ts'
 import type { Keyring } from '../../../storage/index.ts'
 import type { SpillSpace } from '../../execute/spill.ts'
@@ -22,6 +23,8 @@ export class DiskSpill implements SpillSpace {
   }
 
   get available(): boolean {
+    // A worker thread has no directory if its files would need the keys.
+    if (this.#directory === undefined) requireOrderingThread()
     return this.#directory !== undefined
   }
 

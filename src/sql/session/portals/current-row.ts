@@ -4,7 +4,7 @@
  * The queries of cursors give the keys of their rows besides their columns, where a row of theirs is one of a table: that is
  * so for tables whose rows they lock, and for the only table that a query without groups reads.
  */
-import { DbError } from '../../../base/index.ts'
+import { DbError, requireOrderingThread } from '../../../base/index.ts'
 import { rowKey } from '../../bind/scope.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { supports } from '../../catalog/table-traits.ts'
@@ -47,6 +47,7 @@ export function currentRow(
   name: string,
   table: number,
 ): Uint8Array | undefined {
+  requireOrderingThread()
   const wrong = (what: string) => new DbError('invalid_cursor_state', `cursor "${name}" ${what}`)
   const cursor = cursorNamed(session, name)
   if (!cursor.isOf(session.transaction())) throw wrong('is held from a previous transaction')

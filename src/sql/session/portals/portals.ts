@@ -74,11 +74,15 @@ export class SessionPortals implements Portals {
     this.#closeWhere(() => true)
   }
 
-  /** Portals end with their transaction, but those WITH HOLD after a commit. */
-  end(committed: boolean): void {
+  closeUnnamed(): void {
     const unnamed = this.#unnamed
     this.#unnamed = undefined
     unnamed?.close()
+  }
+
+  /** Portals end with their transaction, but those WITH HOLD after a commit. */
+  end(committed: boolean): void {
+    this.closeUnnamed()
     if (this.#named.size === 0) return
     if (committed) this.keepHeld()
     this.#closeWhere((n) => !n.kept)

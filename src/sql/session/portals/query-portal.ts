@@ -3,7 +3,7 @@
  *
  * READ COMMITTED starts over with a new snapshot when a join meets a changed row, as long as no row has left.
  */
-import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { DbError, END, leaveWorker, leaveWorkerNow, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { rerunStatement } from '../../../transaction/index.ts'
 import { runChecks } from '../../execute/constraints/checks.ts'
 import { Execution, suspended } from '../../execute/execution.ts'
@@ -173,6 +173,9 @@ export class QueryPortal implements Portal {
         return this.run(sink, maxRows)
       }
       if (this.#rows === 0 && isLostConflict(error) && !this.#plan?.builder.callsVolatile) this.#x?.tx.discardReads()
+      if (error === leaveWorker) this.#statement.leavesWorker = this.#statement.query
+      // The ordering thread counts the execution.
+      if (error === leaveWorker || error === leaveWorkerNow) this.#timing = undefined
       this.#timing?.start()
       this.#release(error)
       if (session.cancelled !== undefined && error === session.cancelled) session.cancelled = undefined
@@ -423,6 +426,7 @@ export class QueryPortal implements Portal {
     const plan = this.#plan!
     this.#session.noteSeen(x.tx.snapshot)
     plan.operator.close(x)
+    if (x.tx.prefersOrderingThread) this.#statement.leavesWorker = this.#statement.query
     this.#affected = x.affected
     this.tag = `${tags[plan.command]} ${plan.command === 'select' ? this.#rows - this.#reported : x.affected}`
   }

@@ -158,7 +158,12 @@ function load(): void {
     'ms',
   )
   restrict('lattice.consistency', [...consistencyLevels])
-  own('lattice.distributed_execution', 'enum', 'auto', 'Sets when a query runs on several nodes. auto chooses by cost.')
+  own(
+    'lattice.distributed_execution',
+    'enum',
+    'auto',
+    'Sets when a query runs on several nodes or threads. auto chooses by cost.',
+  )
   restrict('lattice.distributed_execution', [...distributionModes])
   own(
     'lattice.slot_retention',
@@ -273,9 +278,13 @@ interface Undo {
   readonly local: boolean
 }
 
+export type SavedSettings = Record<'values' | 'initial', ReadonlyMap<string, string>>
+
 export class Settings {
-  readonly #values = new Map<string, string>()
-  readonly #initial = new Map<string, string>()
+  /** Rises whenever `save` may return something else. */
+  revision = 0
+  #values = new Map<string, string>()
+  #initial = new Map<string, string>()
   /** The values of ALTER SYSTEM, which all other sources override. */
   #system: ReadonlyMap<string, string> = new Map()
   #undo: Undo[] = []
@@ -321,11 +330,7 @@ export class Settings {
     const keys = [...new Set([...this.#system.keys(), ...values.keys()])]
     const before = keys.map((key) => this.find(key))
     this.#system = values
-    for (const [i, key] of keys.entries()) {
-      if (this.find(key) === before[i]) continue
-      this.#planning = undefined
-      this.#changed(facts.get(key)?.name ?? key, this.find(key) ?? '')
-    }
+    this.#announce(keys, before)
   }
 
   /** As SHOW prints it: with a unit where there is one. */
@@ -349,6 +354,7 @@ export class Settings {
       compileThreshold: this.number('lattice.compile_threshold'),
       batchRows: this.number('lattice.batch_rows'),
       distribution: this.get('lattice.distributed_execution') as PlanSettings['distribution'],
+      parallel: this.number('max_parallel_workers_per_gather') > 0,
       adaptiveJoinRows: this.number('lattice.adaptive_join_rows'),
       workMemory: this.number('work_mem') * 1024,
       disabled: new Set(planWays.filter((way) => !this.on(`enable_${way}`))),
@@ -367,6 +373,7 @@ export class Settings {
       throw new DbError('undefined_object', `unrecognized configuration parameter "${name}"`)
     }
     this.#initial.set(key, validate(name, value, this.get('DateStyle')))
+    this.revision++
     this.#planning = undefined
     this.#changed(facts.get(key)?.name ?? name, this.get(name))
   }
@@ -401,6 +408,27 @@ export class Settings {
       if (roleSettings.has(key)) continue
       this.#undo.push({ number: this.#changes++, key, before: this.#values.get(key), local: false })
       this.#put(key, undefined)
+    }
+  }
+
+  /** The session's own values, outside a transaction. */
+  save(): SavedSettings {
+    return { values: this.#values, initial: this.#initial }
+  }
+
+  restore({ values, initial }: SavedSettings): void {
+    const keys = [...new Set([values, initial, this.#values, this.#initial].flatMap((map) => [...map.keys()]))]
+    const before = keys.map((key) => this.find(key))
+    this.#values = new Map(values)
+    this.#initial = new Map(initial)
+    this.#announce(keys, before)
+  }
+
+  #announce(keys: readonly string[], before: readonly (string | undefined)[]): void {
+    for (const [i, key] of keys.entries()) {
+      if (this.find(key) === before[i]) continue
+      this.#planning = undefined
+      this.#changed(facts.get(key)?.name ?? key, this.find(key) ?? '')
     }
   }
 
@@ -440,6 +468,7 @@ export class Settings {
 
   #put(key: string, value: string | undefined): void {
     const before = this.find(key)
+    this.revision++
     if (value === undefined) this.#values.delete(key)
     else this.#values.set(key, value)
     const after = this.find(key)

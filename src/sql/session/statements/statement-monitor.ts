@@ -12,7 +12,7 @@ import type { Value } from '../../types/type.ts'
 import type { CallContext, StatementLifecycle } from '../contexts.ts'
 import { countCall, type StatementCounts, StatementStatistics } from './statement-statistics.ts'
 
-const maxFingerprints = 1000
+export const maxFingerprints = 1000
 const maxCachedLength = 4096
 
 export interface SlowExecution {

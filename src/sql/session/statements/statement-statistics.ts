@@ -69,6 +69,34 @@ export class StatementStatistics {
     return c
   }
 
+  /** Returns the calls since the last `take`, and forgets them. */
+  take(): StatementCounts[] {
+    const taken: StatementCounts[] = []
+    for (const c of this.#counts.values()) {
+      if (c.calls === 0) continue
+      taken.push({ ...c })
+      c.calls = c.rows = c.total = c.most = c.mean = c.squares = 0
+      c.least = Infinity
+    }
+    return taken
+  }
+
+  /** Adds what another thread has taken. The variance is combined as by Chan, Golub and LeVeque (1979). */
+  add(taken: readonly StatementCounts[], max: number): void {
+    for (const more of taken) {
+      const c = this.entry(more.user, more.database, more, max)
+      const calls = c.calls + more.calls
+      c.squares += more.squares + ((more.mean - c.mean) ** 2 * c.calls * more.calls) / calls
+      c.calls = calls
+      c.usage += more.calls
+      c.rows += more.rows
+      c.total += more.total
+      c.mean = c.total / calls
+      c.least = Math.min(c.least, more.least)
+      c.most = Math.max(c.most, more.most)
+    }
+  }
+
   #clear(): void {
     this.clearings++
     const byUse = [...this.#counts].sort(([, a], [, b]) => a.usage - b.usage)

@@ -6,7 +6,7 @@
  * one become parameters of the plan, those of the next are found by a small lexer (literals.ts).
  */
 
-import { DbError, TextCache } from '../../../base/index.ts'
+import { DbError, leaveWorker, requireOrderingThread, TextCache } from '../../../base/index.ts'
 import { bindCallNode } from '../../bind/call-statement.ts'
 import { type BindContext, ParameterTypes, planWays } from '../../bind/context.ts'
 import { bindModifyNode } from '../../bind/modify.ts'
@@ -59,6 +59,8 @@ export class PreparedStatement implements Prepared {
   source: string | undefined
   /** Its entry in the statement monitor. */
   counts: StatementCounts | undefined
+  /** On a worker thread: its `query`, if that is known to need the ordering thread. */
+  leavesWorker: Query | undefined
 
   constructor(
     text: string,
@@ -192,6 +194,7 @@ export class StatementCache {
         },
       }
     }
+    if (raw.length > 1) requireOrderingThread()
     const statements = raw
     let at = 0
     return {
@@ -529,6 +532,7 @@ export class StatementCache {
    */
   planOf(statement: PreparedStatement, values?: readonly Value[], own = false): Plan {
     const session = this.#session
+    if (statement.leavesWorker === statement.query) throw leaveWorker
     const known = statement.plans.find(values, this.#isUsable)
     if (known !== undefined && !known.busy && !own) return known
     const parameters = new ParameterTypes(statement.parameterTypes.map((t) => t.oid))
@@ -542,6 +546,9 @@ export class StatementCache {
       const plan = makePlan(context, statement.query!, session.tables, session.tableRows)
       if (known === undefined && !own && isReusable(plan, session.clock)) statement.plans.add(plan)
       return plan
+    } catch (error) {
+      if (error === leaveWorker) statement.leavesWorker = statement.query
+      throw error
     } finally {
       timer?.cancel()
     }

@@ -15,6 +15,7 @@ import { ancestorsOf } from '../../catalog/partitions.ts'
 import { predefinedRoles } from '../../catalog/privileges.ts'
 import { systemRelation, systemRelationNamed } from '../../catalog/system-schema.ts'
 import { registerCode, registerSetCode } from '../../functions/registry.ts'
+import { activityOf } from '../../session/activity.ts'
 import type { CatalogAccess, NodeAccess, TransactionAccess, WorkerContext } from '../../session/contexts.ts'
 import { sessionOf } from '../../session/session-lookup.ts'
 import { endLsn } from '../../types/commit-lsn.ts'
@@ -337,7 +338,7 @@ function backends(): void {
   ask('pg_stat_get_backend_dbid', (o) => o.databaseOid)
   ask('pg_stat_get_backend_userid', (o) => o.sessionRole)
   ask('pg_stat_get_backend_activity', (o, s) =>
-    s.rights.owns(o.sessionRole) ? hideSecrets(o.currentText) : '<insufficient privilege>',
+    s.rights.owns(o.sessionRole) ? hideSecrets(activityOf(o).text) : '<insufficient privilege>',
   )
   sessionFunction('pg_safe_snapshot_blocking_pids', () => arrayOf(23, []))
 }

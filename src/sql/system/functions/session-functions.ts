@@ -7,7 +7,7 @@ import { advisoryExclusive, advisoryShare } from '../../../transaction/index.ts'
 import { effectivePath, explicitPath, schemaName } from '../../catalog/names.ts'
 import { currentSetting } from '../../commands/set-commands.ts'
 import { addToTimestamptz } from '../../functions/datetime/datetime.ts'
-import { registerCode } from '../../functions/registry.ts'
+import { allowOnWorkers, registerCode } from '../../functions/registry.ts'
 import { denied } from '../../plan/query-privileges.ts'
 import type { WorkerContext } from '../../session/contexts.ts'
 import { crypt } from '../../session/database/passwords.ts'
@@ -33,6 +33,8 @@ export function registerSessionFunctions(): void {
   settings()
   sequences()
   advisory()
+  allowOnWorkers('current_database', 'current_user', 'session_user', 'current_schema', 'current_schemas')
+  allowOnWorkers('pg_backend_pid', 'pgsql_version', 'pg_sleep', 'show_config_by_name', 'show_config_by_name_missing_ok')
 }
 
 function identity(): void {

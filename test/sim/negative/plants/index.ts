@@ -24,6 +24,7 @@ import { repairPlants } from './repair.ts'
 import { sqlPlants } from './sql.ts'
 import { storagePlants } from './storage.ts'
 import { streamPlants } from './stream.ts'
+import { threadPlants } from './threads.ts'
 import { timeSeriesPlants } from './time-series.ts'
 import { toolPlants } from './tools.ts'
 import { transactionPlants } from './transactions.ts'
@@ -53,4 +54,5 @@ export const plants: readonly Plant[] = [
   ...queryPlants,
   ...executionPlants,
   ...importPlants,
+  ...threadPlants,
 ]

@@ -1,0 +1,82 @@
+/** Threads on node:worker_threads. thread-main.ts is their other side. */
+import { availableParallelism } from 'node:os'
+import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
+import type { Socket } from '../ports.ts'
+import type { Port, Thread, Threads } from '../threads.ts'
+import { TcpSocket } from './node-network.ts'
+
+export interface ThreadData {
+  readonly module: string
+  readonly input: unknown
+  readonly calls: MessagePort
+  readonly updates: MessagePort
+}
+
+/** About the main thread's, so that a statement nests as deeply on either. */
+const stackSizeMb = 2
+/** As bin/lattice sets it for the main thread. */
+const maxYoungGenerationSizeMb = 96
+
+export class NodePort implements Port {
+  readonly #port: MessagePort
+  #handler: (message: never) => void = () => {}
+
+  constructor(port: MessagePort) {
+    this.#port = port
+  }
+
+  post(message: unknown): void {
+    this.#port.postMessage(message)
+  }
+
+  onMessage(handler: (message: never) => void): void {
+    this.#handler = handler
+    this.#port.on('message', handler as (message: unknown) => void)
+  }
+
+  drain(): void {
+    for (let next = receiveMessageOnPort(this.#port); next !== undefined; next = receiveMessageOnPort(this.#port))
+      this.#handler(next.message as never)
+  }
+}
+
+export const nodeThreads: Threads = {
+  get cores(): number {
+    return availableParallelism()
+  },
+
+  start(module: string, input: unknown): Thread {
+    const [calls, updates] = [new MessageChannel(), new MessageChannel()]
+    const body = new URL(`./thread-main${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
+    const workerData: ThreadData = { module, input, calls: calls.port2, updates: updates.port2 }
+    // Workers inherit --input-type from a program that was given as text, and then refuse to begin with a file.
+    const worker = new Worker(new URL(`data:text/javascript,import ${encodeURIComponent(JSON.stringify(body))}`), {
+      workerData,
+      transferList: [calls.port2, updates.port2],
+      resourceLimits: { stackSizeMb, maxYoungGenerationSizeMb },
+    })
+    let failure: unknown
+    worker.on('error', (error) => (failure ??= error))
+    const ended = new Promise((resolve) =>
+      worker.once('exit', (code) => {
+        for (const { port1 } of [calls, updates]) port1.close()
+        resolve(failure ?? new Error(`the thread ended with code ${code}`))
+      }),
+    )
+    return {
+      calls: new NodePort(calls.port1),
+      updates: new NodePort(updates.port1),
+      ended,
+      terminate: () => void worker.terminate(),
+      sendSocket(socket: Socket, id: number): boolean {
+        if (!(socket instanceof TcpSocket)) return false
+        try {
+          calls.port1.postMessage({ stream: socket.stream, id }, [socket.stream as never])
+          return true
+        } catch {
+          return false
+        }
+      },
+    }
+  },
+}

@@ -1,0 +1,268 @@
+/**
+ * A worker thread's copy of a client's session. It runs one request at a time. If a request needs the ordering thread, the copy
+ * undoes it, and the session goes back there with its open transaction.
+ */
+import { DbError, END, leaveWorker, type Step, type Timestamp } from '../../base/index.ts'
+import type { Io, ThreadCalls } from '../../io/index.ts'
+import type { ClientSession } from '../../sql/session/contexts.ts'
+import type { Database } from '../../sql/session/database/database.ts'
+import type { Savepoint } from '../../transaction/index.ts'
+import type { TransactionImage } from '../../transaction/local-transaction.ts'
+import { SessionSlot } from '../../transaction/threads/session-slot.ts'
+import type { WorkerStore } from '../../transaction/threads/worker-store.ts'
+import type { SessionLink, WorkerTransaction } from '../../transaction/threads/worker-transaction.ts'
+import { Conversation, FrameReader, frontend, Outbox, type Rounds } from '../../wire/index.ts'
+import type { OrderingCalls, ReturnedSession, SessionOffer, StatementDefinition } from './protocol.ts'
+import type { RequestOutput } from './request-output.ts'
+import { maxRequestBytes } from './request-shape.ts'
+import { definitionOf } from './statement-definition.ts'
+
+/** What the connections of a worker thread share. */
+export interface Worker {
+  readonly io: Io
+  readonly calls: ThreadCalls<OrderingCalls>
+  readonly store: WorkerStore
+  readonly database: Database
+  readonly rounds: Rounds
+  readonly connections: Map<number, unknown>
+  /** The requests since the last report. */
+  requests: number
+  reportStatistics(): void
+}
+
+const transactionStart: Savepoint = { overlay: 0, rowLocks: 0, tableLocks: 0, hooks: 0 }
+
+/**
+ * Errors that may be this thread's own. Those of class 42 may end with DDL that is in flight, and only the ordering thread
+ * can wait for it. It also knows how to repair damaged blocks.
+ */
+const isDoubtful = ({ sqlstate }: DbError): boolean => /^(42|0A|XX|54001)/.test(sqlstate)
+
+export class BorrowedSession implements SessionLink {
+  readonly slot: SessionSlot
+  catalogSerial = 0
+  /** The request has been undone, and must run on the ordering thread. */
+  hasLeft = false
+  readonly #id: number
+  readonly #worker: Worker
+  readonly #output: RequestOutput
+  readonly #outbox: Outbox
+  readonly #frames = new FrameReader()
+  readonly #session: ClientSession
+  readonly #conversation: Conversation
+  /** The prepared statements of the ordering thread, which are bound here when they first run. */
+  readonly #definitions = new Map<string, StatementDefinition>()
+  #isUnnamedChanged = false
+  #requestStart = transactionStart
+
+  constructor(
+    id: number,
+    identity: NonNullable<SessionOffer['identity']>,
+    worker: Worker,
+    output: RequestOutput,
+    terminated: () => void,
+  ) {
+    const { processId, databaseOid, role, user } = identity
+    const slot = (this.slot = new SessionSlot(identity.slot))
+    this.#id = id
+    this.#worker = worker
+    this.#output = output
+    this.#outbox = new Outbox(output)
+    this.#frames.typed()
+    this.#frames.limit = maxRequestBytes
+    worker.store.refresh()
+    const options = { user, database: '', parameters: new Map(), client: '', isCopy: true }
+    const session = (this.#session = worker.database.addSession(processId, databaseOid, role, options))
+    worker.store.links.set(session.owner, this)
+    session.onText = (text, micros) => slot.noteStatement(text, micros)
+    const conversation = (this.#conversation = new Conversation(session, this.#outbox, worker.io.log))
+    conversation.divert = (error) => this.#divert(error)
+    // The ordering thread's session reports changed settings, and its database's end.
+    session.events = {
+      notice: (notice) => conversation.notice(notice),
+      parameter: () => {},
+      notification: () => {},
+      terminate: (error) => {
+        if (error.code === 'admin_shutdown') return
+        conversation.terminate(error)
+        terminated()
+      },
+    }
+  }
+
+  get #tx(): WorkerTransaction | undefined {
+    return this.#session.tx as unknown as WorkerTransaction | undefined
+  }
+
+  /** A statement that locks rows may leave at any row. */
+  get mayStream(): boolean {
+    return this.#tx?.locksRows !== true
+  }
+
+  get isTerminated(): boolean {
+    return this.#conversation.ended
+  }
+
+  update({ settings, statements }: SessionOffer): void {
+    const session = this.#session
+    if (settings !== undefined) {
+      this.#worker.store.refresh()
+      session.settings.restore(settings)
+      // The settings name the roles, which may have been renamed since.
+      session.sessionRole = settings.sessionRole
+      session.role = settings.role
+    }
+    for (const [name, definition] of statements) {
+      session.statements.delete(name)
+      if (definition === undefined) this.#definitions.delete(name)
+      else this.#definitions.set(name, definition)
+    }
+  }
+
+  arrive(): void {
+    this.#session.timeouts.idle(false)
+  }
+
+  /** Starts a request of request-shape.ts. Until it returns END, await `ready` or `rested`, and `resume`. */
+  begin(request: Buffer, statement: string | undefined): Step {
+    const { store } = this.#worker
+    this.slot.beginRequest()
+    store.refresh()
+    this.catalogSerial = store.catalogSerial
+    const tx = this.#tx
+    this.#requestStart = tx === undefined || tx.ended ? transactionStart : tx.savepoint()
+    this.hasLeft = statement !== undefined && !this.#session.statements.has(statement) && !this.#bind(statement)
+    if (this.hasLeft) return END
+    if (statement === undefined) this.#isUnnamedChanged = true
+    this.#frames.feed(request)
+    return this.#advance(END)
+  }
+
+  #bind(name: string): boolean {
+    const definition = this.#definitions.get(name)
+    if (definition === undefined || (name === '' && this.#isUnnamedChanged)) return false
+    try {
+      const statement = this.#session.prepare(definition.text, definition.types)
+      if (definitionOf(statement).columns !== definition.columns) return false
+      this.#session.statements.set(name, statement)
+      return true
+    } catch (error) {
+      if (error === leaveWorker) this.#definitions.delete(name)
+      return false
+    }
+  }
+
+  #advance(first: Step): Step {
+    let step = first
+    while (step === END && this.#frames.next()) if (!this.hasLeft) step = this.#conversation.handle(this.#frames)
+    return step
+  }
+
+  ready(): Promise<void> {
+    return this.#conversation.ready()
+  }
+
+  rested(): Promise<void> {
+    return this.#outbox.blocked ? this.#outbox.drained() : this.#worker.io.tasks.yield()
+  }
+
+  resume(): Step {
+    return this.#advance(this.#conversation.resume())
+  }
+
+  interrupted(error: unknown): Step {
+    return this.#advance(this.#conversation.interrupted(error))
+  }
+
+  /** Returns the error to report, or undefined if the request leaves. */
+  #divert(error: unknown): unknown {
+    const tx = this.#tx
+    if ((error instanceof DbError && !isDoubtful(error)) || this.#conversation.isCommitting || tx?.committing)
+      return error
+    if (this.#session.cancelled !== undefined) return this.#session.cancelled
+    this.hasLeft = !this.#output.isStreaming
+    if (this.hasLeft) return undefined
+    if (typeof error !== 'symbol') return error
+    return new DbError('serialization_failure', 'the statement cannot continue on a worker thread', {
+      detail: 'The rows that were returned so far are incomplete.',
+      hint: 'Retry it in a transaction that has set a savepoint.',
+    })
+  }
+
+  /** Queues the response of the request that has ended. */
+  finish(): void {
+    const { status } = this.#session
+    this.#worker.requests++
+    this.slot.state = status === 'I' ? 0 : status === 'T' ? 2 : 3
+    this.#outbox.release()
+    this.#outbox.flush()
+    this.#output.finishRequest()
+  }
+
+  /** Gives the session up. The ordering thread continues with the input. */
+  leave(input: Buffer): ReturnedSession {
+    const session = this.#session
+    const tx = this.#tx?.ended ? undefined : this.#tx
+    if (this.hasLeft) {
+      this.#outbox.writer.reset()
+      this.#output.discardRequest()
+      session.portals.closeUnnamed()
+      tx?.rollbackTo(this.#requestStart)
+    }
+    this.hasLeft = false
+    const { status } = session
+    const catalogSerial = tx?.catalogSerial ?? 0
+    const image = tx?.handOver()
+    const block = status === 'I' ? undefined : status === 'E' ? 'failed' : { image: image!, catalogSerial }
+    if (this.#tx !== undefined) this.#tx.isMirrored = true
+    session.abort()
+    session.sync()
+    session.timeouts.busy()
+    return { block, unnamed: this.#takeUnnamed(input) }
+  }
+
+  #takeUnnamed(input: Buffer): ReturnedSession['unnamed'] {
+    if (!this.#isUnnamedChanged) return undefined
+    const { statements } = this.#session
+    const statement = statements.get('')
+    this.#isUnnamedChanged = false
+    statements.delete('')
+    this.#definitions.delete('')
+    const isReplaced = input[0] === frontend.query || (input[0] === frontend.parse && input[5] === 0)
+    return statement === undefined || isReplaced ? null : definitionOf(statement)
+  }
+
+  cancel(): void {
+    this.#session.cancel()
+  }
+
+  /** The client is gone. A short write that it has sent still runs, as on the ordering thread. */
+  abandon(): void {
+    if (this.mayStream) this.cancel()
+  }
+
+  close(): void {
+    this.#session.close()
+    this.#worker.store.links.delete(this.#session.owner)
+  }
+
+  lockRow(text: string, mode: number): Promise<boolean> {
+    return this.#worker.calls.call('lockRow', this.#id, text, mode)
+  }
+
+  unlockRow(text: string): void {
+    this.#output.after(this.#worker.calls.call('unlockRow', this.#id, text))
+  }
+
+  unlockTable(key: string, mode: number): void {
+    this.#output.after(this.#worker.calls.call('unlockTable', this.#id, key, mode))
+  }
+
+  commit(image: TransactionImage): Promise<Timestamp> {
+    return this.#worker.calls.call('commit', this.#id, image)
+  }
+
+  rollback(): void {
+    this.#output.after(this.#worker.calls.call('rollback', this.#id))
+  }
+}

@@ -1,0 +1,104 @@
+/** What a store's ordering thread and its worker threads say to each other. `connection` is the id of a client's socket. */
+import type { MemoryBudget, Timestamp } from '../../base/index.ts'
+import type { LogFields, SecureSocket, TlsServerOptions } from '../../io/index.ts'
+import type { SlowReport } from '../../operations/diagnostics/slow-query-log.ts'
+import type { Change } from '../../sql/catalog/catalog.ts'
+import type { SavedSettings } from '../../sql/session/settings/settings.ts'
+import type { EngineView, SharedCache } from '../../storage/index.ts'
+import type { TransactionImage } from '../../transaction/local-transaction.ts'
+import type { WorkerStatistics } from './statistics.ts'
+
+export interface WorkerInput {
+  /** From 1. */
+  readonly number: number
+  readonly count: number
+  readonly signals: SharedArrayBuffer
+  readonly cache: SharedCache
+  readonly budget: MemoryBudget | undefined
+  readonly temporaryDirectory: string | undefined
+  readonly catalogs: ReadonlyMap<number, readonly Change[]>
+  readonly catalogSerial: number
+}
+
+/** Posted on the port that a worker reads before each snapshot. */
+export type Update = { readonly view: EngineView } | { readonly database: number; readonly changes: readonly Change[] }
+
+/** A prepared statement. `columns` tells whether another thread has bound it to the same result. */
+export interface StatementDefinition {
+  readonly text: string
+  readonly types: readonly number[]
+  readonly columns: string
+}
+
+/** An idle session, as a change to the previous offer. */
+export interface SessionOffer {
+  /** The input that the ordering thread has handled. The offer is void if more is on its way. */
+  readonly receivedBytes: number
+  readonly identity?: {
+    readonly processId: number
+    readonly databaseOid: number
+    readonly role: number
+    readonly user: string
+    readonly slot: SharedArrayBuffer
+    readonly messageBytes: number
+  }
+  readonly settings?: SavedSettings & { readonly sessionRole: number; readonly role: number }
+  /** Without a definition, the worker does not run the statement. */
+  readonly statements: readonly (readonly [name: string, definition: StatementDefinition | undefined])[]
+}
+
+/** A session on its way back to the ordering thread, between two requests. */
+export interface ReturnedSession {
+  /** An open transaction block. */
+  readonly block?: 'failed' | { readonly image: TransactionImage; readonly catalogSerial: number } | undefined
+  /** Set if the worker has replaced the unnamed statement, or dropped it (null). */
+  readonly unnamed?: StatementDefinition | null | undefined
+}
+
+export type TlsFacts = Pick<SecureSocket, 'parameters' | 'protocol' | 'peerCertificate'>
+
+/** The methods of the ordering thread. */
+export interface OrderingCalls {
+  started(): void
+  log(level: 'debug' | 'info' | 'warn' | 'error', event: string, fields: LogFields | undefined): void
+  report(statistics: WorkerStatistics): void
+  reportSlow(report: SlowReport): void
+  releaseMemtable(id: number): void
+  releaseFile(number: number): void
+  readFile(file: number, length: number, position: number): Promise<Uint8Array>
+  exchange(worker: number, body: Uint8Array): Promise<Uint8Array>
+
+  received(connection: number, bytes: Uint8Array): void
+  /** The socket has taken so many more bytes. */
+  sent(connection: number, bytes: number): void
+  closed(connection: number): void
+
+  giveBack(connection: number, session: ReturnedSession): void
+  /** A cancellation has crossed the request that it was meant for. */
+  cancel(connection: number): void
+  lockRow(connection: number, text: string, mode: number): boolean
+  unlockRow(connection: number, text: string): void
+  unlockTable(connection: number, key: string, mode: number): void
+  commit(connection: number, image: TransactionImage): Promise<Timestamp>
+  rollback(connection: number): void
+}
+
+/** The methods of a worker thread. */
+export interface WorkerCalls {
+  exchange(body: Uint8Array): Promise<Uint8Array>
+
+  write(connection: number, bytes: Uint8Array): void
+  /** The ordering thread has taken so many more bytes. */
+  consumed(connection: number, bytes: number): void
+  secure(connection: number, options: TlsServerOptions, begun: Uint8Array | undefined): Promise<TlsFacts>
+  end(connection: number): void
+  destroy(connection: number): void
+
+  lend(connection: number, offer: SessionOffer): void
+  /** Asks for the session as soon as its request has ended. */
+  recall(connection: number): void
+  cancel(connection: number, request: number): void
+}
+
+/** Each direction of a socket has at most about this many unacknowledged bytes between the threads. */
+export const windowBytes = 512 * 1024

@@ -1,0 +1,65 @@
+/** Moves a worker thread's counters to the ordering thread, whose views and metrics show them. */
+import type { EstimateError } from '../../monitoring/estimate-errors.ts'
+import type { HistogramDelta } from '../../monitoring/histogram.ts'
+import { IndexUse } from '../../monitoring/index-use.ts'
+import { UsageCounters } from '../../monitoring/usage-counters.ts'
+import type { Database } from '../../sql/session/database/database.ts'
+import { SystemSettings } from '../../sql/session/settings/system-settings.ts'
+import { maxFingerprints } from '../../sql/session/statements/statement-monitor.ts'
+import type { StatementCounts } from '../../sql/session/statements/statement-statistics.ts'
+import type { StoreState } from '../../transaction/store-state.ts'
+
+/** Everything since the previous report. */
+export interface WorkerStatistics {
+  readonly requests: number
+  readonly transactions: readonly (readonly [database: number, commits: number, rollbacks: number])[]
+  readonly scans: readonly (readonly [relation: number, count: number])[]
+  readonly usedIndexes: readonly number[]
+  readonly statements: readonly StatementCounts[]
+  readonly fingerprints: readonly StatementCounts[]
+  readonly latency: HistogramDelta
+  readonly estimates: readonly (readonly [string, EstimateError])[]
+  readonly failures: number
+  readonly slowStatements: number
+}
+
+export function takeStatistics(database: Database, requests: number): WorkerStatistics {
+  const { monitor } = database
+  const usage = database.service(UsageCounters)
+  const { failures, slowStatements } = monitor
+  const statistics: WorkerStatistics = {
+    requests,
+    transactions: Array.from(usage.databases, ([oid, { commits, rollbacks }]) => [oid, commits, rollbacks]),
+    scans: [...usage.scans].flatMap(([oid, { count }]) => (count === 0 ? [] : [[oid, count] as const])),
+    usedIndexes: database.service(IndexUse).take(),
+    statements: database.statistics.take(),
+    fingerprints: monitor.statistics.take(),
+    latency: monitor.statementLatency.take(),
+    estimates: [...monitor.estimates.byOperator],
+    failures,
+    slowStatements,
+  }
+  for (const counters of usage.databases.values()) counters.commits = counters.rollbacks = 0
+  for (const [oid] of statistics.scans) usage.scansOf(oid).count = 0
+  monitor.estimates.byOperator.clear()
+  monitor.failures = monitor.slowStatements = 0
+  return statistics
+}
+
+export function addStatistics(database: Database, store: StoreState, statistics: WorkerStatistics): void {
+  const { monitor } = database
+  const usage = database.service(UsageCounters)
+  for (const [oid, commits, rollbacks] of statistics.transactions)
+    for (const counters of [usage.of(oid), store]) {
+      counters.commits += commits
+      counters.rollbacks += rollbacks
+    }
+  for (const [oid, count] of statistics.scans) usage.scansOf(oid).count += count
+  for (const oid of statistics.usedIndexes) database.service(IndexUse).note(oid)
+  database.statistics.add(statistics.statements, database.service(SystemSettings).node.number('pg_stat_statements.max'))
+  monitor.statistics.add(statistics.fingerprints, maxFingerprints)
+  monitor.statementLatency.merge(statistics.latency)
+  for (const [operator, error] of statistics.estimates) monitor.estimates.merge(operator, error)
+  monitor.failures += statistics.failures
+  monitor.slowStatements += statistics.slowStatements
+}

@@ -1,0 +1,101 @@
+/** A worker thread of a store: its view of the engine, its copy of the SQL layer, and its clients. */
+import { thread } from '../../base/index.ts'
+import { type DatabaseOptions, openWorkerDatabase } from '../../database/index.ts'
+import {
+  type Log,
+  type LogFields,
+  PeriodicTask,
+  ThreadCalls,
+  type ThreadParent,
+  type TlsServerOptions,
+} from '../../io/index.ts'
+import { SlowQueryRelay } from '../../operations/diagnostics/slow-query-relay.ts'
+import { ViewReader } from '../../storage/index.ts'
+import { StoreSignals } from '../../transaction/threads/store-signals.ts'
+import { WorkerStore } from '../../transaction/threads/worker-store.ts'
+import { Rounds } from '../../wire/index.ts'
+import type { Worker } from './borrowed-session.ts'
+import type { OrderingCalls, Update, WorkerCalls, WorkerInput } from './protocol.ts'
+import { takeStatistics } from './statistics.ts'
+import { WorkerConnection } from './worker-connection.ts'
+import { WorkerHosts } from './worker-hosts.ts'
+
+const reportMs = 250
+
+export async function main(parent: ThreadParent, input: WorkerInput): Promise<void> {
+  thread.isWorker = true
+  const calls = new ThreadCalls<OrderingCalls>(parent.calls)
+  const io = parent.io(relayedLog(calls, { thread: input.number }))
+  const source: ConstructorParameters<typeof ViewReader>[1] = {
+    releaseMemtable: (id) => calls.tell('releaseMemtable', id),
+    releaseFile: (number) => calls.tell('releaseFile', number),
+    read: (file, length, position) => calls.call('readFile', file, length, position),
+  }
+  const reader = new ViewReader(io, source, input.cache)
+  const store = new WorkerStore(io, reader, new StoreSignals(input.signals), () => parent.updates.drain())
+  store.adopt(input.budget)
+  store.catalogSerial = input.catalogSerial
+  const hosts = new WorkerHosts(input.number, input.count, reader, io.clock, (to, body) =>
+    calls.call('exchange', to, body),
+  )
+  const options = { io, store, workers: hosts, temporaryDirectory: input.temporaryDirectory }
+  // Statements that need more than these leave the thread.
+  const database = await openWorkerDatabase(options as unknown as DatabaseOptions)
+  database.loadCopy(input.catalogs)
+  database.monitor.slowQueries = new SlowQueryRelay(database, (report) => calls.tell('reportSlow', report))
+  parent.updates.onMessage((update: Update) => {
+    if ('view' in update) return reader.install(update.view)
+    database.install(update.database, update.changes)
+    store.catalogSerial++
+  })
+  store.refresh()
+
+  const connections = new Map<number, WorkerConnection>()
+  let hasFragments = false
+  const worker: Worker = {
+    io,
+    calls,
+    store,
+    database,
+    connections,
+    rounds: new Rounds(io.tasks),
+    requests: 0,
+    reportStatistics(): void {
+      if (worker.requests > 0 || hasFragments) calls.tell('report', takeStatistics(database, worker.requests))
+      worker.requests = 0
+      hasFragments = store.active.size > 0
+    },
+  }
+  new PeriodicTask(io, 'statistics', reportMs, () => worker.reportStatistics()).start()
+  /** The network parses a certificate once for each object that has it. */
+  let tls: TlsServerOptions | undefined
+  parent.onSocket((socket, id) => connections.set(id, new WorkerConnection(id, socket, worker)))
+  calls.serve<WorkerCalls>({
+    exchange(body: Uint8Array): Promise<Uint8Array> {
+      store.refresh()
+      hasFragments = true
+      return hosts.handler(body)
+    },
+    write: (id, bytes) => connections.get(id)?.write(bytes),
+    consumed: (id, bytes) => connections.get(id)?.consumed(bytes),
+    secure(id: number, wanted: TlsServerOptions, begun: Uint8Array | undefined) {
+      if (JSON.stringify(wanted) !== JSON.stringify(tls)) tls = wanted
+      return connections.get(id)!.secure(tls!, begun)
+    },
+    end: (id) => connections.get(id)?.end(),
+    destroy: (id) => connections.get(id)?.destroy(),
+    lend: (id, offer) => connections.get(id)?.lend(offer),
+    recall: (id) => connections.get(id)?.recall(),
+    cancel: (id, request) => connections.get(id)?.cancel(request),
+  })
+  calls.tell('started')
+}
+
+function relayedLog(calls: ThreadCalls<OrderingCalls>, common: LogFields): Log {
+  const at =
+    (level: Parameters<OrderingCalls['log']>[0]) =>
+    (event: string, fields?: LogFields): void =>
+      calls.tell('log', level, event, JSON.parse(JSON.stringify({ ...common, ...fields })))
+  const child = (fields: LogFields): Log => relayedLog(calls, { ...common, ...fields })
+  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), child }
+}

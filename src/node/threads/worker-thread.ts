@@ -1,0 +1,112 @@
+/** One worker thread as the ordering thread sees it: it keeps the thread informed, and serves its calls. */
+import { DbError } from '../../base/index.ts'
+import { type Socket, type Thread, ThreadCalls } from '../../io/index.ts'
+import { Diagnostics } from '../../operations/diagnostics/diagnostics.ts'
+import type { ClientSession } from '../../sql/session/contexts.ts'
+import type { Database } from '../../sql/session/database/database.ts'
+import type { StandaloneStore } from '../../transaction/index.ts'
+import { type Lender, LentSession } from './lent-session.ts'
+import type { OrderingCalls, Update, WorkerCalls, WorkerInput } from './protocol.ts'
+import { RemoteSocket } from './remote-socket.ts'
+import { addStatistics } from './statistics.ts'
+
+export interface WorkerOwner extends Omit<Lender, 'calls'> {
+  readonly database: Database
+  readonly store: StandaloneStore
+  requests: number
+  exchange(worker: number, body: Uint8Array): Promise<Uint8Array>
+}
+
+const workerModule = new URL(`./worker-main${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
+  .href
+
+export class WorkerThread {
+  readonly calls: ThreadCalls<WorkerCalls>
+  readonly sockets = new Map<number, RemoteSocket>()
+  /** Rejects if the thread ends first. */
+  readonly started: Promise<void>
+  /** Resolves with the reason, once the thread's sessions have ended and the engine has its memory back. */
+  readonly ended: Promise<unknown>
+  isServing = false
+  readonly #thread: Thread
+  readonly #owner: WorkerOwner
+  #lastId = 0
+
+  constructor(owner: WorkerOwner, input: WorkerInput) {
+    const { database, store } = owner
+    const { sockets } = this
+    this.#owner = owner
+    this.#thread = store.io.threads!.start(workerModule, input)
+    this.calls = new ThreadCalls(this.#thread.calls)
+    const views = store.engine.publishViews!((view) => this.post({ view }))
+    const started = Promise.withResolvers<void>()
+    this.started = started.promise
+    const sessionOf = (id: number): LentSession | undefined => sockets.get(id)?.session
+    this.calls.serve<OrderingCalls>({
+      started: () => {
+        this.isServing = true
+        started.resolve()
+      },
+      log: (level, event, fields) => store.io.log[level](event, fields),
+      report(statistics): void {
+        owner.requests += statistics.requests
+        addStatistics(database, store, statistics)
+      },
+      reportSlow: (report) => database.service(Diagnostics).slowQueries.receive(report),
+      releaseMemtable: (id) => views.releaseMemtable(id),
+      releaseFile: (number) => views.releaseFile(number),
+      readFile: (file, length, position) => views.read(file, length, position),
+      exchange: (worker, body) => owner.exchange(worker, body),
+      received: (id, bytes) => sockets.get(id)?.received(bytes),
+      sent: (id, bytes) => sockets.get(id)?.sent(bytes),
+      closed: (id) => this.#close(id),
+      giveBack: (id, session) => sessionOf(id)?.takeBack(session),
+      cancel: (id) => sessionOf(id)?.cancel(),
+      lockRow: (id, text, mode) => sessionOf(id)?.lockRow(text, mode) ?? false,
+      unlockRow: (id, text) => sessionOf(id)?.unlockRow(text),
+      unlockTable: (id, key, mode) => sessionOf(id)?.unlockTable(key, mode),
+      commit: (id, image) => sessionOf(id)!.commit(image),
+      rollback: (id) => sessionOf(id)?.rollback(),
+    })
+    this.ended = this.#thread.ended.then((reason) => {
+      this.isServing = false
+      this.calls.close(new DbError('connection_failure', `worker thread ${input.number} has ended`))
+      for (const id of sockets.keys()) this.#close(id)
+      views.close()
+      started.reject(new DbError('insufficient_resources', `could not start a worker thread: ${reason}`))
+      return reason
+    })
+  }
+
+  post(update: Update): void {
+    this.#thread.updates.post(update)
+    this.#owner.sessions.signals.noteUpdate()
+  }
+
+  /** Returns undefined if the socket cannot move. */
+  adopt(socket: Socket): RemoteSocket | undefined {
+    const { remoteAddress } = socket
+    const id = ++this.#lastId
+    if (!this.#thread.sendSocket(socket, id)) return undefined
+    const owner = this.#owner
+    const lender: Lender = { calls: this.calls, sessions: owner.sessions, catalogAt: (...at) => owner.catalogAt(...at) }
+    const remote = new RemoteSocket(
+      id,
+      remoteAddress,
+      this.calls,
+      (session) => new LentSession(id, session as ClientSession, lender),
+    )
+    this.sockets.set(id, remote)
+    return remote
+  }
+
+  #close(id: number): void {
+    const socket = this.sockets.get(id)
+    this.sockets.delete(id)
+    socket?.closed()
+  }
+
+  terminate(): void {
+    this.#thread.terminate()
+  }
+}

@@ -1,0 +1,132 @@
+/** The snapshots and reads of a transaction whose store is wholly in this process. They go straight to the engine. */
+import { assert, END, maxTimestamp, type Step, type Timestamp, WAIT } from '../base/index.ts'
+import type { EngineCursor, Found, Span } from '../storage/index.ts'
+import { withOwnWrites } from './cursor.ts'
+import { ReadSet } from './read-set.ts'
+import type { StoreState } from './store-state.ts'
+import type { Isolation } from './transaction.ts'
+import { type LatestScan, TransactionState } from './transaction-state.ts'
+
+/** A transaction between two statements, without its locks, as one thread hands it to another. */
+export interface TransactionImage {
+  readonly isolation: Isolation
+  readonly readOnly: boolean
+  readonly startMicros: number
+  readonly statements: number
+  readonly snapshot: Timestamp
+  /** A write set. */
+  readonly writes: Uint8Array | undefined
+  readonly reads: readonly Span[]
+}
+
+/** Public members are documented in transaction.ts. */
+export abstract class LocalTransaction<
+  Store extends StoreState & { readonly visible: Timestamp },
+> extends TransactionState<Store> {
+  readonly batch = undefined
+  snapshot: Timestamp = 0
+  protected firstSuspended: Timestamp = 0
+  protected reads: ReadSet | undefined
+  #secondFound: Found | undefined
+
+  /** For reads that must not overwrite `found`. */
+  get probe(): Found {
+    this.#secondFound ??= this.store.engine.found()
+    return this.#secondFound
+  }
+
+  get oldestSnapshot(): Timestamp {
+    return this.firstSuspended || this.snapshot
+  }
+
+  protected takeSnapshot(): Timestamp {
+    return this.store.visible
+  }
+
+  startStatement(): void {
+    this.statement = ++this.statements
+    this.reads?.keep()
+    if (this.snapshot === 0 || this.isolation === 'read committed') this.snapshot = this.takeSnapshot()
+  }
+
+  suspendStatement(): () => void {
+    const { statement, snapshot } = this
+    this.firstSuspended ||= snapshot
+    this.reads?.keep()
+    return () => {
+      this.statement = statement
+      this.reads?.keep()
+      if (this.isolation === 'read committed') this.snapshot = snapshot
+    }
+  }
+
+  refreshSnapshot(): void {
+    assert(this.isolation === 'read committed', 'only a statement snapshot moves')
+    this.snapshot = this.takeSnapshot()
+  }
+
+  readAt(timestamp: Timestamp): void {
+    this.store.requireReadable(timestamp, this.store.visible)
+    this.snapshot = timestamp
+  }
+
+  shareSnapshot(spans: readonly Span[]): Timestamp | undefined {
+    if (!this.overlay.empty) return undefined
+    if (this.isolation === 'serializable')
+      for (const { start, end } of spans) (this.reads ??= new ReadSet()).add(start, end)
+    return this.snapshot
+  }
+
+  // A standalone node has no nearer replica and no peers to tell, and its table locks exclude all DDL.
+  boundStaleness(): void {}
+  onPublish(): void {}
+  require(): void {}
+
+  get(key: Uint8Array): Step {
+    if (this.isolation === 'serializable') (this.reads ??= new ReadSet()).add(key, undefined)
+    return this.readOwn(key, this.statement) ?? this.#read(key, this.snapshot, this.found)
+  }
+
+  getLocked(key: Uint8Array): Step {
+    return this.get(key)
+  }
+
+  getLatest(key: Uint8Array): Step {
+    const own = this.readOwn(key, Number.POSITIVE_INFINITY)
+    return own ?? (this.isMade(key) ? END : this.#read(key, maxTimestamp, this.found))
+  }
+
+  newest(key: Uint8Array): Timestamp {
+    const { probe } = this
+    probe.timestamp = 0
+    return this.#read(key, maxTimestamp, probe) === WAIT ? -1 : probe.timestamp
+  }
+
+  #read(key: Uint8Array, at: Timestamp, found: Found): Step {
+    const step = this.store.engine.get(key, at, found)
+    return step === WAIT ? this.waitFor(found) : step
+  }
+
+  cursor(span: Span, reverse = false): EngineCursor {
+    if (this.isolation === 'serializable') (this.reads ??= new ReadSet()).add(span.start, span.end)
+    const cursor = this.store.engine.cursor(span, this.snapshot, { reverse, fillCache: this.fillCache })
+    return withOwnWrites(cursor, this.overlay, span, this.statement, reverse)
+  }
+
+  cursorRelied(span: Span): EngineCursor {
+    return this.cursorLatest(span)
+  }
+
+  protected scanLatest(span: Span, reverse: boolean): LatestScan {
+    const { engine, visible } = this.store
+    return { cursor: engine.cursor(span, maxTimestamp, { reverse }), read: { at: visible } }
+  }
+
+  discardReads(): void {
+    this.reads?.discardRecent()
+  }
+
+  hasRead(storage: number): boolean {
+    return this.reads?.hasStorage(storage) ?? false
+  }
+}

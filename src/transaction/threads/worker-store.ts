@@ -1,0 +1,71 @@
+/** A standalone store as a worker thread sees it. It reads the engine's memory, and asks the ordering thread to lock and commit. */
+import { HybridClock, type Timestamp } from '../../base/index.ts'
+import type { Io } from '../../io/index.ts'
+import type { Engine, ViewReader } from '../../storage/index.ts'
+import type { LockOwner } from '../lock-table.ts'
+import { StoreState } from '../store-state.ts'
+import type { Isolation, Transaction } from '../transaction.ts'
+import type { StoreSignals } from './store-signals.ts'
+import { type SessionLink, WorkerTransaction } from './worker-transaction.ts'
+
+export class WorkerStore extends StoreState {
+  readonly shared = false
+  readonly standby = false
+  readonly reader: ViewReader
+  readonly signals: StoreSignals
+  /** Of clients' sessions. Fragments have none: they only read, under their gateway's locks and snapshot. */
+  readonly links = new Map<LockOwner, SessionLink>()
+  /** The number of catalog changes that the ordering thread had installed before this thread's catalog. */
+  catalogSerial = 0
+  readonly #receiveUpdates: () => void
+  #updates = -1
+  #nextTransactionId = 1
+
+  /** @param receiveUpdates applies the views and catalog changes that have been posted */
+  constructor(io: Io, reader: ViewReader, signals: StoreSignals, receiveUpdates: () => void) {
+    // Statements that run here only read the engine.
+    super(io, reader as Partial<Engine> as Engine, new HybridClock(() => io.clock.wallMicros()))
+    this.reader = reader
+    this.signals = signals
+    this.#receiveUpdates = receiveUpdates
+    this.largeBytes = this.spillBytes = Number.POSITIVE_INFINITY
+  }
+
+  /** Returns whether there were updates. */
+  refresh(): boolean {
+    const { updates } = this.signals
+    if (updates === this.#updates) return false
+    this.#updates = updates
+    this.#receiveUpdates()
+    return true
+  }
+
+  /** The engine's view has every commit up to it, and the catalog none after it. */
+  get visible(): Timestamp {
+    for (;;) {
+      const { visible } = this.signals
+      if (!this.refresh()) return visible
+    }
+  }
+
+  latest(): Timestamp {
+    return this.visible
+  }
+
+  isLatest(snapshot: Timestamp): boolean {
+    return snapshot === this.visible
+  }
+
+  wallMicros(): number {
+    return this.io.clock.wallMicros()
+  }
+
+  /** Only a fragment chooses its snapshot, and the gateway's transaction protects that. */
+  override requireReadable(): void {}
+
+  begin(owner: LockOwner, isolation: Isolation, readOnly = false): Transaction {
+    const transaction = new WorkerTransaction(this, owner, this.#nextTransactionId++, isolation, readOnly)
+    this.active.add(transaction)
+    return transaction as Omit<Transaction, 'store'> as Transaction
+  }
+}

@@ -1,0 +1,29 @@
+/** Bugs of the memory and the locks that worker threads share. */
+import type { Plant } from '../plant.ts'
+import { guardedBy } from './parallel-commits.ts'
+
+const ofViews = guardedBy('src/storage/lsm/view-reader.test.ts')
+const ofSessions = guardedBy('test/sql/threads/threads.test.ts')
+
+export const threadPlants: readonly Plant[] = [
+  ofViews('memtable-released-early', 'A worker releases a memtable that its scan still reads.', /open scan/, {
+    file: 'storage/lsm/view-reader.ts',
+    find: 'memtable.retire(() => this.#afterTurn(() => this.#source.releaseMemtable(id)))',
+    replace: 'this.#source.releaseMemtable(id)',
+  }),
+  ofViews('sstable-released-early', 'The engine removes a file that a worker still reads.', /open scan/, {
+    file: 'storage/lsm/view-reader.ts',
+    find: 'file.dropped = this.#files.delete(number)',
+    replace: 'this.#files.delete(number) && this.#source.releaseFile(number)',
+  }),
+  ofSessions('fast-path-lock-ignored', 'DDL does not see the table locks of workers.', /DDL waits/, {
+    file: 'transaction/threads/worker-sessions.ts',
+    find: 'for (const lock of slot.transfer(oid))',
+    replace: 'for (const lock of [])',
+  }),
+  ofSessions('statement-runs-twice', 'A statement that leaves its worker keeps its writes.', /leaves midway/, {
+    file: 'node/threads/borrowed-session.ts',
+    find: 'tx?.rollbackTo(this.#requestStart)',
+    replace: '',
+  }),
+]

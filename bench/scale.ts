@@ -1,7 +1,7 @@
 /**
  * `npm run bench:scale`: threads on one node, and the pool from 3 to 100 nodes. It exits with 1 if a correctness check fails.
  *
- *   node bench/run.ts scale [--only tpch,sysbench,goals,joins,growth,overhead,hot,disks,regions,failover,connections] [--seed 1]
+ *   node bench/run.ts scale [--only tpch,sysbench,goals,joins,growth,overhead,directory,churn,hot,disks,regions,failover,connections] [--seed 1]
  *
  * `--nodes 3,10` limits the cluster sizes of the growth row.
  * `--costs statement,request,write,entry,sync` repeats a run with the microseconds of an earlier calibration.
@@ -34,6 +34,11 @@ const rows: Record<string, () => unknown> = {
   joins: () => joins(seed),
   growth: () => growth(seed, (options.text('nodes') ?? '3,10,30,100').split(',').map(Number)),
   overhead: () => overhead(seed),
+  directory: () => realNodes('scale/directory.ts'),
+  churn: () => {
+    Object.assign(process.env, { NODES: '12', JOINS: '3', SEED: String(seed) })
+    realNodes('../test/cluster/checkers.test.ts')
+  },
   hot: () => hotTable(seed),
   disks: () => disks(seed),
   regions: () => regions(seed),

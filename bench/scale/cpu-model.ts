@@ -6,6 +6,7 @@
 import { closeSync, fdatasyncSync, mkdtempSync, openSync, readFileSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { KeyRoutes, keyRoutesQuery } from '../../src/client/connection/key-routes.ts'
 import { Relay } from '../../src/cluster/index.ts'
 import type { SimCluster } from '../../src/testing/index.ts'
 import type { SimIo } from '../../src/testing/sim-io.ts'
@@ -153,17 +154,35 @@ export function charge(cluster: SimCluster, { request, write, entry, sync }: Cos
   }
 }
 
-/** One statement of the 80/20 mix at a node. It waits for the node's CPU, as a client's request would. */
+/** Returns the node that a client with discovery would choose for a statement, once it has read the ranges. */
+export async function keyRouting(cluster: SimCluster): Promise<(text: string, key: number) => number | undefined> {
+  const db = cluster.connect(1)
+  const ask = async (text: string): Promise<string> =>
+    (await db.query<string[]>(keyRoutesQuery, [text], { arrays: true })).rows[0][0]
+  const known = new Map([
+    [readText, await ask(readText)],
+    [writeText, await ask(writeText)],
+  ])
+  const routes = new KeyRoutes(ioOf(cluster, 1).clock, async (text) => known.get(text)!)
+  const nodes = await db.sql<{ sql_address: string; node_id: number }>`select sql_address, node_id from lattice_nodes`
+  const byAddress = new Map<string | undefined, number>(nodes.map((node) => [node.sql_address, node.node_id]))
+  return (text, key) => byAddress.get(routes.addressFor(text, [key]))
+}
+
+/** One statement of the 80/20 mix at a node, unless `route` names another. It waits for the node's CPU, as a client's request would. */
 export function mixedOperation(
   cluster: SimCluster,
   { statement }: Costs,
   keys: number = rows,
+  route?: Awaited<ReturnType<typeof keyRouting>>,
 ): (node: number) => Promise<unknown> {
   const clients = cluster.nodes.map((node) => cluster.connect(node))
-  return async (node) => {
+  return async (gateway) => {
+    const [text, key] = [cluster.random.chance(0.8) ? readText : writeText, cluster.random.below(keys)]
+    const node = route?.(text, key) ?? gateway
     const io = ioOf(cluster, node)
     await new Promise<void>((done) => io.later(0, done))
     io.charge(statement)
-    return clients[node - 1].query(cluster.random.chance(0.8) ? readText : writeText, [cluster.random.below(keys)])
+    return clients[node - 1].query(text, [key])
   }
 }

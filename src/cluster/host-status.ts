@@ -33,6 +33,9 @@ export interface HostStatus {
   readonly loads: Readonly<Record<number, number>>
   /** Requests per second in all partitions that it leads. */
   readonly load: number
+  /** Its counts of replicas and leases, once routes are no longer gossiped. */
+  readonly replicas?: number
+  readonly leases?: number
   /** Its unused identifier ranges, and the count of those in its reserve. */
   readonly ranges: readonly (readonly [first: number, end: number])[]
   readonly reserve: number

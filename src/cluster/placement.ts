@@ -3,6 +3,7 @@
  *
  *   never        two replicas of a partition on one host, or one outside the partition's regions
  *   first        spread over places that fail independently (locality.ts)
+ *   then         within the leaseholder's copyset (copysets.ts)
  *   then         an even share of each disk, little load, reliable nodes, low node ids
  *
  * Not here: carrying decisions out (replication/), measuring load (node/).
@@ -34,6 +35,8 @@ export interface PlacementNode {
   readonly unsettled?: boolean
   /** What its role, unreliability or full disk moves off it. Replicas imply leases. */
   readonly shuns?: 'leases' | 'replicas'
+  /** Undefined in a small cluster. */
+  readonly copyset?: number
 }
 
 export interface PlacedPartition {
@@ -77,7 +80,9 @@ const tolerance = 0.05
 /** When filling in order, a node gets replicas up to the first share of its disk and sheds them above the second. */
 const fillTarget = 0.7
 const fillLimit = 0.8
-const busyLoad = 10
+export const busyLoad = 10
+/** Less than any difference in the distance between localities. */
+const homeBonus = 1e-6
 
 /** Whether a node may be given replicas. */
 function takesReplicas(node: PlacementNode): boolean {
@@ -150,7 +155,32 @@ export class Placement {
   ): NodeId | undefined {
     const present = beside.flatMap((node) => this.#nodes.get(node) ?? [])
     const free = this.#targets.filter((node) => node.nodeId !== except && this.#admits(node, beside, partition))
-    return this.#best(free, (node) => present.reduce((sum, other) => sum + distance(node.locality, other.locality), 0))
+    const home = this.#homeOf(partition) ?? present[0]?.copyset
+    const apart = (node: PlacementNode): number =>
+      present.reduce((sum, { locality }) => sum + distance(node.locality, locality), 0)
+    return this.#best(free, (node) => apart(node) + (home !== undefined && node.copyset === home ? homeBonus : 0))
+  }
+
+  #homeOf({ leader = 0 }: Partial<PlacedPartition>): number | undefined {
+    return this.#nodes.get(leader)?.copyset
+  }
+
+  /** A move of a follower to the emptiest of some nodes that keeps the partition's spread. */
+  moveToAny(partition: PlacedPartition, nodes: readonly PlacementNode[]): Move | undefined {
+    for (const { nodeId } of nodes.toSorted((a, b) => this.#burden(a) - this.#burden(b))) {
+      const move = this.moveTo(partition, nodeId)
+      if (move !== undefined) return move
+    }
+    return undefined
+  }
+
+  takesReplicas(node: PlacementNode): boolean {
+    return takesReplicas(node)
+  }
+
+  /** 1 for a disk of average size. */
+  relativeCapacity({ capacity = this.#meanCapacity }: PlacementNode): number {
+    return capacity / this.#meanCapacity
   }
 
   /** A move of a follower to the node that keeps the partition's spread, if there is one. */
@@ -308,6 +338,8 @@ export class Placement {
     const nodes = replicas.map((node) => this.#nodes.get(node)!)
     const now = this.#spread(nodes)
     const misplaced = nodes.filter((node) => this.#isMisplaced(node, replicas, regions))
+    const home = this.#homeOf(partition)
+    const hasStrays = home !== undefined && nodes.some(({ copyset }) => copyset !== home)
     let best: { move: Move; gain: number; relief: number } | undefined
     for (const from of misplaced.length > 0 ? misplaced : nodes) {
       const rest = replicas.filter((node) => node !== from.nodeId)
@@ -316,12 +348,16 @@ export class Placement {
       const to = this.#nodes.get(add)!
       const gain = this.#spread([...nodes.filter((node) => node !== from), to]) - now
       // The margin over half the weight keeps the move from being worth reversing.
-      const margin = 0.6 * this.#weight(partition)
+      const margin = 0.6 * this.weight(partition)
       const relief = this.#fill(from, -margin) - this.#fill(to, margin)
       const uneven = this.#rules.fillsInOrder
         ? this.#diskShare(from) > fillLimit && this.#diskShare(to) < fillTarget
         : relief > 0 && Math.max(this.#fill(from) - mean, mean - this.#fill(to)) > mean * tolerance
-      const wanted = gain > 1e-9 || (gain > -1e-9 && uneven && !(from.nodeId === leader && (fixed || load >= busyLoad)))
+      const isHome = home === undefined || to.copyset === home
+      const isStray = home !== undefined && from.copyset !== home
+      const evens = isStray || (uneven && !(from.nodeId === leader && (fixed || load >= busyLoad)))
+      // A leaseholder that moved before its strays would hand its lease to one of them.
+      const wanted = gain > 1e-9 || (gain > -1e-9 && isHome && evens && (isStray || !hasStrays))
       if (!(wanted || misplaced.length > 0) || !allows(from, to, misplaced.length > 0)) continue
       if (best === undefined || gain > best.gain + 1e-9 || (gain > best.gain - 1e-9 && relief > best.relief)) {
         best = { move: { partition: id, add, remove: from.nodeId }, gain, relief }
@@ -343,7 +379,7 @@ export class Placement {
   }
 
   #plan(move: Move, partition: PlacedPartition): Move {
-    const weight = this.#weight(partition)
+    const weight = this.weight(partition)
     if (move.add !== undefined) this.#planned.set(move.add, (this.#planned.get(move.add) ?? 0) + weight)
     if (move.remove !== undefined) this.#planned.set(move.remove, (this.#planned.get(move.remove) ?? 0) - weight)
     return move
@@ -354,7 +390,7 @@ export class Placement {
   }
 
   /** In empty replicas. */
-  #weight({ bytes = 0, colocated = 0 }: PlacedPartition): number {
+  weight({ bytes = 0, colocated = 0 }: PlacedPartition): number {
     return 1 + colocated + bytes / this.#replicaBytes
   }
 

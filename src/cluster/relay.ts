@@ -9,12 +9,13 @@
  * One detour and no more: who passes something on asks the target itself, or refuses. What became of a request is told as
  * exactly as without a detour, and nothing is asked a second time that may have been seen.
  *
- * Not here: messages, which are about the link itself or repeated anyway; who is heard (replication/partitions/liveness.ts).
+ * Not here: messages (message-relay.ts); who is heard (replication/partitions/liveness.ts).
  */
 import { DbError } from '../base/index.ts'
 import { ByteReader, ByteWriter } from '../encoding/index.ts'
+import { MessageRelay, type MessageRelayOptions } from './message-relay.ts'
 import { serviceRelay } from './services.ts'
-import { type NodeId, RemoteFailure, type Transport } from './transport.ts'
+import { channelLiveness, type NodeId, RemoteFailure, type Transport } from './transport.ts'
 
 type Handler = Parameters<Transport['onRequest']>[1]
 
@@ -35,6 +36,8 @@ export interface RelayOptions {
   readonly failed?: (node: NodeId) => void
   /** Returns a reason if this node must not use a service now. The request then fails as if the network were down. */
   readonly blocked?: (service: number) => string | undefined
+  /** Without it, messages always go directly. */
+  readonly messages?: MessageRelayOptions
 }
 
 export class Relay implements Transport {
@@ -46,18 +49,25 @@ export class Relay implements Transport {
   readonly #blocked: RelayOptions['blocked']
   readonly #order: RelayOptions['order']
   readonly #failed: RelayOptions['failed']
+  readonly #messages: MessageRelay | undefined
   /** By target: the relays that have failed to reach it in a row. */
   readonly #misses = new Map<NodeId, number>()
 
-  constructor({ transport, peers, hears, blocked, order, failed }: RelayOptions) {
+  constructor({ transport, peers, hears, blocked, order, failed, messages }: RelayOptions) {
+    this.#messages = messages && new MessageRelay(transport, messages, (to) => this.#relaysTo(to))
     this.#order = order
     this.#failed = failed
     this.self = transport.self
     this.#direct = transport
     this.#peers = peers
-    this.#hears = hears
+    this.#hears = (node) => hears(node) && !this.isBypassed(node)
     this.#blocked = blocked
     transport.onRequest(serviceRelay, (from, body) => this.#serve(from, body))
+  }
+
+  /** Whether messages to the node go through another. */
+  isBypassed(node: NodeId): boolean {
+    return this.#messages?.isBypassed(node) === true
   }
 
   request(to: NodeId, service: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
@@ -74,11 +84,12 @@ export class Relay implements Transport {
   }
 
   send(to: NodeId, channel: number, bytes: Uint8Array, withinMs?: number): void {
-    this.#direct.send(to, channel, bytes, withinMs)
+    if (channel === channelLiveness) this.#messages?.check(to)
+    ;(this.#messages ?? this.#direct).send(to, channel, bytes, withinMs)
   }
 
   onMessage(channel: number, handler: (from: NodeId, bytes: Uint8Array) => void): void {
-    this.#direct.onMessage(channel, handler)
+    ;(this.#messages ?? this.#direct).onMessage(channel, handler)
   }
 
   onRequest(service: number, handler: Handler): void {
@@ -98,6 +109,11 @@ export class Relay implements Transport {
     return this.#direct.close()
   }
 
+  #relaysTo(to: NodeId): readonly NodeId[] {
+    const heard = this.#peers().filter((node) => node !== to && this.#hears(node))
+    return this.#order?.(to, heard) ?? heard
+  }
+
   async #around(to: NodeId, service: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const out = new ByteWriter(body.length + 16)
     out.u8(passOn)
@@ -106,8 +122,7 @@ export class Relay implements Transport {
     out.u16(service)
     out.raw(body)
     const request = out.copy()
-    const heard = this.#peers().filter((node) => node !== to && this.#hears(node))
-    const ways = this.#order?.(to, heard) ?? heard
+    const ways = this.#relaysTo(to)
     for (let tried = 0; tried < Math.min(ways.length, maxDetours); tried++) {
       const misses = this.#misses.get(to) ?? 0
       const way = ways[misses % ways.length]

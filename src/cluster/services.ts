@@ -26,3 +26,7 @@ export const servicePool = 17
 export const serviceIdentifiers = 18
 /** Plan fragments and their rows. */
 export const serviceExchange = 19
+/** The route directory. */
+export const serviceDirectory = 20
+/** DDL and catalog leases, through a region leader. */
+export const serviceRegion = 21

@@ -14,6 +14,8 @@ export const channelRaft = 1
 /** Its messages jump the queue: they are small and their delay costs leases. */
 export const channelLiveness = 2
 export const channelGossip = 3
+/** Messages through a third node, and probes of the link that they bypass. */
+export const channelRelay = 4
 
 /** Bytes given are not changed by the caller afterwards; bytes received stay valid after the handler returns. They may
  * be a view into what was read at once: who keeps a small part for long copies it. */

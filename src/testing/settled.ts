@@ -12,8 +12,9 @@ import type { SimNode } from './sim-node.ts'
 /** Looks only; answers for the nodes that are up. */
 export function isSettled(nodes: readonly SimNode[]): boolean {
   const up = nodes.filter((node) => node.up)
-  if (up.length === 0) return false
-  const { host: first, controller } = up[0].opened.opened
+  const informed = up.find(({ opened }) => opened.opened.host.router.isComplete)
+  if (informed === undefined) return false
+  const { host: first, controller } = informed.opened.opened
   const { map } = controller
   const pool = map.nodes()
   const running = pool.filter(({ nodeId }) => up.some(({ number }) => number === nodeId))
@@ -44,8 +45,8 @@ export function isSettled(nodes: readonly SimNode[]): boolean {
 /** Whether the node's routes are those that the partitions' leaders hold. */
 function knowsAll(node: SimNode, covered: ReadonlyMap<number, number>): boolean {
   const { host } = node.opened.opened
-  const { routes } = host.router
-  if (routes.length !== covered.size) return false
+  const routes = host.directory.currentRoutes
+  if (host.router.isComplete && routes.length !== covered.size) return false
   // Who leads is found out on the way; a route without a leader is one that nobody has taken since.
   for (const { partition } of routes) if (covered.get(partition.id) !== partition.generation) return false
   for (const replica of host.replicas.values()) if (!covered.has(replica.partition.id)) return false

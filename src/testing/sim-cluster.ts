@@ -53,6 +53,8 @@ export interface SimClusterOptions extends Omit<StreamOptions, 'broker'> {
   readonly coldAfterSeconds?: number
   /** Partitions above so many bytes are cut in two by themselves. Default 64 MiB. */
   readonly splitBytes?: number
+  /** Makes nodes look routes up on demand, as they do above 1,000 partitions, and cache this many. */
+  readonly cachedRoutes?: number
   /** Where each node is: 'region=eu,zone=a' or an object, the widest place first. Default: all alike. */
   readonly localities?: readonly (Locality | string)[]
   /** Each node's role, including nodes that are added later. Default: derived, which here is `storage`. */
@@ -548,6 +550,7 @@ export class SimCluster implements AsyncDisposable {
       replicas: this.#options.replicas ?? 3,
       role: this.#options.roles?.[number - 1],
       splitBytes: this.#options.splitBytes,
+      cachedRoutes: this.#options.cachedRoutes,
       atRest: {
         encryption: encrypted ? { key: async () => new Uint8Array(32).fill(number) } : undefined,
         cold: afterSeconds === undefined ? undefined : { location: 's3://sim/cold', afterSeconds },

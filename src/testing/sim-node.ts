@@ -38,6 +38,7 @@ export interface SimNodeOptions {
   readonly replicas: number
   readonly role: HostRole | undefined
   readonly splitBytes: number | undefined
+  readonly cachedRoutes: number | undefined
   readonly quorum: QuorumConfig
   readonly atRest: AtRestOptions
   streams(io: SimIo): StreamOptions
@@ -154,7 +155,7 @@ export class SimNode {
   }
 
   async #open(io: SimIo): Promise<OpenedClusterDatabase> {
-    const { number, locality, replicas, splitBytes, seeds } = this.#options
+    const { number, locality, replicas, splitBytes, cachedRoutes, seeds } = this.#options
     const opened = await openClusterDatabase({
       io,
       directory,
@@ -170,6 +171,7 @@ export class SimNode {
       replicas,
       role: this.#options.role,
       splitBytes,
+      ...(cachedRoutes !== undefined && { gossipedRoutes: 0, cachedRoutes }),
       quorum: this.#options.quorum,
       streams: this.#options.streams(io),
     })

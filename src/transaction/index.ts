@@ -12,7 +12,7 @@ export { ClusterStore, type ClusterStoreOptions } from './partitions/cluster-sto
 export { ClusterTransaction } from './partitions/cluster-transaction.ts'
 export { TransactionMachine } from './partitions/machine.ts'
 export { gathered, type RowGatherer, type RowProgram } from './partitions/requests.ts'
-export { grantOperation, leaseLeftOperation } from './partitions/routing.ts'
+export { grantAllOperation, grantOperation, leaseLeftOperation } from './partitions/routing.ts'
 export { oldestProtected } from './protections.ts'
 export * from './quorum/quorum-outbox.ts'
 export * from './quorum/ring-store.ts'

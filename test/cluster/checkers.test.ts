@@ -3,13 +3,17 @@
  * links. Clients use every node. The seed chooses operations and faults; the timing is the machine's.
  *
  *   FAULTS=30 SEED=2 NODES=5 node --test test/cluster/checkers.test.ts
+ *
+ * With JOINS, that many of the nodes join during the run, and another is decommissioned.
  */
 import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import { DbError } from '../../src/base/index.ts'
 import { type Client, open } from '../../src/client/index.ts'
 import { SimRandom } from '../../src/testing/sim-random.ts'
@@ -18,11 +22,12 @@ import { NodeDied } from '../sim/swarm/sim-nodes.ts'
 import { makeWorkload } from '../sim/workloads/index.ts'
 import { Bench } from '../sim/workloads/workload.ts'
 import { BreakableLinks } from './breakable-links.ts'
-import { statusOf } from './node-process.ts'
+import { launcher, statusOf } from './node-process.ts'
 import { ProcessCluster, signal, until } from './process-cluster.ts'
 
 const faultCount = Number(process.env.FAULTS ?? 6)
 const count = Number(process.env.NODES ?? 5)
+const joins = Number(process.env.JOINS ?? 0)
 const seed = process.env.SEED ?? '1'
 const clients = 10
 
@@ -40,6 +45,17 @@ async function attach(id: number): Promise<void> {
   const client = await open(cluster.node(id).url)
   opened.push(client)
   gateways.set(id, { id, client, died: new Promise(() => {}) })
+}
+
+async function addNode(id: number): Promise<void> {
+  await cluster.start(id, [1], { advertise: (port) => links.proxy(id, port) })
+  await attach(id)
+}
+
+async function decommission(id: number): Promise<void> {
+  gateways.delete(id)
+  const args = ['decommission', `${id}`, '--http', `127.0.0.1:${cluster.node(1).httpPort}`]
+  await until(`the removal of node ${id}`, 180_000, () => promisify(execFile)(launcher, args).then(() => true))
 }
 
 /** As in the simulator, the outcome of a call to a node that has died is unknown. */
@@ -90,7 +106,7 @@ const faults: Record<string, (id: number) => Promise<() => unknown>> = {
 test('real processes keep reads linearizable and transactions strictly serializable through faults', {
   timeout: 240_000 + faultCount * 60_000,
 }, async (t) => {
-  await cluster.form(count, (id) => ({ advertise: (port) => links.proxy(id, port) }))
+  await cluster.form(count - joins, (id) => ({ advertise: (port) => links.proxy(id, port) }))
   for (const id of cluster.nodes.keys()) await attach(id)
   const workloads = ['registers', 'lists', 'bank', 'sessions', 'snapshots'].map((name) => makeWorkload(name, bench))
   const sharded = /(create table (lists|account|snapshot) \(.*?\));/
@@ -115,9 +131,11 @@ test('real processes keep reads linearizable and transactions strictly serializa
   try {
     for (let turn = 0; turn < faultCount; turn++) {
       await progress(300)
-      const end = await Object.values(faults)[turn % 3](1 + random.below(count))
+      const end = await Object.values(faults)[turn % 3](random.pick([...gateways.keys()].sort((a, b) => a - b)))
       await progress(300, random.pick([300, 1_500, 4_000]))
       await end()
+      if (turn < joins) await addNode(count - turn)
+      else if (turn === joins && joins > 0) await decommission(2)
     }
     await progress(300)
   } finally {

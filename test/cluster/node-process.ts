@@ -6,7 +6,7 @@ import { resolve } from 'node:path'
 /** A node that is not ready by then is killed. */
 const readyMs = 30_000
 
-const launcher = resolve(import.meta.dirname, '../../bin/lattice')
+export const launcher = resolve(import.meta.dirname, '../../bin/lattice')
 
 export interface NodeProcess {
   readonly child: ChildProcess

@@ -63,10 +63,14 @@ export class Balancer {
   }
 
   /** Opens a session on the least loaded node that accepts one. Seeds are the last resort. */
-  async connect(login?: Login): Promise<RemoteChannel> {
+  async connect(login?: Login, address?: string): Promise<RemoteChannel> {
     const tried: Node[] = []
     let failure = new DbError('connection_failure', 'no node is available: all circuit breakers are open')
-    for (let node = this.#pick(tried); node !== undefined; node = this.#pick(tried)) {
+    for (
+      let node = (address && this.#nodes.get(address)) || this.#pick(tried);
+      node !== undefined;
+      node = this.#pick(tried)
+    ) {
       tried.push(node)
       try {
         return await this.#connectTo(node, login)
@@ -76,6 +80,16 @@ export class Balancer {
       }
     }
     throw failure
+  }
+
+  addressOf(channel: Channel): string | undefined {
+    return this.#nodeOf.get(channel)?.address
+  }
+
+  /** Whether one more session on the node keeps the sessions balanced. */
+  hasRoom(address: string): boolean {
+    const node = this.#nodes.get(address)
+    return node?.serving === true && node.failures === 0 && node.sessions <= (this.#pick([])?.sessions ?? 0)
   }
 
   /** Call when a session has completed a request. Returns true if another node should have the session instead. */

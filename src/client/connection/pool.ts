@@ -7,6 +7,7 @@
 import { DbError } from '../../base/index.ts'
 import type { Balancer } from './balancer.ts'
 import type { Channel } from './channel.ts'
+import type { KeyRoutes } from './key-routes.ts'
 
 interface Waiter {
   readonly resolve: (channel: Channel) => void
@@ -14,6 +15,8 @@ interface Waiter {
 }
 
 export class Pool {
+  /** Set with a balancer. */
+  keyRoutes: KeyRoutes | undefined
   readonly #connect: () => Promise<Channel>
   readonly #max: number
   readonly #balancer: Balancer | undefined
@@ -31,11 +34,20 @@ export class Pool {
     this.#max = max
   }
 
-  /** A session for the caller alone, until `release`. */
-  async acquire(): Promise<Channel> {
+  /**
+   * A session for the caller alone, until `release`.
+   * @param address the node to prefer, if the caller need not wait for it
+   */
+  async acquire(address?: string): Promise<Channel> {
     if (this.#closed) throw closed()
     const preferred = this.#preferred
     if (preferred?.broken === false && this.#idle.delete(preferred)) return preferred
+    if (address !== undefined) {
+      const balancer = this.#balancer!
+      for (const channel of this.#idle)
+        if (balancer.addressOf(channel) === address && !channel.broken && this.#idle.delete(channel)) return channel
+      if (this.#all.size + this.#opening < this.#max && balancer.hasRoom(address)) return this.#open(address)
+    }
     for (const channel of this.#balancer === undefined && this.#idle.size > 1 ? this.#all : this.#idle) {
       if (!this.#idle.delete(channel)) continue
       if (!channel.broken) return channel
@@ -51,11 +63,11 @@ export class Pool {
     if (current === undefined || current.broken || !this.#all.has(current)) this.#preferred = channel
   }
 
-  async #open(): Promise<Channel> {
+  async #open(address?: string): Promise<Channel> {
     this.#opening++
     let channel: Channel
     try {
-      channel = await this.#connect()
+      channel = await (address === undefined ? this.#connect() : this.#balancer!.connect(undefined, address))
     } catch (error) {
       this.#opening--
       this.#replace()

@@ -41,7 +41,7 @@ export class LogicalSession {
     }
     let channel: Channel
     try {
-      channel = await this.checkOut(text)
+      channel = await this.checkOut(text, this.#pool.keyRoutes?.addressFor(text, values))
     } catch (error) {
       if (ordered) this.#turns.pass()
       throw error
@@ -86,8 +86,8 @@ export class LogicalSession {
   }
 
   /** A pooled session with this client's settings, for the caller alone until `checkIn`. */
-  async checkOut(text = ''): Promise<Channel> {
-    const channel = await this.#pool.acquire()
+  async checkOut(text = '', address?: string): Promise<Channel> {
+    const channel = await this.#pool.acquire(address)
     if (this.settings.areAppliedTo(channel)) return channel
     forgetConsistency(channel)
     try {

@@ -29,6 +29,7 @@ import type {
 } from '../client.ts'
 import type { Balancer } from '../connection/balancer.ts'
 import type { Channel } from '../connection/channel.ts'
+import { KeyRoutes, keyRoutesQuery } from '../connection/key-routes.ts'
 import { closed, Pool } from '../connection/pool.ts'
 import { checkOptions, warnOfOptions } from '../options.ts'
 import { type BackupOptions, type BackupResult, backUp } from './backup.ts'
@@ -89,6 +90,18 @@ export class SessionClient extends Statements implements Client {
     this.#ownsPool = sharedPool === undefined
     this.#pool = sharedPool ?? new Pool(options.connect, options.maxSessions, options.balancer)
     this.#session = new LogicalSession(this.#pool)
+    if (options.balancer !== undefined)
+      this.#pool.keyRoutes ??= new KeyRoutes(io.clock, (text) => this.#readKeyRoutes(text))
+  }
+
+  async #readKeyRoutes(statement: string): Promise<string | null> {
+    if (this.nodes().length < 2) return null
+    const channel = await this.#session.checkOut()
+    try {
+      return (await channel.query(keyRoutesQuery, [statement], true)).rows[0][0]
+    } finally {
+      this.#pool.release(channel)
+    }
   }
 
   /** A client on the same pool, with its own settings and transaction block. Closing it leaves the pool open. */

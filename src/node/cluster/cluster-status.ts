@@ -47,7 +47,7 @@ export function clusterStatus(opened: OpenedCluster): Record<string, unknown> {
 }
 
 function memberStatus({ membership, host }: OpenedCluster): MemberStatus[] {
-  const { routes } = host.router
+  const { routes, isComplete } = host.router
   return membership.members.map((m) => ({
     node: m.nodeId,
     state: m.state,
@@ -56,13 +56,17 @@ function memberStatus({ membership, host }: OpenedCluster): MemberStatus[] {
     httpPort: m.httpPort,
     locality: formatLocality(m.locality),
     roundTripMs: m.nodeId === host.nodeId ? undefined : membership.roundTripMs(m.nodeId),
-    replicas: routes.filter((r) => r.nodes.includes(m.nodeId)).length,
-    leaders: routes.filter((r) => r.leader === m.nodeId).length,
+    replicas: isComplete
+      ? routes.filter((r) => r.nodes.includes(m.nodeId)).length
+      : (membership.status(m.nodeId)?.replicas ?? 0),
+    leaders: isComplete
+      ? routes.filter((r) => r.leader === m.nodeId).length
+      : (membership.status(m.nodeId)?.leases ?? 0),
   }))
 }
 
 function partitionStatus({ host }: OpenedCluster): PartitionStatus[] {
-  return host.router.routes.map((heard) => {
+  return host.directory.currentRoutes.map((heard) => {
     const own = host.replicas.get(heard.partition.id)
     const { partition, leader, nodes, bytes, entries }: Route = own?.state.initialized
       ? host.routes.routeOf(own)
@@ -80,7 +84,7 @@ export function unreadyReason(opened: OpenedCluster): string | undefined {
 
 /** Why SQL cannot be served in full: a partition has lost its majority, as far as is known here. */
 function lostMajority({ host, membership }: OpenedCluster): string | undefined {
-  for (const { partition, nodes } of host.router.routes) {
+  for (const { partition, nodes } of host.directory.currentRoutes) {
     const live = nodes.filter((node) => {
       const member = membership.get(node)
       return member !== undefined && isPresent(member)

@@ -24,7 +24,6 @@ import {
   type HostRole,
   IdentifierAllocator,
   IdentityFile,
-  type InfoEntry,
   isPresent,
   isRun,
   type Locality,
@@ -36,7 +35,7 @@ import {
   serviceTransaction,
 } from '../../cluster/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
-import { ClockGuard, encodeRoute, firstKey, Host, readRoute } from '../../replication/index.ts'
+import { ClockGuard, firstKey, Host } from '../../replication/index.ts'
 import { refuseForeign } from '../../storage/data-directory.ts'
 import {
   type CommitLog,
@@ -69,10 +68,11 @@ import { Admission } from '../pool/admission.ts'
 import { Controller } from '../pool/controller.ts'
 import { HostAgent } from '../pool/host-agent.ts'
 import { IdentifierSupply } from '../pool/identifier-supply.ts'
-import { bookNode } from '../pool/node-ids.ts'
+import { bookNode, takenIds } from '../pool/node-ids.ts'
 import { PoolRpc } from '../pool/pool-rpc.ts'
 import { openLogAndEngine } from '../store/log-and-engine.ts'
 import type { OpenedStore } from '../store/store.ts'
+import { RouteGossip, type RouteLimits } from './route-gossip.ts'
 import { searchSeeds } from './seed-search.ts'
 
 /** Object ids of users begin here, as in PostgreSQL; the first node owns them all. */
@@ -87,7 +87,7 @@ const forgetAfterMs = 10_000
 /** Transactions numbered out of one identifier. */
 const transactionsPerIdentifier = 0x20_0000
 
-export interface ClusterOptions extends AtRestOptions, Pick<FoundingOptions, 'foundingWaitMs'> {
+export interface ClusterOptions extends AtRestOptions, RouteLimits, Pick<FoundingOptions, 'foundingWaitMs'> {
   readonly io: Io
   readonly directory: string
   readonly peer: { readonly host: string; readonly port: number }
@@ -225,8 +225,14 @@ class Opening {
       hears: (node) => host.liveness.hears(node),
       order: (to, relays) => orderRelays(identity.nodeId, to, relays, (node) => membership.coordinate(node)),
       failed: (node) => host.heartbeats.monitor(node),
+      messages: {
+        now: () => host.now(),
+        responds: (node) => host.liveness.responded(node),
+        mayRelayTo: (node) => this.#version.gate.finalized && membership.get(node)?.state === 'alive',
+      },
       blocked: (service) => (this.#started && service === serviceTransaction ? clockGuard.problem : undefined),
     })
+    const routeGossip = new RouteGossip(membership, this.#version.gate, this.#options)
     const host: Host = new Host({
       io,
       log,
@@ -240,11 +246,7 @@ class Opening {
       fresh: identity.incarnation === 1,
       newId: () => this.#newId(),
       peers: () => this.#peers(),
-      publish: (partition, route, lazy) => {
-        const value = route === undefined ? null : Buffer.from(encodeRoute(route)).toString('base64')
-        if (lazy) membership.publishLazily(`partition ${partition}`, value)
-        else membership.publish(`partition ${partition}`, value)
-      },
+      publish: routeGossip.publish,
       heartbeats: {
         isMesh: () => membership.present.length <= (this.#options.meshNodes ?? 7),
         isAlive: (node) => ['joining', 'alive', 'draining'].includes(membership.get(node)?.state ?? ''),
@@ -265,13 +267,15 @@ class Opening {
     store.adopt(this.#options.budget)
     store.versionGate = this.#version.gate
     this.#opened.push(async () => store.stop())
-    this.#follow(host, store, transport)
+    routeGossip.follow(host)
+    this.#follow(store, transport)
     await host.open()
+    routeGossip.check()
     if (this.#founds(host, identity.nodeId, known, fresh)) await this.#begin(host, store, identity.token)
     this.#store = store
     this.#membership.change({ state: 'alive' })
     const controller = this.#startPool(store)
-    const stopHousekeeping = this.#keepHouse(store, host)
+    const stopHousekeeping = this.#keepHouse(store, host, routeGossip)
     const close = async () => {
       await stopHousekeeping()
       for (const close of this.#opened.toReversed()) await close()
@@ -487,17 +491,8 @@ class Opening {
   }
 
   /** What membership learns goes where it is needed. */
-  #follow(host: Host, store: ClusterStore, transport: PeerTransport): void {
+  #follow(store: ClusterStore, transport: PeerTransport): void {
     const { io } = this.#options
-    const learn = ({ key, value }: InfoEntry): void => {
-      if (!key.startsWith('partition ')) return
-      if (typeof value !== 'string') return host.lifecycle.learnMerged(Number(key.split(' ')[1]))
-      const route = readRoute(value)
-      if (route === undefined) this.#membership.countGarbage()
-      else host.lifecycle.learn(route)
-    }
-    for (const entry of this.#membership.infoEntries('partition ')) learn(entry)
-    this.#membership.onInfo(learn)
     this.#membership.onChange((member, previous) => {
       const restarted = previous !== undefined && member.incarnation > previous.incarnation
       if (restarted || !isPresent(member)) store.forgetNode(member.nodeId)
@@ -533,7 +528,7 @@ class Opening {
     if (store === undefined)
       throw new DbError('cannot_connect_now', 'this node is starting', { hint: 'Try again in a moment.' })
     const asked = certificateNode ?? (Number.isSafeInteger(attributes.node) ? (attributes.node as number) : undefined)
-    const nodeId = await bookNode(store, token, asked ?? 1, (node) => this.#membership.get(node) !== undefined)
+    const nodeId = await bookNode(store, token, asked ?? 1, takenIds(this.#membership.members))
     if (certificateNode !== undefined && nodeId !== certificateNode) {
       throw new DbError('object_in_use', `node id ${certificateNode} belongs to another node`, {
         hint: 'Create a certificate with another node id, or with none.',
@@ -634,13 +629,14 @@ class Opening {
     return oldest
   }
 
-  #keepHouse(store: ClusterStore, host: Host): () => Promise<void> {
+  #keepHouse(store: ClusterStore, host: Host, routeGossip: RouteGossip): () => Promise<void> {
     const { io, directory } = this.#options
     let flushing = false
     let written = ''
     let writing: Promise<void> | undefined
     const task = new PeriodicTask(io, 'store maintenance', housekeepingMs, () => {
       store.collect()
+      routeGossip.check()
       this.#version.sync(this.#membership)
       if (!host.log.full) void this.#history.update(`${host.log.stats().groups} ${this.#allocator.size}`)
       if (!flushing && host.log.laggards().length > 0) {

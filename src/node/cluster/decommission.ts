@@ -18,6 +18,7 @@ import type { QuorumNode } from '../../replication/quorum/index.ts'
 import type { OpenedClusterDatabase } from '../database.ts'
 import { LostPartitions } from '../pool/lost-partitions.ts'
 import { leavingKey } from '../pool/pool-map.ts'
+import { requireAllRoutes } from '../pool/pool-rows.ts'
 import type { OpenedCluster } from './cluster.ts'
 import { drain } from './drain.ts'
 import { lostKey } from './ring-controller.ts'
@@ -75,6 +76,7 @@ export class Decommissioning {
    */
   async start(node: number): Promise<void> {
     const { membership, host, transport } = this.#opened
+    if (!host.directory.keepComplete()) await requireAllRoutes(host)
     await this.#awaitReplacement(node)
     const member = membership.get(node)
     if (member === undefined) throw new DbError('undefined_object', `the cluster has no node ${node}`)
@@ -155,6 +157,7 @@ export class Decommissioning {
     // A restart withdraws the request.
     if (state === 'alive') store.io.log.warn('decommission-ended', { node, reason: 'the node was restarted' })
     if (state === 'alive' || state === 'left') return true
+    if (!host.directory.keepComplete()) return false
     const holds = (route: Route) => route.nodes.includes(node) || route.learners.includes(node)
     if (host.router.routes.some(holds) || this.#quorum.rings.some((ring) => ring.node(node) !== undefined)) return false
     membership.remove(node)

@@ -3,7 +3,7 @@
  *
  * Not here: rows (transaction/), what is broadcast (sql/).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, type Timestamp } from '../../base/index.ts'
 import {
   type IdentifierAllocator,
   Rpc,
@@ -19,10 +19,11 @@ import type { Span } from '../../storage/index.ts'
 import { type ClusterStore, catalogLeaseMs, grantOperation, leaseLeftOperation } from '../../transaction/index.ts'
 import { LostPartitions } from '../pool/lost-partitions.ts'
 import { bookedNodes } from '../pool/node-ids.ts'
-import { nodeRows, partitionRows } from '../pool/pool-rows.ts'
+import { nodeRows, partitionRows, requireAllRoutes } from '../pool/pool-rows.ts'
 import { AdvisoryLocks } from './advisory-locks.ts'
 import type { OpenedCluster } from './cluster.ts'
 import { UpgradeFinalizer } from './finalize-upgrade.ts'
+import { RegionRelay } from './region-relay.ts'
 
 const broadcastMs = 2_000
 /** How much less of a lease its holder counts on, for clocks that drift apart. */
@@ -43,6 +44,7 @@ export class NodeSqlCluster implements SqlCluster {
   readonly #handlers = new Map<string, (message: any, from: number) => unknown>()
   readonly #advisory: AdvisoryLocks
   readonly #finalizer: UpgradeFinalizer
+  readonly #regions: RegionRelay
   #exchangeHandler: ((body: Uint8Array) => Promise<Uint8Array>) | undefined
   #rowBlock = 0
   #rows = rowsPerIdentifier
@@ -61,6 +63,7 @@ export class NodeSqlCluster implements SqlCluster {
     })
     this.#advisory = new AdvisoryLocks(opened)
     this.#finalizer = new UpgradeFinalizer(opened, this)
+    this.#regions = new RegionRelay(opened, async (...message) => [...(await this.#tell(...message)).keys()])
   }
 
   finalizeUpgrade(): Promise<number> {
@@ -97,6 +100,11 @@ export class NodeSqlCluster implements SqlCluster {
     return partitionRows(host, membership, controller.map)
   }
 
+  loadPartitions(): Promise<void> | undefined {
+    const { host } = this.#opened
+    return host.directory.keepComplete() ? undefined : requireAllRoutes(host)
+  }
+
   stop(): void {
     this.#advisory.stop()
   }
@@ -115,11 +123,15 @@ export class NodeSqlCluster implements SqlCluster {
     return this.#rowBlock * rowsPerIdentifier + this.#rows++
   }
 
-  async broadcast(topic: string, message: unknown): Promise<Map<number, unknown>> {
-    const { host, store } = this.#opened
+  broadcast(topic: string, message: unknown): Promise<Map<number, unknown>> {
+    return this.#tell(this.#opened.host.peers(), topic, message)
+  }
+
+  async #tell(nodes: readonly number[], topic: string, message: unknown): Promise<Map<number, unknown>> {
+    const { store } = this.#opened
     const told = new Map<number, unknown>()
     await Promise.all(
-      host.peers().map((node) =>
+      nodes.map((node) =>
         this.askNode(node, topic, message, broadcastMs).then(
           (response) => told.set(node, response),
           (error) => {
@@ -157,7 +169,7 @@ export class NodeSqlCluster implements SqlCluster {
     return new Promise((done, fail) => {
       // By then all leases are over, also when nobody can be asked about them.
       const longest = this.#opened.store.io.tasks.after(catalogLeaseMs, done)
-      this.#outwait(this.broadcast(topic, message)).then(
+      this.#outwait(this.#regions.announce(topic, message)).then(
         () => {
           longest.cancel()
           done()
@@ -169,10 +181,12 @@ export class NodeSqlCluster implements SqlCluster {
     })
   }
 
-  async #outwait(telling: Promise<Map<number, unknown>>): Promise<void> {
+  async #outwait(telling: Promise<readonly number[]>): Promise<void> {
     const { store, controller } = this.#opened
     const [told, all] = await Promise.all([telling, bookedNodes(store)])
-    const untold = all.filter((node) => node !== this.nodeId && !told.has(node) && !controller.map.hasLongLeft(node))
+    const untold = all.filter(
+      (node) => node !== this.nodeId && !told.includes(node) && !controller.map.hasLongLeft(node),
+    )
     const left = await Promise.all(untold.map((node) => store.routing.ask(leaseLeftOperation, firstKey, node)))
     const leftMs = Math.max(0, ...left)
     if (leftMs > 0) await sleep(store.io.tasks, leftMs)
@@ -183,6 +197,11 @@ export class NodeSqlCluster implements SqlCluster {
     const asked = host.now()
     await store.routing.ask(grantOperation, firstKey, this.nodeId)
     return asked + (catalogLeaseMs - marginMs) * 1000
+  }
+
+  leaseIfUnchanged(readAt: Timestamp): Promise<number | undefined> | undefined {
+    const until = this.#opened.host.now() + (catalogLeaseMs - marginMs) * 1000
+    return this.#regions.renew(readAt)?.then((isGranted) => (isGranted ? until : undefined))
   }
 
   onBroadcast(topic: string, handler: (message: any, from: number) => unknown): void {
@@ -199,6 +218,7 @@ export class NodeSqlCluster implements SqlCluster {
 
   replicasOver(span: Span): ReplicatedSpan[] {
     const { host, store } = this.#opened
+    host.directory.coverSoon(span)
     return store.splitSpan(span).map((part) => {
       const { nodes = [], leader = 0, bytes = 0 } = host.router.find(part.start) ?? {}
       const reachable = nodes.filter((node) => node === this.nodeId || host.liveness.hears(node))
@@ -213,6 +233,8 @@ export class NodeSqlCluster implements SqlCluster {
   estimate(span: Span): { bytes: number; entries: number } {
     const { host, engine } = this.#opened
     const own = engine.estimate(span)
+    const summary = host.router.isComplete ? undefined : host.directory.summaryOf(span)
+    if (summary !== undefined) return { bytes: own.bytes + summary.bytes, entries: own.entries + summary.entries }
     // A partition without a replica here: what its leader has said of it.
     for (const part of this.#opened.store.splitSpan(span)) {
       const route = host.router.find(part.start)

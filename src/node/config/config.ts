@@ -107,8 +107,8 @@ const schema = v.strictObject({
   cold: v.optional(
     v.strictObject({ location: filled, afterSeconds: v.optional(seconds(0, 1e10)), cacheBytes: v.optional(bytes) }),
   ),
-  /** Partitions split when they exceed this size. */
-  splitBytes: v.optional(bytes, 64 * 1024 * 1024),
+  /** Partitions split when they exceed this size. By default it [grows with the data](../../../docs/operating/scaling.md#partitions), from 64 MiB. */
+  splitBytes: v.optional(bytes),
   /** This node's share of the rows of quorum tables, relative to the other nodes: 0.01 to 1000. */
   capacity: v.optional(v.pipe(v.number(), v.minValue(0.01), v.maxValue(1000)), 1),
   /** Size of the hint store of quorum tables. When it is full, anti-entropy delivers further missed writes. */

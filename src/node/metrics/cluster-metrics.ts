@@ -28,7 +28,7 @@ export function registerClusterMetrics(
     'Leases lost by this node, excluding transfers.',
     () => store.leaseholder.leasesLost,
   )
-  metrics.gauge('lattice_partitions', 'Partitions known to this node.', () => host.router.routes.length)
+  metrics.gauge('lattice_partitions', 'Partitions known to this node.', () => host.router.size)
   metrics.gauge(
     'lattice_partitions_under_replicated',
     'Partitions with fewer live replicas than configured.',

@@ -8,7 +8,13 @@
  * The decisions are pure (cluster/placement.ts, cluster/lease-balance.ts), and partition leaders carry them out.
  */
 import { DbError } from '../../base/index.ts'
-import { LeaseBalance, type PlacedPartition, type PlacementNode } from '../../cluster/index.ts'
+import {
+  busyLoad,
+  copysetMigrations,
+  LeaseBalance,
+  type PlacedPartition,
+  type PlacementNode,
+} from '../../cluster/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
 import { Changes, firstKey, readRoute, repairReplicas } from '../../replication/index.ts'
 import { balance, carryOut } from './balancer.ts'
@@ -34,10 +40,15 @@ const reportTicks = 2
 const balanceTicks = 4
 const learnerTicks = 20
 const warningTicks = 10
+const partitionsPerTick = 5_000
+/** Seconds after a change of its lease or span before a partition moves to another copyset. */
+const migrationRest = 3
 
 export class Controller {
   readonly changes: Changes
   readonly map: PoolMap
+  /** By region, as of some seconds ago. */
+  regionLeaders: ReadonlyMap<string | undefined, number> = new Map()
   readonly #options: ControllerOptions
   readonly #runner: ChangeRunner
   readonly #sizes: PartitionSizes
@@ -85,7 +96,7 @@ export class Controller {
   underReplication(): UnderReplication | undefined {
     const { host, membership } = this.#options
     const rules = this.map.spanRules
-    return underReplication(host.router.routes, membership.members, {
+    return underReplication(host.directory.currentRoutes, membership.members, {
       ...this.#options,
       replicasOf: (route) => this.map.configuredReplicas(route, rules, false),
     })
@@ -94,12 +105,16 @@ export class Controller {
   #tick(ticks: number): void {
     const { host, membership } = this.#options
     this.map.tick()
+    host.directory.tick()
     this.#tendReplicas(ticks)
     if (ticks % warningTicks === 0) this.#reportReplication()
     if (ticks % learnerTicks === 0 || membership.get(this.#regionLeader)?.state !== 'alive' || this.leads)
       this.#chooseRegionLeader()
     const leadsRegion = this.#regionLeader === host.nodeId
     if (ticks % reportTicks === 0) this.#background(this.#report(leadsRegion))
+    if ((this.leads || leadsRegion) && !host.directory.keepComplete()) return
+    // A round visits every partition, so a planner of many takes longer breaks. An odd period meets the balancing ticks.
+    if (ticks % (Math.floor(host.router.size / partitionsPerTick) | 1) !== 0) return
     // Without the tables' parameters, a planner would undo them.
     if (this.map.rules === undefined || !(this.leads || (leadsRegion && ticks % balanceTicks === 0))) return
     this.#remindLeaders()
@@ -163,9 +178,10 @@ export class Controller {
 
   #chooseRegionLeader(): void {
     const { host } = this.#options
-    const nodes = this.leads ? [] : this.map.nodes()
+    const nodes = this.leads && host.heartbeats.isMesh ? [] : this.map.nodes()
     const region = nodes.find(({ nodeId }) => nodeId === host.nodeId)?.locality.region
-    this.#regionLeader = this.map.regionLeaders(nodes).get(region) ?? host.nodeId
+    this.regionLeaders = this.map.regionLeaders(nodes)
+    this.#regionLeader = this.regionLeaders.get(region) ?? host.nodeId
   }
 
   async #report(leadsRegion: boolean): Promise<void> {
@@ -195,6 +211,10 @@ export class Controller {
   /** A leader that a request did not find was forgotten and says nothing new of itself: take what it said last. */
   #remindLeaders(): void {
     const { host, membership } = this.#options
+    if (host.directory.isOnDemand) {
+      const spans = host.router.routes.flatMap(({ leader, partition }) => (leader === 0 ? partition : []))
+      return this.#background(host.directory.refresh(spans))
+    }
     for (const { partition, leader } of host.router.routes) {
       const said = leader === 0 ? membership.info(`partition ${partition.id}`) : undefined
       const route = typeof said === 'string' ? readRoute(said) : undefined
@@ -248,10 +268,24 @@ export class Controller {
     const rules = { splitBytes, meanLoad: leases.meanLoad, boundaries }
     const merging = policy.merges ? this.#merges.plan(view, rules, runner) : []
     const reserved = new Set([...mixed, ...merging])
+    if (policy.rebalances) this.#balanceCopysets(view, anchors, reserved)
     const allows = (from: PlacementNode, to: PlacementNode): boolean => from.locality.region !== to.locality.region
     if (nodes.some((node) => allows(node, nodes[0])))
       balance(view, { nodes, allows, reserved, splits: false, trials: this.#trials }, policy, runner)
     this.#reports.issued = { reserved: [...reserved, ...runner.running] }
+  }
+
+  #balanceCopysets(
+    { placement, nodes }: PlanningView,
+    partitions: readonly PlannedPartition[],
+    reserved: Set<number>,
+  ): void {
+    const runner = this.#runner
+    const isMovable = ({ id, fixed, age, load, replicas, wanted, leader }: PlannedPartition): boolean =>
+      !(fixed || reserved.has(id) || runner.isBusy(id) || age < migrationRest || load >= busyLoad) &&
+      replicas.length === wanted &&
+      replicas.every((node) => placement.node(node)?.copyset === placement.node(leader)?.copyset)
+    for (const move of copysetMigrations(placement, nodes, partitions, isMovable)) runner.move(move, { lease: true })
   }
 
   /** A read replica holds a learner of every partition that its region and its disk allow. */

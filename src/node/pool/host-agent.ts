@@ -1,6 +1,7 @@
 /** A node's periodic work for itself: its admission, its status and its identifiers. */
 import type { NodeId } from '../../cluster/index.ts'
 import { PeriodicTask } from '../../io/index.ts'
+import { updateCopysets } from './copyset-keeper.ts'
 import { LostPartitions } from './lost-partitions.ts'
 import type { PoolMap } from './pool-map.ts'
 import { type StatusOptions, StatusPublisher } from './status-publisher.ts'
@@ -37,8 +38,10 @@ export class HostAgent {
       new PeriodicTask(host.io, 'lost partition search', periodMs, () =>
         Promise.allSettled(lost.doubtfulKeys().map((key) => supply.store?.findLeader(key))),
       ),
-      new PeriodicTask(host.io, 'lost partition replacement', periodMs, async () => {
-        if (map.controller === host.nodeId && supply.store?.versionGate.finalized) await lost.replace()
+      new PeriodicTask(host.io, 'lost partitions and copysets', periodMs, async () => {
+        if (map.controller !== host.nodeId || !supply.store?.versionGate.finalized) return
+        await lost.replace()
+        await updateCopysets(supply.store, membership, map)
       }),
     ]
     for (const task of this.#tasks) task.runNow()

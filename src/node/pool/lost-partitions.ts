@@ -27,7 +27,8 @@ export class LostPartitions {
   }
 
   isLost(key: Uint8Array): boolean {
-    return this.#lostNodes(key).length > 0
+    // A missing or stale route in a cache proves nothing. The caller fails, and its next attempt has all routes.
+    return this.#lostNodes(key).length > 0 && this.#host.directory.keepComplete()
   }
 
   /** Whether the span is lost and holds no table. */
@@ -42,7 +43,7 @@ export class LostPartitions {
    */
   doubtfulKeys(): Uint8Array[] {
     const isGone = (node: number): boolean => this.#membership.get(node)?.state === 'dead'
-    return this.#host.router.routes
+    return this.#host.directory.currentRoutes
       .filter(({ nodes }) => nodes.some((node) => !isGone(node)) && 2 * nodes.filter(isGone).length >= nodes.length)
       .map(({ partition }) => partition.start)
   }
@@ -51,13 +52,14 @@ export class LostPartitions {
   async replace(): Promise<void> {
     const host = this.#host
     const { router } = host
+    if (!router.isComplete || this.#membership.members.every(isPresent)) return
     const span = [...router.routes.map(({ partition }) => partition), ...router.gaps()].find(
       (one) => this.isReplaceable(one) && this.#staysEmpty(one),
     )
     const first = host.replicaFor(firstKey)
     if (span === undefined || !first?.serving) return
     // The term decides between two controllers that both replace the span.
-    const highest = Math.max(...router.routes.map(({ partition }) => partition.generation))
+    const highest = router.routes.reduce((most, { partition }) => Math.max(most, partition.generation), 0)
     const generation = highest + generationMargin + first.raft.term
     if (host.lifecycle.overlaps({ ...span, id: 0, generation })) return
     host.io.log.warn('lost-partition-replaced', { storage: storageOfKey(span.start) })

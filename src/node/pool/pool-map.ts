@@ -30,7 +30,7 @@ export interface PoolMapOptions {
   /** Copies of each partition. Default 3. */
   readonly replicas?: number
   readonly allowSameHost?: boolean
-  /** Partitions above this are split. Default 64 MiB. */
+  /** Partitions above this are split. Default: `grownSplitBytes`. */
   readonly splitBytes?: number
 }
 
@@ -44,6 +44,9 @@ export interface PoolNode extends PlacementNode {
 export function leavingKey(node: number): string {
   return `leaving ${node}`
 }
+
+/** The gossip key, and the name of the record in the store. */
+export const copysetsKey = 'copysets'
 
 /** Replicas of a node that is dead, stopping or nearly full are moved after so long. */
 const replaceAfterMicros = 30_000_000
@@ -79,7 +82,11 @@ export class PoolMap {
   }
 
   get splitBytes(): number {
-    return this.policy.splitBytes ?? this.#options.splitBytes ?? 64 * 1024 * 1024
+    const fixed = this.policy.splitBytes ?? this.#options.splitBytes
+    if (fixed !== undefined) return fixed
+    const { membership } = this.#options
+    const used = membership.present.map(({ nodeId }) => membership.status(nodeId)?.usedBytes ?? 0)
+    return grownSplitBytes(used.reduce((a, b) => a + b, 0) / used.length)
   }
 
   get defaultReplicas(): number {
@@ -88,6 +95,10 @@ export class PoolMap {
 
   get spanRules(): SpanRules {
     return this.rules?.() ?? new SpanRules([])
+  }
+
+  get copysets(): readonly (readonly NodeId[])[] {
+    return (this.#options.membership.info(copysetsKey) ?? []) as NodeId[][]
   }
 
   /** The node that leads the first partition; 0 if unknown. */
@@ -127,11 +138,13 @@ export class PoolMap {
     const roles = deriveRoles(statuses, replicas)
     const localityOf = this.#localities(members)
     const held = new Map<NodeId, { replicas: number; bytes: number }>()
-    for (const { nodes, learners, bytes } of host.router.routes)
+    for (const { nodes, learners, bytes } of host.router.isComplete ? host.router.routes : [])
       for (const node of [...nodes, ...learners]) {
         const sum = held.get(node) ?? { replicas: 0, bytes: 0 }
         held.set(node, { replicas: sum.replicas + 1, bytes: sum.bytes + bytes })
       }
+    const copysets = this.policy.fillsInOrder ? [] : this.copysets
+    const copysetOf = new Map(copysets.flatMap((set, i) => set.map((node) => [node, i + 1])))
     const busiest = Math.max(1, ...[...statuses.values()].map(({ load }) => load))
     return members.map((member) => {
       const { nodeId, incarnation, protocol } = member
@@ -148,7 +161,7 @@ export class PoolMap {
         host: member.host,
         machine: machineOf(member),
         locality,
-        replicas: 0,
+        replicas: host.router.isComplete ? 0 : (last?.replicas ?? 0),
         ...held.get(nodeId),
         capacity: last && capacityOf(last),
         load: (last?.load ?? 0) / busiest,
@@ -156,6 +169,7 @@ export class PoolMap {
         full: this.#isFull(member),
         unsettled: status ? isUnplaced || ['proposal', 'inactive'].includes(status.state) : protocol >= statusProtocol,
         shuns: evicts ? 'replicas' : health.shuns,
+        copyset: copysetOf.get(nodeId),
         role,
         status,
       }
@@ -256,6 +270,11 @@ export class PoolMap {
     const now = this.#options.host.now()
     return now - (since.get(node) ?? now)
   }
+}
+
+/** From 64 MiB to 4 GiB: the power of two at which an average node's bytes fill at most 512 partitions. */
+export function grownSplitBytes(bytesPerNode: number): number {
+  return 2 ** Math.max(26, Math.min(32, Math.ceil(Math.log2(bytesPerNode / 512 || 1))))
 }
 
 export const firstUserKey: Uint8Array = storageKey(storageIds.firstUser)

@@ -1,4 +1,5 @@
 /** The data of the views `lattice_nodes` and `lattice_partitions`. */
+import { DbError } from '../../base/index.ts'
 import { formatLocality, identifierCount, isPresent, type Membership } from '../../cluster/index.ts'
 import type { Host } from '../../replication/index.ts'
 import type { NodeRow, PartitionRow } from '../../sql/ports/cluster.ts'
@@ -10,7 +11,8 @@ const address = (host: string, port: number): string => `${host.includes(':') ? 
 export function nodeRows(host: Host, membership: Membership, map: PoolMap): NodeRow[] {
   const nodes = map.nodes()
   const leaders = new Set(map.regionLeaders(nodes).values())
-  const leases = Map.groupBy(host.router.routes, ({ leader }) => leader)
+  const { isComplete } = host.router
+  const leases = Map.groupBy(isComplete ? host.router.routes : [], ({ leader }) => leader)
   return nodes.map(({ nodeId, locality, role, replicas, status: current, unsettled }) => {
     const member = membership.get(nodeId)!
     const status = membership.status(nodeId)
@@ -30,7 +32,7 @@ export function nodeRows(host: Host, membership: Membership, map: PoolMap): Node
       role,
       isRegionLeader: leaders.has(nodeId),
       replicas,
-      leases: leases.get(nodeId)?.length ?? 0,
+      leases: (isComplete ? leases.get(nodeId)?.length : status?.leases) ?? 0,
       status,
       identifiers: status && identifierCount(status),
       coordinates: coordinate && [coordinate.x, coordinate.y, coordinate.z, coordinate.height],
@@ -39,6 +41,14 @@ export function nodeRows(host: Host, membership: Membership, map: PoolMap): Node
       history,
       startedMicros: member.startedMicros,
     }
+  })
+}
+
+/** Throws connection_failure. */
+export async function requireAllRoutes({ directory }: Host): Promise<void> {
+  if (await directory.complete()) return
+  throw new DbError('connection_failure', 'the route directory is unreachable', {
+    hint: 'Retry when a replica of the first partition is up and reachable.',
   })
 }
 

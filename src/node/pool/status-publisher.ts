@@ -97,6 +97,10 @@ export class StatusPublisher {
       coordinate: membership.coordinate(host.nodeId),
       loads: Object.fromEntries(loads.slice(0, maxLoads)),
       load: loads.reduce((sum, [, rate]) => sum + rate, 0),
+      ...(host.directory.isOnDemand && {
+        replicas: host.replicas.size,
+        leases: [...host.replicas.values()].filter(({ serving }) => serving).length,
+      }),
       ranges: ranges.slice(0, maxRanges),
       reserve: supply.reserve,
       lastCommit: lastCommit(),
@@ -131,6 +135,8 @@ function differs(a: HostStatus, b: HostStatus): boolean {
     moved > 1 ||
     a.lastCommit !== b.lastCommit ||
     a.reserve !== b.reserve ||
+    a.replicas !== b.replicas ||
+    a.leases !== b.leases ||
     `${a.ranges}` !== `${b.ranges}` ||
     changed(a.load, b.load, 0) ||
     changed(a.usedBytes, b.usedBytes, 1 << 20) ||

@@ -3,6 +3,7 @@
 import { sharedTableHooks, type TableHooks } from '../../sql/ddl/table-hooks.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
 import { registerGlobalIds } from './global-ids.ts'
+import { keyRoutes } from './key-routes.ts'
 import { parameterHooks } from './parameters.ts'
 import { registerPoolViews } from './pool-views.ts'
 import { scrubNow } from './scrub.ts'
@@ -21,5 +22,6 @@ export function registerPlacement(): void {
   sharedTableHooks.add(placementHooks)
   registerPoolViews()
   registerGlobalIds()
+  sessionFunction('lattice_key_routes', keyRoutes)
   sessionFunction('lattice_scrub', scrubNow)
 }

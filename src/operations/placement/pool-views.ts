@@ -1,11 +1,12 @@
-/** The views `lattice_nodes` and `lattice_partitions`. They show what the session's node has heard by gossip. */
+/** The views `lattice_nodes` and `lattice_partitions`. They show what the session's node has heard. */
 import { storageIds, version } from '../../base/index.ts'
 import { capacityOf, storageKey } from '../../cluster/index.ts'
 import { firstKey } from '../../replication/index.ts'
 import { storagesOf } from '../../sql/catalog/descriptors.ts'
 import { readAllStats } from '../../sql/catalog/privileges.ts'
+import { suspendFor } from '../../sql/execute/awaited.ts'
 import type { NodeRow, PartitionRow } from '../../sql/ports/cluster.ts'
-import type { CatalogAccess, NodeAccess } from '../../sql/session/contexts.ts'
+import type { CallContext, CatalogAccess, NodeAccess } from '../../sql/session/contexts.ts'
 import { microsTo2000 } from '../../sql/session/type-context.ts'
 import { type Cells, define } from '../../sql/system/views/relation.ts'
 import { arrayOf } from '../../sql/types/container/array.ts'
@@ -81,8 +82,11 @@ function standalonePartition({ database }: NodeAccess): PartitionRow {
 }
 
 /** Other roles see the partitions of the tables that they own. Boundaries are row keys, so only superusers see those. */
-function partitions(session: CatalogAccess & NodeAccess): Cells[] {
+function partitions(session: CallContext): Cells[] {
   const { catalog, rights, database } = session
+  const { cluster } = database
+  if (cluster?.store.host.directory.isOnDemand)
+    suspendFor(session.running!, partitions, async () => cluster.loadPartitions())
   const rows = database.cluster?.partitions() ?? [standalonePartition(session)]
   const names = rows.map(() => new Set<string>())
   for (const relation of catalog.relations()) {

@@ -49,6 +49,11 @@ export class TablePlacement implements DatabaseService {
   *place(session: DdlContext, tables: readonly RelationDescriptor[]): Writing {
     const { store, io } = this.#database
     const committed = this.#database.catalog(session.databaseOid)
+    const hasRules = tables.some(
+      ({ oid }) => committed.relation(oid) && rulesOf(committed, committed.relationOf(oid)).some(isStrict),
+    )
+    const loading = hasRules ? this.#cluster.loadPartitions() : undefined
+    if (loading !== undefined) yield* awaited(session, loading)
     const rules = tables.flatMap(({ oid }) => {
       const before = committed.relation(oid)
       const isDue = before !== undefined && this.#arePlaced(rulesOf(committed, before))
@@ -79,8 +84,9 @@ export class TablePlacement implements DatabaseService {
 
   /** Whether the first partition of each storage has enough live replicas, all in the rule's regions. */
   #arePlaced(rules: readonly SpanRule[]): boolean {
-    const strict = rules.filter(({ replicas = 1, regions }) => replicas > 1 || regions !== undefined)
+    const strict = rules.filter(isStrict)
     if (strict.length === 0) return true
+    this.#cluster.store.host.directory.keepComplete()
     const partitions = this.#cluster.partitions()
     const live = this.#cluster.nodes().filter(({ liveness }) => liveness !== 'dead')
     return strict.every(({ storage, replicas = 1, regions }) => {
@@ -105,6 +111,8 @@ export class TablePlacement implements DatabaseService {
     return new SpanRules([...rules.values()], issued)
   }
 }
+
+const isStrict = ({ replicas = 1, regions }: SpanRule): boolean => replicas > 1 || regions !== undefined
 
 /** Indexes and row versions follow their table. */
 function rulesOf(catalog: Catalog, table: RelationDescriptor): SpanRule[] {

@@ -53,6 +53,10 @@ export class Heartbeats {
     })
   }
 
+  get isMesh(): boolean {
+    return this.#mesh
+  }
+
   get monitored(): Iterable<number> {
     return this.#monitored.keys()
   }

@@ -8,7 +8,7 @@
  *                 ├─ ticker      drives Raft's timers
  *                 ├─ heartbeats  renews the promises between nodes (liveness) and closes timestamps
  *                 ├─ readLeases  lets followers serve linearizable reads; readLeaseGrants is the leader's side
- *                 ├─ routes      publishes where partitions are (router)
+ *                 ├─ routes      publishes where partitions are (router), by gossip or in the directory
  *                 └─ snapshots   catches up a replica that is too far behind
  */
 import type { HybridClock, Timestamp } from '../../base/index.ts'
@@ -30,8 +30,9 @@ import { ReadLeaseGrants } from './read-lease-grants.ts'
 import { messageGrant, messageRequest, readLeasePartition } from './read-lease-messages.ts'
 import { type ReadLeaseRules, ReadLeases } from './read-leases.ts'
 import { ReplicaLifecycle } from './replica-lifecycle.ts'
+import { type GossipRoute, RouteDirectory } from './route-directory.ts'
 import { RoutePublisher } from './route-publisher.ts'
-import { type Route, Router } from './router.ts'
+import { Router } from './router.ts'
 import { SnapshotReceiver, SnapshotSender } from './snapshot.ts'
 
 /** How long the news of a commit may wait for the next append. A follower's reader of those keys waits as long. */
@@ -54,8 +55,7 @@ export interface HostOptions {
   readonly newId: () => number
   /** Nodes that may be alive, without this one: heartbeats go there. */
   readonly peers: () => readonly number[]
-  /** Gossips a partition's route, or with undefined that it was merged away. Lazy gossip may take seconds. */
-  readonly publish: (partition: number, route: Route | undefined, lazy: boolean) => void
+  readonly publish: GossipRoute
   /** Default: a full mesh. */
   readonly heartbeats?: HeartbeatOptions
   readonly keptEntries?: number
@@ -86,6 +86,7 @@ export class Host {
   readonly entries = new PartitionEntries(this)
   readonly ticker: RaftTicker
   readonly routes: RoutePublisher
+  readonly directory: RouteDirectory
   readonly snapshots = new SnapshotReceiver(this)
   readonly newId: HostOptions['newId']
   readonly peers: HostOptions['peers']
@@ -133,7 +134,8 @@ export class Host {
     this.readLeases = new ReadLeases(this)
     this.lifecycle = new ReplicaLifecycle(this)
     this.ticker = new RaftTicker(this, (replica) => this.lifecycle.checkOrphan(replica))
-    this.routes = new RoutePublisher(this, options.publish)
+    this.directory = new RouteDirectory(this, options.publish)
+    this.routes = new RoutePublisher(this, (...change) => this.directory.publish(...change))
     this.#sender = new SnapshotSender(this)
     transport.onMessage(channelRaft, (from, bytes) => this.#receiveRaft(from, bytes))
     this.heartbeats = new Heartbeats(

@@ -127,7 +127,7 @@ export class ReadLeases {
     // A grant to an earlier incarnation has a time of another monotonic clock.
     if (!this.#requests.includes(sent)) return
     const expiresMicros = sent + readLeaseMicros - readLeaseMarginMicros
-    const isWhole = partitions.size >= this.#host.router.routes.length && coverKeyspace([...partitions.keys()])
+    const isWhole = partitions.size >= this.#host.router.size && coverKeyspace([...partitions.keys()])
     if (partitions.size === 0) this.#held.delete(leader)
     else this.#held.set(leader, { leader, expiresMicros, since, partitions, isWhole, written, closed })
   }

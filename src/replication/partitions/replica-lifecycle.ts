@@ -38,7 +38,7 @@ import { firstReplicaStream, NodeStream } from './node-stream.ts'
 import { fromLog, PartitionReplica, type ReplicaHost } from './partition-replica.ts'
 import { overlap, type Route } from './router.ts'
 
-type LifecycleHost = ReplicaHost & Pick<Host, 'router' | 'closed' | 'newId'>
+type LifecycleHost = ReplicaHost & Pick<Host, 'router' | 'directory' | 'closed' | 'newId'>
 
 export class ReplicaLifecycle {
   /** Set once all stored replicas are open. */
@@ -217,7 +217,9 @@ export class ReplicaLifecycle {
     // An existing stream belongs to a split that this node has yet to apply.
     if (!invites || this.#host.log.streams().includes(id)) return
     const route = this.#host.router.byId(id)
-    if (route === undefined || this.overlaps(route.partition) || this.#isWithout(route, wanted)) return
+    // The leader repeats its message.
+    if (route === undefined || this.overlaps(route.partition) || this.#isWithout(route, wanted))
+      return this.#host.directory.refreshSoon(id)
     this.#creating.add(id)
     const nobody: Configuration = { voters: [], outgoing: [], learners: [] }
     const partition = { id, start: firstKey, end: firstKey, generation: 0 }

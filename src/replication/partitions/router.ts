@@ -4,7 +4,7 @@
  *   routes   [start ……… end) [start ……… end) …      ordered by start; a higher generation wins where they overlap
  *
  * Only a hint: the truth is each partition's own replicated state, and whoever is asked in vain answers with what it
- * knows. Routes come from own replicas, from gossip and from such answers.
+ * knows. Routes come from own replicas, from gossip or the directory (route-directory.ts), and from such answers.
  *
  * Not here: asking (the transaction layer's remote calls), gossip.
  */
@@ -29,13 +29,34 @@ export interface Route {
 }
 
 export class Router {
+  /** False while this node only caches some routes. A missing or old one then says nothing about its partition. */
+  isComplete = true
   #routes: Route[] = []
+  /** A copy that later changes do not touch. */
+  #copy: readonly Route[] | undefined
   readonly #byId = new Map<number, Route>()
-  /** Whether one node leads all partitions, as far as is known. */
-  oneLeader = true
+  /** The number of routes by their leader. */
+  readonly #leaders = new Map<number, number>()
+  /** By partition, while the router is not complete: the value of `#evictions` at its last use. */
+  readonly #lastUse = new Map<number, number>()
+  #evictions = 0
 
   get routes(): readonly Route[] {
-    return this.#routes
+    return (this.#copy ??= this.#routes.slice())
+  }
+
+  get size(): number {
+    return this.#routes.length
+  }
+
+  /** Whether one node leads all partitions, as far as is known. */
+  get oneLeader(): boolean {
+    return this.isComplete && this.#leaders.size <= 1
+  }
+
+  /** The leader of the first known partition, or 0. */
+  get firstLeader(): number {
+    return this.#routes[0]?.leader ?? 0
   }
 
   byId(partition: number): Route | undefined {
@@ -44,7 +65,15 @@ export class Router {
 
   find(key: Uint8Array): Route | undefined {
     const route = this.#routes[this.#count(key, 0) - 1]
-    return route !== undefined && covers(route.partition, key) ? route : undefined
+    if (route === undefined || !covers(route.partition, key)) return undefined
+    if (!this.isComplete) this.#lastUse.set(route.partition.id, this.#evictions)
+    return route
+  }
+
+  /** Yields the routes that overlap a span, in order. */
+  *within({ start, end }: Span): Iterable<Route> {
+    const to = end === undefined ? this.#routes.length : this.#count(end, -1)
+    for (let i = this.#count(start, 0) - Number(this.find(start) !== undefined); i < to; i++) yield this.#routes[i]
   }
 
   /** Returns the spans without a route. */
@@ -56,9 +85,9 @@ export class Router {
     })
   }
 
-  /** The partition of the keys just below one. */
-  before(key: Uint8Array): Route | undefined {
-    return this.#routes[this.#count(key, -1) - 1]
+  /** The last route that starts below a key, or the last of all. It may end before the key. */
+  before(key: Uint8Array | undefined): Route | undefined {
+    return key === undefined ? this.#routes.at(-1) : this.#routes[this.#count(key, -1) - 1]
   }
 
   /** Counts the routes that start below the key, and with `limit` 0 also at it. */
@@ -83,10 +112,12 @@ export class Router {
     const to = partition.end === undefined ? this.#routes.length : this.#count(partition.end, -1)
     const replaced = this.#routes.slice(from, to)
     if (replaced.some((r) => r.partition.generation > partition.generation)) return false
-    for (const old of replaced) this.#byId.delete(old.partition.id)
+    for (const old of replaced) this.#forget(old)
     this.#byId.set(partition.id, route)
-    this.#routes = this.#routes.toSpliced(from, to - from, route)
-    this.#compareLeaders()
+    this.#leaders.set(route.leader, (this.#leaders.get(route.leader) ?? 0) + 1)
+    if (!this.isComplete) this.#lastUse.set(partition.id, this.#evictions)
+    this.#routes.splice(from, to - from, route)
+    this.#copy = undefined
     return true
   }
 
@@ -96,9 +127,24 @@ export class Router {
     if (known !== undefined && known.leader !== leader) this.learn({ ...known, leader })
   }
 
-  /** Every read asks; routes change seldom. */
-  #compareLeaders(): void {
-    this.oneLeader = this.#routes.every((route) => route.leader === this.#routes[0].leader)
+  /** Drops the least recently used routes beyond a number, except those used since the last `keptCalls` calls. */
+  evict(size: number, keptCalls: number, isPinned: (route: Route) => boolean): void {
+    const now = ++this.#evictions
+    if (this.#routes.length <= size) return
+    const lastUse = ({ partition }: Route): number => this.#lastUse.get(partition.id) ?? -keptCalls
+    const unused = this.#routes.filter((route) => now - lastUse(route) > keptCalls && !isPinned(route))
+    for (const route of unused.sort((a, b) => lastUse(a) - lastUse(b)).slice(0, this.#routes.length - size))
+      this.#forget(route)
+    this.#routes = this.#routes.filter(({ partition }) => this.#byId.has(partition.id))
+    this.#copy = undefined
+  }
+
+  #forget({ partition, leader }: Route): void {
+    this.#byId.delete(partition.id)
+    this.#lastUse.delete(partition.id)
+    const left = this.#leaders.get(leader)! - 1
+    if (left === 0) this.#leaders.delete(leader)
+    else this.#leaders.set(leader, left)
   }
 }
 

@@ -34,8 +34,11 @@ export function planClusterRead(
   const light = setUpFragment === undefined ? lightPlan(context, plan) : undefined
   if (light !== undefined) return light
   const spans = storedSpans(context.names.catalog, locks)
-  const held = spans.flatMap((span) => cluster.replicasOver(span)).map(({ nodes }) => nodes.includes(cluster.nodeId))
+  const parts = spans.flatMap((span) => cluster.replicasOver(span))
+  const held = parts.map(({ nodes }) => nodes.includes(cluster.nodeId))
   const setUp = (builder: PlanBuilder): void => {
+    // The missing routes may have arrived by the next execution.
+    if (parts.some(({ nodes }) => nodes.length === 0)) builder.reuse = 'never'
     builder.distributes = true
     builder.readsLocally = !held.includes(false)
   }

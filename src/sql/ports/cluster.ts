@@ -95,6 +95,8 @@ export interface SqlCluster extends FragmentHosts {
   announce(topic: string, message: unknown): Promise<void>
   /** Until when no later announcement resolves without this node. Monotonic microseconds. Raises connection_failure. */
   lease(): Promise<number>
+  /** The same through the region leader, if there is one. Resolves to undefined unless the catalog is unchanged since `readAt`. */
+  leaseIfUnchanged(readAt: number): Promise<number | undefined> | undefined
   /** One handler per topic. What it returns, or resolves with, is its answer. */
   onBroadcast(topic: string, handler: (message: any, from: number) => unknown): void
   /** Whether this node has replicas of the whole span. */
@@ -110,6 +112,8 @@ export interface SqlCluster extends FragmentHosts {
     readonly regions?: readonly string[]
   }): string | undefined
   nodes(): NodeRow[]
+  /** Returns a promise unless `partitions` is complete and current. It may reject with connection_failure. */
+  loadPartitions(): Promise<void> | undefined
   /** In the order of keys. */
   partitions(): PartitionRow[]
   /** Ends a rolling upgrade. Returns the active cluster version. */

@@ -33,6 +33,7 @@ interface Part {
 
 export async function passBarrier(transaction: ClusterTransaction, spans: readonly Span[]): Promise<Barrier> {
   const { store, current } = transaction
+  if (!store.host.router.isComplete) await store.host.directory.cover(spans)
   const pieces = spans.flatMap((span) => store.splitSpan(span))
   const groups = Map.groupBy(pieces, ({ start }) => store.partitionOf(start)).values()
   const parts = Array.from(groups, (own): Part => ({ spans: own, leader: store.routing.leaderOf(own[0].start) }))

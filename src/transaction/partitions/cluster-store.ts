@@ -39,7 +39,7 @@ import {
   readOperation,
   validateOperation,
 } from './routing.ts'
-import { scanEdge } from './scan-part.ts'
+import { firstScannedKey, scanEdge } from './scan-part.ts'
 
 /** How often leftovers are looked for. */
 const sweepMs = 500
@@ -207,7 +207,8 @@ export class ClusterStore extends StoreState implements TransactionStore {
   }
 
   edge(span: Span, reverse: boolean): Uint8Array {
-    return scanEdge(this.host.router, span, reverse) ?? span.start
+    const { router } = this.host
+    return scanEdge(router, span, reverse) ?? firstScannedKey(router, span, reverse)
   }
 
   /** The span cut where partitions are. */

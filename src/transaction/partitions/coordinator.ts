@@ -19,6 +19,7 @@ import type { LockSet } from '../buffer/lock-set.ts'
 import type { Overlay } from '../buffer/overlay.ts'
 import { storageEnd } from '../transaction.ts'
 import type { ClusterStore } from './cluster-store.ts'
+import { findRoutes } from './commit-routes.ts'
 import { encodeWrite } from './entry.ts'
 import { isCachedFence } from './fence-cache.ts'
 import { OutcomeUnknown, Regroup } from './misrouted.ts'
@@ -68,8 +69,12 @@ export async function commitAcross(store: ClusterStore, commitment: Commitment):
   for (let attempt = 0; ; attempt++) {
     const transaction = store.newTransactionId()
     store.coordinating.add(transaction)
+    // A large commit uses its routes for a long time.
+    const holds = Number(manyLocks || overlay.spilled || overlay.bytes > store.largeBytes)
+    store.host.directory.holds += holds
     try {
       const first = attempt === 0
+      if (!store.host.router.isComplete) await findRoutes(store, commitment, fencedTables(overlay), !first)
       const timestamp = await tryCommit({
         owner,
         overlay,
@@ -88,6 +93,7 @@ export async function commitAcross(store: ClusterStore, commitment: Commitment):
       if (!(error instanceof Regroup) || attempt >= maxRegroups) throw error
     } finally {
       store.coordinating.delete(transaction)
+      store.host.directory.holds -= holds
     }
   }
 }

@@ -14,7 +14,7 @@
 import { DbError } from '../../base/index.ts'
 import { optionalJsonBody, Rpc, serviceWaits, textBody } from '../../cluster/index.ts'
 import { PeriodicTask } from '../../io/index.ts'
-import type { Host } from '../../replication/index.ts'
+import { firstKey, type Host } from '../../replication/index.ts'
 import type { LockOwner, LockTable } from '../lock-table.ts'
 
 const periodMs = 500
@@ -75,7 +75,7 @@ export class DeadlockDetector {
 
   async #look(): Promise<void> {
     const { router, replicas, nodeId } = this.#host
-    const first = router.routes[0]
+    const first = router.find(firstKey)
     if (first === undefined || replicas.get(first.partition.id)?.serving !== true) {
       this.#suspected.clear()
       return

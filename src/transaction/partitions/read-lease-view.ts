@@ -40,7 +40,7 @@ export class ReadLeaseView {
     const { host, oneLeader } = this.#store
     const { at, chosenBy } = this.#snapshot
     if (!oneLeader || this.#hasGivenUp) return false
-    const lease = this.#observations[0]?.lease ?? host.readLeases.from(host.router.routes[0]?.leader ?? 0)
+    const lease = this.#observations[0]?.lease ?? host.readLeases.from(host.router.firstLeader)
     return lease?.isWhole === true && lease.closed >= (chosenBy === 0 ? lease.written : at)
   }
 
@@ -109,7 +109,7 @@ export class ReadLeaseView {
     let covered = 0
     for (const { leader, partitions } of host.readLeases.held)
       if (host.readLeases.from(leader)) covered += partitions.size
-    if (covered === 0 || host.router.routes.length > host.replicas.size) return
+    if (covered === 0 || !host.router.isComplete || host.router.size > host.replicas.size) return
     const at = this.#commonTimestamp()
     if (at >= host.engine.collectedBefore) this.#snapshot.chooseByLease(at, undefined)
   }

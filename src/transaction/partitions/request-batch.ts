@@ -1,5 +1,7 @@
 /** The gateway's side of batched access: collects reads, scans and locks, and sends one request to each leaseholder. */
+
 import { ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { keySpan } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { type BatchedAccess, deferred, type PendingUpdate, type Traffic } from '../batched-access.ts'
 import { passBarrier } from './barrier-gateway.ts'
@@ -8,6 +10,7 @@ import { type Page, pageName } from './cluster-cursor.ts'
 import type { ClusterTransaction } from './cluster-transaction.ts'
 import type { BatchRequest, LockItem, ScanItem } from './requests.ts'
 import { batchOperation, nearBatchOperation } from './routing.ts'
+import { firstScannedKey } from './scan-part.ts'
 import type { Snapshot } from './snapshot.ts'
 
 /** The responses to one fetch hold this much, plus at most one row each. Unanswered items are wanted again later. */
@@ -63,7 +66,7 @@ export class RequestBatch implements BatchedAccess {
   get remote(): boolean {
     const { host, nodeId } = this.#transaction.store
     if (this.#transaction.current.readsLocally(this.#transaction.statement)) return false
-    return this.mode !== 'optimistic' && !(host.router.oneLeader && host.router.routes[0]?.leader === nodeId)
+    return this.mode !== 'optimistic' && !(host.router.oneLeader && host.router.firstLeader === nodeId)
   }
 
   noteReadOnly(): void {
@@ -169,11 +172,13 @@ export class RequestBatch implements BatchedAccess {
 
   async #send(): Promise<void> {
     const { current: snapshot, store } = this.#transaction
-    const groups = this.#group(this.#wanted!, snapshot.stale)
-    const { fetches } = this.#wanted!
-    const maxBytes = Math.ceil(fetchBytes / groups.length)
+    const wanted = this.#wanted!
+    const { fetches } = wanted
     this.#wanted = undefined
     this.mispredicted = false
+    if (!store.host.router.isComplete) await this.#findRoutes(wanted)
+    const groups = this.#group(wanted, snapshot.stale)
+    const maxBytes = Math.ceil(fetchBytes / groups.length)
     if (snapshot.chosenBy === 0 && groups.filter(readsSnapshot).length > 1) {
       // Parallel reads need one timestamp. A single leader has to choose it, because reads are not tracked then.
       if (store.oneLeader) await this.#ask(groups.splice(groups.findIndex(readsSnapshot), 1)[0], snapshot, maxBytes)
@@ -187,6 +192,13 @@ export class RequestBatch implements BatchedAccess {
     }
   }
 
+  #findRoutes({ locks, reads, scans }: Wanted): Promise<void> {
+    const { router, directory } = this.#transaction.store.host
+    const keys = [...locks.values(), ...reads.values()].map(({ key }) => key)
+    for (const { span, reverse } of scans.values()) keys.push(firstScannedKey(router, span, reverse))
+    return directory.cover(keys.filter((key) => router.find(key) === undefined).map(keySpan))
+  }
+
   #group({ locks, reads, scans }: Wanted, byPartition: boolean): Group[] {
     const { store } = this.#transaction
     const groups = new Map<number, Group>()
@@ -198,7 +210,8 @@ export class RequestBatch implements BatchedAccess {
     }
     for (const lock of locks.values()) groupOf(lock.key).locks.push(lock)
     for (const read of reads.values()) groupOf(read.key).reads.push(read)
-    for (const scan of scans.values()) groupOf(store.edge(scan.span, scan.reverse)).scans.push(scan)
+    for (const scan of scans.values())
+      groupOf(firstScannedKey(store.host.router, scan.span, scan.reverse)).scans.push(scan)
     return [...groups.values()]
   }
 

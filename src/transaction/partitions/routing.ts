@@ -11,10 +11,10 @@
 
 import { DbError } from '../../base/index.ts'
 import { RemoteFailure, serviceTransaction, type Transport } from '../../cluster/index.ts'
-import { type Codec, i64, nothing } from '../../encoding/codec.ts'
+import { type Codec, i64, listOf, nothing, u16, u32 } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter, beginMessage, endMessage } from '../../encoding/index.ts'
 import { PeriodicTask, sleep } from '../../io/index.ts'
-import { decodeRoute, encodeRoute, type Host, nodeOfReplica } from '../../replication/index.ts'
+import { decodeRoute, encodeRoute, type Host, keySpan, nodeOfReplica } from '../../replication/index.ts'
 import type { Traffic } from '../batched-access.ts'
 import { chunkEntry } from './chunks.ts'
 import {
@@ -105,6 +105,9 @@ export const forgetOperation = operation(10, anchorEntry, nothing, (at, r) =>
 export const nearBatchOperation = operation(12, batchRequest, batchAnswer, (at, r) => serveBatch(at, at.followers, r))
 export const chunkOperation = operation(14, chunkEntry, i64, (at, r) => at.large.chunk(r))
 export const grantOperation = operation(16, i64, nothing, (at, node) => at.catalogLeases.grant(node))
+export const grantAllOperation = operation(27, listOf(u32, u16), nothing, (at, nodes) => {
+  for (const node of nodes) at.catalogLeases.grant(node)
+})
 export const leaseLeftOperation = operation(17, i64, i64, (at, node) => at.catalogLeases.leftMs(node))
 export const feedClockOperation = operation(18, feedRequest, feedResponse, serveClock)
 export const historyOperation = operation(19, feedRequest, feedResponse, serveHistory)
@@ -132,7 +135,7 @@ interface Wait {
 }
 
 type RoutingHost = Pick<Host, 'io' | 'nodeId' | 'now' | 'transport' | 'peers' | 'liveness' | 'heartbeats'> &
-  Pick<Host, 'router' | 'replicas' | 'replicaFor' | 'lifecycle'>
+  Pick<Host, 'router' | 'directory' | 'replicas' | 'replicaFor' | 'lifecycle'>
 
 export class Routing {
   readonly #host: RoutingHost
@@ -164,10 +167,12 @@ export class Routing {
     traffic?: Traffic,
     onResponse?: (node: number) => void,
   ): Promise<A> {
-    const { io, liveness } = this.#host
+    const { io, liveness, router, directory } = this.#host
     let deadline = this.#host.now() + patienceMs * 1000
     let failed = 0
     for (let turn = 0; ; turn++) {
+      if (!router.isComplete && router.find(key) === undefined) await directory.cover([keySpan(key)])
+      else if (turn > 0) directory.refreshSoon(key)
       const node = this.#target(key, turn, failed)
       failed = node
       const began = this.#host.now()
@@ -236,6 +241,7 @@ export class Routing {
     this.#watching = this.#waits.size > 0
     for (const { key, node, heard, sinceMicros, leader, guessUntil, fail } of this.#waits) {
       if (this.#host.now() - sinceMicros >= watchMs * 1000) this.#host.heartbeats.monitor(node)
+      if (!this.#host.liveness.hears(node)) this.#host.directory.refreshSoon(key)
       if (heard && !this.#host.liveness.hears(node)) {
         fail(new RemoteFailure('connection_failure', `node ${node} is unreachable`, true))
         continue

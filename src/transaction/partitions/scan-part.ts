@@ -86,12 +86,35 @@ export async function collect(
   }
 }
 
-/** The key by which a scan finds the partition that it begins in. */
+/** The key by which a scan finds the partition that it begins in. Undefined if that partition's route is unknown. */
 export function scanEdge(router: Router, span: Span, reverse: boolean): Uint8Array | undefined {
   if (!reverse) return span.start
-  const route = span.end === undefined ? router.routes.at(-1) : router.before(span.end)
-  if (route === undefined) return undefined
-  return compareKeys(route.partition.start, span.start) > 0 ? route.partition.start : span.start
+  const partition = router.before(span.end)?.partition
+  return partition !== undefined && reaches(partition, span.end) ? higher(partition.start, span.start) : undefined
+}
+
+/** Like `scanEdge`, but the key stays in the right partition if the route is stale or unknown. */
+export function firstScannedKey(router: Router, span: Span, reverse: boolean): Uint8Array {
+  if (!reverse) return span.start
+  const partition = router.before(span.end)?.partition
+  const known = partition && (reaches(partition, span.end) ? partition.start : partition.end)
+  return higher(higher(span.start, justBelow(span.end)), known ?? span.start)
+}
+
+function reaches(partition: Span, end: Uint8Array | undefined): boolean {
+  return partition.end === undefined || (end !== undefined && compareKeys(partition.end, end) >= 0)
+}
+
+function higher(a: Uint8Array, b: Uint8Array): Uint8Array {
+  return compareKeys(a, b) > 0 ? a : b
+}
+
+const highBytes = new Uint8Array(16).fill(0xff)
+
+function justBelow(end: Uint8Array | undefined): Uint8Array {
+  if (end === undefined) return highBytes
+  const last = end[end.length - 1]
+  return last === 0 ? end.subarray(0, -1) : Buffer.concat([end.subarray(0, -1), Uint8Array.of(last - 1), highBytes])
 }
 
 /** The part of a span that lies in a partition. */

@@ -11,6 +11,8 @@ import type { NodeOptions } from './sim-nodes.ts'
 
 /** What the command line and planted bugs decide instead of the seed. */
 export interface Wishes {
+  /** Routes come from the directory. */
+  readonly directory?: boolean
   readonly workloads?: readonly WorkloadName[]
   readonly faults?: readonly FaultName[]
   readonly isolation?: Shape['isolation']
@@ -64,6 +66,7 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
     zones: random.pick([0, 0, 2, 3]),
     splitBytes,
     meshNodes: random.fork('mesh').chance(0.4) && free(wishes) ? 0 : undefined,
+    cachedRoutes: (wishes.directory ?? (random.fork('directory').chance(0.25) && free(wishes))) ? 0 : undefined,
     delayMicros: wishes.delayMicros ?? drawnDelay,
     ...sizes(random, wishes, bulkBytes),
   }

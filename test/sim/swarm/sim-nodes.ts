@@ -56,6 +56,8 @@ export interface NodeOptions {
   readonly replicas?: number
   /** 0 makes even a small cluster send heartbeats only where needed. */
   readonly meshNodes?: number
+  /** Makes even a small cluster look routes up on demand. */
+  readonly cachedRoutes?: number
   /** Localities of nodes in turn. */
   readonly zones?: number
   readonly delayMicros?: readonly [low: number, high: number]
@@ -161,6 +163,7 @@ export class SimNodes {
         cacheBytes,
         replicas: this.options.replicas,
         meshNodes: this.options.meshNodes,
+        ...(this.options.cachedRoutes !== undefined && { gossipedRoutes: 0, cachedRoutes: this.options.cachedRoutes }),
         splitBytes: this.options.splitBytes,
         segmentBytes: this.options.segmentBytes,
         memtableBytes: this.options.memtableBytes,

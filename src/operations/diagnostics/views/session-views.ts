@@ -1,9 +1,9 @@
 /** The sessions and lock waits of all nodes, and the functions that cancel or end a session. */
 
+import { slotOfNode, slotOfProcess } from '../../../cluster/index.ts'
 import type { ColumnBound } from '../../../sql/catalog/system-schema.ts'
 import { suspendFor } from '../../../sql/execute/awaited.ts'
 import type { CallContext, PreparedStatements } from '../../../sql/session/contexts.ts'
-import { nodeOfProcess } from '../../../sql/session/database/database.ts'
 import { requireSignal, terminated } from '../../../sql/session/signals.ts'
 import { sessionFunction } from '../../../sql/system/functions/session-functions.ts'
 import { type Cells, define } from '../../../sql/system/views/relation.ts'
@@ -88,9 +88,8 @@ function signal(
 function signalProcess(session: CallContext & PreparedStatements, kind: keyof typeof signals, pid: number): boolean {
   const { database } = session
   const local = database.sessions.get(pid)
-  const node = nodeOfProcess(pid)
-  if (local === undefined && database.cluster?.otherNodes().some(({ nodeId }) => nodeId === node))
-    return signal(session, kind, node, pid)
+  const node = database.cluster?.otherNodes().find(({ nodeId }) => slotOfNode(nodeId) === slotOfProcess(pid))
+  if (local === undefined && node !== undefined) return signal(session, kind, node.nodeId, pid)
   if (local === undefined) {
     session.notice(`PID ${pid} is not a PostgreSQL backend process`, 'WARNING')
     return false

@@ -141,6 +141,14 @@ export class CatalogSync {
       this.#catchUp = undefined
     }
     const doubts = this.#doubts
+    // The region leader adds a delay, which only a lease that still holds can afford.
+    const relayed = this.isCurrent(-renewMs) ? this.#cluster.leaseIfUnchanged(this.#readAt) : undefined
+    const until = (relayed && (await relayed)) ?? (await this.#leaseAndRefresh())
+    if (doubts === this.#doubts) this.#leasedUntil = until
+    this.#failingSince = undefined
+  }
+
+  async #leaseAndRefresh(): Promise<number> {
     // In this order: DDL that the look comes too early for learns of the lease.
     const until = await this.#cluster.lease()
     const catalog = { start: storageEnd(catalogStorage - 1), end: storageEnd(catalogStorage), at: this.#readAt }
@@ -149,8 +157,7 @@ export class CatalogSync {
       await this.#refreshing
       await this.refresh()
     }
-    if (doubts === this.#doubts) this.#leasedUntil = until
-    this.#failingSince = undefined
+    return until
   }
 
   stop(): void {

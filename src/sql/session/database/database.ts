@@ -3,6 +3,7 @@
  */
 
 import { DbError, END, requireOrderingThread, type Timestamp } from '../../../base/index.ts'
+import { processesPerSlot, slotOfNode, slotOfProcess } from '../../../cluster/process-ids.ts'
 import type { Io } from '../../../io/index.ts'
 import { JobRunner } from '../../../jobs/index.ts'
 import { UsageCounters } from '../../../monitoring/usage-counters.ts'
@@ -106,9 +107,6 @@ export interface UsersRequest {
 type Listener = NodeAccess & Notices
 const closedMicros = 1_000_000
 const firstProcess = 1000
-/** Process ids tell which node a session is at. */
-const processesPerNode = 0x10_0000
-export const nodeOfProcess = (pid: number): number => Math.floor(pid / processesPerNode)
 /** Where the counter of object ids is kept, among the sequences. */
 const oidCounter = 1
 
@@ -164,7 +162,7 @@ export class Database implements SqlDatabase {
   readonly #closedUntil = new Map<number, number>()
   #nextOid = firstOid
   #oidLimit = firstOid
-  #nextProcess: number
+  #nextProcess = firstProcess
   maxConnections: number = defaultMaxConnections
   /** Dropped storages that are still to be reclaimed, each with a timestamp at or above its drop and the monotonic time. */
   readonly #dead = new Map<number, { readonly at: Timestamp; readonly micros: number; readonly end?: Uint8Array }>()
@@ -209,7 +207,6 @@ export class Database implements SqlDatabase {
       this.deliver(database, process, messages),
     )
     options.cluster?.onBroadcast(usersTopic, (request: UsersRequest) => this.users(request))
-    this.#nextProcess = firstProcess + (options.cluster?.nodeId ?? 0) * processesPerNode
     this.startedMicros = options.io.clock.wallMicros()
     this.statistics = new StatementStatistics(this.startedMicros)
   }
@@ -405,12 +402,21 @@ export class Database implements SqlDatabase {
     })
   }
 
+  #newProcessId(): number {
+    const base = slotOfNode(this.cluster?.nodeId ?? 0) * processesPerSlot
+    for (;;) {
+      if (this.#nextProcess === processesPerSlot) this.#nextProcess = firstProcess
+      const pid = base + this.#nextProcess++
+      if (!this.sessions.has(pid)) return pid
+    }
+  }
+
   /** Other nodes' sessions may live. */
   #isOwnTemporary(schema: string): boolean {
     const process = Number(/^pg_temp_(\d+)$/.exec(schema)?.[1] ?? -1)
     // Node 1 inherits the schemas of the standalone node (0) that it was converted from.
-    const node = Math.max(1, nodeOfProcess(process))
-    return process >= 0 && (this.cluster === undefined || node === this.cluster.nodeId)
+    const slot = Math.max(1, slotOfProcess(process))
+    return process >= 0 && (this.cluster === undefined || slot === slotOfNode(this.cluster.nodeId))
   }
 
   knows(database: number): boolean {
@@ -616,7 +622,7 @@ export class Database implements SqlDatabase {
     const { connectionLimit } = database
     if (!role.superuser && connectionLimit !== undefined && this.#sessionsIn(database.oid).length >= connectionLimit)
       throw new DbError('too_many_connections', `too many connections for database "${database.name}"`)
-    const session = this.addSession(this.#nextProcess++, database.oid, role.oid, options)
+    const session = this.addSession(this.#newProcessId(), database.oid, role.oid, options)
     this.service(UsageCounters).of(database.oid).sessions++
     return session
   }

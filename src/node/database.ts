@@ -25,8 +25,9 @@ import { workerCount } from './config/threads.ts'
 import type { NodeEventDatabases } from './events/event-databases.ts'
 import { type EventOptions, NodeSqlEvents } from './events/sql-events.ts'
 import { obeyFences } from './identity/fencing.ts'
+import { ClusterStandby } from './standby/cluster-standby.ts'
 import { Standby } from './standby/standby.ts'
-import { prepareStandby } from './standby/standby-directory.ts'
+import { prepareJoiningStandby, prepareStandby } from './standby/standby-directory.ts'
 import { type OpenedStore, openStore, type StoreOptions } from './store/store.ts'
 import type { ThreadPool } from './threads/thread-pool.ts'
 
@@ -47,7 +48,7 @@ export interface OpenedDatabase<Opened extends OpenedStore = OpenedStore> {
   readonly opened: Opened
   readonly quorum: OpenedQuorum
   /** Set if the node started as a standby. */
-  readonly standby?: Standby
+  readonly standby?: Standby | ClusterStandby
   /** Set if it has worker threads. */
   readonly workers?: ThreadPool | undefined
   /** Opened when first asked for: most programs that open a directory have no events. */
@@ -167,12 +168,15 @@ export type OpenedClusterDatabase = OpenedDatabase<OpenedCluster>
 
 /** The same on a node of a cluster. Raises what `openCluster` raises. */
 export async function openClusterDatabase(
-  options: ClusterOptions & EventOptions & ModeOptions,
+  options: ClusterOptions & EventOptions & ModeOptions & { readonly standbyOf?: StandbySource },
 ): Promise<OpenedClusterDatabase> {
-  const opened = await openCluster(options)
+  const { io, directory, standbyOf, seeds } = options
+  if (standbyOf !== undefined)
+    await (seeds.length === 0 ? prepareStandby(options, standbyOf) : prepareJoiningStandby(io, directory))
+  const opened = await openCluster({ ...options, standby: standbyOf !== undefined })
   try {
-    const { io, directory } = options
     const cluster = new NodeSqlCluster(opened)
+    const standby = standbyOf && new ClusterStandby(opened, cluster, directory, standbyOf)
     obeyFences(io, directory, cluster)
     const temporaryDirectory = `${directory}/temporary`
     const events = new NodeSqlEvents(io, opened, options, opened)
@@ -185,6 +189,7 @@ export async function openClusterDatabase(
         directory,
         temporaryDirectory,
         cluster,
+        standby,
         events,
         quorum,
         streams: options.streams,
@@ -193,11 +198,22 @@ export async function openClusterDatabase(
     )
     serveStoreCommands(database as SqlDatabase as Database)
     opened.started()
-    const close = async () => {
+    const closeAboveStore = async () => {
+      await standby?.stop()
       await database.close()
       await quorum.close()
       cluster.stop()
       await events.close()
+    }
+    if (standby !== undefined)
+      await openWhenReachable(io, () =>
+        standby.start(database as SqlDatabase as Database, quorum, () => events.databases()),
+      ).catch(async (error: unknown) => {
+        await closeAboveStore()
+        throw error
+      })
+    const close = async () => {
+      await closeAboveStore()
       await opened.close()
     }
     return {
@@ -206,6 +222,7 @@ export async function openClusterDatabase(
       streams: database.streams,
       opened,
       quorum,
+      standby,
       events: () => events.databases(),
       close,
     }

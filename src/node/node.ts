@@ -185,6 +185,7 @@ class StartingNode {
         budget,
         syncPeers,
         streams,
+        standbyOf,
         storesOnDisk: this.#options.supervision?.stores,
       })
       this.#decommissioning = new Decommissioning(this.#member)

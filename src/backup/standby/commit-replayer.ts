@@ -2,19 +2,24 @@
  * Replays a primary's transactions through a standby's commit log. Each is one atomic commit with its original
  * timestamp, so `store.visible` is both the readers' snapshot and the point at which replay resumes after a crash.
  */
-import { logStreams, storageIds, storageOfKey, type Timestamp } from '../../base/index.ts'
+import { logStreams, maxTimestamp, storageIds, storageOfKey, type Timestamp } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
 import { partsOf } from '../../replication/solo.ts'
 import type { CommitLog } from '../../storage/index.ts'
 import type { StandaloneStore } from '../../transaction/index.ts'
 import { withoutNodeId } from '../stream/engine-loader.ts'
 import { EntryReader } from '../stream/entries.ts'
+import { applyQuorumEntries } from '../stream/quorum-entries.ts'
+import type { QuorumTables } from '../stream/source.ts'
+import { encodePosition, positionKey, type StandbyPosition } from './position.ts'
+import type { Replayer } from './replayer.ts'
 
 export type ReplayedWrite = readonly [key: Uint8Array, value: Uint8Array | undefined]
 
 export interface ReplayTarget {
   readonly store: StandaloneStore
   readonly log: CommitLog
+  readonly quorum: QuorumTables
   /** Receives a commit's writes to the catalog and to sequences as it becomes visible. */
   replayed(writes: readonly ReplayedWrite[]): void
 }
@@ -23,7 +28,7 @@ const partBytes = 512 * 1024
 /** Bounds the time for which one group commit blocks readers. */
 const maxCommitsInFlight = 1_000
 
-export class CommitReplayer {
+export class CommitReplayer implements Replayer {
   lastCommit: Timestamp | undefined
   highestStorage = 0
   readonly #target: ReplayTarget
@@ -40,7 +45,14 @@ export class CommitReplayer {
     this.#target = target
   }
 
-  /** Skips the transactions that are visible already. The last one stays open. */
+  get visible(): Timestamp {
+    return this.#target.store.visible
+  }
+
+  mergeQuorumEntries(bytes: Uint8Array): Promise<void> {
+    return applyQuorumEntries(this.#target.quorum, bytes, maxTimestamp)
+  }
+
   async addChanges(bytes: Uint8Array): Promise<void> {
     const { store } = this.#target
     for (const entry = new EntryReader(bytes); entry.next(); ) {
@@ -57,23 +69,20 @@ export class CommitReplayer {
     }
   }
 
-  /** Commits the open transaction if it is older. The caller has added all of its writes. */
   async commitBefore(timestamp: Timestamp): Promise<void> {
     if (this.#timestamp > 0 && this.#timestamp < timestamp) await this.#commit(true)
   }
 
-  /** Commits everything, with one more write at the segment's end, and waits until it is durable and visible. */
-  async finish(end: Timestamp, key: Uint8Array, value: (lastCommit?: Timestamp) => Uint8Array): Promise<void> {
-    const open = this.#timestamp
+  async finish(position: StandbyPosition): Promise<void> {
+    const [open, end] = [this.#timestamp, position.next]
     await this.commitBefore(end)
     this.#timestamp = end
-    this.#set.put(key, value(open || this.lastCommit))
+    this.#set.put(positionKey, encodePosition({ ...position, lastCommit: open || this.lastCommit }))
     await this.#commit(open === end)
     await this.#applied
   }
 
-  /** Discards the open transaction after an error. */
-  async abandon(): Promise<void> {
+  async abandon(): Promise<undefined> {
     if (this.#parts > 0) this.#target.store.dropParts(this.#transactionId)
     this.#reset()
     await this.#applied

@@ -7,17 +7,17 @@
 
 import { DbError, maxTimestamp, type Timestamp } from '../../base/index.ts'
 import { PeriodicTask, sleep, waitAtMost, waitWhile } from '../../io/index.ts'
+import type { TransactionStore } from '../../transaction/index.ts'
 import { type Manifest, nameOf, type Part, prefixes, timestampOf } from '../repository/manifest.ts'
 import { partsInFlight, pipelined } from '../repository/pipeline.ts'
 import { Repository } from '../repository/repository.ts'
 import { applyEventEntries } from '../stream/event-entries.ts'
-import { applyQuorumEntries } from '../stream/quorum-entries.ts'
-import type { EventStores, QuorumTables } from '../stream/source.ts'
+import type { EventStores } from '../stream/source.ts'
 import { formatTime } from '../time-text.ts'
-import { CommitReplayer, type ReplayTarget } from './commit-replayer.ts'
 import { requestFence } from './fence.ts'
 import { type Heartbeat, heartbeatName } from './heartbeat.ts'
-import { encodePosition, positionKey, type StandbyPosition } from './position.ts'
+import { reseedHint, type StandbyPosition } from './position.ts'
+import type { Replayer } from './replayer.ts'
 
 const pollMs = 200
 /** A listing costs more than a read, so an idle standby looks for a gap only this often. */
@@ -27,16 +27,14 @@ const patienceMs = 10_000
 /** A promotion waits this long for a primary that was recently alive to stop. */
 const fenceMs = 4_000
 
-export const reseedHint =
-  'Start a standby on a new, empty directory. Keep this one if it may be the only copy of its data.'
-
 export interface StandbySource {
   readonly location: string
   readonly keyFile?: string
 }
 
-export interface FollowerTarget extends ReplayTarget {
-  readonly quorum: QuorumTables
+export interface FollowerTarget {
+  readonly store: TransactionStore
+  readonly replayer: Replayer
   events(): Promise<EventStores>
 }
 
@@ -45,7 +43,7 @@ export class Follower {
   error: DbError | undefined
   readonly #target: FollowerTarget
   readonly #source: StandbySource
-  readonly #replayer: CommitReplayer
+  readonly #replayer: Replayer
   readonly #loop: PeriodicTask
   readonly #repositoryId: string
   #repository: Repository | undefined
@@ -58,7 +56,7 @@ export class Follower {
     this.#source = source
     this.#repositoryId = position.repository
     this.#next = position.next
-    this.#replayer = new CommitReplayer(target)
+    this.#replayer = target.replayer
     this.#replayer.lastCommit = position.lastCommit
     this.#replayer.highestStorage = position.highestStorage
     this.#loop = new PeriodicTask(target.store.io, 'archive replay', pollMs, () => this.#attempt(() => this.#poll()))
@@ -71,7 +69,7 @@ export class Follower {
 
   /** The standby has every transaction that the primary committed before this time. */
   get currentAsOf(): Timestamp {
-    return Math.max(this.#target.store.visible, this.#heartbeatMicros)
+    return Math.max(this.#replayer.visible, this.#heartbeatMicros)
   }
 
   /** Throws for a wrong key or another cluster's archive. An unreachable archive is retried in the background. */
@@ -154,7 +152,7 @@ export class Follower {
       this.error = undefined
     } catch (error) {
       if (!(error instanceof DbError)) throw error
-      await this.#replayer.abandon()
+      this.#next = (await this.#replayer.abandon()) ?? this.#next
       const { message, hint } = error
       if (message !== this.error?.message) this.#target.store.io.log.warn('standby-stalled', { error: message, hint })
       this.error = error
@@ -192,7 +190,6 @@ export class Follower {
 
   /** Returns whether it advanced. Throws snapshot_too_old for a gap that the standby's base backup does not cover. */
   async #crossGap(repository: Repository): Promise<boolean> {
-    const { store } = this.#target
     const { names } = await this.#read(
       repository.objects.list(prefixes.archive, nameOf(prefixes.archive, this.#next), 1),
     )
@@ -200,10 +197,11 @@ export class Follower {
     // The next segment may have been written since the last read.
     if (await this.#replayNext(repository)) return true
     const resumes = timestampOf(names[0])
-    if (resumes > store.visible)
+    const { visible } = this.#replayer
+    if (resumes > visible)
       throw new DbError(
         'snapshot_too_old',
-        `the standby has fallen behind retention: it needs the changes after ${formatTime(store.visible)}, ` +
+        `the standby has fallen behind retention: it needs the changes after ${formatTime(visible)}, ` +
           `but ${repository.location} continues at ${formatTime(resumes)}`,
         { hint: reseedHint },
       )
@@ -231,12 +229,9 @@ export class Follower {
         continue
       }
       await replayer.commitBefore(timestamp)
-      if (section === 'quorum') await applyQuorumEntries(target.quorum, bytes, maxTimestamp)
+      if (section === 'quorum') await replayer.mergeQuorumEntries(bytes)
       else await applyEventEntries(await target.events(), bytes, maxTimestamp)
     }
-    if (timestamp <= target.store.visible) return
-    await replayer.finish(timestamp, positionKey, (lastCommit) =>
-      encodePosition({ ...this.position, next: timestamp, lastCommit }),
-    )
+    if (timestamp > replayer.visible) await replayer.finish({ ...this.position, next: timestamp })
   }
 }

@@ -127,6 +127,8 @@ export interface ClusterOptions extends AtRestOptions, RouteLimits, Pick<Foundin
   readonly allowSameHost?: boolean
   /** Partitions above this are cut. Bytes. */
   readonly splitBytes?: number
+  /** The cluster follows another's archive. */
+  readonly standby?: boolean
   /** The cluster versions that this node supports. Tests override the format registry to simulate other releases. */
   readonly clusterVersions?: VersionRange
 }
@@ -265,6 +267,7 @@ class Opening {
       snapshots: (own) => this.#exchangeSnapshots(own),
     })
     store.adopt(this.#options.budget)
+    store.standby = this.#options.standby === true
     store.versionGate = this.#version.gate
     this.#opened.push(async () => store.stop())
     routeGossip.follow(host)
@@ -368,13 +371,13 @@ class Opening {
     log: CommitLog,
     engine: Engine,
   ): Promise<{ file: IdentityFile; known: readonly Member[]; fresh: boolean }> {
-    const { io, directory, seeds, peer, locality, certificates, insecure } = this.#options
+    const { io, directory, seeds, peer, locality, certificates, insecure, standby } = this.#options
     const found = await IdentityFile.open(io, directory)
     if (found !== undefined) {
       await this.#beginRun(found, false)
       return { file: found, known: await this.#findPeers(found.identity), fresh: false }
     }
-    const standalone = log.streams().length > 0
+    const standalone = log.streams().length > 0 || (standby === true && seeds.length === 0)
     if (standalone && seeds.length > 0) {
       const message = `the directory ${directory} holds the data of a standalone node, which cannot join an existing cluster`
       throw new DbError('object_not_in_prerequisite_state', message, {
@@ -383,11 +386,13 @@ class Opening {
     }
     const token = drawToken(io)
     const { host, port } = this.#options.advertise ?? peer
-    const attributes = { locality, node: this.#options.nodeId }
+    const attributes = { locality, node: this.#options.nodeId, ...(standby && { standby }) }
     const joining = { token, host, port, attributes, certificates, insecure, clusterVersions: this.#supported }
     const admission = await findCluster(this.#options, joining)
+    if (admission === undefined && standby && !standalone)
+      throw new DbError('config_file_error', 'the first node of a standby cluster must start without --join')
     if (admission === undefined) {
-      const first = standalone ? await prepareConversion(io, log, engine) : identifiers.first
+      const first = standalone ? await prepareConversion(io, log, engine, standby) : identifiers.first
       const identity = {
         clusterId: drawToken(io),
         nodeId: founder,
@@ -527,6 +532,10 @@ class Opening {
     const store = this.#store
     if (store === undefined)
       throw new DbError('cannot_connect_now', 'this node is starting', { hint: 'Try again in a moment.' })
+    if (store.standby !== (attributes.standby === true))
+      throw new DbError('object_not_in_prerequisite_state', `the cluster is ${store.standby ? 'a' : 'no'} standby`, {
+        hint: `Join on an empty directory, ${store.standby ? 'with' : 'without'} --standby-of.`,
+      })
     const asked = certificateNode ?? (Number.isSafeInteger(attributes.node) ? (attributes.node as number) : undefined)
     const nodeId = await bookNode(store, token, asked ?? 1, takenIds(this.#membership.members))
     if (certificateNode !== undefined && nodeId !== certificateNode) {

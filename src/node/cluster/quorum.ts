@@ -44,10 +44,14 @@ export async function openQuorum(
   const newRing = (replicas: number) =>
     firstRing(replicas, controller?.ringNodes([]) ?? [{ id: standaloneId, weight: 1, locality: {} }])
   const storeRing = (replicas: number) =>
-    updateRing(store, replicas, (stored) => (stored ? undefined : newRing(replicas)))
+    updateRing(store, replicas, (stored) =>
+      stored ? undefined : (node.replica.ring(replicas)?.state ?? newRing(replicas)),
+    )
   const loadRing = async (replicas: number): Promise<Ring> => {
     if (node.replica.ring(replicas) === undefined)
-      await node.replica.adopt(store.standby ? new Ring(newRing(replicas)) : await storeRing(replicas))
+      await node.replica.adopt(
+        store.standby && cluster === undefined ? new Ring(newRing(replicas)) : await storeRing(replicas),
+      )
     return node.replica.ring(replicas)!
   }
   const storeRings = async (): Promise<void> => {
@@ -56,8 +60,18 @@ export async function openQuorum(
   const outbox = new QuorumOutbox(store, node, loadRing)
   const leads = (): boolean => controller?.leads ?? !store.standby
   const loops = [
-    new PeriodicTask(io, 'token ring control', 1_000, async () => void (leads() && (await controller?.run()))),
-    new PeriodicTask(io, 'quorum outbox recovery', 5_000, async () => void (leads() && (await outbox.recover(leads)))),
+    new PeriodicTask(io, 'token ring control', 1_000, async () => {
+      if (!leads()) return
+      // The first node of a standby cluster has its rings from the restore.
+      if (store.standby) await storeRings()
+      await controller?.run()
+    }),
+    new PeriodicTask(
+      io,
+      'quorum outbox recovery',
+      5_000,
+      async () => void (leads() && !store.standby && (await outbox.recover(leads))),
+    ),
   ]
   node.onActive = () => {
     for (const loop of loops) loop.wake()

@@ -4,7 +4,6 @@ import type { StandbySource } from '../../backup/standby/follower.ts'
 import { DbError } from '../../base/index.ts'
 import { type Io, isDirectoryLocation } from '../../io/index.ts'
 import { readKeyFile } from '../../security/index.ts'
-import { isMember } from '../cluster/membership-mode.ts'
 import type { NodeConfig } from './config.ts'
 
 const absolute = (location: string): string => (isDirectoryLocation(location) ? resolve(location) : location)
@@ -15,9 +14,9 @@ export async function standbySource(io: Io, config: NodeConfig): Promise<Standby
   if (standbyOf === undefined && standbyKeyFile !== undefined)
     throw new DbError('config_file_error', '--standby-key-file needs --standby-of')
   if (standbyOf === undefined) return undefined
-  if (await isMember(io, config))
-    throw new DbError('config_file_error', 'a member of a cluster cannot be a standby', {
-      hint: 'Start a standby on an empty directory, without --peer and --join. It can seed a cluster after its promotion.',
+  if (config.processes !== undefined)
+    throw new DbError('config_file_error', '--processes and --standby-of cannot be combined', {
+      hint: 'Start each node of a standby cluster by itself.',
     })
   const location = absolute(standbyOf)
   if (archive !== undefined && absolute(archive) === location)

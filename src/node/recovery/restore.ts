@@ -103,7 +103,7 @@ async function firstPosition(repository: Repository, plan: RestorePlan): Promise
   batch.add(
     positionKey,
     timestamp,
-    encodePosition({ repository: repository.id, next, highestStorage: highestStorageOf(plan) }),
+    encodePosition({ repository: repository.id, next, visible: timestamp, highestStorage: highestStorageOf(plan) }),
   )
   return batch.take()[0].bytes
 }

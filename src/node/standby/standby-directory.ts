@@ -1,5 +1,6 @@
 /** Prepares a standby's data directory: copies the primary's newest state into an empty one, and refuses a diverged one. */
-import { reseedHint, type StandbySource } from '../../backup/standby/follower.ts'
+import type { StandbySource } from '../../backup/standby/follower.ts'
+import { reseedHint } from '../../backup/standby/position.ts'
 import { DbError } from '../../base/index.ts'
 import { type Io, sleep, writeText } from '../../io/index.ts'
 import { logDirectory, storeDirectory } from '../../storage/data-directory.ts'
@@ -32,6 +33,15 @@ export async function prepareStandby(options: StoreOptions, source: StandbySourc
       await sleep(io.tasks, retryMs)
     }
   }
+}
+
+/** A node that joins a standby cluster gets its data from the others. */
+export async function prepareJoiningStandby(io: Io, directory: string): Promise<void> {
+  const names = (await io.disk.list(directory)).filter((name) => name !== 'lost+found')
+  if (names.includes(standbyMarker)) return
+  if (names.length > 0) throw diverged(directory)
+  await io.disk.makeDirectory(directory)
+  await mark(io, directory)
 }
 
 async function mark(io: Io, directory: string): Promise<void> {

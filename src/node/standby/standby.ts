@@ -1,16 +1,16 @@
 /**
- * A standby's life cycle: it follows an archive until it is promoted.
+ * A standalone standby's life cycle: it follows an archive until it is promoted.
  *
  *   fence the primary ─► replay the rest ─► commit `promoted` ─► reserve ids, store rings ─► remove STANDBY ─► accept writes
  *
  * The commit is the point of no return. A start that finds it repeats the later steps.
  */
 
+import { CommitReplayer } from '../../backup/standby/commit-replayer.ts'
 import { Follower, type FollowerTarget, type StandbySource } from '../../backup/standby/follower.ts'
 import { encodePosition, positionKey, readPosition } from '../../backup/standby/position.ts'
 import type { Timestamp } from '../../base/index.ts'
 import type { SqlDatabase } from '../../database/index.ts'
-import { redactLocation } from '../../io/index.ts'
 import { reserveRestoredIds } from '../../operations/backup/identifiers.ts'
 import type { SqlStandby, StandbyStatus } from '../../sql/ports/standby.ts'
 import type { Database } from '../../sql/session/database/database.ts'
@@ -22,11 +22,7 @@ import { recordDowntime } from '../../transaction/downtimes.ts'
 import type { StandaloneStore } from '../../transaction/index.ts'
 import type { OpenedQuorum } from '../cluster/quorum.ts'
 import type { OpenedStore } from '../store/store.ts'
-
-const stalledStates: Readonly<Record<string, StandbyStatus['state']>> = {
-  snapshot_too_old: 'behind retention',
-  object_not_in_prerequisite_state: 'diverged',
-}
+import { promotionWarnings, standbyStatus } from './standby-status.ts'
 
 export class Standby implements SqlStandby {
   readonly #opened: OpenedStore<StandaloneStore>
@@ -59,14 +55,13 @@ export class Standby implements SqlStandby {
     this.#quorum = quorum
     await recordFeature(store.io, this.#directory, 'standby')
     const position = await readPosition(store)
-    const target: FollowerTarget = {
+    const replayer = new CommitReplayer({
       store,
       log: log!,
       quorum,
-      events,
       replayed: (writes) => installReplayed(database, writes),
-    }
-    this.#follower = new Follower(target, this.#source, position)
+    })
+    this.#follower = new Follower({ store, replayer, events }, this.#source, position)
     if (!position.promoted) return this.#follower.start()
     store.standby = false
     await this.#finishPromotion()
@@ -79,15 +74,7 @@ export class Standby implements SqlStandby {
 
   status(): StandbyStatus | undefined {
     if (!this.#database.inRecovery) return undefined
-    const { error, currentAsOf } = this.#follower
-    const state = error === undefined ? 'following' : (stalledStates[error.code] ?? 'waiting')
-    return {
-      source: redactLocation(this.#source.location),
-      state: this.#promotion === undefined ? state : 'promoting',
-      currentAsOf,
-      lagSeconds: Math.max(0, this.#opened.store.wallMicros() - currentAsOf) / 1e6,
-      error: error && [error.message, error.hint ?? []].flat().join('. '),
-    }
+    return standbyStatus(this.#source, this.#follower, this.#promotion !== undefined, this.#opened.store.wallMicros())
   }
 
   promote(fences = true): Promise<string[]> {
@@ -109,11 +96,7 @@ export class Standby implements SqlStandby {
     await store.put(positionKey, encodePosition({ ...this.#follower.position, promoted: true }))
     await recordDowntime(store, forked)
     await this.#finishPromotion()
-    const unread = this.#follower.error?.message
-    return [
-      ...(unread === undefined ? [] : [`promoted without the end of the archive: ${unread}`]),
-      ...(unfenced === undefined ? [] : [`the old primary may still accept writes: ${unfenced}`]),
-    ]
+    return promotionWarnings(this.#follower.error, unfenced)
   }
 
   async #finishPromotion(): Promise<void> {

@@ -33,6 +33,10 @@ export class TablePlacement implements DatabaseService {
     this.#cluster = cluster
   }
 
+  startOnStandby(): void {
+    this.start()
+  }
+
   start(): void {
     this.#cluster.setSpanRules(
       () => (this.#cached ??= this.#derive()),

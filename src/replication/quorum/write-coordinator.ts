@@ -73,6 +73,11 @@ export class WriteCoordinator {
   /** Writes mutations with consecutive timestamps from `first` on. Repeating it changes nothing. */
   async writeAt(mutations: readonly Mutation[], level: Consistency, first: Stamp): Promise<void> {
     const entries = mutations.map((mutation, i) => stampedEntry(mutation, { ...first, timestamp: first.timestamp + i }))
+    await this.writeEntries(entries, level)
+  }
+
+  /** Writes records that have their timestamps. The rings must be loaded. */
+  async writeEntries(entries: readonly Entry[], level: Consistency): Promise<void> {
     for (const group of byRing(entries).values())
       for (const batch of inBatches(group, ({ record }) => record.length)) await this.#send(batch, level)
   }

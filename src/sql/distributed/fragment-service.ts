@@ -24,6 +24,10 @@ export class FragmentService extends Exchange implements DatabaseService {
     this.serve((request) => this.#handle(request))
   }
 
+  startOnStandby(): void {
+    this.start()
+  }
+
   start(): void {
     this.#serving = true
   }

@@ -25,6 +25,8 @@ export interface DatabaseService {
   start?(): void
   /** Runs when the node starts as a standby or from its copy of the catalog. `start` follows once it can commit. */
   startFromCopy?(): void
+  /** Runs on a standby only, after that. */
+  startOnStandby?(): void
   participant?(session: CommandContext): TransactionParticipant
   catalogChanged?(before: Catalog, database: number, changes: readonly Change[]): void
   /** Runs after a change to the objects that all databases share. */

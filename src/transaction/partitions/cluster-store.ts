@@ -78,7 +78,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
   readonly history: NodeHistory
   readonly feed: StoreFeed = new StoreFeed(this, new ClusterFeedSource(this))
   readonly shared = true
-  readonly standby = false
+  standby = false
   readonly host: Host
   readonly machine: TransactionMachine
   readonly leaseholder: Leaseholder

@@ -213,7 +213,7 @@ export class Database implements SqlDatabase {
 
   /** Loads the catalog and starts background work. Throws a retryable error if that takes a majority and there is none. */
   async load(): Promise<void> {
-    const copied = await this.#copy?.read()
+    const copied = this.inRecovery ? undefined : await this.#copy?.read()
     const reading = this.#readStored()
     const read = copied === undefined ? await reading : await within(this.io, catalogWaitMs, reading)
     if (read === undefined) return this.#startFromCopy(copied!)
@@ -223,7 +223,9 @@ export class Database implements SqlDatabase {
     this.#build(stored)
     await this.#reclaimMissed(stored, this.sync?.readAt ?? this.store.latest())
     if (this.inRecovery) {
+      this.sync?.start()
       for (const service of this.services) service.startFromCopy?.()
+      for (const service of this.services) service.startOnStandby?.()
       return
     }
     await this.#dropLeftovers(stored)
@@ -236,7 +238,7 @@ export class Database implements SqlDatabase {
   /** Runs the steps of `load` that a standby skipped, and admits writes. The store accepts commits by now. */
   async endRecovery(): Promise<void> {
     const stored = (await this.#readStored()).entries.map(({ change }) => change)
-    this.#oidLimit = this.#nextOid = await firstUnusedOid(this.store)
+    if (this.cluster === undefined) this.#oidLimit = this.#nextOid = await firstUnusedOid(this.store)
     await this.#dropLeftovers(stored)
     for (const service of this.services) await service.migrate?.()
     this.inRecovery = false
@@ -561,7 +563,8 @@ export class Database implements SqlDatabase {
     })
     if (this.#closed || this.io.dead) return
     // Replayed DDL takes no table locks, so a standby's readers may still use a dropped table.
-    const oldestRead = this.standby === undefined ? Number.POSITIVE_INFINITY : this.store.oldestSnapshot()
+    const oldestOnStandby = this.cluster === undefined ? this.store.oldestSnapshot() : engine.collectedBefore
+    const oldestRead = this.standby === undefined ? Number.POSITIVE_INFINITY : oldestOnStandby
     const dead = candidates.filter(([, { at }]) => at <= Math.min(needed, oldestRead))
     for (const [storage, entry] of dead) if (this.#dead.get(storage) === entry) this.#dead.delete(storage)
     // This discard may wait for the space that the next one frees.

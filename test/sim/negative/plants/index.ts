@@ -21,6 +21,7 @@ import { quorumPlants } from './quorum.ts'
 import { raftPlants } from './raft.ts'
 import { readLeasePlants } from './read-leases.ts'
 import { repairPlants } from './repair.ts'
+import { scalePlants } from './scale.ts'
 import { sqlPlants } from './sql.ts'
 import { storagePlants } from './storage.ts'
 import { streamPlants } from './stream.ts'
@@ -55,4 +56,5 @@ export const plants: readonly Plant[] = [
   ...executionPlants,
   ...importPlants,
   ...threadPlants,
+  ...scalePlants,
 ]

@@ -94,8 +94,8 @@ export const sqlPlants: readonly Plant[] = [
     edits: [
       {
         file: 'node/cluster/sql-cluster.ts',
-        find: 'host.peers().map((node) =>',
-        replace: "host.peers().filter(() => topic === 'catalog').map((node) =>",
+        find: 'nodes.map((node) =>',
+        replace: "nodes.filter(() => topic === 'catalog').map((node) =>",
       },
     ],
     wishes: { nodes: 3, faults: ['skew'], workloads: ['notify'] },

@@ -32,6 +32,12 @@ test('a cold cache serves reads, scans in both directions and commits over many 
   assert.deepEqual(await cold('select count(*)::int, sum(v)::int from t'), [[1000, 100]])
   const descending = Array.from({ length: 700 }, (_, i) => [699 - i])
   assert.deepEqual(await cold('select id from t where id < 700 order by id desc limit 700'), descending)
+  // This one would read its own replicas below the unknown routes.
+  const holder = cluster.nodes.find((node) => !hostOf(cluster, node).router.isComplete)!
+  for (let end = 100; end <= 1000; end += 100) {
+    await cluster.advance('3s')
+    assert.deepEqual(await cluster.connect(holder).sql`select max(id) from t where id < ${end}`, [{ max: end - 1 }])
+  }
   await db.query('select from t where id = 100')
   assert.deepEqual(await db.sql`select max(id) from t`, [{ max: 999 }])
   await cold('insert into t select i, 0 from generate_series(-5, -1) i union all select 1000, 0')

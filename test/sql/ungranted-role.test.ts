@@ -35,6 +35,7 @@ const entries = new Map<string, Entry>([
   ...each('graph_labels', ['allowed', "'g'"]),
   ...each('cancel_backend', ['allowed', '(select node_id from lattice_cluster_activity limit 1), -1']),
   ...each('cancel_job', ['allowed', '-1']),
+  ...each('key_routes', ['allowed', "'select from secret'"]),
   ...each('id stream_position', ['allowed', '']),
   ...each('stream_wait', ['allowed', 'lattice_stream_position()']),
   ...each('document_elements document_key document_single document_text', ['allowed', "'{}', 'a'"]),

@@ -5,12 +5,13 @@
  *   node test/run.ts            the default groups
  *   node test/run.ts unit       the named groups, or files, which share one process
  *   node test/run.ts changed    the tests nearest to the uncommitted changes, or to those since the commit $BASE
+ *   node test/run.ts threads    the suites to repeat with THREADS=2
  *
  * After $START_WITHIN seconds no further batch starts, and the files left out are named.
  */
 import { createWriteStream, mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { batchesOf, defaultGroups, filesOf } from './runner/groups.ts'
+import { batchesOf, defaultGroups, filesOf, onThreads } from './runner/groups.ts'
 import { testsForChanges } from './runner/nearest.ts'
 import { allowedSkips, Report } from './runner/report.ts'
 import { runBatches } from './runner/runner.ts'
@@ -24,7 +25,9 @@ const batches = [
     .flatMap((group) =>
       group === 'changed'
         ? batchesOf(testsForChanges(root, process.env.BASE ?? 'HEAD'))
-        : batchesOf(filesOf(root, group), group),
+        : group === 'threads'
+          ? batchesOf(onThreads, 'slow')
+          : batchesOf(filesOf(root, group), group),
     ),
   ...batchesOf(asked.filter(isFile)),
 ]

@@ -71,7 +71,7 @@ const slow = [
 ]
 
 /** The SQL, isolation and privilege suites that run again with THREADS=2. */
-const onThreads = [
+export const onThreads = [
   'test/sql/scripts/scripts.test.ts',
   'test/sql/interleaved/interleaved.test.ts',
   'test/sql/rights.test.ts',
@@ -122,7 +122,6 @@ const groups: Record<string, Group> = {
   tidy: { patterns: ['test/tidy/*.test.ts'], batch: 45 },
   extended: { patterns: extended, batch: 11 },
   slow: { patterns: slow, batch: 4 },
-  threads: { patterns: onThreads, batch: 5 },
   pool: { patterns: ['test/pool/*.test.ts'], batch: 4 },
   models: { patterns: ['test/models/*.test.ts'], batch: 7 },
   engines: { patterns: ['test/engines/*.test.ts'], batch: 1 },

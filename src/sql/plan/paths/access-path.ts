@@ -27,7 +27,7 @@ import type { PlanScope } from '../scope.ts'
 import { exclusionPaths } from './exclusion-path.ts'
 import { withInlinedConditions } from './inlined-conditions.ts'
 import { intersectionPath, type KeyPath } from './intersection-path.ts'
-import { boundsOf, compileBound, implied } from './key-bounds.ts'
+import { atLeast, boundsOf, compileBound, implied } from './key-bounds.ts'
 import { countIfBuilt, countScans } from './scan-counts.ts'
 import { unionPath } from './union-path.ts'
 
@@ -134,6 +134,7 @@ function wholeTablePaths(
   out.push(...indexPaths(implying === usable ? request : { ...request, conditions: implying }))
   const intersection = intersectionPath(request, out)
   if (intersection !== undefined) out.push(intersection)
+  if (out.length > 1 && isPageAfterKey(rel, access, usable)) out.shift()
   for (const c of usable) {
     const path = unionPath(rel, c, usable, rows, (chosen) => {
       const ways = indexPaths({ rel, access, conditions: chosen, total, rows: total })
@@ -142,6 +143,18 @@ function wholeTablePaths(
     if (path !== undefined) out.push(path)
   }
   return out
+}
+
+/** Whether the query wants some rows above a primary key. A whole scan would read all lower keys first. */
+function isPageAfterKey(
+  rel: Rel,
+  { primary, key, keyColumns }: TableAccess,
+  conditions: readonly Condition[],
+): boolean {
+  const { limit, orderBy, groupBy, hasAggregates } = rel.scope.query
+  if (limit === undefined || orderBy.length > 0 || groupBy.length > 0 || hasAggregates) return false
+  if (primary === undefined || key.columns[0]?.descending !== false) return false
+  return conditions.some((c) => boundsOf(rel, c, { column: keyColumns[0] }).some(({ strategy }) => strategy >= atLeast))
 }
 
 /** The cost of reading `read` rows in order and returning `rows` of them. */

@@ -1,12 +1,21 @@
 /** The parts that bound a node's peers and messages in a large cluster. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Balancer } from '../../src/client/connection/balancer.ts'
 import { KeyRoutes, keyRoutesQuery } from '../../src/client/connection/key-routes.ts'
-import { assignCopysets, serviceBroadcast, serviceTransaction, slotOfNode } from '../../src/cluster/index.ts'
+import { SessionClient } from '../../src/client/session/session-client.ts'
+import {
+  assignCopysets,
+  serviceBroadcast,
+  serviceTransaction,
+  slotOfNode,
+  slotOfProcess,
+} from '../../src/cluster/index.ts'
 import { takenIds } from '../../src/node/pool/node-ids.ts'
 import { grownSplitBytes } from '../../src/node/pool/pool-map.ts'
 import { type SimCluster, simCluster } from '../../src/testing/index.ts'
 import { grantOperation } from '../../src/transaction/index.ts'
+import { parseConnectionString } from '../../src/wire/pg-client/connection-string.ts'
 import { eventually, partitionsOf } from './scenario.ts'
 
 const hostOf = (cluster: SimCluster, node: number) => cluster.opened(node).opened.host
@@ -84,6 +93,34 @@ test('a client finds the leaseholder of an integer, text or uuid key, if it may 
   assert.equal(await ask('select v from t_uuid where id > $1'), null)
   await db.script('create role guest; grant insert on t_uuid to guest; set role guest')
   assert.equal(await ask('insert into t_uuid values ($1, $2)'), null)
+})
+
+test('a client with discovery sends single-key statements to their leaseholder', async () => {
+  await using cluster = await simCluster({ nodes: 3 })
+  await cluster.connect(1).script('create table t (id int primary key); insert into t values (0), (1), (2)')
+  for (const id of [1, 2]) await cluster.splitAt('t', id)
+  for (const id of [0, 1, 2]) await cluster.transferPartition(id, id + 1)
+  await cluster.advance('2s')
+  const { io } = hostOf(cluster, 1)
+  const balancer = new Balancer(io, parseConnectionString('postgres://lattice@node1:7432/lattice?sslmode=disable'), {})
+  const client = new SessionClient({
+    io,
+    balancer,
+    connect: () => balancer.connect(),
+    maxSessions: 6,
+    onClose: async () => {},
+  })
+  const nodes: number[] = []
+  const reading = (async () => {
+    await balancer.refresh()
+    for (let i = 0; i < 300; i++) {
+      const [{ pid }] = await client.sql`select pg_backend_pid() as pid from t where id = ${(i * i) % 3}`
+      nodes.push(slotOfProcess(pid) - 1 - ((i * i) % 3))
+    }
+    await client.close()
+  })()
+  await Promise.all([reading, cluster.advance('5s')])
+  assert.deepEqual(new Set(nodes.slice(150)), new Set([0]))
 })
 
 test('a follower stays current through a relay while its link to the leader is down', async () => {

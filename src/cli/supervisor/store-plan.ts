@@ -61,7 +61,11 @@ function existingStores(data: string): number[] {
   return readdirSync(data).flatMap((name) => (/^store-[1-9]\d*$/.test(name) ? Number(name.slice(6)) : []))
 }
 
-function storeNumbers({ data, processes, standbyOf }: NodeConfig): number[] {
+function storeNumbers({ data, processes, threads, standbyOf }: NodeConfig): number[] {
+  if (threads !== 1)
+    throw new DbError('feature_not_supported', 'a store runs its statements on one thread', {
+      hint: 'Remove --threads or --processes.',
+    })
   if (standbyOf !== undefined)
     throw new DbError('feature_not_supported', 'a standby runs as one process', { hint: 'Remove --processes.' })
   if (['FORMAT', 'NODE'].some((name) => existsSync(join(data, name))))

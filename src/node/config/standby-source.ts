@@ -14,10 +14,6 @@ export async function standbySource(io: Io, config: NodeConfig): Promise<Standby
   if (standbyOf === undefined && standbyKeyFile !== undefined)
     throw new DbError('config_file_error', '--standby-key-file needs --standby-of')
   if (standbyOf === undefined) return undefined
-  if (config.processes !== undefined)
-    throw new DbError('config_file_error', '--processes and --standby-of cannot be combined', {
-      hint: 'Start each node of a standby cluster by itself.',
-    })
   const location = absolute(standbyOf)
   if (archive !== undefined && absolute(archive) === location)
     throw new DbError('config_file_error', '--archive and --standby-of name the same destination', {

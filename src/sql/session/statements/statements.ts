@@ -106,6 +106,7 @@ const planSettings = new Set([
   'lattice.batch_rows',
   'lattice.compile_threshold',
   'lattice.distributed_execution',
+  'max_parallel_workers_per_gather',
   'lattice.adaptive_join_rows',
   'work_mem',
   'row_security',

@@ -193,7 +193,10 @@ export class AdvisoryLocks {
     if (term === this.#term) return
     this.#term = term
     this.#ledSince = host.now()
-    for (const name of [...this.#owners.keys()]) this.#forget(name, 'the advisory lock leader has changed')
+    const why = 'the advisory lock leader has changed'
+    // A release would grant the lock to a waiter, although its holder takes it again at the new leader.
+    for (const owner of this.#owners.values()) endWait(owner, why)
+    for (const name of [...this.#owners.keys()]) this.#forget(name, why)
   }
 
   #forgetNode(node: number): void {

@@ -208,6 +208,8 @@ export class PartitionReplica {
   holdsLease(at: Timestamp): boolean {
     const { raft } = this
     if (raft.role !== 'leader' || !this.serving || raft.transferring !== 0 || this.merge.sealed) return false
+    // Followers may apply a committed split first, and elect a leader for its right side.
+    if (this.frozen && this.applied < raft.commit) return false
     if (!this.#host.clockGuard.trusted) return false
     if (this.#host.now() < this.#leaseUntil && at <= this.#ceiling) return true
     if (!raft.leaseHolds()) return false
@@ -635,6 +637,8 @@ export class PartitionReplica {
     this.installing = false
     this.damage = undefined
     this.raft.restored(index, term, configuration)
+    // The snapshot does not tell which of them it contains.
+    this.#abandonProposals()
     this.#settleWaiters()
     this.process()
   }
@@ -676,9 +680,13 @@ export class PartitionReplica {
     this.#loseLeadership()
     this.#host.readLeases.revoke(this)
     this.#removed = true
+    this.#abandonProposals()
+    for (const { done } of this.#waiters.splice(0)) done()
+  }
+
+  #abandonProposals(): void {
     for (const { done } of this.#pending.values()) done({ kind: 'unknown' })
     this.#pending.clear()
-    for (const { done } of this.#waiters.splice(0)) done()
   }
 }
 

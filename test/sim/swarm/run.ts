@@ -169,7 +169,7 @@ class Run {
     this.#enter('a quorum')
     const nodes = this.#nodes
     await this.#nemesis.heal()
-    await nodes.until(() => nodes.replicated(), quorumMs)
+    await nodes.until(() => nodes.replicated() && nodes.agreeOnVoters(), quorumMs)
     const members = nodes.members()
     if (members.length >= 3) nodes.crash(this.#random.pick(members), false)
     const before = this.#bench.committed

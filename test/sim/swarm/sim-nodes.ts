@@ -106,6 +106,15 @@ export class SimNodes {
     return served.size > 0 && served.size === partitions.size
   }
 
+  /** A configuration takes effect when it is applied. Until a follower has applied the third voter, it needs both others. */
+  agreeOnVoters(): boolean {
+    const replicas = this.alive().flatMap(({ opened }) => [...opened!.opened.host.replicas.values()])
+    return replicas.every(({ partition, raft, id }) => {
+      const voters = replicas.find((one) => one.serving && one.partition.id === partition.id)?.raft.configuration.voters
+      return voters?.includes(id) !== true || `${voters}` === `${raft.configuration.voters}`
+    })
+  }
+
   #make(): SimNode {
     const id = Math.max(0, ...this.nodes.map((node) => node.id)) + 1
     const { zones = 0 } = this.options

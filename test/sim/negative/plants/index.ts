@@ -7,6 +7,7 @@ import { accessPlants } from './access.ts'
 import { bulkPlants } from './bulk.ts'
 import { executionPlants } from './execution.ts'
 import { feedPlants } from './feed.ts'
+import { handoverPlants } from './handovers.ts'
 import { historyPlants } from './history.ts'
 import { hotRowPlants } from './hot-rows.ts'
 import { importPlants } from './imports.ts'
@@ -57,4 +58,5 @@ export const plants: readonly Plant[] = [
   ...importPlants,
   ...threadPlants,
   ...scalePlants,
+  ...handoverPlants,
 ]

@@ -1,0 +1,72 @@
+/** What a leader leaves behind when a follower overtakes it: a span that has split, proposals, and advisory locks. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { overlap } from '../../src/replication/partitions/router.ts'
+import { type SimCluster, simCluster } from '../../src/testing/index.ts'
+
+async function ledByFirst(): Promise<SimCluster> {
+  const cluster = await simCluster({ nodes: 3 })
+  await cluster.connect(1).script('create table t (id int primary key, v int); insert into t values (1, 0), (9, 0)')
+  await cluster.transferLeader('t', 1)
+  return cluster
+}
+
+const hostOf = (cluster: SimCluster, node: number) => cluster.opened(node).opened.host
+
+test('a leader with a slow disk stops serving a span that its followers have split', async () => {
+  await using cluster = await ledByFirst()
+  cluster.disk(1).slow('450ms')
+  let isSplit = false
+  const splitting = cluster.splitAt('t', 5).finally(() => (isSplit = true))
+  while (!isSplit) {
+    const leased = cluster.nodes.flatMap((node) => {
+      const { replicas, clock } = hostOf(cluster, node)
+      return [...replicas.values()].filter((replica) => replica.holdsLease(clock.last))
+    })
+    assert.ok(leased.length < 2 || !overlap(leased[0].partition, leased[1].partition), `at ${cluster.now} ms`)
+    await cluster.advance('5ms')
+  }
+  await splitting
+})
+
+test('a commit ends when a snapshot replaces its entry', async () => {
+  await using cluster = await ledByFirst()
+  const cut = cluster.partition([1], [2, 3])
+  const ended = cluster
+    .connect(1)
+    .query('update t set v = 1 where id = 1')
+    .catch(() => {})
+  const leads = (node: number) => [...hostOf(cluster, node).replicas.values()][0].serving
+  await cluster.until(() => [2, 3].some(leads))
+  for (let i = 0; i < 5; i++) await cluster.connect(2).query('update t set v = v + 1 where id = 9')
+  for (const node of [2, 3]) {
+    const { engine, replicas } = hostOf(cluster, node)
+    await Promise.all([engine.flush(), cluster.advance('100ms')])
+    for (const replica of replicas.values()) replica.reclaim(replica.applied, replica.applied - 2)
+  }
+  // The appends that are on their way to node 1 are lost with their sender.
+  const leader = [2, 3].find(leads)!
+  await cluster.crash(leader)
+  cut[Symbol.dispose]()
+  await cluster.until(() => cluster.log.some(({ node, event }) => node === 1 && event === 'snapshot-installed'))
+  await ended
+  await cluster.transferLeader('t', 1)
+  await cluster.connect(1).query('update t set v = 2 where id = 1')
+})
+
+test('a waiter does not get an advisory lock when the lease moves', async () => {
+  await using cluster = await ledByFirst()
+  await using holder = await cluster.connect(2).begin()
+  await holder.query('select pg_advisory_xact_lock(7)')
+  let isGranted = false
+  const waiting = cluster
+    .connect(3)
+    .query('select pg_advisory_xact_lock(7)')
+    .then(() => (isGranted = true))
+  await cluster.advance('100ms')
+  await cluster.transferLeader('t', 2)
+  await cluster.advance('3s')
+  assert.equal(isGranted, false)
+  await holder.commit()
+  await waiting
+})

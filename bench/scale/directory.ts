@@ -52,19 +52,27 @@ function keyOf(partition: number): Uint8Array {
   return key
 }
 
-const figures: number[][] = []
-let published = 0
-for (const count of [1_000, 100_000]) {
-  for (const model = hosts[0].router.find(firstKey)!; published < count; published++) {
-    const partition = { id: 2 ** 31 + published, start: keyOf(published), end: keyOf(published + 1), generation: 1 }
-    hosts[0].directory.publish(partition.id, { ...model, partition }, false)
-    hosts[0].router.learn({ ...model, partition })
+function publish(count: number): void {
+  const model = hosts[0].router.find(firstKey)!
+  for (let i = 0; i < count; i++) {
+    const route = { ...model, partition: { id: 2 ** 31 + i, start: keyOf(i), end: keyOf(i + 1), generation: 1 } }
+    hosts[0].router.learn(route)
+    hosts[0].directory.publish(route.partition.id, route, true)
   }
-  await until('the directory', 120_000, async () =>
-    hosts.every(({ router, directory }) => directory.isOnDemand && router.size > count),
-  )
+}
+
+// The switch withdraws these routes from gossip. Real leaders would then send them to the directory by themselves.
+publish(1_000)
+await until('the switch to the directory', 60_000, async () => hosts.every(({ directory }) => directory.isOnDemand))
+const figures: number[][] = []
+for (const count of [1_000, 100_000]) {
+  publish(count)
+  await until('the directory', 120_000, async () => hosts.every(({ router }) => router.size > count))
   await ask('look up')
-  await sleep(10_000)
+  await sleep(5_000)
+  // Collects the evicted routes, which is no idle work.
+  await ask('heap')
+  await sleep(5_000)
   const before = await ask('cpu')
   await sleep(idleSeconds * 1000)
   const { cpuMicros, heapBytes, routes } = await ask('heap')

@@ -112,7 +112,9 @@ export class Controller {
       this.#chooseRegionLeader()
     const leadsRegion = this.#regionLeader === host.nodeId
     if (ticks % reportTicks === 0) this.#background(this.#report(leadsRegion))
-    if ((this.leads || leadsRegion) && !host.directory.keepComplete()) return
+    // In a region without a fit storage node, each node follows itself and has nothing to plan.
+    const plans = this.leads || (leadsRegion && [...this.regionLeaders.values()].includes(host.nodeId))
+    if (host.directory.isOnDemand && !(plans && host.directory.keepComplete())) return
     // A round visits every partition, so a planner of many takes longer breaks. An odd period meets the balancing ticks.
     if (ticks % (Math.floor(host.router.size / partitionsPerTick) | 1) !== 0) return
     // Without the tables' parameters, a planner would undo them.

@@ -89,8 +89,12 @@ export class RouteDirectory {
 
   /** The routes that this node keeps current: all, or those of its own replicas and the first one. */
   get currentRoutes(): readonly Route[] {
-    const { router } = this.#host
-    return router.isComplete ? router.routes : router.routes.filter((route) => this.#isPinned(route))
+    const { router, replicas } = this.#host
+    if (router.isComplete) return router.routes
+    const pinned = new Set([router.find(firstKey), ...Array.from(replicas.keys(), (id) => router.byId(id))])
+    return [...pinned]
+      .filter((route) => route !== undefined)
+      .sort((a, b) => Buffer.compare(a.partition.start, b.partition.start))
   }
 
   /** Stops gossiping routes. It cannot be undone. */

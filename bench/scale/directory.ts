@@ -69,10 +69,8 @@ for (const count of [1_000, 100_000]) {
   publish(count)
   await until('the directory', 120_000, async () => hosts.every(({ router }) => router.size > count))
   await ask('look up')
-  await sleep(5_000)
-  // Collects the evicted routes, which is no idle work.
-  await ask('heap')
-  await sleep(5_000)
+  // V8 goes on collecting the evicted routes for some 20 s, which is no idle work.
+  await sleep(35_000)
   const before = await ask('cpu')
   await sleep(idleSeconds * 1000)
   const { cpuMicros, heapBytes, routes } = await ask('heap')

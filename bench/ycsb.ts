@@ -1,7 +1,7 @@
 /**
  * `npm run bench:ycsb`: YCSB A to F by go-ycsb, with 16 threads on rows of 1 KB. It needs Go. The tool checks every row it reads.
  *
- *   node bench/run.ts ycsb [--only standalone,cluster] [--records 100000] [--operations 100000] [--json]
+ *   node bench/run.ts ycsb [--only standalone,cluster] [--records 100000] [--operations 100000] [--workloads abcfde] [--json]
  */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
@@ -46,7 +46,7 @@ await compareSystems('ycsb', options, async ({ url }) => {
   await psql(url, ['analyze'])
   const results: Result[] = []
   // The workloads that insert come last.
-  for (const workload of 'abcfde') results.push(await ycsb('run', workload))
+  for (const workload of options.text('workloads') ?? 'abcfde') results.push(await ycsb('run', workload))
   assert.equal(Number((await psql(url, ['select count(*) from usertable'])).output), records)
   return results
 })

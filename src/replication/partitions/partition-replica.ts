@@ -208,9 +208,9 @@ export class PartitionReplica {
   holdsLease(at: Timestamp): boolean {
     const { raft } = this
     if (raft.role !== 'leader' || !this.serving || raft.transferring !== 0 || this.merge.sealed) return false
+    if (!this.#host.clockGuard.trusted) return false
     // Followers may apply a committed split first, and elect a leader for its right side.
     if (this.frozen && this.applied < raft.commit) return false
-    if (!this.#host.clockGuard.trusted) return false
     if (this.#host.now() < this.#leaseUntil && at <= this.#ceiling) return true
     if (!raft.leaseHolds()) return false
     this.#measureLease()

@@ -350,7 +350,9 @@ export class Nemesis {
     const [taker, giver] = [this.#random.pick(alive), this.#random.pick(alive)]
     const { supply, identifiers } = taker.opened!.opened
     const other = this.#any()
+    const incarnations = [taker.io, giver.io]
     if (other !== taker) await this.#change(taker, () => supply.reclaim(other.id))
+    if (incarnations.some((io) => io.dead)) return false
     return await this.#change(taker, async () => {
       const range = await Promise.race([giver.opened!.opened.supply.grant(), giver.died])
       await identifiers.add(range)

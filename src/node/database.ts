@@ -17,6 +17,7 @@ import { type Io, sleep } from '../io/index.ts'
 import type { Database } from '../sql/session/database/database.ts'
 import { serveStoreCommands } from '../sql/session/database/store-commands.ts'
 import type { StandaloneStore } from '../transaction/index.ts'
+import type { StoreState } from '../transaction/store-state.ts'
 import { connectPublisher } from '../wire/pg-client/publisher-client.ts'
 import { type ClusterOptions, type OpenedCluster, openCluster } from './cluster/cluster.ts'
 import { type OpenedQuorum, openQuorum, type QuorumConfig } from './cluster/quorum.ts'
@@ -119,9 +120,7 @@ export async function openStandaloneSql(
 ): Promise<Pick<OpenedDatabase, 'database' | 'diagnostics' | 'streams' | 'quorum' | 'workers' | 'close'>> {
   const { io, directory, opened, events } = options
   const temporaryDirectory = directory === undefined ? undefined : `${directory}/temporary`
-  const count = workerCount(io, options.threads)
-  const workers =
-    count === 0 ? undefined : new (await import('./threads/thread-pool.ts')).ThreadPool(opened.store, count)
+  const workers = await threadPool(opened.store, options)
   const quorum = await openQuorum(io, opened, options.quorum)
   const database = await openSql({
     io,
@@ -149,6 +148,11 @@ export async function openStandaloneSql(
   return { database, diagnostics: database.diagnostics, streams: database.streams, quorum, workers, close }
 }
 
+async function threadPool(store: StoreState, { threads }: ThreadOptions): Promise<ThreadPool | undefined> {
+  const count = workerCount(store.io, threads)
+  return count === 0 ? undefined : new (await import('./threads/thread-pool.ts')).ThreadPool(store, count)
+}
+
 const pauseMs = 200
 
 /** SQL needs the catalog: a node that has no copy of it waits for a majority. */
@@ -168,14 +172,15 @@ export type OpenedClusterDatabase = OpenedDatabase<OpenedCluster>
 
 /** The same on a node of a cluster. Raises what `openCluster` raises. */
 export async function openClusterDatabase(
-  options: ClusterOptions & EventOptions & ModeOptions & { readonly standbyOf?: StandbySource },
+  options: ClusterOptions & EventOptions & ModeOptions & ThreadOptions & { readonly standbyOf?: StandbySource },
 ): Promise<OpenedClusterDatabase> {
   const { io, directory, standbyOf, seeds } = options
   if (standbyOf !== undefined)
     await (seeds.length === 0 ? prepareStandby(options, standbyOf) : prepareJoiningStandby(io, directory))
   const opened = await openCluster({ ...options, standby: standbyOf !== undefined })
   try {
-    const cluster = new NodeSqlCluster(opened)
+    const workers = await threadPool(opened.store, options)
+    const cluster = new NodeSqlCluster(opened, workers)
     const standby = standbyOf && new ClusterStandby(opened, cluster, directory, standbyOf)
     obeyFences(io, directory, cluster)
     const temporaryDirectory = `${directory}/temporary`
@@ -200,18 +205,21 @@ export async function openClusterDatabase(
     opened.started()
     const closeAboveStore = async () => {
       await standby?.stop()
+      await workers?.stop()
       await database.close()
       await quorum.close()
       cluster.stop()
       await events.close()
     }
-    if (standby !== undefined)
-      await openWhenReachable(io, () =>
-        standby.start(database as SqlDatabase as Database, quorum, () => events.databases()),
-      ).catch(async (error: unknown) => {
-        await closeAboveStore()
-        throw error
-      })
+    try {
+      const started = database as SqlDatabase as Database
+      if (workers !== undefined) await workers.start(started)
+      if (standby !== undefined)
+        await openWhenReachable(io, () => standby.start(started, quorum, () => events.databases()))
+    } catch (error) {
+      await closeAboveStore()
+      throw error
+    }
     const close = async () => {
       await closeAboveStore()
       await opened.close()
@@ -223,6 +231,7 @@ export async function openClusterDatabase(
       opened,
       quorum,
       standby,
+      workers,
       events: () => events.databases(),
       close,
     }

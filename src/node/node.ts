@@ -175,14 +175,11 @@ class StartingNode {
     const streams = await streamOptions(this.#config)
     const standbyOf = await standbySource(io, this.#config)
     if (open === undefined && (await isMember(io, this.#config))) {
-      if (threads !== 1)
-        throw new DbError('feature_not_supported', 'a node of a cluster runs its statements on one thread', {
-          hint: 'Remove --threads. Use --processes to run one node for each core.',
-        })
       const ports = { pg: this.#pg!.port, http: this.#http!.port }
       this.#member = await openClusterDatabase({
         ...(await clusterOptions(io, this.#config, ports, await this.#tls('peerTls'))),
         budget,
+        threads,
         syncPeers,
         streams,
         standbyOf,
@@ -255,7 +252,10 @@ class StartingNode {
         port: pg.port,
         socket,
         sharedPort: this.#options.supervision,
-        workers: this.#config.threads === 1 ? undefined : () => this.#opened?.workers,
+        workers:
+          this.#config.threads === 1
+            ? undefined
+            : () => (this.#member === undefined ? this.#opened?.workers : undefined),
         maxConnections: limits.connections,
         messageBytes: limits.messageBytes,
         authenticationTimeoutMs: limits.authenticationSeconds * 1000,

@@ -81,6 +81,8 @@ export interface BatchedAccess {
   shareSnapshot(spans: readonly Span[]): Timestamp | undefined
   /** Reads at the timestamp that another node's `shareSnapshot` returned. */
   joinSnapshot(at: Timestamp): void
+  /** Returns the spans that the engine holds, at this moment, with every version of the snapshot. `passBarrier` adds to them. */
+  finalSpans(): Span[]
 
   /**
    * Dry runs that lock, and their real runs, go between these calls. Prefetched locks never wait for another lock. Unused

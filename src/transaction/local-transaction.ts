@@ -1,6 +1,6 @@
 /** The snapshots and reads of a transaction whose store is wholly in this process. They go straight to the engine. */
 import { assert, END, maxTimestamp, type Step, type Timestamp, WAIT } from '../base/index.ts'
-import type { EngineCursor, Found, Span } from '../storage/index.ts'
+import type { Engine, EngineCursor, Found, Span } from '../storage/index.ts'
 import { withOwnWrites } from './cursor.ts'
 import { ReadSet } from './read-set.ts'
 import type { StoreState } from './store-state.ts'
@@ -25,6 +25,7 @@ export abstract class LocalTransaction<
 > extends TransactionState<Store> {
   readonly batch = undefined
   snapshot: Timestamp = 0
+  protected engine: Pick<Engine, 'get' | 'cursor'> = this.store.engine
   protected firstSuspended: Timestamp = 0
   protected reads: ReadSet | undefined
   #secondFound: Found | undefined
@@ -103,13 +104,13 @@ export abstract class LocalTransaction<
   }
 
   #read(key: Uint8Array, at: Timestamp, found: Found): Step {
-    const step = this.store.engine.get(key, at, found)
+    const step = this.engine.get(key, at, found)
     return step === WAIT ? this.waitFor(found) : step
   }
 
   cursor(span: Span, reverse = false): EngineCursor {
     if (this.isolation === 'serializable') (this.reads ??= new ReadSet()).add(span.start, span.end)
-    const cursor = this.store.engine.cursor(span, this.snapshot, { reverse, fillCache: this.fillCache })
+    const cursor = this.engine.cursor(span, this.snapshot, { reverse, fillCache: this.fillCache })
     return withOwnWrites(cursor, this.overlay, span, this.statement, reverse)
   }
 

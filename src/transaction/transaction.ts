@@ -88,6 +88,8 @@ export interface Transaction {
   boundStaleness(sinceMicros: number, floor: Timestamp, spans: readonly Span[]): void
   /** As `BatchedAccess.shareSnapshot`, for the threads of a standalone node. */
   shareSnapshot?(spans: readonly Span[]): Timestamp | undefined
+  /** On a cluster node's worker thread: reads from the view that was pinned for a fragment (threads/pinned-reads.ts). */
+  readPinned?(fragment: string): void
   /** Whether `boundStaleness` chose the current snapshot. Absent on a standalone node. */
   readonly readsStale?: boolean
 

@@ -14,6 +14,7 @@ const extended = [
   'test/sql/distributed/failures.test.ts',
   'test/sql/gateway/round-trips.test.ts',
   'test/sql/distributed/differential.test.ts',
+  'test/sql/threads/cluster-threads.test.ts',
   'src/testing/staleness.test.ts',
   'src/storage/lsm/lsm-engine.test.ts',
   'test/sql/gateway/bulk.test.ts',

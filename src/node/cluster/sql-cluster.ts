@@ -14,7 +14,13 @@ import {
 import type { SqlCluster } from '../../database/index.ts'
 import { sleep, waitWhile } from '../../io/index.ts'
 import { firstKey } from '../../replication/index.ts'
-import type { NodeRow, PartitionRow, PlacementPolicy, ReplicatedSpan } from '../../sql/ports/cluster.ts'
+import type {
+  FragmentWorkers,
+  NodeRow,
+  PartitionRow,
+  PlacementPolicy,
+  ReplicatedSpan,
+} from '../../sql/ports/cluster.ts'
 import type { Span } from '../../storage/index.ts'
 import { type ClusterStore, catalogLeaseMs, grantOperation, leaseLeftOperation } from '../../transaction/index.ts'
 import { LostPartitions } from '../pool/lost-partitions.ts'
@@ -39,6 +45,7 @@ const broadcastRpc = new Rpc<{ readonly topic: string; readonly message: unknown
 export class NodeSqlCluster implements SqlCluster {
   readonly nodeId: number
   readonly store: ClusterStore
+  readonly workers: FragmentWorkers | undefined
   readonly #opened: OpenedCluster
   readonly #identifiers: IdentifierAllocator
   readonly #handlers = new Map<string, (message: any, from: number) => unknown>()
@@ -49,7 +56,8 @@ export class NodeSqlCluster implements SqlCluster {
   #rowBlock = 0
   #rows = rowsPerIdentifier
 
-  constructor(opened: OpenedCluster) {
+  constructor(opened: OpenedCluster, workers?: FragmentWorkers) {
+    this.workers = workers
     this.#opened = opened
     this.store = opened.store
     this.#identifiers = opened.identifiers

@@ -48,7 +48,7 @@ const schema = v.strictObject({
       v.transform((count) => (count === 'auto' ? count : Number(count))),
     ),
   ),
-  /** The number of [threads](../../../docs/operating/running.md#using-every-core) that run a standalone node's statements, or `auto` for one per core. */
+  /** The number of [threads](../../../docs/operating/running.md#using-every-core) that run the node's statements, or `auto` for one per core. */
   threads: v.optional(
     v.pipe(
       v.union([v.number(), v.string()]),

@@ -4,7 +4,7 @@ import type { LogFields, SecureSocket, TlsServerOptions } from '../../io/index.t
 import type { SlowReport } from '../../operations/diagnostics/slow-query-log.ts'
 import type { Change } from '../../sql/catalog/catalog.ts'
 import type { SavedSettings } from '../../sql/session/settings/settings.ts'
-import type { EngineView, SharedCache } from '../../storage/index.ts'
+import type { EngineView, SharedCache, Span } from '../../storage/index.ts'
 import type { TransactionImage } from '../../transaction/local-transaction.ts'
 import type { WorkerStatistics } from './statistics.ts'
 
@@ -12,6 +12,8 @@ export interface WorkerInput {
   /** From 1. */
   readonly number: number
   readonly count: number
+  /** The thread only runs the fragments of a cluster node. */
+  readonly isInCluster: boolean
   readonly signals: SharedArrayBuffer
   readonly cache: SharedCache
   readonly budget: MemoryBudget | undefined
@@ -21,7 +23,11 @@ export interface WorkerInput {
 }
 
 /** Posted on the port that a worker reads before each snapshot. */
-export type Update = { readonly view: EngineView } | { readonly database: number; readonly changes: readonly Change[] }
+export type Update =
+  | { readonly view: EngineView }
+  | { readonly database: number; readonly changes: readonly Change[] }
+  /** Pins the current view for a fragment, or without spans releases a view that no fragment has taken. */
+  | { readonly fragment: string; readonly spans?: readonly Span[] }
 
 /** A prepared statement. `columns` tells whether another thread has bound it to the same result. */
 export interface StatementDefinition {
@@ -66,7 +72,9 @@ export interface OrderingCalls {
   releaseMemtable(id: number): void
   releaseFile(number: number): void
   readFile(file: number, length: number, position: number): Promise<Uint8Array>
-  exchange(worker: number, body: Uint8Array): Promise<Uint8Array>
+  /** To another worker, or in a cluster to a node. */
+  exchange(host: number, body: Uint8Array): Promise<Uint8Array>
+  readKey(fragment: string, key: Uint8Array): Promise<Uint8Array | undefined>
 
   received(connection: number, bytes: Uint8Array): void
   /** The socket has taken so many more bytes. */

@@ -1,13 +1,16 @@
 /**
- * The worker threads of a standalone node (docs/decisions/threads.md). They run clients' sessions and the fragments of heavy
- * queries. The thread that opened the store orders the commits, and runs whatever a worker cannot.
+ * The worker threads of a node (docs/decisions/threads.md). They run the fragments of heavy queries, and a standalone node's
+ * sessions. The thread that opened the store orders the commits, and runs whatever a worker cannot.
  */
 import { DbError } from '../../base/index.ts'
 import { Backoff, type Socket, sleep } from '../../io/index.ts'
 import { Catalog } from '../../sql/catalog/catalog.ts'
+import { Exchange } from '../../sql/execute/distributed/exchange.ts'
+import type { FragmentGrant, FragmentWorkers } from '../../sql/ports/cluster.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { SharedCache } from '../../storage/index.ts'
-import type { StandaloneStore } from '../../transaction/index.ts'
+import { StandaloneStore } from '../../transaction/index.ts'
+import type { StoreState } from '../../transaction/store-state.ts'
 import { WorkerSessions } from '../../transaction/threads/worker-sessions.ts'
 import type { ConnectionWorkers } from '../../wire/index.ts'
 import type { RemoteSocket } from './remote-socket.ts'
@@ -17,14 +20,14 @@ import { type WorkerOwner, WorkerThread } from './worker-thread.ts'
 /** A transaction that returns from a worker needs the catalog of its snapshot. */
 const keptCatalogs = 4096
 
-export class ThreadPool implements ConnectionWorkers, WorkerOwner {
-  readonly store: StandaloneStore
+export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwner {
+  readonly store: StoreState
+  readonly count: number
   readonly sessions: WorkerSessions
   readonly hosts: WorkerHosts
   /** By their number minus 1. */
   readonly workers: WorkerThread[] = []
   requests = 0
-  readonly #count: number
   readonly #cache: SharedCache
   readonly #catalogs = new Map<number, ReadonlyMap<number, Catalog>>()
   #catalogSerial = 0
@@ -32,16 +35,17 @@ export class ThreadPool implements ConnectionWorkers, WorkerOwner {
   #isStopped = false
 
   /** Throws feature_not_supported for an engine that threads cannot share. */
-  constructor(store: StandaloneStore, count: number) {
+  constructor(store: StoreState, count: number) {
     const { engine, io } = store
     if (engine.shareCache === undefined || io.threads === undefined)
       throw new DbError('feature_not_supported', 'threads need a data directory with the lsm engine', {
         hint: 'Remove the option "threads".',
       })
     this.store = store
-    this.#count = count
+    this.count = count
     this.#cache = engine.shareCache(count)
-    this.sessions = store.workers = new WorkerSessions(store.tables, store.visible)
+    this.sessions = new WorkerSessions(store.tables, store instanceof StandaloneStore ? store.visible : 0)
+    if (store instanceof StandaloneStore) store.workers = this.sessions
     this.hosts = new WorkerHosts(0, count, engine, io.clock, (worker, body) => this.exchange(worker, body))
   }
 
@@ -57,14 +61,13 @@ export class ThreadPool implements ConnectionWorkers, WorkerOwner {
       this.#catalogs.delete(this.#catalogSerial - keptCatalogs)
       for (const worker of this.workers) worker.post({ database: oid, changes })
     }
-    for (let number = 1; number <= this.#count; number++) this.#startWorker(number)
+    for (let number = 1; number <= this.count; number++) this.#startWorker(number)
     await Promise.all(this.workers.map(({ started }) => started))
-    for (let number = 1; number <= this.#count; number++) void this.#replaceWhenEnded(number)
+    for (let number = 1; number <= this.count; number++) void this.#replaceWhenEnded(number)
   }
 
   #startWorker(number: number): WorkerThread {
-    const { database, store } = this
-    const count = this.#count
+    const { database, store, count } = this
     const { budget } = store
     const catalogs = Array.from(
       database.catalogs(),
@@ -73,6 +76,7 @@ export class ThreadPool implements ConnectionWorkers, WorkerOwner {
     return (this.workers[number - 1] = new WorkerThread(this, {
       number,
       count,
+      isInCluster: database.cluster !== undefined,
       signals: this.sessions.signals.buffer,
       cache: this.#cache,
       budget: budget && { ...budget, queries: budget.queries / count, transactions: budget.transactions / count },
@@ -108,9 +112,31 @@ export class ThreadPool implements ConnectionWorkers, WorkerOwner {
     return Promise.reject(new DbError('connection_failure', `worker thread ${number} is starting`))
   }
 
+  relay(host: number, body: Uint8Array): Promise<Uint8Array> {
+    const { database } = this
+    return database.cluster === undefined ? this.exchange(host, body) : database.service(Exchange).relay(host, body)
+  }
+
+  assign(fragment: string, grant: FragmentGrant): number | undefined {
+    const worker = this.#idlest(({ grants }) => grants.size)
+    if (worker === undefined) return undefined
+    worker.grants.set(fragment, grant)
+    // A message would copy the whole buffer behind a view.
+    const spans = grant.spans.map(({ start, end }) => ({ start: new Uint8Array(start), end: new Uint8Array(end!) }))
+    worker.post({ fragment, spans })
+    return this.workers.indexOf(worker) + 1
+  }
+
+  release(fragment: string): void {
+    this.workers.find(({ grants }) => grants.delete(fragment))?.post({ fragment })
+  }
+
+  #idlest(loadOf: (worker: WorkerThread) => number): WorkerThread | undefined {
+    return this.workers.filter(({ isServing }) => isServing).sort((a, b) => loadOf(a) - loadOf(b))[0]
+  }
+
   adopt(socket: Socket): RemoteSocket | undefined {
-    const serving = this.workers.filter(({ isServing }) => isServing)
-    return serving.toSorted((a, b) => a.sockets.size - b.sockets.size)[0]?.adopt(socket)
+    return this.#idlest(({ sockets }) => sockets.size)?.adopt(socket)
   }
 
   async stop(): Promise<void> {

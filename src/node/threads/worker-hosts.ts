@@ -1,13 +1,14 @@
-/** Presents a standalone node's threads to the distributed planner as nodes that all hold every table. The ordering thread is 0. */
+/** Presents a node's threads to the distributed planner as nodes that all hold every table. The ordering thread is 0. */
 import { DbError, storageOfKey } from '../../base/index.ts'
 import type { Clock } from '../../io/index.ts'
+import { spanText } from '../../sql/execute/distributed/fragment.ts'
 import type { FragmentHosts, ReplicatedSpan } from '../../sql/ports/cluster.ts'
 import { compareKeys, type Engine, type Span } from '../../storage/index.ts'
-import { rowsEnd, storageEnd } from '../../transaction/index.ts'
+import { rowsEnd } from '../../transaction/index.ts'
 
 type Exchange = (worker: number, body: Uint8Array) => Promise<Uint8Array>
 
-/** How long a table's split keys are used again. */
+/** How long a span's split keys are used again. */
 const splitMicros = 10_000_000
 
 export class WorkerHosts implements FragmentHosts {
@@ -20,7 +21,7 @@ export class WorkerHosts implements FragmentHosts {
   readonly #workers: readonly number[]
   readonly #engine: Pick<Engine, 'estimate' | 'splitKeys'>
   readonly #clock: Clock
-  readonly #splitKeys = new Map<number, readonly Uint8Array[]>()
+  readonly #splitKeys = new Map<string, readonly Uint8Array[]>()
   #splitMicros = 0
   #lastId: number
 
@@ -47,22 +48,23 @@ export class WorkerHosts implements FragmentHosts {
     this.handler = handler
   }
 
-  /** Divides a table into one part for each worker. */
+  /** Divides a span of a table into one part for each worker. */
   replicasOver({ start, end }: Span): ReplicatedSpan[] {
-    const isInside = (key: Uint8Array): boolean => compareKeys(key, start) > 0 && compareKeys(key, end!) < 0
-    const bounds = [start, ...this.#keysOf(storageOfKey(start)).filter(isInside), end!]
+    const lastRow = rowsEnd(storageOfKey(start))
+    const rows = { start, end: compareKeys(end!, lastRow) < 0 ? end : lastRow }
+    const bounds = [start, ...(compareKeys(start, lastRow) < 0 ? this.#keysOf(rows) : []), end!]
     return bounds.slice(1).map((bound, i) => ({ start: bounds[i], end: bound, nodes: this.#workers, bytes: 1 }))
   }
 
-  #keysOf(storage: number): readonly Uint8Array[] {
+  #keysOf(rows: Span): readonly Uint8Array[] {
     const now = this.#clock.monotonicMicros()
     if (now - this.#splitMicros > splitMicros) {
       this.#splitKeys.clear()
       this.#splitMicros = now
     }
-    const rows = { start: storageEnd(storage - 1), end: rowsEnd(storage) }
-    if (!this.#splitKeys.has(storage)) this.#splitKeys.set(storage, this.#engine.splitKeys!(rows, this.#workers.length))
-    return this.#splitKeys.get(storage)!
+    const name = String(spanText(rows))
+    if (!this.#splitKeys.has(name)) this.#splitKeys.set(name, this.#engine.splitKeys!(rows, this.#workers.length))
+    return this.#splitKeys.get(name)!
   }
 
   roundTripMs(): number {

@@ -11,6 +11,7 @@ import {
 } from '../../io/index.ts'
 import { SlowQueryRelay } from '../../operations/diagnostics/slow-query-relay.ts'
 import { ViewReader } from '../../storage/index.ts'
+import { PinnedReads } from '../../transaction/threads/pinned-reads.ts'
 import { StoreSignals } from '../../transaction/threads/store-signals.ts'
 import { WorkerStore } from '../../transaction/threads/worker-store.ts'
 import { Rounds } from '../../wire/index.ts'
@@ -35,7 +36,8 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
   const store = new WorkerStore(io, reader, new StoreSignals(input.signals), () => parent.updates.drain())
   store.adopt(input.budget)
   store.catalogSerial = input.catalogSerial
-  const hosts = new WorkerHosts(input.number, input.count, reader, io.clock, (to, body) =>
+  // In a cluster, hosts are nodes. None has the id 0, so every request goes through the ordering thread.
+  const hosts = new WorkerHosts(input.isInCluster ? 0 : input.number, input.count, reader, io.clock, (to, body) =>
     calls.call('exchange', to, body),
   )
   const options = { io, store, workers: hosts, temporaryDirectory: input.temporaryDirectory }
@@ -45,6 +47,12 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
   database.monitor.slowQueries = new SlowQueryRelay(database, (report) => calls.tell('reportSlow', report))
   parent.updates.onMessage((update: Update) => {
     if ('view' in update) return reader.install(update.view)
+    if ('fragment' in update) {
+      const { fragment, spans } = update
+      if (spans === undefined) return store.takePinned(fragment)?.release()
+      const read = (key: Uint8Array): Promise<Uint8Array | undefined> => calls.call('readKey', fragment, key)
+      return void store.pinned.set(fragment, new PinnedReads(reader.pin(), spans, read))
+    }
     database.install(update.database, update.changes)
     store.catalogSerial++
   })

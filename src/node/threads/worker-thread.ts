@@ -2,9 +2,10 @@
 import { DbError } from '../../base/index.ts'
 import { type Socket, type Thread, ThreadCalls } from '../../io/index.ts'
 import { Diagnostics } from '../../operations/diagnostics/diagnostics.ts'
+import type { FragmentGrant } from '../../sql/ports/cluster.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
-import type { StandaloneStore } from '../../transaction/index.ts'
+import type { StoreState } from '../../transaction/store-state.ts'
 import { type Lender, LentSession } from './lent-session.ts'
 import type { OrderingCalls, Update, WorkerCalls, WorkerInput } from './protocol.ts'
 import { RemoteSocket } from './remote-socket.ts'
@@ -12,9 +13,10 @@ import { addStatistics } from './statistics.ts'
 
 export interface WorkerOwner extends Omit<Lender, 'calls'> {
   readonly database: Database
-  readonly store: StandaloneStore
+  readonly store: StoreState
   requests: number
-  exchange(worker: number, body: Uint8Array): Promise<Uint8Array>
+  /** Passes a worker's request on. */
+  relay(host: number, body: Uint8Array): Promise<Uint8Array>
 }
 
 const workerModule = new URL(`./worker-main${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
@@ -23,6 +25,8 @@ const workerModule = new URL(`./worker-main${import.meta.url.slice(import.meta.u
 export class WorkerThread {
   readonly calls: ThreadCalls<WorkerCalls>
   readonly sockets = new Map<number, RemoteSocket>()
+  /** In a cluster: by the ids of the fragments that it runs. */
+  readonly grants = new Map<string, FragmentGrant>()
   /** Rejects if the thread ends first. */
   readonly started: Promise<void>
   /** Resolves with the reason, once the thread's sessions have ended and the engine has its memory back. */
@@ -56,7 +60,8 @@ export class WorkerThread {
       releaseMemtable: (id) => views.releaseMemtable(id),
       releaseFile: (number) => views.releaseFile(number),
       readFile: (file, length, position) => views.read(file, length, position),
-      exchange: (worker, body) => owner.exchange(worker, body),
+      exchange: (host, body) => owner.relay(host, body),
+      readKey: (fragment, key) => this.grants.get(fragment)!.read(key),
       received: (id, bytes) => sockets.get(id)?.received(bytes),
       sent: (id, bytes) => sockets.get(id)?.sent(bytes),
       closed: (id) => this.#close(id),

@@ -1,7 +1,9 @@
 /** Runs one fragment at the gateway's snapshot. The gateway has checked the privileges. */
 import { DbError, END, ROW, type Step, WAIT } from '../../base/index.ts'
+import type { Catalog } from '../catalog/catalog.ts'
 import { instrument } from '../commands/instrument.ts'
 import { PlanReport } from '../commands/plan-report.ts'
+import type { Pulled } from '../execute/distributed/exchange.ts'
 import type { Fragment } from '../execute/distributed/fragment.ts'
 import { type KeyPart, keyValue } from '../execute/join/join.ts'
 import { RowSerializer } from '../execute/spill.ts'
@@ -15,9 +17,16 @@ import type { Value } from '../types/type.ts'
 import type { FragmentPlanner, FragmentPlans } from './fragment-plans.ts'
 import { Outflow } from './outflow.ts'
 
-export class FragmentRun {
-  readonly outflow: Outflow
+export interface RunningFragment {
   /** Resolves once the session has ended. */
+  readonly finished: Promise<void>
+  pull(bucket: number): Promise<Pulled>
+  renew?(): void
+  cancel(error: DbError): void
+}
+
+export class FragmentRun implements RunningFragment {
+  readonly outflow: Outflow
   readonly finished: Promise<void>
   readonly #fragment: Fragment
   readonly #session: QueryContext & TransactionControl
@@ -25,24 +34,20 @@ export class FragmentRun {
   #hasSucceeded = false
 
   /** Throws if this node defines a table differently. */
-  constructor(database: Database, fragment: Fragment, plans: FragmentPlans) {
-    const catalog = database.knows(fragment.database) ? database.catalog(fragment.database) : undefined
-    for (const [oid, digest] of fragment.tables) {
-      const table = catalog?.relation(oid)
-      if (table === undefined || digestOf(table) !== digest)
-        throw new DbError(
-          'object_not_in_prerequisite_state',
-          `node ${database.hosts!.nodeId} has another definition of a table`,
-        )
-    }
+  constructor(database: Database, id: string, fragment: Fragment, plans: FragmentPlans) {
+    requireSameTables(database, fragment)
     this.#fragment = fragment
     const planner = plans.take(fragment)
     this.#session = planner.session
     this.outflow = new Outflow(database.io.tasks, fragment.buckets)
-    this.finished = this.#run(planner)
+    this.finished = this.#run(id, planner)
       .then(() => (this.#hasSucceeded = true))
       .catch((error: unknown) => this.outflow.fail(typeof error === 'symbol' ? needsGateway() : error))
       .then(() => plans.release(planner, this.#hasSucceeded))
+  }
+
+  pull(bucket: number): Promise<Pulled> {
+    return this.outflow.pull(bucket)
   }
 
   cancel(error: DbError): void {
@@ -50,7 +55,7 @@ export class FragmentRun {
     this.outflow.fail(error)
   }
 
-  async #run(planner: FragmentPlanner): Promise<void> {
+  async #run(id: string, planner: FragmentPlanner): Promise<void> {
     const session = this.#session
     const { at, micros, settings, analyze } = this.#fragment
     const began = session.clock.monotonicMicros()
@@ -61,6 +66,7 @@ export class FragmentRun {
     tx.readOnly = true
     if (tx.batch === undefined) tx.readAt(at)
     else tx.batch.joinSnapshot(at)
+    tx.readPinned?.(id)
     session.startStatement()
     ;[session.types.transactionMicros, session.types.statementMicros] = micros
     const { plan, inputs } = planner.plan(this.#fragment)
@@ -118,6 +124,20 @@ export class FragmentRun {
       if (this.#session.cancelled !== undefined) throw this.#session.cancelled
     }
   }
+}
+
+/** Returns the catalog of the fragment's database. */
+export function requireSameTables(database: Database, fragment: Fragment): Catalog {
+  const catalog = database.catalog(fragment.database)
+  for (const [oid, digest] of fragment.tables) {
+    const table = catalog.relation(oid)
+    if (table === undefined || digestOf(table) !== digest)
+      throw new DbError(
+        'object_not_in_prerequisite_state',
+        `node ${database.hosts!.nodeId} has another definition of a table`,
+      )
+  }
+  return catalog
 }
 
 function needsGateway(): DbError {

@@ -5,14 +5,15 @@ import { Exchange, type ExchangeRequest, type Pulled, renewMs } from '../execute
 import type { Fragment } from '../execute/distributed/fragment.ts'
 import type { Database } from '../session/database/database.ts'
 import type { DatabaseService } from '../session/modules.ts'
+import { DelegatedFragment } from './delegated-fragment.ts'
 import { FragmentPlans } from './fragment-plans.ts'
-import { FragmentRun } from './fragment-run.ts'
+import { FragmentRun, type RunningFragment } from './fragment-run.ts'
 
-/** A gateway whose fragment is refused runs the query by itself. */
+/** For each thread. A gateway whose fragment is refused runs the query by itself. */
 const maxFragments = 96
 
 export class FragmentService extends Exchange implements DatabaseService {
-  readonly running = new Map<string, { readonly run: FragmentRun; expiry: Timer }>()
+  readonly running = new Map<string, { readonly run: RunningFragment; expiry: Timer }>()
   readonly #database: Database
   readonly #plans: FragmentPlans
   #serving = false
@@ -44,7 +45,7 @@ export class FragmentService extends Exchange implements DatabaseService {
     else if (request.kind === 'pull') {
       const known = this.running.get(request.id)
       if (known === undefined) throw this.#lost('the fragment is unknown')
-      return known.run.outflow.pull(request.bucket)
+      return known.run.pull(request.bucket)
     } else if (request.kind === 'cancel') for (const id of request.ids) this.#drop(id, 'the query has ended')
     else for (const id of request.ids) this.#renew(id)
     return undefined
@@ -52,8 +53,13 @@ export class FragmentService extends Exchange implements DatabaseService {
 
   #start(id: string, fragment: Fragment): void {
     if (!this.#serving) throw this.#lost('it is starting or stopping')
-    if (this.running.size >= maxFragments) throw this.#lost(`it runs ${maxFragments} fragments already`)
-    this.running.set(id, { run: new FragmentRun(this.#database, fragment, this.#plans), expiry: this.#expiry(id) })
+    const { workers } = this.hosts
+    const limit = maxFragments * (workers?.count ?? 1)
+    if (this.running.size >= limit) throw this.#lost(`it runs ${limit} fragments already`)
+    const runHere = (): FragmentRun => new FragmentRun(this.#database, id, fragment, this.#plans)
+    const delegates = workers !== undefined && fragment.readsLocally
+    const run = delegates ? new DelegatedFragment(this.#database, id, fragment, runHere) : runHere()
+    this.running.set(id, { run, expiry: this.#expiry(id) })
   }
 
   #expiry(id: string): Timer {
@@ -65,6 +71,7 @@ export class FragmentService extends Exchange implements DatabaseService {
     if (known === undefined) return
     known.expiry.cancel()
     known.expiry = this.#expiry(id)
+    known.run.renew?.()
   }
 
   #drop(id: string, reason: string): void {

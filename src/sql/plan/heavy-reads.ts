@@ -73,7 +73,7 @@ function lightPlan(context: BindContext, plan: Planner, maxCost = heavyCost): Ma
 }
 
 /** The spans of the tables, and of their indexes. */
-function storedSpans(catalog: Catalog, locks: readonly { readonly key: string }[]): Span[] {
+export function storedSpans(catalog: Catalog, locks: readonly { readonly key: string }[]): Span[] {
   const tables = locks.flatMap(({ key }) => catalog.relation(Number(key)) ?? [])
   return tables
     .filter((table) => table.relkind !== 'v' && table.relkind !== 'S' && supports(table, 'rewrite'))

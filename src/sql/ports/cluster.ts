@@ -66,6 +66,8 @@ export interface FragmentHosts {
   readonly nodeId: number
   /** For EXPLAIN. Default 'Node'. */
   readonly hostKind?: 'Worker'
+  /** The worker threads of this cluster node. */
+  readonly workers?: FragmentWorkers | undefined
   /** A number that no row of any table has had; they ascend on one node. */
   newRowId(): number
   /** Sends a request of distributed execution. Throws connection_failure if the node does not respond in time. */
@@ -76,6 +78,25 @@ export interface FragmentHosts {
   roundTripMs(node: number): number | undefined
   /** Approximate size of a span, wherever its replicas are. */
   estimate(span: Span): { bytes: number; entries: number }
+}
+
+/** The part of a cluster node's data that a worker thread may read for one fragment. */
+export interface FragmentGrant {
+  /** The engine has every version of the fragment's snapshot in them, at the time of the call. */
+  readonly spans: readonly Span[]
+  /** Reads any other key at the snapshot. */
+  read(key: Uint8Array): Promise<Uint8Array | undefined>
+}
+
+/** The worker threads of a cluster node, which run its fragments. */
+export interface FragmentWorkers {
+  readonly count: number
+  /** Addresses the threads by their numbers. */
+  readonly hosts: FragmentHosts
+  /** Returns the number of the least busy thread, which may now start the fragment, or undefined if none is running. */
+  assign(fragment: string, grant: FragmentGrant): number | undefined
+  /** The fragment has ended, or will not start. */
+  release(fragment: string): void
 }
 
 export interface SqlCluster extends FragmentHosts {

@@ -1,7 +1,7 @@
 /** Reads an LSM engine that another thread writes, through the views that view-publisher.ts sends. */
 import { assert, type Step, type Timestamp } from '../../base/index.ts'
 import type { File, Io } from '../../io/index.ts'
-import type { CursorOptions, EngineCursor, Found, ReadCounts, Span } from '../engine.ts'
+import type { CursorOptions, Engine, EngineCursor, Found, ReadCounts, Span } from '../engine.ts'
 import type { EngineView, SharedCache, SharedTable, ViewSubscription } from '../engine-view.ts'
 import { BlockCache } from './block-cache.ts'
 import { KeyCounts } from './key-counts.ts'
@@ -18,6 +18,11 @@ import type { TableMeta } from './table-meta.ts'
 import { Version } from './version.ts'
 
 export type ViewSource = Omit<ViewSubscription, 'close'>
+
+/** Keeps reading one view, whatever the engine removes later. */
+export interface PinnedView extends Pick<Engine, 'get' | 'cursor'> {
+  release(): void
+}
 
 /** Methods without a comment are those of `Engine`. */
 export class ViewReader {
@@ -99,8 +104,25 @@ export class ViewReader {
   }
 
   cursor(span: Span, at: Timestamp, options?: CursorOptions): EngineCursor {
-    const skips = new SkipCounter(at, this.reads, options?.deletions ? undefined : this.#dead)
-    return this.#sources.cursor(this.#memtables, this.#version, span, at, options, skips)
+    return this.#sources.cursor(this.#memtables, this.#version, span, at, options, this.#skips(at, options))
+  }
+
+  #skips(at: Timestamp, options: CursorOptions | undefined): SkipCounter {
+    return new SkipCounter(at, this.reads, options?.deletions ? undefined : this.#dead)
+  }
+
+  pin(): PinnedView {
+    const [memtables, version] = [this.#memtables, this.#version]
+    const parts = [...memtables, version]
+    for (const part of parts) part.retain()
+    return {
+      get: (key, at, found) => this.#reader.get(memtables, version, key, at, found as LsmFound),
+      cursor: (span, at, options) =>
+        this.#sources.cursor(memtables, version, span, at, options, this.#skips(at, options)),
+      release(): void {
+        for (const part of parts) part.release()
+      },
+    }
   }
 
   estimate(span: Span): { bytes: number; entries: number } {

@@ -11,7 +11,7 @@
 import { ROW, type Timestamp, WAIT } from '../../base/index.ts'
 import { flag, i64, listOf, struct } from '../../encoding/codec.ts'
 import { covers, coversSpan, type PartitionReplica } from '../../replication/index.ts'
-import type { Span } from '../../storage/index.ts'
+import { intersection, type Span } from '../../storage/index.ts'
 import { span as spanCodec } from './codec.ts'
 import type { Leaseholder } from './leaseholder.ts'
 import { Misrouted } from './misrouted.ts'
@@ -83,6 +83,8 @@ export async function serveBarrier(leaseholder: BarrierParts, request: BarrierRe
   }
 }
 
+const isIntact = (replica: PartitionReplica): boolean => !(replica.removed || replica.installing || replica.damage)
+
 /** The spans of this node's replicas that are final at one timestamp. */
 export class FinalSpans {
   readonly #byReplica = new Map<PartitionReplica, Span[]>()
@@ -95,9 +97,16 @@ export class FinalSpans {
   /** Returns the final span that has the key, if the replica still holds it. */
   find(replica: PartitionReplica | undefined, key: Uint8Array): Span | undefined {
     const spans = replica && this.#byReplica.get(replica)
-    if (spans === undefined || replica!.removed || replica!.installing || replica!.damage) return undefined
+    if (spans === undefined || !isIntact(replica!)) return undefined
     for (let i = 0; i < spans.length; i++) if (covers(spans[i], key)) return spans[i]
     return undefined
+  }
+
+  /** Returns the spans that their replicas still hold. */
+  all(): Span[] {
+    return [...this.#byReplica].flatMap(([replica, spans]) =>
+      isIntact(replica) ? spans.flatMap((span) => intersection(span, replica.partition) ?? []) : [],
+    )
   }
 
   /** Returns the part of a scan that starts at `edge` and is final. */

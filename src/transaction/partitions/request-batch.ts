@@ -95,6 +95,10 @@ export class RequestBatch implements BatchedAccess {
     this.#transaction.readAt(at)
   }
 
+  finalSpans(): Span[] {
+    return this.#transaction.current.finalSpans()
+  }
+
   wantRead(key: Uint8Array): boolean {
     const transaction = this.#transaction
     const { current, overlay, statement } = transaction

@@ -153,6 +153,11 @@ export class Snapshot {
     return part
   }
 
+  finalSpans(): Span[] {
+    this.#transaction.store.leaseholder.leases.requireKept(this.at)
+    return this.#final?.all() ?? []
+  }
+
   #isFinal(key: Uint8Array): boolean {
     return this.#final?.find(this.#transaction.store.host.replicaFor(key), key) !== undefined
   }

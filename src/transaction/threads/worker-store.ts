@@ -1,10 +1,11 @@
-/** A standalone store as a worker thread sees it. It reads the engine's memory, and asks the ordering thread to lock and commit. */
+/** A store as a worker thread sees it. It reads the engine's memory, and asks the ordering thread to lock and commit. */
 import { HybridClock, type Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import type { Engine, ViewReader } from '../../storage/index.ts'
 import type { LockOwner } from '../lock-table.ts'
 import { StoreState } from '../store-state.ts'
 import type { Isolation, Transaction } from '../transaction.ts'
+import type { PinnedReads } from './pinned-reads.ts'
 import type { StoreSignals } from './store-signals.ts'
 import { type SessionLink, WorkerTransaction } from './worker-transaction.ts'
 
@@ -17,6 +18,8 @@ export class WorkerStore extends StoreState {
   readonly links = new Map<LockOwner, SessionLink>()
   /** The number of catalog changes that the ordering thread had installed before this thread's catalog. */
   catalogSerial = 0
+  /** On a cluster node: the views of fragments that are about to start, by their id. */
+  readonly pinned = new Map<string, PinnedReads>()
   readonly #receiveUpdates: () => void
   #updates = -1
   #nextTransactionId = 1
@@ -62,6 +65,13 @@ export class WorkerStore extends StoreState {
 
   /** Only a fragment chooses its snapshot, and the gateway's transaction protects that. */
   override requireReadable(): void {}
+
+  /** The caller must release it. */
+  takePinned(fragment: string): PinnedReads | undefined {
+    const reads = this.pinned.get(fragment)
+    this.pinned.delete(fragment)
+    return reads
+  }
 
   begin(owner: LockOwner, isolation: Isolation, readOnly = false): Transaction {
     const transaction = new WorkerTransaction(this, owner, this.#nextTransactionId++, isolation, readOnly)

@@ -8,6 +8,7 @@ import { addToWriteSet } from '../buffer/overlay.ts'
 import { LocalTransaction, type TransactionImage } from '../local-transaction.ts'
 import { type LockOwner, rowExclusive } from '../lock-table.ts'
 import { type Isolation, type LockPolicy, rowLockNotAvailable } from '../transaction.ts'
+import type { PinnedReads } from './pinned-reads.ts'
 import { maxFastPathLocks, maxFastPathOid, type SessionSlot } from './session-slot.ts'
 import type { WorkerStore } from './worker-store.ts'
 
@@ -49,6 +50,7 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
   #failure: { readonly error: unknown } | undefined
   #deadSpanScans = 0
   #isHandedOver = false
+  #pinned: PinnedReads | undefined
 
   constructor(store: WorkerStore, owner: LockOwner, id: number, isolation: Isolation, readOnly: boolean) {
     super(store, owner, id, isolation, readOnly)
@@ -80,6 +82,18 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
     if (this.#request?.isGranted !== undefined) this.#request = undefined
     this.#deadSpanScans = this.store.reader.deadSpanScans
     super.startStatement()
+  }
+
+  readPinned(fragment: string): void {
+    this.#pinned = this.store.takePinned(fragment)
+    if (this.#pinned !== undefined) this.engine = this.#pinned
+  }
+
+  override get(key: Uint8Array): Step {
+    const pinned = this.#pinned
+    if (pinned === undefined || pinned.has(key)) return super.get(key)
+    const step = pinned.fetch(key, this.found)
+    return step === WAIT ? this.waitFor(pinned) : step
   }
 
   protected admitsWrite(valueBytes: number): boolean {
@@ -195,6 +209,7 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
 
   protected override finish(state: 'committed' | 'aborted'): void {
     super.finish(state)
+    this.#pinned?.release()
     const slot = this.#link?.slot
     if (slot === undefined || this.#isHandedOver) return
     slot.snapshot = slot.transactionMicros = 0

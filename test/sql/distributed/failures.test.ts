@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Queryable } from '../../../src/client/index.ts'
+import type { FragmentRun } from '../../../src/sql/distributed/fragment-run.ts'
 import { maxBufferedBytes } from '../../../src/sql/distributed/outflow.ts'
 import { DiskSpill } from '../../../src/sql/session/database/spill-files.ts'
 import { fragmentsOn, runningFragments, splitCluster } from './cluster.ts'
@@ -84,7 +85,7 @@ test('a slow client holds the fragments back, and a node that is lost then cause
   await cluster.advance('30s')
   const waiting = cluster.alive.filter((node) => node !== 3 && fragmentsOn(cluster, node).size > 0)
   const buffered = waiting.flatMap((node) =>
-    [...fragmentsOn(cluster, node).values()].map(({ run }) => run.outflow.bufferedBytes),
+    [...fragmentsOn(cluster, node).values()].map(({ run }) => (run as FragmentRun).outflow.bufferedBytes),
   )
   assert.ok(
     buffered.some((bytes) => bytes >= maxBufferedBytes) && buffered.every((bytes) => bytes < maxBufferedBytes + 200),

@@ -46,6 +46,11 @@ export class Exchange {
 
   async send(node: number, request: ExchangeRequest): Promise<Uint8Array> {
     const body = Buffer.concat([Uint8Array.of(formats.fragment.current), Buffer.from(JSON.stringify(request))])
+    return this.relay(node, body)
+  }
+
+  /** Sends an encoded request. */
+  relay(node: number, body: Uint8Array): Promise<Uint8Array> {
     return node === this.hosts.nodeId ? this.#respond(body) : this.hosts.exchange(node, body, requestMs)
   }
 

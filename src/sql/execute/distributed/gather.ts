@@ -162,9 +162,11 @@ export class Gather extends Operator {
   describe(): NodeDescription {
     const shares = this.#summaries
       .toSorted(([a], [b]) => a - b)
-      .map(([node, { rows, bytes, micros, plan }]): [string, string] => {
+      .map(([node, { rows, bytes, micros, plan }], i, all): [string, string] => {
+        const first = all.findIndex(([other]) => other === node)
+        const host = `${this.#options.hostKind} ${node}${all[first + 1]?.[0] === node ? ` Worker ${i - first + 1}` : ''}`
         const time = this.analyze === 'timing' ? ` time=${(micros / 1000).toFixed(3)}` : ''
-        return [`${this.#options.hostKind} ${node}`, [`rows=${rows} bytes=${bytes}${time}`, ...plan].join('\n')]
+        return [host, [`rows=${rows} bytes=${bytes}${time}`, ...plan].join('\n')]
       })
     const fallback: [string, string][] = this.#fallback === undefined ? [] : [['Ran Locally', this.#fallback]]
     return { name: 'Gather', details: [...this.#options.details, ...fallback, ...shares] }

@@ -1,5 +1,5 @@
 /** The consumer's end of a shuffle: the rows of a table that hash to this fragment, from every node that has some. */
-import { DbError, END, ROW, type Step, WAIT } from '../../../base/index.ts'
+import { DbError, ROW, type Step, WAIT } from '../../../base/index.ts'
 import type { Type } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { KeptRows, KeptScan } from '../operators/row-store.ts'
@@ -82,11 +82,12 @@ export class Receive extends Operator {
     return [...this.#byColumn.values()]
   }
   require(): void {}
-  open(x: Execution): void {
-    this.#reader = this.#rows.reader(x)
+  open(): void {
+    this.#reader = undefined
   }
   next(x: Execution): Step {
-    return this.#reader?.next(x) ?? END
+    // The plan may open before the input has been kept.
+    return (this.#reader ??= this.#rows.reader(x)).next(x)
   }
   close(): void {
     this.#reader = undefined

@@ -1,9 +1,10 @@
 /** Divides a table among the nodes that hold its replicas, and finds the rows of other tables that join each share. */
 import { prefixEnd, type Span } from '../../../storage/index.ts'
+import type { BindContext } from '../../bind/context.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { present, storageSpan } from '../../execute/tables.ts'
-import type { FragmentHosts, ReplicatedSpan } from '../../ports/cluster.ts'
+import type { FragmentWorkers, ReplicatedSpan } from '../../ports/cluster.ts'
 import type { Type } from '../../types/type.ts'
 
 export interface Share {
@@ -14,11 +15,53 @@ export interface Share {
   readonly fraction: number
 }
 
-/** Gives each partition to one of its live replicas, so that the bytes are even. Undefined if a partition has none. */
-export function divide(hosts: FragmentHosts, storages: readonly number[]): Share[] | undefined {
-  const parts = storages.flatMap((storage) => hosts.replicasOver(storageSpan(storage)))
+const weightOf = (part: ReplicatedSpan): number => part.bytes || 1
+
+/** With this many partitions for each thread, whole ones make even shares. */
+const partsPerThread = 8
+
+/**
+ * Gives each partition to one of its live replicas, so that the bytes are even. Undefined if a partition has none.
+ * If this node has worker threads, every node gets a share for each of them.
+ */
+export function divide({ hosts, planning }: BindContext, storages: readonly number[]): Share[] | undefined {
+  const parts = storages.flatMap((storage) => hosts!.replicasOver(storageSpan(storage)))
   if (parts.some(({ nodes }) => nodes.length === 0)) return undefined
-  const weightOf = (part: ReplicatedSpan): number => Math.max(1, part.bytes)
+  const workers = planning?.parallel === false ? undefined : hosts!.workers
+  const isHeld = ({ nodes }: ReplicatedSpan): boolean => nodes.includes(hosts!.nodeId)
+  const isOwn = workers !== undefined && parts.length === 1 && isHeld(parts[0])
+  const total = parts.reduce((sum, part) => sum + weightOf(part), 0)
+  return [...(isOwn ? new Map([[hosts!.nodeId, parts]]) : byNode(parts))].flatMap(([node, own]) =>
+    (workers === undefined ? [own] : byThread(workers, own, isHeld)).map((spans) => {
+      const fraction = spans.reduce((sum, span) => sum + weightOf(span), 0) / total
+      return { node, spans: merged(spans), fraction }
+    }),
+  )
+}
+
+/** Only a partition that this node holds can be split, because its keys are known here. */
+function byThread(
+  workers: FragmentWorkers,
+  parts: readonly ReplicatedSpan[],
+  isHeld: (part: ReplicatedSpan) => boolean,
+): ReplicatedSpan[][] {
+  const threads = Array.from({ length: workers.count }, () => ({ spans: [] as ReplicatedSpan[], bytes: 0 }))
+  const splits = parts.length < partsPerThread * workers.count
+  const pieces = parts.flatMap((part) =>
+    (splits && isHeld(part) ? workers.hosts.replicasOver(part) : [part]).map((piece, _, all) => ({
+      ...piece,
+      bytes: weightOf(part) / all.length,
+    })),
+  )
+  for (const piece of pieces.toSorted((a, b) => b.bytes - a.bytes)) {
+    const idlest = threads.reduce((a, b) => (b.bytes < a.bytes ? b : a))
+    idlest.spans.push(piece)
+    idlest.bytes += piece.bytes
+  }
+  return threads.map(({ spans }) => spans).filter((spans) => spans.length > 0)
+}
+
+function byNode(parts: readonly ReplicatedSpan[]): Map<number, ReplicatedSpan[]> {
   const loads = new Map<number, number>()
   const loadOf = (node: number): number => loads.get(node) ?? 0
   const owners = new Map<ReplicatedSpan, number>()
@@ -36,14 +79,10 @@ export function divide(hosts: FragmentHosts, storages: readonly number[]): Share
       const gap = loadOf(owners.get(part)!) - loadOf(idlest(part))
       if (gap > weightOf(part) * (round < 6 ? 0.75 : 1)) give(part, idlest(part))
     }
-  const total = parts.reduce((sum, part) => sum + weightOf(part), 0)
-  return Array.from(
-    Map.groupBy(parts, (part) => owners.get(part)!),
-    ([node, own]) => ({ node, spans: merged(own), fraction: loadOf(node) / total }),
-  )
+  return Map.groupBy(parts, (part) => owners.get(part)!)
 }
 
-function merged(spans: readonly Span[]): Span[] {
+export function merged(spans: readonly Span[]): Span[] {
   const out: Span[] = []
   for (const { start, end } of spans.toSorted((a, b) => Buffer.compare(a.start, b.start))) {
     const last = out.at(-1)

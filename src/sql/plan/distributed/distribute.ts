@@ -87,7 +87,7 @@ function choose(scope: PlanScope): Choice | undefined {
 }
 
 function describe(
-  { split, strategy: { driver, aligned, producers, nodes } }: Choice,
+  { split, strategy: { driver, aligned, producers, nodes, shares } }: Choice,
   hostKind: string,
 ): [string, string][] {
   const cut = [driver, ...aligned.map(({ table }) => table), ...producers.map(({ table }) => table)]
@@ -100,6 +100,7 @@ function describe(
   const used = roles.filter(([, entries]) => entries.length > 0)
   return [
     [`${hostKind}s Planned`, String(nodes)],
+    ...(shares > nodes ? [['Workers Planned', String(shares)] as [string, string]] : []),
     ['Fragment', split.kind],
     ...used.map(([label, entries]): [string, string] => [label, entries.map(({ alias }) => alias).join(', ')]),
   ]
@@ -107,13 +108,13 @@ function describe(
 
 /** Assigns the work by where the replicas are now. */
 function stagesOf(scope: PlanScope, choice: Choice, x: Execution, dispatch: Dispatch): Task[][] | undefined {
-  const { hosts, names } = scope.builder.context
+  const { context } = scope.builder
   const { driver, producers } = choice.strategy
   const settings = Object.fromEntries(sharedSettings.map((name) => [name, String(x.session.numberSetting(name))]))
   const taskMaker = ({ tables, bind }: Portable, partial: boolean, buckets: number) => {
     const query: Query = bind(x)
     const common: Omit<Fragment, 'inputs'> = {
-      database: names.catalog.databaseOid,
+      database: context.names.catalog.databaseOid,
       at: dispatch.at,
       micros: [x.types.transactionMicros, x.types.statementMicros],
       settings,
@@ -130,8 +131,8 @@ function stagesOf(scope: PlanScope, choice: Choice, x: Execution, dispatch: Disp
       fragment: { ...common, inputs },
     })
   }
-  const shares = divide(hosts!, driver.storages)
-  const sideShares = producers.map(({ table }) => divide(hosts!, table.storages))
+  const shares = divide(context, driver.storages)
+  const sideShares = producers.map(({ table }) => divide(context, table.storages))
   if (!shares?.length || sideShares.includes(undefined)) return undefined
   try {
     const task = taskMaker(choice.portable, choice.split.kind === 'Partial Aggregate', 0)

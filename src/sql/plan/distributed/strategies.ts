@@ -68,6 +68,8 @@ export interface Strategy {
   readonly rows: number
   readonly driver: Table
   readonly nodes: number
+  /** More than `nodes` if those have worker threads. */
+  readonly shares: number
   readonly readsLocally: boolean
   readonly aligned: readonly { readonly table: Table; readonly align: Alignment }[]
   /** The driving table's and the other side's. Empty without a shuffle. */
@@ -120,8 +122,9 @@ export class Strategies {
 
   #drivenBy(driver: Table): Strategy[] {
     const others = this.#tables.filter((table) => table !== driver)
-    const shares = divide(this.#hosts, driver.storages)
-    if (shares === undefined || shares.every(({ node }) => node === this.#hosts.nodeId)) return []
+    const shares = divide(this.#scope.builder.context, driver.storages)
+    if (shares === undefined || (shares.length < 2 && shares.every(({ node }) => node === this.#hosts.nodeId)))
+      return []
     const aligned = others.flatMap((table) => {
       const align = this.#alignment(driver, table)
       return align === undefined ? [] : [{ table, align }]
@@ -157,7 +160,7 @@ export class Strategies {
       const columns = [...(rest.inputs.columns.get(inputs[i])?.keys() ?? [-1])]
       const query = this.#producerQuery(table, columns, key.condition.scope, i === 0 ? key.left : key.right)
       const sent = query && portable(this.#scope, query)
-      const own = divide(this.#hosts, table.storages)
+      const own = divide(this.#scope.builder.context, table.storages)
       if (sent === undefined || own === undefined) return undefined
       const largest = own.reduce((a, b) => (b.fraction > a.fraction ? b : a))
       const scan = this.#estimate(
@@ -189,7 +192,8 @@ export class Strategies {
     return {
       cost: cost + startRounds * this.#roundTripCost(shares),
       rows,
-      nodes: nodes.length,
+      nodes: new Set(nodes).size,
+      shares: shares.length,
       readsLocally,
       inputs: estimate.inputs,
     }

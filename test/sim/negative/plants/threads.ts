@@ -4,6 +4,7 @@ import { guardedBy } from './parallel-commits.ts'
 
 const ofViews = guardedBy('src/storage/lsm/view-reader.test.ts')
 const ofSessions = guardedBy('test/sql/threads/threads.test.ts')
+const ofFragments = guardedBy('test/sql/threads/cluster-threads.test.ts')
 
 export const threadPlants: readonly Plant[] = [
   ofViews('memtable-released-early', 'A worker releases a memtable that its scan still reads.', /open scan/, {
@@ -26,4 +27,19 @@ export const threadPlants: readonly Plant[] = [
     find: 'tx?.rollbackTo(this.#requestStart)',
     replace: '',
   }),
+  ofFragments('fragment-view-not-pinned', 'A fragment loses the rows of a replica that leaves.', /replica leaves/, {
+    file: 'storage/lsm/view-reader.ts',
+    find: 'get: (key, at, found) => this.#reader.get(memtables, version, key, at, found as LsmFound),',
+    replace: 'get: (key, at, found) => this.get(key, at, found),',
+  }),
+  ofFragments(
+    'worker-reads-unheld-keys',
+    'A worker looks for another node’s keys in its own engine.',
+    /another node holds/,
+    {
+      file: 'transaction/threads/worker-transaction.ts',
+      find: 'pinned === undefined || pinned.has(key)',
+      replace: 'true',
+    },
+  ),
 ]

@@ -28,7 +28,9 @@ function realNodes(program: string, ...args: string[]): void {
 }
 
 const rows: Record<string, () => unknown> = {
-  tpch: () => tpchOnThreads(options.number('scale', 0.1), rounds),
+  async tpch(): Promise<void> {
+    for (const scale of (options.text('scale') ?? '0.1,1').split(',')) await tpchOnThreads(Number(scale), rounds)
+  },
   sysbench: () => sysbenchOnThreads(options.number('seconds', 5), rounds),
   goals: () => realNodes('goals.ts', '--only', 'threads'),
   joins: () => joins(seed),

@@ -38,6 +38,24 @@ async function readsBeside(url: string, queries: readonly string[]): Promise<num
   return percentile(times, 0.99)
 }
 
+/** Returns how much more work two clients get done than one, each on a worker of its own. No split query can gain more. */
+async function machineLimit(url: string, queries: readonly string[]): Promise<number> {
+  const clients = [await connect(url), await connect(url)]
+  for (const client of clients) await client.query('set max_parallel_workers_per_gather = 0')
+  const timed = async (text: string, which: readonly pg.Client[]): Promise<number> => {
+    const began = performance.now()
+    await Promise.all(which.map((client) => client.query(text)))
+    return performance.now() - began
+  }
+  const gains: number[] = []
+  for (const text of queries) {
+    await timed(text, clients)
+    gains.push(((await timed(text, [clients[0]])) + (await timed(text, [clients[1]]))) / (await timed(text, clients)))
+  }
+  await Promise.all(clients.map((client) => client.end()))
+  return geometricMean(gains)
+}
+
 export function tpchOnThreads(scale: number, rounds: number): Promise<void> {
   const { createTables, copy, indexAndAnalyze, queries } = generateTpch(scale)
   return withBoth(async (systems) => {
@@ -62,8 +80,10 @@ export function tpchOnThreads(scale: number, rounds: number): Promise<void> {
     const [before, after] = [geometricMean(one), geometricMean(two)]
     const gain = `${(before / after).toFixed(2)}× (floor 1.4×)`
     console.log(
-      `  TPC-H, geometric mean: ${before.toFixed(0)} ms on one thread, ${after.toFixed(0)} ms on two, ${gain}`,
+      `  TPC-H at scale ${scale}, geometric mean: ${before.toFixed(0)} ms on one thread, ${after.toFixed(0)} ms on two, ${gain}`,
     )
+    const limit = await machineLimit(systems[1].url, queries)
+    console.log(`  two clients that run the same queries unsplit get ${limit.toFixed(2)}× as much done as one`)
     for (const [i, { url }] of systems.entries()) {
       const p99 = await readsBeside(url, queries)
       console.log(`  point reads beside TPC-H, --threads ${i + 1}: p99 ${p99.toFixed(1)} ms (floor 10 ms with threads)`)

@@ -21,6 +21,8 @@ export interface Thread extends ThreadPorts {
    * or this version of Node.js does not allow it.
    */
   sendSocket(socket: Socket, id: number): boolean
+  /** Gives this thread and another a port to each other. Each is told the other's id. */
+  connect(id: number, other: Thread, otherId: number): void
   /** Resolves when the thread has ended, with the reason. Its sockets are closed by then. */
   readonly ended: Promise<unknown>
   terminate(): void
@@ -29,12 +31,16 @@ export interface Thread extends ThreadPorts {
 /** The creator as its thread sees it. */
 export interface ThreadParent extends ThreadPorts {
   onSocket(handler: (socket: Socket, id: number) => void): void
+  /** `closed` resolves when the other thread has ended. */
+  onPeer(handler: (port: Port, id: number, closed: Promise<unknown>) => void): void
   /** Creates the thread's own ports. A fatal error ends only the thread. */
   io(log: Log): Io
 }
 
 export interface Threads {
   readonly cores: number
+  /** Runs a full collection of the calling thread's heap. */
+  collectGarbage(): void
   /** Starts a thread that calls the module's `main(parent, input)`. */
   start(module: string, input: unknown): Thread
 }

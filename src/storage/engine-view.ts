@@ -1,4 +1,5 @@
 /** The messages with which an engine lets other threads of its process read it. Shared memory in them is not copied. */
+import type { SharedBlockMemory } from './lsm/shared-blocks.ts'
 
 export interface SharedTable {
   readonly number: number
@@ -34,7 +35,7 @@ export interface EngineView {
 }
 
 export interface SharedCache {
-  readonly blocks: SharedArrayBuffer
+  readonly blocks: SharedBlockMemory
   /** The size of each thread's own cache. */
   readonly ownBytes: number
 }

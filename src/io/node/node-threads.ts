@@ -1,5 +1,7 @@
 /** Threads on node:worker_threads. thread-main.ts is their other side. */
 import { availableParallelism } from 'node:os'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import type { Socket } from '../ports.ts'
 import type { Port, Thread, Threads } from '../threads.ts'
@@ -40,9 +42,20 @@ export class NodePort implements Port {
   }
 }
 
+let collect: (() => void) | undefined = globalThis.gc
+const callPorts = new WeakMap<Thread, MessagePort>()
+
 export const nodeThreads: Threads = {
   get cores(): number {
     return availableParallelism()
+  },
+
+  collectGarbage(): void {
+    if (collect === undefined) {
+      setFlagsFromString('--expose-gc')
+      collect = runInNewContext('gc') as () => void
+    }
+    collect()
   },
 
   start(module: string, input: unknown): Thread {
@@ -63,11 +76,16 @@ export const nodeThreads: Threads = {
         resolve(failure ?? new Error(`the thread ended with code ${code}`))
       }),
     )
-    return {
+    const thread: Thread = {
       calls: new NodePort(calls.port1),
       updates: new NodePort(updates.port1),
       ended,
       terminate: () => void worker.terminate(),
+      connect(id: number, other: Thread, otherId: number): void {
+        const { port1, port2 } = new MessageChannel()
+        calls.port1.postMessage({ peer: port1, id: otherId }, [port1])
+        callPorts.get(other)!.postMessage({ peer: port2, id }, [port2])
+      },
       sendSocket(socket: Socket, id: number): boolean {
         if (!(socket instanceof TcpSocket)) return false
         try {
@@ -78,5 +96,7 @@ export const nodeThreads: Threads = {
         }
       },
     }
+    callPorts.set(thread, calls.port1)
+    return thread
   },
 }

@@ -1,6 +1,7 @@
 /** The entry point of a thread of node-threads.ts. */
+import { once } from 'node:events'
 import type { Socket as NetSocket } from 'node:net'
-import { workerData } from 'node:worker_threads'
+import { type MessagePort, workerData } from 'node:worker_threads'
 import type { Socket } from '../ports.ts'
 import type { ThreadParent } from '../threads.ts'
 import { nodeIo } from './node-io.ts'
@@ -9,12 +10,16 @@ import { NodePort, type ThreadData } from './node-threads.ts'
 
 const { module, input, calls, updates }: ThreadData = workerData
 let onSocket: (socket: Socket, id: number) => void = () => {}
+let onPeer: Parameters<ThreadParent['onPeer']>[0] = () => {}
 
 class CallPort extends NodePort {
   override onMessage(handler: (message: never) => void): void {
-    super.onMessage((message: { stream?: NetSocket; id: number }) =>
-      message.stream === undefined ? handler(message as never) : onSocket(new TcpSocket(message.stream), message.id),
-    )
+    super.onMessage((message: { stream?: NetSocket; peer?: MessagePort; id: number }) => {
+      const { stream, peer, id } = message
+      if (stream !== undefined) onSocket(new TcpSocket(stream), id)
+      else if (peer !== undefined) onPeer(new NodePort(peer), id, once(peer, 'close'))
+      else handler(message as never)
+    })
   }
 }
 
@@ -22,6 +27,7 @@ const parent: ThreadParent = {
   calls: new CallPort(calls),
   updates: new NodePort(updates),
   onSocket: (handler) => (onSocket = handler),
+  onPeer: (handler) => (onPeer = handler),
   io: (log) => nodeIo({ log, workers: 1 }),
 }
 

@@ -1,5 +1,5 @@
 /** What a store's ordering thread and its worker threads say to each other. `connection` is the id of a client's socket. */
-import type { MemoryBudget, Timestamp } from '../../base/index.ts'
+import { DbError, type MemoryBudget, type Timestamp } from '../../base/index.ts'
 import type { LogFields, SecureSocket, TlsServerOptions } from '../../io/index.ts'
 import type { SlowReport } from '../../operations/diagnostics/slow-query-log.ts'
 import type { Change } from '../../sql/catalog/catalog.ts'
@@ -72,8 +72,8 @@ export interface OrderingCalls {
   releaseMemtable(id: number): void
   releaseFile(number: number): void
   readFile(file: number, length: number, position: number): Promise<Uint8Array>
-  /** To another worker, or in a cluster to a node. */
-  exchange(host: number, body: Uint8Array): Promise<Uint8Array>
+  /** In a cluster. */
+  exchange(node: number, body: Uint8Array): Promise<Uint8Array>
   readKey(fragment: string, key: Uint8Array): Promise<Uint8Array | undefined>
 
   received(connection: number, bytes: Uint8Array): void
@@ -91,10 +91,13 @@ export interface OrderingCalls {
   rollback(connection: number): void
 }
 
-/** The methods of a worker thread. */
-export interface WorkerCalls {
+/** The methods that workers offer each other. */
+export interface PeerCalls {
   exchange(body: Uint8Array): Promise<Uint8Array>
+}
 
+/** The methods of a worker thread. */
+export interface WorkerCalls extends PeerCalls {
   write(connection: number, bytes: Uint8Array): void
   /** The ordering thread has taken so many more bytes. */
   consumed(connection: number, bytes: number): void
@@ -110,3 +113,8 @@ export interface WorkerCalls {
 
 /** Each direction of a socket has at most about this many unacknowledged bytes between the threads. */
 export const windowBytes = 512 * 1024
+
+export const workerStarting = (number: number): DbError =>
+  new DbError('connection_failure', `worker thread ${number} is starting`)
+export const workerEnded = (number: number): DbError =>
+  new DbError('connection_failure', `worker thread ${number} has ended`)

@@ -5,7 +5,6 @@
 import { DbError } from '../../base/index.ts'
 import { Backoff, type Socket, sleep } from '../../io/index.ts'
 import { Catalog } from '../../sql/catalog/catalog.ts'
-import { Exchange } from '../../sql/execute/distributed/exchange.ts'
 import type { FragmentGrant, FragmentWorkers } from '../../sql/ports/cluster.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { SharedCache } from '../../storage/index.ts'
@@ -13,6 +12,7 @@ import { StandaloneStore } from '../../transaction/index.ts'
 import type { StoreState } from '../../transaction/store-state.ts'
 import { WorkerSessions } from '../../transaction/threads/worker-sessions.ts'
 import type { ConnectionWorkers } from '../../wire/index.ts'
+import { workerStarting } from './protocol.ts'
 import type { RemoteSocket } from './remote-socket.ts'
 import { WorkerHosts } from './worker-hosts.ts'
 import { type WorkerOwner, WorkerThread } from './worker-thread.ts'
@@ -73,7 +73,7 @@ export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwn
       database.catalogs(),
       ([oid, catalog]) => [oid, [...catalog.changesSince(Catalog.empty(oid))]] as const,
     )
-    return (this.workers[number - 1] = new WorkerThread(this, {
+    const worker = new WorkerThread(this, {
       number,
       count,
       isInCluster: database.cluster !== undefined,
@@ -83,7 +83,13 @@ export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwn
       temporaryDirectory: database.encryption === undefined ? database.temporaryDirectory : undefined,
       catalogs: new Map(catalogs),
       catalogSerial: this.#catalogSerial,
-    }))
+    })
+    this.workers[number - 1] = worker
+    const connect = (): void => {
+      for (const other of this.workers) if (other !== worker && other.isServing) worker.connect(other)
+    }
+    if (database.cluster === undefined) worker.started.then(connect, () => {})
+    return worker
   }
 
   async #replaceWhenEnded(number: number): Promise<void> {
@@ -109,12 +115,7 @@ export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwn
   exchange(number: number, body: Uint8Array): Promise<Uint8Array> {
     const worker = this.workers[number - 1]
     if (worker?.isServing) return worker.calls.call('exchange', body)
-    return Promise.reject(new DbError('connection_failure', `worker thread ${number} is starting`))
-  }
-
-  relay(host: number, body: Uint8Array): Promise<Uint8Array> {
-    const { database } = this
-    return database.cluster === undefined ? this.exchange(host, body) : database.service(Exchange).relay(host, body)
+    return Promise.reject(workerStarting(number))
   }
 
   assign(fragment: string, grant: FragmentGrant): number | undefined {

@@ -16,7 +16,15 @@ import { StoreSignals } from '../../transaction/threads/store-signals.ts'
 import { WorkerStore } from '../../transaction/threads/worker-store.ts'
 import { Rounds } from '../../wire/index.ts'
 import type { Worker } from './borrowed-session.ts'
-import type { OrderingCalls, Update, WorkerCalls, WorkerInput } from './protocol.ts'
+import {
+  type OrderingCalls,
+  type PeerCalls,
+  type Update,
+  type WorkerCalls,
+  type WorkerInput,
+  workerEnded,
+  workerStarting,
+} from './protocol.ts'
 import { takeStatistics } from './statistics.ts'
 import { WorkerConnection } from './worker-connection.ts'
 import { WorkerHosts } from './worker-hosts.ts'
@@ -32,14 +40,16 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
     releaseFile: (number) => calls.tell('releaseFile', number),
     read: (file, length, position) => calls.call('readFile', file, length, position),
   }
-  const reader = new ViewReader(io, source, input.cache)
+  const reader = new ViewReader(io, source, input.cache, input.number)
   const store = new WorkerStore(io, reader, new StoreSignals(input.signals), () => parent.updates.drain())
   store.adopt(input.budget)
   store.catalogSerial = input.catalogSerial
   // In a cluster, hosts are nodes. None has the id 0, so every request goes through the ordering thread.
-  const hosts = new WorkerHosts(input.isInCluster ? 0 : input.number, input.count, reader, io.clock, (to, body) =>
-    calls.call('exchange', to, body),
-  )
+  const peers = new Map<number, ThreadCalls<PeerCalls>>()
+  const hosts = new WorkerHosts(input.isInCluster ? 0 : input.number, input.count, reader, io.clock, (to, body) => {
+    if (input.isInCluster) return calls.call('exchange', to, body)
+    return peers.get(to)?.call('exchange', body) ?? Promise.reject(workerStarting(to))
+  })
   const options = { io, store, workers: hosts, temporaryDirectory: input.temporaryDirectory }
   // Statements that need more than these leave the thread.
   const database = await openWorkerDatabase(options as unknown as DatabaseOptions)
@@ -78,12 +88,19 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
   /** The network parses a certificate once for each object that has it. */
   let tls: TlsServerOptions | undefined
   parent.onSocket((socket, id) => connections.set(id, new WorkerConnection(id, socket, worker)))
+  const exchange = (body: Uint8Array): Promise<Uint8Array> => {
+    store.refresh()
+    hasFragments = true
+    return hosts.handler(body)
+  }
+  parent.onPeer((port, number, closed) => {
+    const peer = new ThreadCalls<PeerCalls>(port)
+    peer.serve<PeerCalls>({ exchange })
+    peers.set(number, peer)
+    void closed.then(() => peer.close(workerEnded(number)))
+  })
   calls.serve<WorkerCalls>({
-    exchange(body: Uint8Array): Promise<Uint8Array> {
-      store.refresh()
-      hasFragments = true
-      return hosts.handler(body)
-    },
+    exchange,
     write: (id, bytes) => connections.get(id)?.write(bytes),
     consumed: (id, bytes) => connections.get(id)?.consumed(bytes),
     secure(id: number, wanted: TlsServerOptions, begun: Uint8Array | undefined) {

@@ -2,12 +2,13 @@
 import { DbError } from '../../base/index.ts'
 import { type Socket, type Thread, ThreadCalls } from '../../io/index.ts'
 import { Diagnostics } from '../../operations/diagnostics/diagnostics.ts'
+import { Exchange } from '../../sql/execute/distributed/exchange.ts'
 import type { FragmentGrant } from '../../sql/ports/cluster.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { StoreState } from '../../transaction/store-state.ts'
 import { type Lender, LentSession } from './lent-session.ts'
-import type { OrderingCalls, Update, WorkerCalls, WorkerInput } from './protocol.ts'
+import { type OrderingCalls, type Update, type WorkerCalls, type WorkerInput, workerEnded } from './protocol.ts'
 import { RemoteSocket } from './remote-socket.ts'
 import { addStatistics } from './statistics.ts'
 
@@ -15,8 +16,6 @@ export interface WorkerOwner extends Omit<Lender, 'calls'> {
   readonly database: Database
   readonly store: StoreState
   requests: number
-  /** Passes a worker's request on. */
-  relay(host: number, body: Uint8Array): Promise<Uint8Array>
 }
 
 const workerModule = new URL(`./worker-main${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
@@ -32,6 +31,7 @@ export class WorkerThread {
   /** Resolves with the reason, once the thread's sessions have ended and the engine has its memory back. */
   readonly ended: Promise<unknown>
   isServing = false
+  readonly #number: number
   readonly #thread: Thread
   readonly #owner: WorkerOwner
   #lastId = 0
@@ -40,6 +40,7 @@ export class WorkerThread {
     const { database, store } = owner
     const { sockets } = this
     this.#owner = owner
+    this.#number = input.number
     this.#thread = store.io.threads!.start(workerModule, input)
     this.calls = new ThreadCalls(this.#thread.calls)
     const views = store.engine.publishViews!((view) => this.post({ view }))
@@ -60,7 +61,7 @@ export class WorkerThread {
       releaseMemtable: (id) => views.releaseMemtable(id),
       releaseFile: (number) => views.releaseFile(number),
       readFile: (file, length, position) => views.read(file, length, position),
-      exchange: (host, body) => owner.relay(host, body),
+      exchange: (node, body) => database.service(Exchange).relay(node, body),
       readKey: (fragment, key) => this.grants.get(fragment)!.read(key),
       received: (id, bytes) => sockets.get(id)?.received(bytes),
       sent: (id, bytes) => sockets.get(id)?.sent(bytes),
@@ -75,7 +76,7 @@ export class WorkerThread {
     })
     this.ended = this.#thread.ended.then((reason) => {
       this.isServing = false
-      this.calls.close(new DbError('connection_failure', `worker thread ${input.number} has ended`))
+      this.calls.close(workerEnded(input.number))
       for (const id of sockets.keys()) this.#close(id)
       views.close()
       started.reject(new DbError('insufficient_resources', `could not start a worker thread: ${reason}`))
@@ -86,6 +87,11 @@ export class WorkerThread {
   post(update: Update): void {
     this.#thread.updates.post(update)
     this.#owner.sessions.signals.noteUpdate()
+  }
+
+  /** Lets two workers send fragments to each other. A third thread in between would often put both on one core. */
+  connect(other: WorkerThread): void {
+    this.#thread.connect(this.#number, other.#thread, other.#number)
   }
 
   /** Returns undefined if the socket cannot move. */

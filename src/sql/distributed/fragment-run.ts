@@ -70,6 +70,8 @@ export class FragmentRun implements RunningFragment {
     session.startStatement()
     ;[session.types.transactionMicros, session.types.statementMicros] = micros
     const { plan, inputs } = planner.plan(this.#fragment)
+    // The first time slice would hold back the messages that start the query's other fragments.
+    await session.database.io.tasks.yield()
     const roots = [plan.operator, ...plan.builder.subplans.map((s) => s.plan)]
     const measured = analyze === 'no' ? undefined : instrument(roots, session.clock, analyze === 'timing')
     const run = new PlanRun(session, plan, [], Number.POSITIVE_INFINITY)

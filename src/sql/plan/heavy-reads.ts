@@ -14,6 +14,8 @@ import type { PlanBuilder } from './scope.ts'
 
 /** A barrier takes up to two round trips. That pays from about 10,000 rows, or from a few round trips of lookups. */
 const heavyCost = 200
+/** A statement that is too light to be planned twice is reconsidered once its runs add up to so many heavy ones. */
+const repeatFactor = 4
 
 interface Made {
   readonly builder: PlanBuilder
@@ -55,7 +57,7 @@ export function planParallelRead(
   setUpFragment: ((builder: PlanBuilder) => void) | undefined,
 ): Made {
   if (setUpFragment !== undefined || context.planning?.parallel === false) return plan(setUpFragment)
-  // Weighing the parallel plans enumerates the joins several times, which a query over many tables must be worth.
+  // Weighing the parallel plans enumerates the joins several times, which one run over many tables must be worth.
   const made =
     lightPlan(context, plan, heavyCost * 2 ** Math.min(6, Math.max(0, locks.length - 2))) ??
     plan((builder) => (builder.distributes = true))
@@ -65,11 +67,17 @@ export function planParallelRead(
   return made
 }
 
-function lightPlan(context: BindContext, plan: Planner, maxCost = heavyCost): Made | undefined {
+/** @param maxFirstCost replaces `heavyCost` for the statement's first executions */
+function lightPlan(context: BindContext, plan: Planner, maxFirstCost = heavyCost): Made | undefined {
   const mode = context.planning?.distribution ?? 'off'
   if (mode !== 'auto' && mode !== 'off') return undefined
   const usual = plan()
-  return planEstimate(usual.planned.operator, usual.builder).cost < maxCost ? usual : undefined
+  const { cost } = planEstimate(usual.planned.operator, usual.builder)
+  if (cost < heavyCost) return usual
+  const { observed } = usual.builder
+  if (cost >= maxFirstCost || observed.isRepeated) return undefined
+  observed.reconsiderAfter((repeatFactor * maxFirstCost) / cost)
+  return usual
 }
 
 /** The spans of the tables, and of their indexes. */

@@ -155,7 +155,7 @@ function planSelect(scope: PlanScope): Planned {
       ? planFrom(scope, windowOrder ?? (reorders ? [] : query.orderBy))
       : { ...gather, ordered: false }
   let { operator, ordered: sorted } = from
-  if (grouped) {
+  if (grouped && !gather?.isGrouped) {
     if (query.hasSrf) operator = planSets(scope, operator, query.groupBy)
     operator = planGapFill(scope, planAggregation(scope, operator, from.rows, sorted))
     if (query.having !== undefined) operator = filtered(operator, [havingCondition(scope)])

@@ -48,8 +48,8 @@ export class PlanBuilder {
   registers = 0
   /** Sub-plans to forget the state of when an execution starts. */
   readonly resets: ((x: Execution) => void)[] = []
-  /** Sub-plans for EXPLAIN. */
-  readonly subplans: { readonly name: string; readonly plan: Operator }[] = []
+  /** Sub-plans for EXPLAIN. `isSet` marks a subquery of many rows that runs once. */
+  readonly subplans: { readonly name: string; readonly plan: Operator; readonly isSet?: boolean }[] = []
   /** How long the plan may be used again. */
   reuse: Reuse = 'always'
   /** A distributed plan follows the placement of replicas, so it is made again after this monotonic time. */

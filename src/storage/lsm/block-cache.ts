@@ -9,23 +9,29 @@
  *
  * Not here: reading blocks (table-file.ts).
  */
+import { type Io, PeriodicTask } from '../../io/index.ts'
 import type { ReadCounts } from '../engine.ts'
+import type { SharedCache } from '../engine-view.ts'
 import type { Run } from './run.ts'
-import type { SharedBlocks } from './shared-blocks.ts'
+import { SharedBlocks } from './shared-blocks.ts'
 
 interface CachedBlock {
   readonly run: Run
   readonly slots: (Run | undefined)[]
   readonly slot: number
+  /** Set if its bytes lie in the shared cache. */
+  readonly memory: ArrayBufferLike | undefined
 }
 
 /** Objects and typed arrays around a block's bytes. */
 const overheadBytes = 600
+const maintenanceMs = 250
 
 export class BlockCache {
   #totalBytes: number
-  /** With worker threads: the second level, which all of them use. */
+  /** With worker threads: holds the blocks' bytes for all of them. This cache then has the objects around those. */
   shared: SharedBlocks | undefined
+  #maintenance: PeriodicTask | undefined
   bytes = 0
   /** The indexes and filters of open tables. */
   pinnedBytes = 0
@@ -46,21 +52,35 @@ export class BlockCache {
     return Math.max(this.#totalBytes / 4, this.#totalBytes - this.pinnedBytes)
   }
 
-  /** Keeps only `ownBytes` for this thread. */
-  share(blocks: SharedBlocks, ownBytes: number): void {
-    this.shared = blocks
+  /** Keeps only `ownBytes` for this thread, until `stop`. */
+  share(io: Io, { blocks, ownBytes }: SharedCache, thread: number): void {
+    const shared = (this.shared = new SharedBlocks(blocks, thread))
     this.#totalBytes = ownBytes
+    const drop = (memories: ReadonlySet<ArrayBufferLike>): void => this.#dropViews(memories)
+    const maintain = (): void => shared.maintain(drop, () => io.threads!.collectGarbage())
+    this.#maintenance = new PeriodicTask(io, 'shared block cache', maintenanceMs, maintain).start()
   }
 
-  /** Offers a block that was read from a file to the other threads, unless each can keep all that it reads. */
-  offer(file: number, block: number, raw: Uint8Array): void {
-    if (this.shared !== undefined && 2 * this.bytes > this.budgetBytes) this.shared.put(file, block, raw)
+  async stop(): Promise<void> {
+    await this.#maintenance?.stop()
   }
 
-  add(run: Run, slots: (Run | undefined)[], slot: number): void {
+  #dropViews(memories: ReadonlySet<ArrayBufferLike>): void {
+    this.#ring = this.#ring.filter(({ run, slots, slot, memory }) => {
+      if (slots[slot] !== run) return false
+      if (memory === undefined || !memories.has(memory)) return true
+      slots[slot] = undefined
+      this.bytes -= sizeOf(run)
+      return false
+    })
+    this.#dropped = 0
+  }
+
+  /** @param memory the buffer of the block's bytes, if they are shared */
+  add(run: Run, slots: (Run | undefined)[], slot: number, memory?: ArrayBufferLike): void {
     slots[slot] = run
     this.bytes += sizeOf(run)
-    this.#ring.push({ run, slots, slot })
+    this.#ring.push({ run, slots, slot, memory })
     while (this.bytes > this.budgetBytes && this.#ring.length > 1) this.#evict(run)
   }
 
@@ -104,5 +124,6 @@ export class BlockCache {
 }
 
 function sizeOf(run: Run): number {
-  return run.bytes.buffer.byteLength + (run.words?.byteLength ?? 0) + overheadBytes
+  const { buffer } = run.bytes
+  return (buffer instanceof SharedArrayBuffer ? 0 : buffer.byteLength) + (run.words?.byteLength ?? 0) + overheadBytes
 }

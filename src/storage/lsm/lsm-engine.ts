@@ -469,8 +469,9 @@ export class LsmEngine implements Engine {
 
   shareCache(threads: number): SharedCache {
     const { cacheBytes } = this.#settings
-    const shared = { blocks: SharedBlocks.allocate(cacheBytes / 2), ownBytes: cacheBytes / 2 / (threads + 1) }
-    this.#cache.share(new SharedBlocks(shared.blocks), shared.ownBytes)
+    const blocks = SharedBlocks.allocate((cacheBytes * 3) / 4, threads + 1)
+    const shared = { blocks, ownBytes: cacheBytes / 4 / (threads + 1) }
+    this.#cache.share(this.#io, shared, 0)
     return shared
   }
 
@@ -507,7 +508,7 @@ export class LsmEngine implements Engine {
       memtableEntries,
       levels,
       fileBytes: tiers?.warmBytes ?? this.#set.liveFiles().reduce((sum, { bytes }) => sum + bytes, 0),
-      blockCacheBytes: this.#cache.bytes,
+      blockCacheBytes: this.#cache.bytes + (this.#cache.shared?.usedBytes ?? 0),
       indexBytes: this.#cache.pinnedBytes,
       blockCacheHits: this.#cache.hits,
       blockCacheMisses: this.#cache.misses,
@@ -523,7 +524,13 @@ export class LsmEngine implements Engine {
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
-    await Promise.all([this.#flushing.stop(), this.#compacting.stop(), this.#mover.stop(), this.#locating])
+    await Promise.all([
+      this.#flushing.stop(),
+      this.#compacting.stop(),
+      this.#mover.stop(),
+      this.#cache.stop(),
+      this.#locating,
+    ])
     for (const kept of [this.#arenas, this.#rooms, this.#loadArenas, this.#compactor.rooms]) kept.close()
     await this.#set.close()
   }

@@ -226,7 +226,7 @@ export class TableFile {
 
   /** A scan that has loaded this many bytes stops filling the cache, or it would evict everything else. */
   get maxScanBytes(): number {
-    return this.#cache.budgetBytes / 4
+    return (this.#cache.budgetBytes + (this.#cache.shared?.bytes ?? 0)) / 4
   }
 
   /** A block in memory, or undefined: load it then. */
@@ -420,14 +420,14 @@ export class TableFile {
   }
 
   #open(index: number, raw: Uint8Array): Run {
-    this.#cache.offer(this.number, index, raw)
-    return this.#keep(index, raw)
+    const { shared } = this.#cache
+    return this.#keep(index, shared?.get(this.number, index) ?? shared?.put(this.number, index, raw) ?? raw)
   }
 
-  /** Each block has memory of its own, so that they can leave one by one. */
+  /** A block that is not shared has memory of its own, so that blocks can leave one by one. */
   #keep(index: number, raw: Uint8Array): Run {
     const run = openOutline(raw)
-    if (this.slots[index] === undefined) this.#cache.add(run, this.slots, index)
+    if (this.slots[index] === undefined) this.#cache.add(run, this.slots, index, this.#cache.shared && raw.buffer)
     return run
   }
 }

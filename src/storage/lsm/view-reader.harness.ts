@@ -46,7 +46,7 @@ export function main(parent: ThreadParent, { seed, cache, words }: ReaderInput):
     releaseFile: (number) => calls.tell('releaseFile', number),
     read: (...range) => calls.call('read', ...range),
   }
-  const reader = new ViewReader(io, source, cache)
+  const reader = new ViewReader(io, source, cache, 1)
   const engine = reader as Partial<Engine> as Engine
   const random = new SimRandom(seed)
   parent.updates.onMessage((view: EngineView) => reader.install(view))

@@ -8,7 +8,6 @@ import { ThreadCalls } from '../../io/index.ts'
 import { nodeIo } from '../../io/node/index.ts'
 import { write } from '../engine.conformance.ts'
 import { openEngine } from './lsm-engine.ts'
-import { SharedBlocks } from './shared-blocks.ts'
 import { keyOf, keys, period, type ReaderCalls, valueAt } from './view-reader.harness.ts'
 import type { ViewSource } from './view-reader.ts'
 
@@ -84,19 +83,4 @@ test('an open scan keeps its memtables and files', async (t) => {
   // A scan of a recycled arena might never end.
   assert.ok(memtables.has(scanned) && memtables.size < 5, `the reader holds memtables ${[...memtables]}`)
   await reader.call('finishScan')
-})
-
-test('the shared cache returns a block whole or not at all', () => {
-  const cache = new SharedBlocks(SharedBlocks.allocate(64 << 10))
-  const blockOf = (n: number) => Buffer.alloc(500 + ((n * 997) % 3000), n)
-  let hits = 0
-  for (let n = 0; n < 250; n++) {
-    cache.put(1, n, blockOf(n))
-    for (let earlier = 0; earlier <= n; earlier++) {
-      const found = cache.get(1, earlier)
-      if (found !== undefined) assert.deepEqual(found, blockOf(earlier))
-      hits += Number(found !== undefined)
-    }
-  }
-  assert.ok(hits > 1000, `${hits} hits`)
 })

@@ -8,7 +8,6 @@ import { KeyCounts } from './key-counts.ts'
 import { LevelTable } from './level-table.ts'
 import { LsmFound, LsmReader } from './lsm-reader.ts'
 import { prefetchEntries } from './prefetch-entries.ts'
-import { SharedBlocks } from './shared-blocks.ts'
 import { SharedMemtable, SharedMemtableFeed } from './shared-memtable.ts'
 import { type DeadSpanIndex, SkipCounter } from './skip-counter.ts'
 import { SourcePool } from './source-pool.ts'
@@ -47,11 +46,12 @@ export class ViewReader {
     discover: () => void this.deadSpanScans++,
   }
 
-  constructor(io: Io, source: ViewSource, { blocks, ownBytes }: SharedCache) {
+  /** @param thread its number, from 1 */
+  constructor(io: Io, source: ViewSource, cache: SharedCache, thread: number) {
     this.#io = io
     this.#source = source
-    this.#cache = new BlockCache(ownBytes)
-    this.#cache.share(new SharedBlocks(blocks), ownBytes)
+    this.#cache = new BlockCache(cache.ownBytes)
+    this.#cache.share(io, cache, thread)
     this.reads = this.#cache.reads
   }
 

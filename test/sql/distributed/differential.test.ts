@@ -33,6 +33,33 @@ test('tables that are joined on their keys are cut at the same keys', async () =
 const rowsOf = async (db: Queryable, sql: string) =>
   (await db.query(sql, [], { arrays: true })).rows.map((row) => JSON.stringify(row)).sort()
 
+test('nodes finish the groups of a first key column, also where a partition ends within one', async () => {
+  await using db = await cluster.connect(3).begin()
+  await db.query('set local lattice.distributed_execution = broadcast')
+  for (const sql of [
+    "select k, count(*), string_agg(t, ',' order by n), count(distinct r) from line group by k having sum(b) > 40",
+    'select l.k, h.t, sum(l.d) from line l join head h on h.k = l.r group by 1, 2 order by 3 desc nulls last, 1, 2 limit 5 offset 2',
+    'select h.*, count(l.n) from head h left join line l on l.r = h.k group by h.k',
+    'select k, rank() over (order by count(r), k) from pair group by k order by 2 limit 4',
+  ]) {
+    assert.match(String(await rowsOf(db, `explain ${sql}`)), /Fragment: Aggregate/, sql)
+    assert.deepEqual(await rowsOf(db, sql), await rowsOf(standalone, sql), sql)
+  }
+})
+
+test('the gateway evaluates an uncorrelated subquery, and reports its error only if a row needs it', async () => {
+  await using db = await cluster.connect(3).begin()
+  await db.query('set local lattice.distributed_execution = broadcast')
+  const sql = 'select count(*) from (select * from line where r > 2) l where d > (select avg(d) from head)'
+  const plan = String(await rowsOf(db, `explain analyze ${sql}`))
+  assert.doesNotMatch(plan, /Broadcast|Ran Locally/)
+  assert.deepEqual(await rowsOf(db, sql), await rowsOf(standalone, sql))
+  const failing = (limit: number) =>
+    `select count(*) from line where case when b > ${limit} then r = (select r from head) end`
+  assert.deepEqual(await rowsOf(db, failing(99)), ['[0]'])
+  await assert.rejects(db.query(failing(9)), { sqlstate: '21000' })
+})
+
 for (const [mode, node, expected] of [
   ['broadcast', 2, ['Partial Aggregate', 'Top-N', 'Projection', 'Broadcast']],
   ['shuffle', 5, ['Shuffle Scan']],

@@ -110,7 +110,9 @@ export class Gather extends Operator {
     const inflow = new Inflow(exchange, new RowSerializer(this.#options.types), this.#options.outputs)
     const sources = stages.at(-1)!.map(({ node, id }) => ({ node, fragment: id, bucket: 0 }))
     this.#summaries = []
-    inflow.read(sources, started, ({ node }, summary) => {
+    // Messages between threads keep their order, so a pull need not wait for the response to its start.
+    const pullable = exchange.hosts.hostKind === 'Worker' ? Promise.resolve(void started.catch(() => {})) : started
+    inflow.read(sources, pullable, ({ node }, summary) => {
       if (summary !== undefined && this.#run === run) this.#summaries.push([node, summary])
     })
     const run: Run = { exchange, tasks: stages.flat(), inflow, started, delivering: false }

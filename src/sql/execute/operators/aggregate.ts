@@ -13,8 +13,8 @@ import { plainContext, type Type, type Value } from '../../types/type.ts'
 import { rowBytes } from '../../types/value-bytes.ts'
 import { type Eval, type Execution, type NodeDescription, Operator, patiently } from '../execution.ts'
 import { overflow } from '../join/hash-overflow.ts'
-import { KeyMap } from '../key-map.ts'
 import type { GatheredRow, SeqScan } from '../scan/scan.ts'
+import { GroupTable } from './group-table.ts'
 import { GradualSort } from './incremental-sort.ts'
 import { abbreviationsOf, type RowOrder, rowOrder, type SortKey } from './sort-order.ts'
 
@@ -46,50 +46,6 @@ export interface GroupKey {
   readonly type: Type
   readonly uses: ReadonlySet<number>
   readonly text: string
-}
-
-/** Groups by their keys: a map of maps, one level a key, so that nothing is put together for a look-up. */
-class GroupTable {
-  readonly groups: Group[] = []
-  readonly #types: readonly Type[]
-  readonly #root: KeyMap<any> | undefined
-
-  constructor(types: readonly Type[]) {
-    this.#types = types
-    this.#root = types.length === 0 ? undefined : new KeyMap()
-  }
-
-  find(values: readonly Value[]): Group | undefined {
-    const types = this.#types
-    const n = types.length
-    if (n === 0) return this.groups[0]
-    let level: any = this.#root
-    for (let i = 0; i < n; i++) {
-      const v = values[i]
-      level = level.get(v === null ? null : types[i].key(v))
-      if (level === undefined) return undefined
-    }
-    return level
-  }
-
-  add(values: readonly Value[], group: Group): void {
-    this.groups.push(group)
-    const types = this.#types
-    let level = this.#root!
-    for (let i = 0; i < types.length; i++) {
-      const v = values[i]
-      const key = v === null ? null : types[i].key(v)
-      if (i === types.length - 1) level.set(key, group)
-      else {
-        let next = level.get(key)
-        if (next === undefined) {
-          next = new KeyMap()
-          level.set(key, next)
-        }
-        level = next
-      }
-    }
-  }
 }
 
 /** Of calls that keep nothing besides their state, as most: groups may be millions. */
@@ -150,7 +106,7 @@ export interface AggregateOptions {
 export class Aggregation extends Operator {
   readonly input: Operator
   readonly options: AggregateOptions
-  #tables: GroupTable[] = []
+  #tables: GroupTable<Group>[] = []
   #at = 0
   #set = 0
   #filled = false
@@ -203,7 +159,8 @@ export class Aggregation extends Operator {
   }
   open(x: Execution): void {
     this.#tables = []
-    for (let s = 0; s < this.#keyTypes.length; s++) this.#tables.push(new GroupTable(this.#keyTypes[s]))
+    for (let s = 0; s < this.#keyTypes.length; s++)
+      this.#tables.push(new GroupTable(this.#keyTypes[s], this.options.sets[s].keys))
     this.#at = 0
     this.#set = 0
     this.#filled = false
@@ -371,7 +328,7 @@ export class Aggregation extends Operator {
     for (let k = 0; k < this.options.keys.length; k++) values.push(null)
     for (let i = 0; i < chosen.length; i++) values[chosen[i]] = own[i]
     const group = this.#newGroup(x, values)
-    this.#tables[set].add(own, group)
+    this.#tables[set].add(group)
     this.#count(x, 80 + 32 * this.options.calls.length + rowBytes(own))
     return group
   }

@@ -30,6 +30,8 @@ interface History {
   readonly entries: Map<Entry, number>
   readonly rows: Map<number, number>
   corrections: number
+  /** A plan has had the uses that it gave to `reconsiderAfter`. */
+  isRepeated?: boolean
 }
 
 const histories = new WeakMap<Query, History>()
@@ -40,6 +42,7 @@ export class ObservedRows {
   /** For each small table, a test of whether it has grown. */
   #smallTables: Map<number, () => boolean> | undefined
   #usesSinceCheck = 0
+  #usesLeft = Number.POSITIVE_INFINITY
   readonly #statement: Query | undefined
   #known: History | undefined
   #uses: Map<Entry, number> | undefined
@@ -56,6 +59,22 @@ export class ObservedRows {
     }
     if (this.#statement !== undefined) histories.set(this.#statement, this.#known)
     return this.#known
+  }
+
+  /** Whether the statement has run often enough for a longer search. */
+  get isRepeated(): boolean {
+    return this.#history.isRepeated === true
+  }
+
+  /** Asks for another plan after so many uses of this one. */
+  reconsiderAfter(uses: number): void {
+    this.#usesLeft = uses
+  }
+
+  /** Call it before reusing the plan of a statement that stays bound. Returns false if it is to be planned again. */
+  noteReuse(): boolean {
+    if (--this.#usesLeft <= 0) this.#outdated = this.#history.isRepeated = true
+    return !this.isOutdated()
   }
 
   /** Call it before each reuse of the plan. */

@@ -35,7 +35,7 @@ export function estimateOf(operator: Operator, below: readonly Estimate[]): Esti
 }
 
 /** The estimate of a whole plan. Each subplan counts once. */
-export function planEstimate(root: Operator, { subplans }: PlanBuilder): Estimate {
+export function planEstimate(root: Operator, { subplans }: Pick<PlanBuilder, 'subplans'>): Estimate {
   const of = (operator: Operator): Estimate => estimateOf(operator, operator.inputs().map(of))
   const estimate = of(root)
   return { ...estimate, cost: subplans.reduce((sum, { plan }) => sum + of(plan).cost, estimate.cost) }

@@ -23,8 +23,13 @@ const partsPerThread = 8
 /**
  * Gives each partition to one of its live replicas, so that the bytes are even. Undefined if a partition has none.
  * If this node has worker threads, every node gets a share for each of them.
+ * @param keyType of the first key column, if all rows with one value of it must lie in one share
  */
-export function divide({ hosts, planning }: BindContext, storages: readonly number[]): Share[] | undefined {
+export function divide(
+  { hosts, planning }: BindContext,
+  storages: readonly number[],
+  keyType?: Type,
+): Share[] | undefined {
   const parts = storages.flatMap((storage) => hosts!.replicasOver(storageSpan(storage)))
   if (parts.some(({ nodes }) => nodes.length === 0)) return undefined
   const workers = planning?.parallel === false ? undefined : hosts!.workers
@@ -34,7 +39,7 @@ export function divide({ hosts, planning }: BindContext, storages: readonly numb
   return [...(isOwn ? new Map([[hosts!.nodeId, parts]]) : byNode(parts))].flatMap(([node, own]) =>
     (workers === undefined ? [own] : byThread(workers, own, isHeld)).map((spans) => {
       const fraction = spans.reduce((sum, span) => sum + weightOf(span), 0) / total
-      return { node, spans: merged(spans), fraction }
+      return { node, spans: merged(keyType === undefined ? spans : atWholeValues(keyType, spans)), fraction }
     }),
   )
 }
@@ -92,17 +97,29 @@ export function merged(spans: readonly Span[]): Span[] {
   return out
 }
 
+/** Returns a boundary key up to the end of its first column, or undefined if it ends before the column does. */
+function firstColumn(type: Type, key: Uint8Array): Uint8Array | undefined {
+  // The padding ends the search for a terminator that a shortened key lacks.
+  const end = key[4] === present ? type.skipKey(Buffer.concat([key, Buffer.alloc(32)]), 5) : Number.POSITIVE_INFINITY
+  return end <= key.length ? key.subarray(0, end) : undefined
+}
+
+/** Moves each bound back to the first row with its value of the first key column. */
+function atWholeValues(type: Type, spans: readonly Span[]): Span[] {
+  return spans
+    .map(({ start, end }) => ({ start: firstColumn(type, start) ?? start, end: firstColumn(type, end!) ?? end! }))
+    .filter(({ start, end }) => Buffer.compare(start, end) < 0)
+}
+
 /** Returns spans of another table that hold at least the rows that join those of the given spans. */
 export type Alignment = (spans: readonly Span[]) => Span[]
 
 /** For two tables that are joined on the first columns of their primary keys, which have the same type and order. */
 export function byKeyPrefix(type: Type, storage: number): Alignment {
   const whole = storageSpan(storage)
-  /** The first column of a boundary key, in the other table. Undefined if the key ends before the column does. */
   const prefix = (key: Uint8Array): Uint8Array | undefined => {
-    // The padding ends the search for a terminator that a shortened key lacks.
-    const end = key[4] === present ? type.skipKey(Buffer.concat([key, Buffer.alloc(32)]), 5) : Number.POSITIVE_INFINITY
-    return end <= key.length ? translated(key.subarray(0, end)) : undefined
+    const own = firstColumn(type, key)
+    return own && translated(own)
   }
   const translated = (key: Uint8Array): Uint8Array => Buffer.concat([whole.start.subarray(0, 4), key.subarray(4)])
   return (spans) =>

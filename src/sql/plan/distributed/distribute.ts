@@ -11,7 +11,7 @@ import { typeOf } from '../expressions/compile.ts'
 import { planQuery } from '../plan-query.ts'
 import { type PlanScope, refersOut } from '../scope.ts'
 import { divide } from './assignment.ts'
-import { digestOf, type Portable, portable, tableEntries, tablesOf } from './portable.ts'
+import { type Binder, digestOf, type Portable, portable, tablesOf } from './portable.ts'
 import { type SplitQuery, splitsOf } from './split-query.ts'
 import { minDriverRows, Strategies, type Strategy, sliceInputs } from './strategies.ts'
 
@@ -19,6 +19,8 @@ import { minDriverRows, Strategies, type Strategy, sliceInputs } from './strateg
 const minRows = 20_000
 /** Estimates are rough and other nodes have work of their own, so distribution must promise a clear gain. */
 const maxCostRatio = { Node: 0.7, Worker: 0.85 }
+/** A subquery that would take more of each fragment's time is better distributed by itself. */
+const maxRepeatedShare = 0.25
 /** The settings that a fragment's plan and memory follow. */
 const sharedSettings = ['work_mem', 'lattice.statement_memory', 'lattice.batch_rows', 'lattice.adaptive_join_rows']
 
@@ -29,7 +31,9 @@ interface Choice {
 }
 
 /** Returns undefined if the query is better run on this node alone. */
-export function planDistributed(scope: PlanScope): { operator: Operator; rows: number } | undefined {
+export function planDistributed(
+  scope: PlanScope,
+): { operator: Operator; rows: number; isGrouped: boolean } | undefined {
   const choice = choose(scope)
   if (choice === undefined) return undefined
   const { builder } = scope
@@ -39,6 +43,7 @@ export function planDistributed(scope: PlanScope): { operator: Operator; rows: n
   builder.distributes = false
   const local = planQuery(builder, split.query, undefined, scope.reader)
   builder.distributes = builder.isDistributed = true
+  const sent = [choice, ...strategy.producers].map(({ portable }) => ({ ...portable, bind: portable.compile() }))
   const types = [...split.values.map((e) => e.type), ...split.aggregates.map(() => textOid)].map((t) =>
     typeOf(scope, t),
   )
@@ -58,10 +63,10 @@ export function planDistributed(scope: PlanScope): { operator: Operator; rows: n
     types,
     hostKind,
     details: describe(choice, hostKind),
-    stages: (x, dispatch) => stagesOf(scope, choice, x, dispatch),
+    stages: (x, dispatch) => stagesOf(scope, choice, sent, x, dispatch),
   })
   operator.estimate = { rows: strategy.rows, startup: strategy.cost, cost: strategy.cost }
-  return { operator, rows: strategy.rows }
+  return { operator, rows: strategy.rows, isGrouped: split.kind === 'Aggregate' }
 }
 
 function choose(scope: PlanScope): Choice | undefined {
@@ -74,20 +79,23 @@ function choose(scope: PlanScope): Choice | undefined {
   for (const split of splitsOf(scope)) {
     const sent = portable(scope, split.query)
     if (sent === undefined) continue
-    const { strategies, localCost } = new Strategies(scope, split, sent.tables).all()
-    const isEven = ({ driver }: Strategy): boolean => mode !== 'auto' || driver.rows >= minDriverRows
+    const { strategies, localCost, repeatedCost } = new Strategies(scope, split, sent.tables).all()
+    const isEven = ({ driver, cost }: Strategy): boolean =>
+      mode !== 'auto' || (driver.rows >= minDriverRows && repeatedCost < maxRepeatedShare * cost)
     const all = strategies.filter(isEven).sort((a, b) => a.cost - b.cost)
     const strategy = all.find(({ producers }) => mode === (producers.length > 0 ? 'shuffle' : 'broadcast')) ?? all[0]
     const pays =
       strategy !== undefined &&
       (mode !== 'auto' || strategy.cost < maxCostRatio[builder.context.hosts!.hostKind ?? 'Node'] * localCost)
-    return pays ? { split, portable: sent, strategy } : undefined
+    if (pays) return { split, portable: sent, strategy }
+    // Partial aggregates may divide another table.
+    if (split.kind !== 'Aggregate') break
   }
   return undefined
 }
 
 function describe(
-  { split, strategy: { driver, aligned, producers, nodes, shares } }: Choice,
+  { split, portable, strategy: { driver, aligned, producers, nodes, shares } }: Choice,
   hostKind: string,
 ): [string, string][] {
   const cut = [driver, ...aligned.map(({ table }) => table), ...producers.map(({ table }) => table)]
@@ -95,7 +103,7 @@ function describe(
     ['Parallel Scan', producers.length === 0 ? [driver.entry] : []],
     ['Co-located', aligned.map(({ table }) => table.entry)],
     ['Shuffle', producers.map(({ table }) => table.entry)],
-    ['Broadcast', tableEntries(split.query).filter((entry) => !cut.some((table) => table.entry === entry))],
+    ['Broadcast', portable.entries.filter((entry) => !cut.some((table) => table.entry === entry))],
   ]
   const used = roles.filter(([, entries]) => entries.length > 0)
   return [
@@ -106,12 +114,23 @@ function describe(
   ]
 }
 
-/** Assigns the work by where the replicas are now. */
-function stagesOf(scope: PlanScope, choice: Choice, x: Execution, dispatch: Dispatch): Task[][] | undefined {
+type SentQuery = Portable & { readonly bind: Binder }
+
+/**
+ * Assigns the work by where the replicas are now.
+ * @param sent the query of the last stage, then those of the producers
+ */
+function stagesOf(
+  scope: PlanScope,
+  choice: Choice,
+  sent: readonly SentQuery[],
+  x: Execution,
+  dispatch: Dispatch,
+): Task[][] | undefined {
   const { context } = scope.builder
   const { driver, producers } = choice.strategy
   const settings = Object.fromEntries(sharedSettings.map((name) => [name, String(x.session.numberSetting(name))]))
-  const taskMaker = ({ tables, bind }: Portable, partial: boolean, buckets: number) => {
+  const taskMaker = ({ tables, entries, planned, bind }: SentQuery, partial: boolean, buckets: number) => {
     const query: Query = bind(x)
     const common: Omit<Fragment, 'inputs'> = {
       database: context.names.catalog.databaseOid,
@@ -128,17 +147,20 @@ function stagesOf(scope: PlanScope, choice: Choice, x: Execution, dispatch: Disp
     return (node: number, inputs: readonly FragmentInput[]): Task => ({
       node,
       id: dispatch.id(),
-      fragment: { ...common, inputs },
+      fragment: {
+        ...common,
+        inputs: inputs.map((input) => ({ ...input, entry: entries.indexOf(planned[input.entry]) })),
+      },
     })
   }
-  const shares = divide(context, driver.storages)
+  const shares = divide(context, driver.storages, choice.strategy.keyType)
   const sideShares = producers.map(({ table }) => divide(context, table.storages))
-  if (!shares?.length || sideShares.includes(undefined)) return undefined
+  if (!shares?.length || sideShares.includes(undefined) || x.shared.has(choice)) return undefined
   try {
-    const task = taskMaker(choice.portable, choice.split.kind === 'Partial Aggregate', 0)
+    const task = taskMaker(sent[0], choice.split.kind === 'Partial Aggregate', 0)
     if (producers.length === 0) return [shares.map((share) => task(share.node, sliceInputs(choice.strategy, share)))]
-    const sides = producers.map(({ table, portable: sent }, i) => {
-      const send = taskMaker(sent, false, shares.length)
+    const sides = producers.map(({ table }, i) => {
+      const send = taskMaker(sent[i + 1], false, shares.length)
       const alone = { driver: { ...table, position: 0 }, aligned: [] }
       return sideShares[i]!.map((share) => send(share.node, sliceInputs(alone, share)))
     })
@@ -149,8 +171,9 @@ function stagesOf(scope: PlanScope, choice: Choice, x: Execution, dispatch: Disp
       })
     return [sides.flat(), shares.map(({ node }, bucket) => task(node, inputsOf(bucket)))]
   } catch (error) {
-    // A constant has raised an error, which the query may never reach.
-    if (error instanceof DbError) return undefined
-    throw error
+    if (!(error instanceof DbError) || error.code === 'query_canceled') throw error
+    // A constant has raised an error, which the query may never reach. A subquery cannot resume after one.
+    x.shared.set(choice, error)
+    return undefined
   }
 }

@@ -47,9 +47,13 @@ export class FragmentInputs {
 
   /** Shares are cut along the join key, so rows of two of them match more often than rows of the whole tables. */
   joinFactor(left: ReadonlySet<Rel>, right: ReadonlySet<Rel>): number {
-    const fractionOf = (rels: ReadonlySet<Rel>): number =>
-      Math.min(1, ...Array.from(rels, (rel) => this.#of(rel)?.fraction ?? 1))
-    return 1 / Math.max(fractionOf(left), fractionOf(right))
+    return 1 / Math.max(this.#fractionOf(left), this.#fractionOf(right))
+  }
+
+  #fractionOf(rels: ReadonlySet<Rel>): number {
+    let fraction = 1
+    for (const rel of rels) fraction = Math.min(fraction, this.#of(rel)?.fraction ?? 1)
+    return fraction
   }
 
   isShuffled(rel: Rel): boolean {

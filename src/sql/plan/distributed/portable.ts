@@ -3,19 +3,19 @@
  *
  * A portable query reads only tables of the transactional store, without row security, and calls only immutable built-in
  * functions. The gateway evaluates its parameters and stable expressions, such as `now() - interval '1 day'`, and sends them as
- * constants.
+ * constants. It does the same with a scalar subquery that is not correlated, which every fragment would otherwise repeat.
  */
 
 import { functionRow } from '../../bind/calls.ts'
 import type { BindContext } from '../../bind/context.ts'
-import { forEachChild, forEachQueryExpr, forEachSubquery } from '../../bind/scope.ts'
+import { forEachChild, forEachQueryExpr, forEachSubquery, queryUsesLevel } from '../../bind/scope.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { isNondeterministic } from '../../catalog/collations.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { supports } from '../../catalog/table-traits.ts'
 import type { Eval, Execution } from '../../execute/execution.ts'
 import { hashCode } from '../../functions/hash.ts'
-import type { Entry, Expr, Query } from '../../query.ts'
+import type { Entry, Expr, Query, SubLink } from '../../query.ts'
 import { isReadable } from '../../types/container/record.ts'
 import { firstUserOid } from '../../types/oids.ts'
 import { plainContext, type Type } from '../../types/type.ts'
@@ -34,9 +34,15 @@ export type TableEntry = Entry & { kind: 'relation' }
 
 export interface Portable {
   readonly tables: readonly RelationDescriptor[]
-  /** Returns the query with this execution's values. Throws what evaluating them throws. */
-  bind(x: Execution): Query
+  /** The `tableEntries` of the query as it is planned, and of what remains of it in a fragment. */
+  readonly planned: readonly TableEntry[]
+  readonly entries: readonly TableEntry[]
+  /** Compiles the expressions that the gateway evaluates. */
+  compile(): Binder
 }
+
+/** Returns the query with this execution's values. Throws what evaluating them throws, and may suspend. */
+export type Binder = (x: Execution) => Query
 
 /** The entries of tables in a query and its subqueries, in an order that survives serialization. */
 export function tableEntries(query: Query, out: TableEntry[] = []): TableEntry[] {
@@ -54,8 +60,11 @@ export function tablesOf(query: Query, catalog: Catalog): RelationDescriptor[] {
   return lockList(query, catalog).locks.map(({ key }) => catalog.relationOf(Number(key)))
 }
 
+const digests = new WeakMap<RelationDescriptor, string>()
+
 export function digestOf(table: RelationDescriptor): string {
-  return String(hashCode.hashtextextended(JSON.stringify(table), 0))
+  if (!digests.has(table)) digests.set(table, String(hashCode.hashtextextended(JSON.stringify(table), 0)))
+  return digests.get(table)!
 }
 
 /** Whether values of the type keep their meaning on another node, as bytes and as text. */
@@ -84,22 +93,34 @@ export function isInvariant(context: BindContext, e: Expr): boolean {
 export function portable(scope: PlanScope, query: Query): Portable | undefined {
   const { context } = scope.builder
   const { catalog } = context.names
-  const constants = new Map<unknown, { readonly value: Eval; readonly type: Type }>()
+  const invariants = new Set<Expr>()
   const isFolding = ({ collation = 0 }: { collation?: number }): boolean => isNondeterministic(catalog, collation)
   let holds = true
+  /** The number of queries around the expression. */
+  let depth = 0
+  let isEvaluated = false
   const visit = (e: Expr): void => {
     if (!holds) return
     if (isInvariant(context, e) && isShippable(typeOf(scope, e.type))) {
-      constants.set(e, { value: compile(scope, e).eval, type: typeOf(scope, e.type) })
+      if (!isEvaluated) invariants.add(e)
       return
     }
     const funcs = 'funcs' in e ? (e.funcs ?? []) : 'func' in e ? [e.func] : []
     holds = pureKinds.has(e.kind) && funcs.every((func) => volatilityOf(context, func) === 'i')
     if (e.kind === 'collate' && isFolding(e)) holds = false
-    if (e.kind === 'sublink') visitQuery(e.query)
+    if (e.kind === 'sublink') visitSublink(e)
     forEachChild(e, visit)
   }
+  const visitSublink = (e: SubLink): void => {
+    const wasEvaluated = isEvaluated
+    const isCorrelated = Array.from({ length: depth }).some((_, i) => queryUsesLevel(e.query, i + 1))
+    isEvaluated ||= e.link === 'scalar' && !isCorrelated && isShippable(typeOf(scope, e.type))
+    if (isEvaluated && !wasEvaluated) invariants.add(e)
+    visitQuery(e.query)
+    isEvaluated = wasEvaluated
+  }
   const visitQuery = (q: Query): void => {
+    depth++
     holds &&= q.command === 'select' && q.ctes.length === 0 && q.marks.length === 0 && q.rewritten === undefined
     // Fragments exchange rows by their bytes.
     holds &&= !q.entries.some(({ columns }) => columns.some(isFolding))
@@ -112,11 +133,22 @@ export function portable(scope: PlanScope, query: Query): Portable | undefined {
     )
     forEachQueryExpr(q, visit)
     forEachSubquery(q, visitQuery)
+    depth--
   }
   visitQuery(query)
   const tables = holds ? tablesOf(query, catalog) : []
   if (!holds || !tables.every(isPlainTable)) return undefined
-  const bind = (x: Execution): Query => {
+  const planned = tableEntries(query)
+  const evaluated = new Set([...invariants].flatMap((e) => (e.kind === 'sublink' ? tableEntries(e.query) : [])))
+  const entries = planned.filter((entry) => !evaluated.has(entry))
+  return { tables, planned, entries, compile: () => compileBinder(scope, query, [...invariants]) }
+}
+
+function compileBinder(scope: PlanScope, query: Query, invariants: readonly Expr[]): Binder {
+  const constants = new Map<unknown, { readonly value: Eval; readonly type: Type }>(
+    invariants.map((e) => [e, { value: compile(scope, e).eval, type: typeOf(scope, e.type) }]),
+  )
+  return (x) => {
     const plain = plainContext(x.types)
     const withValue = (_key: string, part: unknown): unknown => {
       const constant = constants.get(part)
@@ -127,5 +159,4 @@ export function portable(scope: PlanScope, query: Query): Portable | undefined {
     }
     return JSON.parse(JSON.stringify(query, withValue))
   }
-  return { tables, bind }
 }

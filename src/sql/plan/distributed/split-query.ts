@@ -1,6 +1,7 @@
 /**
  * Splits a SELECT into the part that each node runs on its share of the rows, and the rest for the gateway.
  *
+ *   GROUP BY a table's first key    the nodes return finished groups, if that table is the one that is divided
  *   aggregates that can be merged   the nodes group their rows and return partial states
  *   ORDER BY with LIMIT             the nodes return their own first rows
  *   otherwise                       the nodes return the columns that the rest reads
@@ -19,7 +20,7 @@ import type { PlanScope } from '../scope.ts'
 import { isShippable } from './portable.ts'
 
 export interface SplitQuery {
-  readonly kind: 'Partial Aggregate' | 'Top-N' | 'Projection'
+  readonly kind: 'Aggregate' | 'Partial Aggregate' | 'Top-N' | 'Projection'
   readonly query: Query
   /** The expressions of its first columns. */
   readonly values: readonly Expr[]
@@ -36,7 +37,8 @@ export function splitsOf(scope: PlanScope): SplitQuery[] {
   if (!grouped && query.limit !== undefined && query.orderBy.length === 0) return []
   const columns = columnsRead(query)
   const projection: SplitQuery = { kind: 'Projection', query: over(query, columns), values: columns, aggregates: [] }
-  const splits = [grouped ? partialAggregate(scope) : streams ? topN(scope, projection) : undefined, projection]
+  const selective = grouped ? [wholeGroups(scope), partialAggregate(scope)] : streams ? [topN(scope, projection)] : []
+  const splits = [...selective, projection]
   const canShip = (e: Expr): boolean => isShippable(typeOf(scope, e.type)) && (e.kind !== 'var' || e.column > 0)
   return splits.filter((split): split is SplitQuery => split?.values.every(canShip) === true)
 }
@@ -48,6 +50,25 @@ function over({ entries, from, where }: Query, exprs: readonly Expr[]): Query {
     from,
     where,
     targets: exprs.map((expr) => ({ expr, name: 'column', junk: false })),
+  }
+}
+
+function wholeGroups(scope: PlanScope): SplitQuery | undefined {
+  const { query } = scope
+  const { groupBy, having } = query
+  const isPlain = query.groupingSets === undefined && !query.hasSrf && groupBy.every((e) => groupingKey(e) === e)
+  if (!isPlain || !groupBy.some(({ kind }) => kind === 'var') || aggregateParts(query).groupings.length > 0)
+    return undefined
+  const { aggregates, vars } = aggregateParts({ ...query, having: undefined })
+  const values = distinct([...groupBy, ...vars, ...aggregates])
+  const fragment = { ...over(query, values), groupBy, having, hasAggregates: query.hasAggregates }
+  const streams = query.windows.length === 0 && query.distinct === undefined && query.orderBy.length > 0
+  const limit = streams ? firstRows(scope) : undefined
+  return {
+    kind: 'Aggregate',
+    query: { ...fragment, ...(limit && { orderBy: query.orderBy, limit }) },
+    values,
+    aggregates: [],
   }
 }
 

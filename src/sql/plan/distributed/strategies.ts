@@ -17,6 +17,7 @@ import { storageSpan } from '../../execute/tables.ts'
 import type { FragmentHosts } from '../../ports/cluster.ts'
 import type { Expr, Query } from '../../query.ts'
 import { textOid } from '../../types/oids.ts'
+import type { Type } from '../../types/type.ts'
 import { relationRows } from '../cost/estimate.ts'
 import { planEstimate } from '../cost/plan-estimates.ts'
 import { RowWidths } from '../cost/row-widths.ts'
@@ -67,6 +68,8 @@ export interface Strategy {
   readonly cost: number
   readonly rows: number
   readonly driver: Table
+  /** For `divide`, if the fragments finish their groups. */
+  readonly keyType?: Type | undefined
   readonly nodes: number
   /** More than `nodes` if those have worker threads. */
   readonly shares: number
@@ -86,12 +89,15 @@ export function sliceInputs({ driver, aligned }: Pick<Strategy, 'driver' | 'alig
 
 export class Strategies {
   readonly #scope: PlanScope
+  /** Of the fragment's query. */
+  readonly #trial: PlanScope
   readonly #hosts: FragmentHosts
   readonly #split: SplitQuery
   readonly #read: readonly RelationDescriptor[]
   /** The tables whose rows the result is the union over, the largest first. */
   readonly #tables: readonly Table[]
   readonly #conditions: readonly Condition[]
+  #maxRows = Number.POSITIVE_INFINITY
 
   /** @param read all tables that the fragment reads */
   constructor(scope: PlanScope, split: SplitQuery, read: readonly RelationDescriptor[]) {
@@ -100,7 +106,7 @@ export class Strategies {
     this.#split = split
     this.#read = read
     const { query } = split
-    const trial = new PlanScope(this.#builder(), query, undefined)
+    const trial = (this.#trial = new PlanScope(this.#builder(), query, undefined))
     const problem = emptyProblem([])
     for (const node of query.from) addFrom(problem, trial, node, false)
     for (const c of conjuncts(query.where)) addWhere(problem, trial, c)
@@ -110,19 +116,26 @@ export class Strategies {
     this.#tables = tables.filter(({ position }) => position >= 0).sort((a, b) => b.rows - a.rows)
   }
 
-  /** Also returns the cost of the fragment on the gateway alone. */
-  all(): { strategies: Strategy[]; localCost: number } {
+  /** Also returns the cost of the fragment on the gateway alone, and that of its dearest subquery that every share repeats. */
+  all(): { strategies: Strategy[]; localCost: number; repeatedCost: number } {
+    const isDivisible = (table: Table): boolean =>
+      this.#split.kind !== 'Aggregate' || this.#groupedKeyType(table) !== undefined
+    if (!this.#tables.some(isDivisible)) return { strategies: [], localCost: 0, repeatedCost: 0 }
     const local = this.#estimate(this.#split.query, [], this.#holds([this.#hosts.nodeId], this.#read))
     const first = outermostTable(local.operator)
-    const drivers = this.#tables.filter(
-      ({ descriptor, rows }, i) => i === 0 || (descriptor.oid === first && rows >= minDriverRows),
-    )
-    return { strategies: drivers.flatMap((driver) => this.#drivenBy(driver)), localCost: local.cost }
+    const drivers = this.#tables
+      .filter(isDivisible)
+      .filter(({ descriptor, rows }, i) => i === 0 || (descriptor.oid === first && rows >= minDriverRows))
+    // Shares have disjoint groups, though each is estimated to have them all.
+    if (this.#split.kind === 'Aggregate' && this.#split.query.limit === undefined) this.#maxRows = local.rows
+    const strategies = drivers.flatMap((driver) => this.#drivenBy(driver))
+    return { strategies, localCost: local.cost, repeatedCost: local.setCost }
   }
 
   #drivenBy(driver: Table): Strategy[] {
     const others = this.#tables.filter((table) => table !== driver)
-    const shares = divide(this.#scope.builder.context, driver.storages)
+    const keyType = this.#groupedKeyType(driver)
+    const shares = divide(this.#scope.builder.context, driver.storages, keyType)
     if (shares === undefined || (shares.length < 2 && shares.every(({ node }) => node === this.#hosts.nodeId)))
       return []
     const aligned = others.flatMap((table) => {
@@ -131,9 +144,9 @@ export class Strategies {
     })
     const partner = others.find((table) => this.#keys(driver, table).length > 0)
     // Threads read any table without copying it.
-    const mayShuffle = driver === this.#tables[0] && this.#hosts.hostKind === undefined
+    const mayShuffle = driver === this.#tables[0] && this.#hosts.hostKind === undefined && keyType === undefined
     const shuffle = partner && mayShuffle ? this.#shuffle(driver, partner, shares) : undefined
-    return [this.#sliced(driver, aligned, shares), ...(shuffle === undefined ? [] : [shuffle])]
+    return [{ ...this.#sliced(driver, aligned, shares), keyType }, ...(shuffle === undefined ? [] : [shuffle])]
   }
 
   #sliced(driver: Table, aligned: Strategy['aligned'], shares: readonly Share[]): Strategy {
@@ -187,7 +200,7 @@ export class Strategies {
     const readsLocally = cutAreLocal && remote.length === 0
     const estimate = this.#estimate(this.#split.query, inputs, readsLocally)
     const serving = remote.reduce((sum, table) => sum + Math.min(estimate.cost, this.#tableShipping(table)), 0)
-    const rows = estimate.rows * nodes.length
+    const rows = Math.min(this.#maxRows, estimate.rows * nodes.length)
     const cost = estimate.cost + serving + fragmentCost + this.#shipping(rows, estimate.width, shares)
     return {
       cost: cost + startRounds * this.#roundTripCost(shares),
@@ -241,14 +254,26 @@ export class Strategies {
         ? byPartition(builder.context.names.catalog, driver.descriptor, other.descriptor)
         : undefined
     }
-    if ([driver, other].some((table) => membersOf(table.rel.scope, table.rel.entry) !== undefined)) return undefined
-    const [ours, theirs] = [driver, other].map(({ descriptor }) => builder.tableAccess(descriptor.oid))
-    const ascend = [ours, theirs].every(
-      (access) => access.primary !== undefined && access.key.columns[0]?.descending === false,
-    )
-    if (!ascend || !joinsOn(ours.keyColumns[0], theirs.keyColumns[0])) return undefined
-    const { type } = ours.key.columns[0]
-    return type.length > 0 || type.oid === textOid ? byKeyPrefix(type, other.descriptor.storage) : undefined
+    const [ours, theirs] = [this.#firstKey(driver), this.#firstKey(other)]
+    const isAligned = ours !== undefined && theirs !== undefined && joinsOn(ours.column, theirs.column)
+    return isAligned ? byKeyPrefix(ours.type, other.descriptor.storage) : undefined
+  }
+
+  /** Returns the first column of a table's primary key, if boundary keys can be read by it. */
+  #firstKey({ rel, descriptor }: Table): { column: number; type: Type } | undefined {
+    if (membersOf(rel.scope, rel.entry) !== undefined) return undefined
+    const { primary, key, keyColumns } = this.#scope.builder.tableAccess(descriptor.oid)
+    if (primary === undefined || key.columns[0]?.descending !== false) return undefined
+    const { type } = key.columns[0]
+    return type.length > 0 || type.oid === textOid ? { column: keyColumns[0], type } : undefined
+  }
+
+  /** Returns the type of the table's first key column, if the fragments finish groups that have it as a key. */
+  #groupedKeyType(table: Table): Type | undefined {
+    const first = this.#split.kind === 'Aggregate' ? this.#firstKey(table) : undefined
+    const isKey = (e: Expr): boolean =>
+      e.type === table.entry.columns[first!.column - 1]?.type && isColumn(table.rel, this.#trial, e, first!.column)
+    return first !== undefined && this.#split.query.groupBy.some(isKey) ? first.type : undefined
   }
 
   #builder(): PlanBuilder {
@@ -266,7 +291,11 @@ export class Strategies {
     if (query === this.#split.query && this.#split.kind === 'Partial Aggregate') builder.partialQueries.add(query)
     const { operator } = planQuery(builder, query, undefined)
     const width = query.targets.reduce((sum, { expr }) => sum + RowWidths.guess(typeOf(this.#scope, expr.type)), 0)
-    return { ...planEstimate(operator, builder), width, inputs, operator }
+    const setCost = Math.max(
+      0,
+      ...builder.subplans.map(({ plan, isSet }) => (isSet ? planEstimate(plan, { subplans: [] }).cost : 0)),
+    )
+    return { ...planEstimate(operator, builder), setCost, width, inputs, operator }
   }
 
   #holds(nodes: readonly number[], tables: readonly RelationDescriptor[]): boolean {

@@ -106,6 +106,7 @@ function planSub(scope: PlanScope, expr: SubLink, uses: Set<number>): Planned & 
   scope.builder.subplans.push({
     name: correlated ? `SubPlan ${scope.builder.subplans.length + 1}` : `InitPlan ${scope.builder.subplans.length + 1}`,
     plan: planned.operator,
+    isSet: !correlated && expr.link !== 'scalar' && expr.link !== 'exists',
   })
   return { operator: planned.operator, outputs: planned.outputs, correlated, plan }
 }

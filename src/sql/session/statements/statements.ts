@@ -524,7 +524,7 @@ export class StatementCache {
   readonly #isUsable = (plan: Plan): boolean => {
     const session = this.#session
     if (plan.builder.reuse === 'same-catalog' && plan.catalog !== session.catalog) return false
-    return plan.role === session.role && !plan.builder.observed.isOutdated() && isReusable(plan, session.clock)
+    return plan.role === session.role && plan.builder.observed.noteReuse() && isReusable(plan, session.clock)
   }
 
   /**

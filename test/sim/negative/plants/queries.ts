@@ -75,6 +75,14 @@ export const queryPlants: readonly Plant[] = [
     guards: /by broadcast/,
   },
   {
+    name: 'group-in-two-shares',
+    breaks: 'Two nodes each finish a part of one group.',
+    edits: [{ file: 'sql/plan/distributed/assignment.ts', find: 'atWholeValues(keyType, spans))', replace: 'spans)' }],
+    guards: /finish the groups/,
+    wishes: {},
+    test: 'test/sql/distributed/differential.test.ts',
+  },
+  {
     name: 'shuffle-by-position',
     breaks: 'Equal join keys go to different nodes.',
     edits: [

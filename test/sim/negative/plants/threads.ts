@@ -3,6 +3,7 @@ import type { Plant } from '../plant.ts'
 import { guardedBy } from './parallel-commits.ts'
 
 const ofViews = guardedBy('src/storage/lsm/view-reader.test.ts')
+const ofBlocks = guardedBy('src/storage/lsm/shared-blocks.test.ts')
 const ofSessions = guardedBy('test/sql/threads/threads.test.ts')
 const ofFragments = guardedBy('test/sql/threads/cluster-threads.test.ts')
 
@@ -16,6 +17,11 @@ export const threadPlants: readonly Plant[] = [
     file: 'storage/lsm/view-reader.ts',
     find: 'file.dropped = this.#files.delete(number)',
     replace: 'this.#files.delete(number) && this.#source.releaseFile(number)',
+  }),
+  ofBlocks('block-released-early', 'A thread unpins a segment of the cache while it has a view of it.', /still read/, {
+    file: 'storage/lsm/shared-blocks.ts',
+    find: 'if (memory.deref() !== undefined) return true',
+    replace: '',
   }),
   ofSessions('fast-path-lock-ignored', 'DDL does not see the table locks of workers.', /DDL waits/, {
     file: 'transaction/threads/worker-sessions.ts',

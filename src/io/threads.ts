@@ -37,10 +37,16 @@ export interface ThreadParent extends ThreadPorts {
   io(log: Log): Io
 }
 
-export interface Threads {
-  readonly cores: number
-  /** Runs a full collection of the calling thread's heap. */
+/** The garbage collector of the calling thread's heap. */
+export interface Collector {
+  /** Runs a full collection. */
   collectGarbage(): void
+  /** Returns a function that tells whether the object has been collected. */
+  watch(object: object): () => boolean
+}
+
+export interface Threads extends Collector {
+  readonly cores: number
   /** Starts a thread that calls the module's `main(parent, input)`. */
   start(module: string, input: unknown): Thread
 }

@@ -1,5 +1,4 @@
 /** The messages with which an engine lets other threads of its process read it. Shared memory in them is not copied. */
-import type { SharedBlockMemory } from './lsm/shared-blocks.ts'
 
 export interface SharedTable {
   readonly number: number
@@ -32,6 +31,23 @@ export interface EngineView {
   readonly newFiles: readonly SharedTable[]
   /** Each with the engine's own description of it. */
   readonly newTables: readonly (readonly [id: number, meta: unknown])[]
+}
+
+/** The state of lsm/shared-blocks.ts. All of it is shared memory. */
+export interface SharedBlockMemory {
+  readonly data: SharedArrayBuffer
+  readonly segmentBytes: number
+  readonly words: Int32Array
+  /** A record's unit plus 1, or 0. A claim removes the entries of its segment. */
+  readonly index: Int32Array
+  /** By segment. */
+  readonly states: Int32Array
+  readonly usedBytes: Int32Array
+  readonly retiredAt: Int32Array
+  /** By segment, then by thread. */
+  readonly pins: Int32Array
+  /** By thread: the last retirement after which it has unpinned all that it can. */
+  readonly collectedAt: Int32Array
 }
 
 export interface SharedCache {

@@ -58,6 +58,11 @@ export const nodeThreads: Threads = {
     collect()
   },
 
+  watch(object: object): () => boolean {
+    const reference = new WeakRef(object)
+    return () => reference.deref() === undefined
+  },
+
   start(module: string, input: unknown): Thread {
     const [calls, updates] = [new MessageChannel(), new MessageChannel()]
     const body = new URL(`./thread-main${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)

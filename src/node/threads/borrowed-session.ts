@@ -2,7 +2,7 @@
  * A worker thread's copy of a client's session. It runs one request at a time. If a request needs the ordering thread, the copy
  * undoes it, and the session goes back there with its open transaction.
  */
-import { DbError, END, leaveWorker, type Step, type Timestamp } from '../../base/index.ts'
+import { DbError, END, leaveWorker, leaveWorkerNow, type Step, type Timestamp } from '../../base/index.ts'
 import type { Io, ThreadCalls } from '../../io/index.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
@@ -10,7 +10,7 @@ import type { Savepoint } from '../../transaction/index.ts'
 import type { TransactionImage } from '../../transaction/local-transaction.ts'
 import { SessionSlot } from '../../transaction/threads/session-slot.ts'
 import type { WorkerStore } from '../../transaction/threads/worker-store.ts'
-import type { SessionLink, WorkerTransaction } from '../../transaction/threads/worker-transaction.ts'
+import type { Assumption, SessionLink, WorkerTransaction } from '../../transaction/threads/worker-transaction.ts'
 import { Conversation, FrameReader, frontend, Outbox, type Rounds } from '../../wire/index.ts'
 import type { OrderingCalls, ReturnedSession, SessionOffer, StatementDefinition } from './protocol.ts'
 import type { RequestOutput } from './request-output.ts'
@@ -40,6 +40,7 @@ const isDoubtful = ({ sqlstate }: DbError): boolean => /^(42|0A|XX|54001)/.test(
 
 export class BorrowedSession implements SessionLink {
   readonly slot: SessionSlot
+  readonly draws: (() => void)[] = []
   catalogSerial = 0
   /** The request has been undone, and must run on the ordering thread. */
   hasLeft = false
@@ -99,6 +100,10 @@ export class BorrowedSession implements SessionLink {
     return this.#tx?.locksRows !== true
   }
 
+  get mayAssumeLocks(): boolean {
+    return this.#session.block === 'none' && !this.#output.isStreaming
+  }
+
   get isTerminated(): boolean {
     return this.#conversation.ended
   }
@@ -127,6 +132,7 @@ export class BorrowedSession implements SessionLink {
   begin(request: Buffer, statement: string | undefined): Step {
     const { store } = this.#worker
     this.slot.beginRequest()
+    this.draws.length = 0
     store.refresh()
     this.catalogSerial = store.catalogSerial
     const tx = this.#tx
@@ -177,8 +183,11 @@ export class BorrowedSession implements SessionLink {
   /** Returns the error to report, or undefined if the request leaves. */
   #divert(error: unknown): unknown {
     const tx = this.#tx
-    if ((error instanceof DbError && !isDoubtful(error)) || this.#conversation.isCommitting || tx?.committing)
-      return error
+    // With its locks, the statement might have waited and then succeeded.
+    const hasAssumed = tx !== undefined && !tx.ended && tx.assumptions.length > 0
+    const isCertain =
+      error instanceof DbError && (error.code === 'query_canceled' || !(hasAssumed || isDoubtful(error)))
+    if (isCertain || (this.#conversation.isCommitting && error !== leaveWorkerNow) || tx?.committing) return error
     if (this.#session.cancelled !== undefined) return this.#session.cancelled
     this.hasLeft = !this.#output.isStreaming
     if (this.hasLeft) return undefined
@@ -208,6 +217,7 @@ export class BorrowedSession implements SessionLink {
       this.#output.discardRequest()
       session.portals.closeUnnamed()
       tx?.rollbackTo(this.#requestStart)
+      for (const giveBack of this.draws.toReversed()) giveBack()
     }
     this.hasLeft = false
     const { status } = session
@@ -218,7 +228,16 @@ export class BorrowedSession implements SessionLink {
     session.abort()
     session.sync()
     session.timeouts.busy()
-    return { block, unnamed: this.#takeUnnamed(input) }
+    return { block, unnamed: this.#takeUnnamed(input), sequences: this.#takeSequences() }
+  }
+
+  #takeSequences(): ReturnedSession['sequences'] {
+    const session = this.#session
+    const { currentValues: values, lastSequence: last } = session
+    if (last === undefined) return undefined
+    session.currentValues = new Map()
+    session.lastSequence = undefined
+    return { values, last }
   }
 
   #takeUnnamed(input: Buffer): ReturnedSession['unnamed'] {
@@ -258,8 +277,8 @@ export class BorrowedSession implements SessionLink {
     this.#output.after(this.#worker.calls.call('unlockTable', this.#id, key, mode))
   }
 
-  commit(image: TransactionImage): Promise<Timestamp> {
-    return this.#worker.calls.call('commit', this.#id, image)
+  commit(image: TransactionImage, assumptions: readonly Assumption[]): Promise<Timestamp> {
+    return this.#worker.calls.call('commit', this.#id, image, assumptions)
   }
 
   rollback(): void {

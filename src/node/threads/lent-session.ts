@@ -14,6 +14,7 @@ import type { TransactionImage } from '../../transaction/local-transaction.ts'
 import type { StandaloneTransaction } from '../../transaction/standalone-transaction.ts'
 import { SessionSlot } from '../../transaction/threads/session-slot.ts'
 import type { WorkerSessions } from '../../transaction/threads/worker-sessions.ts'
+import type { Assumption } from '../../transaction/threads/worker-transaction.ts'
 import type { ReturnedSession, SessionOffer, StatementDefinition, WorkerCalls } from './protocol.ts'
 import { definitionOf } from './statement-definition.ts'
 
@@ -94,10 +95,15 @@ export class LentSession {
   }
 
   /** Has no effect unless the session is lent. */
-  takeBack({ block, unnamed }: ReturnedSession): void {
+  takeBack({ block, unnamed, sequences }: ReturnedSession): void {
     const session = this.#session
     if (session.onWorker === undefined || session.closed) return
     session.onWorker = undefined
+    if (sequences !== undefined) {
+      for (const [sequence, value] of sequences.values) session.noteSequence(sequence, value)
+      session.lastSequence = sequences.last
+      session.sequenceRecord = session.sequences.written
+    }
     if (unnamed !== undefined) this.#replaceUnnamed(unnamed)
     if (block !== undefined) {
       session.transaction()
@@ -168,14 +174,27 @@ export class LentSession {
     this.#lender.sessions.release(this.#session.owner, key, mode)
   }
 
-  async commit(image: TransactionImage): Promise<Timestamp> {
+  /** Takes the locks, without waiting, and checks that no key has changed. */
+  #confirm(assumptions: readonly Assumption[]): boolean {
+    const tx = this.#mirror()
+    return assumptions.every(([text, mode, at]) => {
+      const key = textKey(text)
+      if (mode >= 0 && tx.lockRow(key, mode, 'skip') !== ROW) return false
+      const newest = at === tx.store.visible && mode >= 0 ? 0 : tx.newest(key)
+      return newest >= 0 && newest <= at
+    })
+  }
+
+  async commit(image: TransactionImage, assumptions: readonly Assumption[]): Promise<Timestamp> {
     const session = this.#session
     const requireOpen = (): void => {
       if (session.closed) throw new DbError('admin_shutdown', 'terminating connection due to administrator command')
     }
     requireOpen()
     try {
+      if (!this.#confirm(assumptions)) return -1
       const tx = this.#adopt(image)
+      if (image.writes === undefined) session.sequenceRecord = session.sequences.written
       for (; session.commit() === WAIT; requireOpen()) await session.ready()
       return tx.commitTimestamp
     } catch (error) {

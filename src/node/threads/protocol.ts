@@ -3,9 +3,11 @@ import { DbError, type MemoryBudget, type Timestamp } from '../../base/index.ts'
 import type { LogFields, SecureSocket, TlsServerOptions } from '../../io/index.ts'
 import type { SlowReport } from '../../operations/diagnostics/slow-query-log.ts'
 import type { Change } from '../../sql/catalog/catalog.ts'
+import type { SequenceName } from '../../sql/execute/borrowed-counters.ts'
 import type { SavedSettings } from '../../sql/session/settings/settings.ts'
 import type { EngineView, SharedCache, Span } from '../../storage/index.ts'
 import type { TransactionImage } from '../../transaction/local-transaction.ts'
+import type { Assumption } from '../../transaction/threads/worker-transaction.ts'
 import type { WorkerStatistics } from './statistics.ts'
 
 export interface WorkerInput {
@@ -57,6 +59,8 @@ export interface SessionOffer {
 export interface ReturnedSession {
   /** An open transaction block. */
   readonly block?: 'failed' | { readonly image: TransactionImage; readonly catalogSerial: number } | undefined
+  /** The values for currval(), by sequence, if it has drawn any. `last` is the sequence of lastval(). */
+  readonly sequences?: { readonly values: ReadonlyMap<number, number | bigint>; readonly last: number } | undefined
   /** Set if the worker has replaced the unnamed statement, or dropped it (null). */
   readonly unnamed?: StatementDefinition | null | undefined
 }
@@ -87,8 +91,9 @@ export interface OrderingCalls {
   lockRow(connection: number, text: string, mode: number): boolean
   unlockRow(connection: number, text: string): void
   unlockTable(connection: number, key: string, mode: number): void
-  commit(connection: number, image: TransactionImage): Promise<Timestamp>
+  commit(connection: number, image: TransactionImage, assumptions: readonly Assumption[]): Promise<Timestamp>
   rollback(connection: number): void
+  lendCounter(storage: number, sequence?: SequenceName): SharedArrayBuffer | undefined
 }
 
 /** The methods that workers offer each other. */

@@ -4,6 +4,9 @@
  */
 import type { Socket } from '../../io/index.ts'
 
+/** A longer response streams, and its request can no longer be taken back. */
+const maxHeldBytes = 4 * 1024 * 1024
+
 export class RequestOutput implements Pick<Socket, 'write' | 'onDrain'> {
   /** Whether the client has a part of the running request's response. */
   isStreaming = false
@@ -11,6 +14,7 @@ export class RequestOutput implements Pick<Socket, 'write' | 'onDrain'> {
   #awaited = 0
   #finished: Uint8Array[] = []
   #running: Uint8Array[] = []
+  #runningBytes = 0
   #onDrain: () => void = () => {}
   readonly #send: (bytes: Uint8Array) => boolean
   readonly #mayStream: () => boolean
@@ -23,7 +27,8 @@ export class RequestOutput implements Pick<Socket, 'write' | 'onDrain'> {
 
   write(bytes: Uint8Array): boolean {
     this.#running.push(bytes)
-    if (!this.#mayStream()) return true
+    this.#runningBytes += bytes.length
+    if (!this.isStreaming && this.#runningBytes < maxHeldBytes && !this.#mayStream()) return true
     this.finishRequest()
     this.isStreaming = true
     return this.release()
@@ -43,7 +48,7 @@ export class RequestOutput implements Pick<Socket, 'write' | 'onDrain'> {
   }
 
   discardRequest(): void {
-    this.#running.length = 0
+    this.#running.length = this.#runningBytes = 0
     this.isStreaming = false
   }
 

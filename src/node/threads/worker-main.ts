@@ -10,6 +10,7 @@ import {
   type TlsServerOptions,
 } from '../../io/index.ts'
 import { SlowQueryRelay } from '../../operations/diagnostics/slow-query-relay.ts'
+import { BorrowedCounters } from '../../sql/execute/borrowed-counters.ts'
 import { ViewReader } from '../../storage/index.ts'
 import { PinnedReads } from '../../transaction/threads/pinned-reads.ts'
 import { StoreSignals } from '../../transaction/threads/store-signals.ts'
@@ -54,6 +55,7 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
   // Statements that need more than these leave the thread.
   const database = await openWorkerDatabase(options as unknown as DatabaseOptions)
   database.loadCopy(input.catalogs)
+  database.sequences.borrowed = new BorrowedCounters((...counter) => calls.call('lendCounter', ...counter))
   database.monitor.slowQueries = new SlowQueryRelay(database, (report) => calls.tell('reportSlow', report))
   parent.updates.onMessage((update: Update) => {
     if ('view' in update) return reader.install(update.view)

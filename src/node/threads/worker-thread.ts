@@ -71,8 +71,13 @@ export class WorkerThread {
       lockRow: (id, text, mode) => sessionOf(id)?.lockRow(text, mode) ?? false,
       unlockRow: (id, text) => sessionOf(id)?.unlockRow(text),
       unlockTable: (id, key, mode) => sessionOf(id)?.unlockTable(key, mode),
-      commit: (id, image) => sessionOf(id)!.commit(image),
+      commit: (id, image, assumptions) => sessionOf(id)!.commit(image, assumptions),
       rollback: (id) => sessionOf(id)?.rollback(),
+      lendCounter(storage, name) {
+        if (name === undefined) return database.sequences.lendRowIds(storage)
+        const sequence = database.catalog(name.database).relation(name.oid)
+        return sequence?.storage === storage ? database.sequences.lendSequence(sequence) : undefined
+      },
     })
     this.ended = this.#thread.ended.then((reason) => {
       this.isServing = false

@@ -8,7 +8,7 @@
  *   key   u32 2 │ u32 storage id of the sequence        value   reserved value in text form │ ' ' │ t or f (was it handed out)
  */
 
-import { DbError, ROW, requireOrderingThread, type Step, storageIds, WAIT } from '../../base/index.ts'
+import { DbError, ROW, type Step, storageIds, WAIT } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import {
   readForUpdate,
@@ -20,8 +20,10 @@ import {
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor, SequenceInfo } from '../catalog/descriptors.ts'
 import type { SqlCluster } from '../ports/cluster.ts'
+import type { BorrowedCounters } from './borrowed-counters.ts'
 import type { Execution } from './execution.ts'
 import { SequenceBlocks } from './sequence-blocks.ts'
+import { SharedCounter } from './shared-counter.ts'
 import { isDry, type SequenceValue, speculationOf } from './speculation.ts'
 
 export const sequenceStorage = storageIds.sequences
@@ -50,8 +52,13 @@ export class Sequences {
   /** What was found in the store at start. */
   readonly #stored = new Map<number, { value: bigint; called: boolean }>()
 
+  /** By storage. While one is lent to the worker threads, it has the last value instead of `#states` or `#rowIds`. */
+  readonly #counters = new Map<number, SharedCounter>()
+  /** Set on a worker thread. */
+  borrowed: BorrowedCounters | undefined
+
   /** Resolves when the last record is durable, and with it all before. */
-  #written: Promise<void> | undefined
+  written: Promise<void> | undefined
 
   /** Exactly one of these two is set. */
   readonly #standalone: StandaloneStore | undefined
@@ -67,6 +74,7 @@ export class Sequences {
   /** Takes in one stored entry at start-up. */
   load(storage: number, text: string): void {
     const [value, called] = text.split(' ')
+    this.#recall(storage)
     this.#stored.set(storage, { value: BigInt(value), called: called === 't' })
     // A state without a reservation was derived from an earlier entry, or from none.
     if (this.#states.get(storage)?.info === undefined) this.#states.delete(storage)
@@ -74,6 +82,7 @@ export class Sequences {
 
   /** Continues a fork's sequences where its source's stand, without the gap of a restart. */
   inherit(source: Sequences): void {
+    for (const storage of source.#counters.keys()) source.#recall(storage)
     for (const [storage, state] of source.#states) this.#states.set(storage, { ...state })
   }
 
@@ -82,6 +91,18 @@ export class Sequences {
     const info = relation.sequence!
     x.session.requireWritable('nextval()', relation)
     if (this.#cluster !== undefined) return this.#nextShared(x, relation)
+    const { session } = x
+    const name = this.borrowed && { database: session.catalog.databaseOid, oid: sequence }
+    const out =
+      this.borrowed?.take(session.running!.tx, relation.storage, name, info) ??
+      this.#counters.get(relation.storage)?.take(Number(info.increment), Number(info.min), Number(info.max)) ??
+      this.#nextOwn(relation, info)
+    session.sequenceRecord = this.written
+    session.noteSequence(sequence, out)
+    return out
+  }
+
+  #nextOwn(relation: RelationDescriptor, info: SequenceInfo): number | bigint {
     const state = this.#state(relation)
     const value = state.called ? advance(relation.name, info, state.last) : state.last
     const ahead = BigInt(info.increment) > 0n ? value > state.reserved : value < state.reserved
@@ -89,10 +110,52 @@ export class Sequences {
     if (ahead || wrapped || state.reserved === value) this.#reserve(relation.storage, info, state, value)
     state.last = value
     state.called = true
-    x.session.sequenceRecord = this.#written
-    const out = safe(value)
-    x.session.noteSequence(sequence, out)
-    return out
+    return safe(value)
+  }
+
+  /** Lets the worker threads take further values of a sequence. Throws disk_full. */
+  lendSequence(relation: RelationDescriptor): SharedArrayBuffer | undefined {
+    const { storage, sequence: info } = relation
+    const increment = Number(info!.increment)
+    const counter = this.#counterOf(storage)
+    if (!counter.continues(increment)) {
+      const { called, last } = this.#state(relation)
+      if (!called || typeof safe(last) === 'bigint') return undefined
+      counter.lend(Number(last), increment)
+    }
+    const state = this.#states.get(storage)!
+    counter.allow((limit) => {
+      if (limit < BigInt(info!.min) || limit > BigInt(info!.max)) return false
+      if (increment > 0 ? limit <= state.reserved : limit >= state.reserved) return true
+      this.#write(storage, BigInt(limit), true)
+      state.reserved = BigInt(limit)
+      return true
+    })
+    return counter.buffer
+  }
+
+  /** The same for a table's row ids. */
+  lendRowIds(storage: number): SharedArrayBuffer {
+    const counter = this.#counterOf(storage)
+    if (!counter.continues(1)) counter.lend(this.#rowIdsOf(storage).next - 1, 1)
+    counter.allow((limit) => {
+      this.#reserveRowId(storage, limit)
+      return true
+    })
+    return counter.buffer
+  }
+
+  #counterOf(storage: number): SharedCounter {
+    if (!this.#counters.has(storage)) this.#counters.set(storage, new SharedCounter())
+    return this.#counters.get(storage)!
+  }
+
+  #recall(storage: number): void {
+    const last = this.#counters.get(storage)?.recall()
+    if (last === undefined) return
+    const rowIds = this.#rowIds.get(storage)
+    if (rowIds === undefined) this.#states.get(storage)!.last = BigInt(last)
+    else rowIds.next = last + 1
   }
 
   set(x: Execution, sequence: number, value: bigint, called: boolean): void {
@@ -111,8 +174,9 @@ export class Sequences {
       this.#wait(x, relation.storage, what, () => this.#setShared(relation.storage, value, called))
       return
     }
+    this.#recall(relation.storage)
     this.#write(relation.storage, value, called)
-    x.session.sequenceRecord = this.#written
+    x.session.sequenceRecord = this.written
     this.#states.set(relation.storage, { last: value, called, reserved: value })
   }
 
@@ -140,6 +204,7 @@ export class Sequences {
       this.#states.set(to, { last, called, reserved: last })
       this.#write(to, last, called)
     } else {
+      this.#recall(storage)
       const next = this.#rowIds.get(storage)?.next ?? Number(this.#stored.get(storage)?.value ?? 0n) + 1
       if (next === 1) return
       this.#rowIds.set(to, { next, limit: next - 1 })
@@ -171,25 +236,38 @@ export class Sequences {
   }
 
   /** A number that no row of the table has had. */
-  nextRowId(storage: number): number {
-    requireOrderingThread()
+  nextRowId(tx: Transaction, storage: number): number {
     if (this.#cluster !== undefined) return this.#cluster.newRowId()
+    const shared = this.borrowed?.take(tx, storage) ?? this.#counters.get(storage)?.take(1)
+    if (shared !== undefined) return shared
+    const range = this.#rowIdsOf(storage)
+    if (range.next > range.limit) this.#reserveRowId(storage, range.next)
+    return range.next++
+  }
+
+  #rowIdsOf(storage: number): { next: number; limit: number } {
+    this.#recall(storage)
     let range = this.#rowIds.get(storage)
     if (range === undefined) {
       const from = Number(this.#stored.get(storage)?.value ?? 0n) + 1
       range = { next: from, limit: from - 1 }
       this.#rowIds.set(storage, range)
     }
-    if (range.next > range.limit) {
-      this.#write(storage, BigInt(range.next + rowIdStep), true)
-      range.limit = range.next + rowIdStep
-    }
-    return range.next++
+    return range
+  }
+
+  #reserveRowId(storage: number, id: number): void {
+    const range = this.#rowIds.get(storage)!
+    if (id <= range.limit) return
+    this.#write(storage, BigInt(id + rowIdStep), true)
+    range.limit = id + rowIdStep
   }
 
   /** Forgets the state of a dropped sequence or table; whether there was any. */
   forget(storage: number): boolean {
     this.#blocks.forget(storage)
+    this.#recall(storage)
+    this.#counters.delete(storage)
     const known = [this.#states, this.#rowIds, this.#stored].map((states) => states.delete(storage))
     return known.includes(true)
   }
@@ -201,6 +279,7 @@ export class Sequences {
   }
 
   #state(relation: RelationDescriptor): State {
+    this.#recall(relation.storage)
     let state = this.#states.get(relation.storage)
     if (state === undefined) {
       const stored = this.#stored.get(relation.storage)
@@ -226,7 +305,7 @@ export class Sequences {
 
   /** Raises disk_full: nothing counts as reserved before this has returned. */
   #write(storage: number, value: bigint, called: boolean): void {
-    this.#written = this.#standalone!.put(sequenceKey(storage), encode(value, called))
+    this.written = this.#standalone!.put(sequenceKey(storage), encode(value, called))
   }
 
   // ---- in a cluster: values are reserved by a transaction of their own, for this node alone

@@ -59,6 +59,7 @@ const generators = /^(nextval|random|gen_random_\w+|gen_salt|uuid_generate_\w+|c
 /** Guards a call of a volatile function. */
 export function volatileCall(scope: PlanScope, call: Expr, name: string, compute: Eval): Eval {
   scope.builder.callsVolatile = true
+  scope.builder.callsNextval ||= name === 'nextval'
   if (!scope.builder.clustered) return compute
   let kind: Volatility = generators.test(name) ? 'generator' : /^(currval|lastval)$/.test(name) ? 'currval' : 'effect'
   if ('func' in call && scope.builder.context.names.catalog.function(call.func) !== undefined) kind = 'routine'

@@ -74,6 +74,8 @@ export function makePlan(
   const onlyReads = query.command === 'select' && locks.length > 0 && locks.every((l) => l.mode === accessShare)
   const planRead = context.cluster !== undefined ? planClusterRead : context.hosts && planParallelRead
   const { builder, planned } = planRead && onlyReads ? planRead(context, locks, plan, setUpFragment) : plan()
+  // A query may have sent rows by the time that a worker runs out of values.
+  if (builder.callsNextval && query.command === 'select') requireOrderingThread()
   builder.complete(planned.operator, planned.outputs)
   // A cached plan must not keep them alive.
   context.parameters.values = undefined

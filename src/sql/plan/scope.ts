@@ -74,6 +74,7 @@ export class PlanBuilder {
   changesSettings = false
   /** The plan calls a volatile function, whose effects may outlast a rollback. */
   callsVolatile = false
+  callsNextval = false
   /** For EXPLAIN. */
   readonly widths: RowWidths | undefined
   /** Tables of at least so many rows are read in batches where their conditions allow it. */

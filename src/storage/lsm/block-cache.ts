@@ -54,11 +54,10 @@ export class BlockCache {
 
   /** Keeps only `ownBytes` for this thread, until `stop`. */
   share(io: Io, { blocks, ownBytes }: SharedCache, thread: number): void {
-    const shared = (this.shared = new SharedBlocks(blocks, thread))
+    const shared = (this.shared = new SharedBlocks(blocks, thread, io.threads!))
     this.#totalBytes = ownBytes
     const drop = (memories: ReadonlySet<ArrayBufferLike>): void => this.#dropViews(memories)
-    const maintain = (): void => shared.maintain(drop, () => io.threads!.collectGarbage())
-    this.#maintenance = new PeriodicTask(io, 'shared block cache', maintenanceMs, maintain).start()
+    this.#maintenance = new PeriodicTask(io, 'shared block cache', maintenanceMs, () => shared.maintain(drop)).start()
   }
 
   async stop(): Promise<void> {

@@ -9,13 +9,13 @@ const blockOf = (n: number) => Buffer.alloc(5000 + ((n * 997) % 9000), `block ${
 
 function twoThreads() {
   const memory = SharedBlocks.allocate(1 << 20, 2)
-  const threads = [0, 1].map((thread) => new SharedBlocks(memory, thread))
+  const threads = [0, 1].map((thread) => new SharedBlocks(memory, thread, nodeThreads))
   /** Adds a block through the first thread, which may have to wait for both to collect garbage. */
   async function put(n: number): Promise<void> {
     for (let round = 0; threads[0].put(1, n, blockOf(n)) === undefined; round++) {
       assert.ok(round < 50, 'no segment becomes free')
       await setImmediate()
-      for (const thread of threads) thread.maintain(() => {}, nodeThreads.collectGarbage)
+      for (const thread of threads) thread.maintain(() => {})
     }
   }
   return { memory, reader: threads[1], put }
@@ -40,6 +40,6 @@ test('a thread that replaces a dead one frees its pins', async () => {
   await put(0)
   assert.ok(reader.get(1, 0))
   assert.equal(memory.pins[1], 1)
-  assert.ok(new SharedBlocks(memory, 1))
+  assert.ok(new SharedBlocks(memory, 1, nodeThreads))
   assert.equal(memory.pins[1], 0)
 })

@@ -8,6 +8,8 @@
  * the thread unpins the segment when the garbage collector has freed it. No reader has to release a block, and memory that can
  * still be read is never overwritten. A pin is set before the state is read, and a claim the other way round, so one sees the other.
  */
+import type { Collector } from '../../io/index.ts'
+import type { SharedBlockMemory } from '../engine-view.ts'
 
 const unitBytes = 64
 const headerBytes = 16
@@ -23,31 +25,15 @@ const [retired, claimed, live] = [0, 1, 2]
 /** The next segment to claim, the number of retirements so far, and the retirement that a claim waits for. */
 const [handWord, retirementsWord, wantedWord] = [0, 1, 2]
 
-/** All of it is shared memory. */
-export interface SharedBlockMemory {
-  readonly data: SharedArrayBuffer
-  readonly segmentBytes: number
-  readonly words: Int32Array
-  /** A record's unit plus 1, or 0. A claim removes the entries of its segment. */
-  readonly index: Int32Array
-  /** By segment. */
-  readonly states: Int32Array
-  readonly usedBytes: Int32Array
-  readonly retiredAt: Int32Array
-  /** By segment, then by thread. */
-  readonly pins: Int32Array
-  /** By thread: the last retirement after which it has unpinned all that it can. */
-  readonly collectedAt: Int32Array
-}
-
 interface Pin {
   readonly segment: number
-  readonly memory: WeakRef<SharedArrayBuffer>
+  readonly isCollected: () => boolean
 }
 
 export class SharedBlocks {
   readonly #shared: SharedBlockMemory
   readonly #thread: number
+  readonly #collector: Collector
   /** Only for headers. */
   readonly #view: DataView
   readonly #attached = new Map<number, { readonly memory: SharedArrayBuffer; readonly pin: Pin }>()
@@ -76,8 +62,9 @@ export class SharedBlocks {
   }
 
   /** @param thread from 0. An earlier thread with this number must have ended. */
-  constructor(shared: SharedBlockMemory, thread: number) {
+  constructor(shared: SharedBlockMemory, thread: number, collector: Collector) {
     this.#shared = shared
+    this.#collector = collector
     this.#thread = thread
     this.#view = new DataView(shared.data)
     for (let segment = 0; segment < shared.states.length; segment++) Atomics.store(shared.pins, this.#pinOf(segment), 0)
@@ -149,7 +136,7 @@ export class SharedBlocks {
     Atomics.add(pins, this.#pinOf(segment), 1)
     if (Atomics.load(states, segment) !== state) return void Atomics.sub(pins, this.#pinOf(segment), 1)
     const memory = structuredClone(data)
-    this.#attached.set(segment, { memory, pin: { segment, memory: new WeakRef(memory) } })
+    this.#attached.set(segment, { memory, pin: { segment, isCollected: this.#collector.watch(memory) } })
     return memory
   }
 
@@ -202,9 +189,8 @@ export class SharedBlocks {
   /**
    * Lets go of retired segments. Call it a few times a second.
    * @param drop removes the cached views of these memory objects
-   * @param collectGarbage runs a full collection
    */
-  maintain(drop: (memories: ReadonlySet<ArrayBufferLike>) => void, collectGarbage: () => void): void {
+  maintain(drop: (memories: ReadonlySet<ArrayBufferLike>) => void): void {
     const { words, pins, states, collectedAt } = this.#shared
     const retirements = Atomics.load(words, retirementsWord)
     if (retirements !== this.#sweptAt) this.#detachRetired(drop)
@@ -215,11 +201,11 @@ export class SharedBlocks {
       (Atomics.load(words, wantedWord) - collected > 0 || 2 * (retirements - collected) >= states.length * reserveShare)
     const collects = ++this.#sinceCollection >= collectionInterval && isDue
     if (collects) {
-      collectGarbage()
+      this.#collector.collectGarbage()
       this.#sinceCollection = 0
     }
-    this.#releasing = this.#releasing.filter(({ segment, memory }) => {
-      if (memory.deref() !== undefined) return true
+    this.#releasing = this.#releasing.filter(({ segment, isCollected }) => {
+      if (!isCollected()) return true
       Atomics.sub(pins, this.#pinOf(segment), 1)
       return false
     })

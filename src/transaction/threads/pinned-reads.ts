@@ -60,7 +60,7 @@ export class PinnedReads {
   }
 
   /** Reads through the ordering thread. After WAIT, await `ready`. */
-  fetch(key: Uint8Array, found: Found): Step {
+  getUnpinned(key: Uint8Array, found: Found): Step {
     if (this.#fetch === undefined || compareKeys(this.#fetch.key, key) !== 0) {
       const own = new Uint8Array(key)
       const fetch: Fetch = { key: own, done: this.#read(own).then((value) => void (fetch.result = { value })) }

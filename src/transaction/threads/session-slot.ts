@@ -133,9 +133,14 @@ export class SessionSlot {
   }
 
   locks(): (WeakLock & { readonly isTransferred: boolean })[] {
-    return Array.from({ length: maxFastPathLocks }, (_, i) => Atomics.load(this.#words, locksAt + i))
-      .filter((word) => word !== 0)
-      .map((word) => ({ ...lockOf(word), isTransferred: (word & transferredBit) !== 0 }))
+    const locks: ReturnType<SessionSlot['locks']> = []
+    for (let i = locksAt; i < locksAt + maxFastPathLocks; i++) {
+      const word = Atomics.load(this.#words, i)
+      if (word === 0) break
+      const { key, mode } = lockOf(word)
+      locks.push({ key, mode, isTransferred: (word & transferredBit) !== 0 })
+    }
+    return locks
   }
 
   clearLocks(): void {

@@ -1,31 +1,45 @@
 /**
  * A transaction on a worker thread. It buffers its own writes. Its row locks and its commit belong to a mirror transaction on
  * the ordering thread. It never waits for a lock: the statement moves to the ordering thread and waits there.
+ *
+ * A statement that is its own transaction assumes its locks, and takes them with its commit. The commit also checks that the
+ * newest versions that the statement has read are still the newest. If either fails, the statement moves.
  */
 import { assert, END, leaveWorker, leaveWorkerNow, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
+import type { Span } from '../../storage/index.ts'
 import { addToWriteSet } from '../buffer/overlay.ts'
 import { LocalTransaction, type TransactionImage } from '../local-transaction.ts'
 import { type LockOwner, rowExclusive } from '../lock-table.ts'
 import { type Isolation, type LockPolicy, rowLockNotAvailable } from '../transaction.ts'
+import type { LatestScan } from '../transaction-state.ts'
 import type { PinnedReads } from './pinned-reads.ts'
 import { maxFastPathLocks, maxFastPathOid, type SessionSlot } from './session-slot.ts'
 import type { WorkerStore } from './worker-store.ts'
 
 /** Each row lock takes a round trip, so a statement with more is faster on the ordering thread. */
 const maxStatementLocks = 16
+const maxAssumedKeys = 1024
 const maxWriteBytes = 256 * 1024
+
+/** A row lock to take, or with mode -1 none, and a timestamp after which the key must not have changed. */
+export type Assumption = readonly [text: string, mode: number, at: Timestamp]
 
 /** A session's requests to the ordering thread. They arrive in order. */
 export interface SessionLink {
   readonly slot: SessionSlot
   /** `WorkerStore.catalogSerial` when the client's request began. */
   readonly catalogSerial: number
+  /** Whether the request is a transaction of its own, and can still be taken back. */
+  readonly mayAssumeLocks: boolean
+  /** They give the request's sequence values back. */
+  readonly draws: (() => void)[]
   /** Resolves to false if another transaction holds the row. */
   lockRow(text: string, mode: number): Promise<boolean>
   unlockRow(text: string): void
   unlockTable(key: string, mode: number): void
-  commit(image: TransactionImage): Promise<Timestamp>
+  /** Resolves to -1, without ending the transaction, if an assumption does not hold. */
+  commit(image: TransactionImage, assumptions: readonly Assumption[]): Promise<Timestamp>
   rollback(): void
 }
 
@@ -43,6 +57,8 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
   catalogSerial = 0
   /** Whether the current statement has come to a row that it locks or writes. */
   locksRows = false
+  readonly assumptions: Assumption[] = []
+  #hasDrawn = false
   #lockRequests = 0
   readonly #link: SessionLink | undefined
   #tableLocks = 0
@@ -56,6 +72,10 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
     super(store, owner, id, isolation, readOnly)
     this.#link = store.links.get(owner)
     if (this.#link !== undefined) this.#link.slot.transactionMicros = this.startMicros
+  }
+
+  get assumesLocks(): boolean {
+    return this.#link!.mayAssumeLocks
   }
 
   get prefersOrderingThread(): boolean {
@@ -92,7 +112,7 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
   override get(key: Uint8Array): Step {
     const pinned = this.#pinned
     if (pinned === undefined || pinned.has(key)) return super.get(key)
-    const step = pinned.fetch(key, this.found)
+    const step = pinned.getUnpinned(key, this.found)
     return step === WAIT ? this.waitFor(pinned) : step
   }
 
@@ -101,12 +121,44 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
     return true
   }
 
+  noteDraw(giveBack: () => void): void {
+    this.#hasDrawn = true
+    this.#link!.draws.push(giveBack)
+  }
+
+  #assume(text: string, mode: number): Timestamp {
+    if (this.assumptions.length === maxAssumedKeys) throw leaveWorker
+    const at = this.store.visible
+    this.assumptions.push([text, mode, at])
+    return at
+  }
+
+  /** An assumed lock may guard other keys than its own. */
+  #noteLatestRead(key: Uint8Array): void {
+    if (this.assumptions.length > 0 && this.rowLocks.modeOf(this.text(key)) < 0) this.#assume(this.text(key), -1)
+  }
+
+  override getLatest(key: Uint8Array): Step {
+    this.#noteLatestRead(key)
+    return super.getLatest(key)
+  }
+
+  override newest(key: Uint8Array): Timestamp {
+    this.#noteLatestRead(key)
+    return super.newest(key)
+  }
+
+  protected override scanLatest(span: Span, reverse: boolean): LatestScan {
+    if (this.assumptions.length > 0) throw leaveWorker
+    return super.scanLatest(span, reverse)
+  }
+
   override claimTail(): Step {
     throw leaveWorker
   }
 
   override append(): boolean {
-    throw leaveWorker
+    return false
   }
 
   lockRow(key: Uint8Array, mode: number, policy: LockPolicy = 'wait'): Step {
@@ -122,6 +174,10 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
       }
     }
     if (this.rowLocks.modeOf(text) >= mode) return ROW
+    if (policy === 'wait' && this.assumesLocks) {
+      this.noteRowLock(text, mode, this.#assume(text, mode))
+      return ROW
+    }
     if (++this.#lockRequests > maxStatementLocks) throw leaveWorker
     this.isMirrored = true
     const answered = this.#link!.lockRow(text, mode).then((isGranted) => {
@@ -156,7 +212,7 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
   }
 
   protected releaseRow(text: string): void {
-    this.#link!.unlockRow(text)
+    if (this.isMirrored) this.#link!.unlockRow(text)
   }
 
   /** The mirror has released them. */
@@ -183,13 +239,18 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
     if (this.state === 'committed') return END
     if (this.state === 'committing') return WAIT
     assert(this.state === 'active', 'an aborted transaction cannot commit')
-    if (!this.isMirrored && this.overlay.empty) {
+    if (!this.isMirrored && !this.#hasDrawn && this.overlay.empty && this.assumptions.length === 0) {
       this.finish('committed')
       return END
     }
     this.state = 'committing'
     this.isMirrored = true
     const committed = (timestamp: Timestamp): void => {
+      if (timestamp < 0) {
+        this.state = 'active'
+        this.#failure = { error: leaveWorkerNow }
+        return
+      }
       this.commitTimestamp = timestamp
       this.finish('committed')
     }
@@ -197,7 +258,7 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
       this.#failure = { error }
       this.finish('aborted')
     }
-    return this.waitUntil(this.#link!.commit(this.#image()).then(committed, failed))
+    return this.waitUntil(this.#link!.commit(this.#image(), this.assumptions).then(committed, failed))
   }
 
   rollback(): void {

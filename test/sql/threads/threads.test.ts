@@ -3,6 +3,9 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { after, type TestContext, test } from 'node:test'
 import pg from 'pg'
+import { LentSession } from '../../../src/node/threads/lent-session.ts'
+import { sequenceKey } from '../../../src/sql/execute/sequences.ts'
+import { latestValue, transact } from '../../../src/transaction/index.ts'
 import { startOurs } from '../../clients/server.ts'
 
 const server = await startOurs(undefined, 2)
@@ -55,9 +58,10 @@ test('reads, writes and commits run on a worker', async (t) => {
   await a.value(`insert into ${table} values (11, 30)`)
   await a.value(`delete from ${table} where id = 2`)
   await a.value('commit')
-  await assert.rejects(a.value(`update ${table} set balance = -1 where id = 1`), { code: '23514' })
-  assert.equal(await a.value(`select sum(balance)::int from ${table}`), 900)
-  assert.equal(await a.onWorkers(), 8)
+  await a.value(`update ${table} set balance = 0 where id = 3`)
+  await assert.rejects(a.value(`select 1 / balance from ${table} where id = 3`), { code: '22012' })
+  assert.equal(await a.value(`select sum(balance)::int from ${table}`), 800)
+  assert.equal(await a.onWorkers(), 9)
 })
 
 test('a transaction keeps its writes, locks, snapshot and clock when it leaves the worker', async (t) => {
@@ -85,6 +89,74 @@ test('a statement that leaves midway takes effect once', async (t) => {
   assert.equal((await a.rows(`update ${table} set balance = balance + 1 returning id`)).length, 100)
   await a.value('commit')
   assert.equal(await a.value(`select sum(balance)::int from ${table}`), 10_101)
+})
+
+/** Runs other work just before the next commit of a worker reaches the ordering thread. */
+function beforeNextCommit(work: () => Promise<unknown>): void {
+  const { commit } = LentSession.prototype
+  LentSession.prototype.commit = async function (...given) {
+    LentSession.prototype.commit = commit
+    await work()
+    return commit.apply(this, given)
+  }
+}
+
+test('a statement that assumed its locks runs again if its row has changed or is held', async (t) => {
+  const [a, b] = [await connect(t), await connect(t)]
+  const table = await accounts(a)
+  const add = (amount: number) => `update ${table} set balance = balance + ${amount} where id = $1 returning balance`
+  beforeNextCommit(() => b.value(add(10), 1))
+  assert.equal(await a.value(add(1), 1), 111)
+  await b.value('begin')
+  await b.value(add(500), 2)
+  await a.value("set lock_timeout = '10ms'")
+  for (const amount of [1, -200]) await assert.rejects(a.value(add(amount), 2), { code: '55P03' })
+  await b.value('commit')
+  await assert.rejects(a.value(add(-700), 2), { code: '23514' })
+})
+
+test('assumed locks keep unique and foreign keys', async (t) => {
+  const [a, b] = [await connect(t), await connect(t)]
+  await a.value('create table parent (id int primary key, name text unique)')
+  await a.value('create table child (id int primary key, parent int references parent)')
+  await a.value("insert into parent values (1, 'a'), (2, 'b')")
+  await b.value("set lock_timeout = '10s'")
+  beforeNextCommit(() => b.value("insert into parent values (4, 'c')"))
+  await assert.rejects(a.value("insert into parent values (3, 'c')"), { code: '23505' })
+  beforeNextCommit(() => b.value('delete from parent where id = 1'))
+  await assert.rejects(a.value('insert into child values (1, 1)'), { code: '23503' })
+  // The child does not change its parent's row, so only a real lock keeps it out.
+  const { commit } = LentSession.prototype
+  beforeNextCommit(() => b.value('insert into child values (2, 2)'))
+  await a.value('delete from parent where id = 2').catch(() => {})
+  LentSession.prototype.commit = commit
+  assert.equal(await a.value('select count(*)::int from child where parent not in (select id from parent)'), 0)
+})
+
+test('workers draw from sequences and row ids without gaps or repeats', async (t) => {
+  const sessions = [await connect(t), await connect(t)]
+  const [a, b] = sessions
+  await a.value('create table drawn (id serial, n int check (n >= 0))')
+  const insert = 'insert into drawn (n) values ($1) returning id'
+  await a.onWorkers()
+  for (let n = 1; n <= 150; n++) assert.equal(await sessions[n % 2].value(insert, n), n)
+  assert.ok((await a.onWorkers()) + (await b.onWorkers()) > 100)
+  assert.deepEqual(await b.rows("select currval('drawn_id_seq')::int, lastval()::int"), [[149, 149]])
+  await assert.rejects(a.value(insert, -1), { code: '23514' })
+  await a.value('insert into drawn (n) select generate_series(1, 49)')
+  assert.equal(await a.value('select last_value::int from drawn_id_seq'), 200)
+  await a.value('alter sequence drawn_id_seq increment 10 maxvalue 5000')
+  for (let id = 210; id < 300; id += 10) assert.equal(await b.value(insert, 0), id)
+  await a.value("select setval('drawn_id_seq', 1000)")
+  await Promise.all(
+    sessions.map(async ({ value }) => {
+      for (let i = 0; i < 100; i++) await value(insert, 0)
+    }),
+  )
+  assert.deepEqual(await a.rows('select count(*)::int, count(distinct id)::int from drawn'), [[408, 408]])
+  const storage = Number(await a.value("select relfilenode from pg_class where relname = 'drawn_id_seq'"))
+  const logged = await transact(pool.database.store, (tx) => latestValue(tx, sequenceKey(storage)))
+  assert.ok(Number.parseInt(Buffer.from(logged!).toString(), 10) >= Number(await a.value('select max(id) from drawn')))
 })
 
 test('serializable transactions on two threads do not skew', async (t) => {

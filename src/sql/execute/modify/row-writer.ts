@@ -101,7 +101,8 @@ export interface ConflictingRow {
 
 /** Claims a unique key that nobody has, as most new ones: true when done. Else it has to be looked at with patience. */
 function claimNow({ tx }: Execution, key: Uint8Array): boolean {
-  return !tx.hasLocked(key) && tx.lockRow(key, forNoKeyUpdate, 'skip') === ROW && tx.getLatest(key) === END
+  const policy = tx.assumesLocks ? 'wait' : 'skip'
+  return !tx.hasLocked(key) && tx.lockRow(key, forNoKeyUpdate, policy) === ROW && tx.getLatest(key) === END
 }
 
 /** What came of claiming a unique key; `again`: others have changed something meanwhile. */
@@ -215,7 +216,7 @@ export class RowWriter {
     if (access.tableLayout !== undefined) this.checkLeadingColumn(x, values)
     if (access.leadingIndex !== undefined) access.key.write(0, values[access.tableLayout!.leadingColumn - 1], key)
     const columns = access.keyColumns
-    if (columns.length === 0) key.i64(x.session.sequences.nextRowId(access.descriptor.storage))
+    if (columns.length === 0) key.i64(x.session.sequences.nextRowId(x.tx, access.descriptor.storage))
     else for (let i = 0; i < columns.length; i++) access.key.write(i, values[columns[i] - 1], key)
     if (key.length > maxKeyBytes) throw this.#tooLong(key.length, access.primary!)
     return key

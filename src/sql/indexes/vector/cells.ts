@@ -148,7 +148,7 @@ export function putEntry(x: Execution, cell: Cell, storage: number, v: Vector, r
   key.reset()
   key.raw(cell.key)
   key.u8(entryMark)
-  key.i64(x.session.sequences.nextRowId(storage))
+  key.i64(x.session.sequences.nextRowId(x.tx, storage))
   value.reset()
   for (let i = 0; i < v.length; i++) value.f32(v[i])
   value.range(row, 4, row.length)

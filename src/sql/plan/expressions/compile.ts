@@ -7,7 +7,7 @@
  * Not here: sub-queries (sublink.ts) and calls of user functions (routine.ts).
  */
 
-import { DbError, requireOrderingThread, WAIT } from '../../../base/index.ts'
+import { DbError, WAIT } from '../../../base/index.ts'
 import { functionRow, operatorCall } from '../../bind/calls.ts'
 import { errorAt } from '../../bind/context.ts'
 import { inputSuspends } from '../../bind/domain-calls.ts'
@@ -284,7 +284,6 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
     case 'sqlvalue':
       return buildSqlValue(scope, expr)
     case 'nextval': {
-      requireOrderingThread()
       const sequence = expr.sequence
       c.volatile = true
       c.suspends = true

@@ -33,7 +33,7 @@ export function registerSessionFunctions(): void {
   settings()
   sequences()
   advisory()
-  allowOnWorkers('current_database', 'current_user', 'session_user', 'current_schema', 'current_schemas')
+  allowOnWorkers('current_database', 'current_user', 'session_user', 'current_schema', 'current_schemas', 'nextval_oid')
   allowOnWorkers('pg_backend_pid', 'pgsql_version', 'pg_sleep', 'show_config_by_name', 'show_config_by_name_missing_ok')
 }
 

@@ -20,7 +20,7 @@ export const threadPlants: readonly Plant[] = [
   }),
   ofBlocks('block-released-early', 'A thread unpins a segment of the cache while it has a view of it.', /still read/, {
     file: 'storage/lsm/shared-blocks.ts',
-    find: 'if (memory.deref() !== undefined) return true',
+    find: 'if (!isCollected()) return true',
     replace: '',
   }),
   ofSessions('fast-path-lock-ignored', 'DDL does not see the table locks of workers.', /DDL waits/, {
@@ -31,6 +31,26 @@ export const threadPlants: readonly Plant[] = [
   ofSessions('statement-runs-twice', 'A statement that leaves its worker keeps its writes.', /leaves midway/, {
     file: 'node/threads/borrowed-session.ts',
     find: 'tx?.rollbackTo(this.#requestStart)',
+    replace: '',
+  }),
+  ofSessions(
+    'assumed-lock-unchecked',
+    'A commit overwrites a row that changed after it was read.',
+    /assumed its locks/,
+    {
+      file: 'node/threads/lent-session.ts',
+      find: 'return newest >= 0 && newest <= at',
+      replace: 'return true',
+    },
+  ),
+  ofSessions('scan-under-assumed-lock', 'A delete looks for children without its lock.', /unique and foreign/, {
+    file: 'transaction/threads/worker-transaction.ts',
+    find: 'if (this.assumptions.length > 0) throw leaveWorker',
+    replace: '',
+  }),
+  ofSessions('lent-values-not-logged', 'A restart repeats the sequence values of workers.', /draw from sequences/, {
+    file: 'sql/execute/sequences.ts',
+    find: 'this.#write(storage, BigInt(limit), true)',
     replace: '',
   }),
   ofFragments('fragment-view-not-pinned', 'A fragment loses the rows of a replica that leaves.', /replica leaves/, {

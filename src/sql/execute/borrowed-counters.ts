@@ -1,0 +1,48 @@
+/** A worker thread's access to the counters that the ordering thread lends (shared-counter.ts). */
+import { leaveWorkerNow } from '../../base/index.ts'
+import type { Transaction } from '../../transaction/index.ts'
+import type { SequenceInfo } from '../catalog/descriptors.ts'
+import { SharedCounter } from './shared-counter.ts'
+
+/** Asks for more values of a sequence, or of a table's row ids. Resolves to the counter's memory, if it is lent. */
+export type CounterSource = (storage: number, sequence?: SequenceName) => Promise<SharedArrayBuffer | undefined>
+
+export interface SequenceName {
+  readonly database: number
+  readonly oid: number
+}
+
+const maxCounters = 4096
+
+export class BorrowedCounters {
+  readonly #source: CounterSource
+  readonly #counters = new Map<number, SharedCounter>()
+  readonly #requested = new Set<number>()
+
+  constructor(source: CounterSource) {
+    this.#source = source
+  }
+
+  /** Leaves the worker if no value is at hand. */
+  take(tx: Transaction, storage: number, sequence?: SequenceName, info?: SequenceInfo): number {
+    const counter = this.#counters.get(storage)
+    const value = info ? counter?.take(Number(info.increment), Number(info.min), Number(info.max)) : counter?.take(1)
+    if (value === undefined || counter!.isLow) this.#request(storage, sequence)
+    if (value === undefined) throw leaveWorkerNow
+    tx.noteDraw!(() => counter!.giveBack(value))
+    return value
+  }
+
+  #request(storage: number, sequence: SequenceName | undefined): void {
+    if (this.#requested.has(storage)) return
+    this.#requested.add(storage)
+    // The statement meets the same error on the ordering thread.
+    void this.#source(storage, sequence)
+      .catch(() => undefined)
+      .then((buffer) => {
+        this.#requested.delete(storage)
+        if (this.#counters.size >= maxCounters) this.#counters.clear()
+        if (buffer !== undefined) this.#counters.set(storage, new SharedCounter(buffer))
+      })
+  }
+}

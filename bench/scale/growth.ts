@@ -75,7 +75,8 @@ export async function spreadCluster(
   const isSpread = async (): Promise<boolean> => {
     const [{ replicas, leases }] = await db.sql<Record<string, number>>`
       select max(replicas) - min(replicas) as replicas, max(leases) - min(leases) as leases from lattice_nodes`
-    return Math.max(replicas, leases) <= Math.max(3, partitionsPerNode / 4)
+    // The balancer leaves each node within 5 % of the mean, which is three replicas for each partition.
+    return replicas <= Math.max(3, 0.3 * partitionsPerNode + 1) && leases <= Math.max(3, partitionsPerNode / 4)
   }
   // As in a table that grows, the first splits are spread before the later ones happen.
   const firsts = Array.from({ length: nodes }, (_, i) => i * partitionsPerNode)

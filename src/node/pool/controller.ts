@@ -144,7 +144,7 @@ export class Controller {
       this.#repairing = true
       this.#background(repairReplicas(host, this.changes).finally(() => (this.#repairing = false)))
     }
-    for (const replica of host.replicas.values())
+    for (const replica of host.idle.awake)
       if (replica.serving && replica.merge.right !== 0) this.#background(this.changes.abandonMerge(replica))
     if (ticks % learnerTicks !== 0) return
     host.routes.publishProgress()

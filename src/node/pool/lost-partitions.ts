@@ -43,6 +43,7 @@ export class LostPartitions {
    */
   doubtfulKeys(): Uint8Array[] {
     const isGone = (node: number): boolean => this.#membership.get(node)?.state === 'dead'
+    if (!this.#membership.members.some(({ state }) => state === 'dead')) return []
     return this.#host.directory.currentRoutes
       .filter(({ nodes }) => nodes.some((node) => !isGone(node)) && 2 * nodes.filter(isGone).length >= nodes.length)
       .map(({ partition }) => partition.start)

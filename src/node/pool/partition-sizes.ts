@@ -34,7 +34,7 @@ export class PartitionSizes {
   /** @param splitBytes the size above which partitions split, if `splits` is set */
   check(splitBytes: number, splits: boolean): void {
     const host = this.#host
-    for (const replica of host.replicas.values()) {
+    for (const replica of host.idle.due('surveys')) {
       if (this.#surveying) return
       if (!replica.serving || replica.frozen || replica.merging || host.machine.isLoading(replica)) continue
       const { bytes, entries } = host.engine.estimate(spanOf(replica.partition))

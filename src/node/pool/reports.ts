@@ -7,7 +7,7 @@
  * A region leader balances its own nodes only while it holds a recent directive.
  */
 import type { Membership, NodeId } from '../../cluster/index.ts'
-import type { Host } from '../../replication/index.ts'
+import type { Host, PartitionReplica } from '../../replication/index.ts'
 import type { PartitionSizes } from './partition-sizes.ts'
 import type { PoolRpc } from './pool-rpc.ts'
 
@@ -54,6 +54,7 @@ export class Reports {
   readonly #membership: Membership
   readonly #rpc: PoolRpc
   readonly #sizes: PartitionSizes
+  readonly #liveBytes = new WeakMap<PartitionReplica, number>()
   readonly #received = new Map<NodeId, { readonly report: NodeReport; readonly micros: number }>()
   /** The nodes that report here directly. */
   readonly #followers = new Set<NodeId>()
@@ -133,15 +134,17 @@ export class Reports {
     const host = this.#host
     const membership = this.#membership
     const partitions: PartitionReport[] = []
+    for (const replica of host.idle.due('reports')) this.#liveBytes.delete(replica)
     for (const replica of host.replicas.values()) {
       const { load, partition } = replica
       if (!replica.serving) continue
       load.measure(host.now())
       if (load.rate === undefined) continue
+      if (!this.#liveBytes.has(replica)) this.#liveBytes.set(replica, this.#sizes.liveBytes(replica))
       partitions.push({
         id: partition.id,
         generation: partition.generation,
-        liveBytes: this.#sizes.liveBytes(replica),
+        liveBytes: this.#liveBytes.get(replica)!,
         load: Math.round(load.rate),
         leaseLoad: Math.round(load.leaseRate),
         origins: rounded(load.origins.byKey),

@@ -76,7 +76,7 @@ function run(seed: number, newClock: (wall: () => number) => HybridClock): strin
       case 3:
       case 4:
       case 5: {
-        leader.closings.close(() => [...leader.leads].map((p) => [p, logs.get(p)!.length] as const))
+        leader.closings.close(() => partitions.map((p) => [p, leader.leads.has(p) ? logs.get(p)!.length : undefined]))
         const message = leader.closings.messageTo(3)
         const deliver = () => {
           const answer = follower.receive(n + 1, message)
@@ -127,21 +127,21 @@ test('quiet partitions cost nothing, and catch up with the newest closing by the
   const closings = new Closings(1, new HybridClock(() => wall), () => wall)
   const follower = new ClosedTimestamps(() => 20)
   const many = Array.from({ length: 1_000 }, (_, i) => [i + 1, 20] as const)
-  const beat = (led: readonly (readonly [number, number])[] = many) => {
+  const beat = (led: readonly (readonly [number, number | undefined])[] = []) => {
     wall += 100_000
     closings.close(() => led)
     const message = closings.messageTo(2)
     closings.acknowledge(2, follower.receive(1, message))
     return message.length
   }
-  assert.ok(beat() > 10_000)
+  assert.ok(beat(many) > 10_000)
   assert.equal(beat(), 56)
   assert.equal(follower.closedAt(500, 20), wall - 200_000)
   // Entry 25 is not applied here: what was closed before holds on, the others go on.
-  assert.equal(beat([[1, 25], ...many.slice(1)]), 68)
+  assert.equal(beat([[1, 25]]), 68)
   assert.equal(follower.closedAt(1, 20), wall - 300_000)
   assert.equal(follower.closedAt(1, 25), wall - 200_000)
   assert.equal(follower.closedAt(2, 20), wall - 200_000)
-  assert.equal(beat([]), 56 + 4 * 1_000)
+  assert.equal(beat(many.map(([partition]) => [partition, undefined])), 56 + 4 * 1_000)
   assert.equal(follower.closedAt(2, 20), wall - 300_000)
 })

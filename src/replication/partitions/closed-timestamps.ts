@@ -31,25 +31,23 @@ export const closingLagMicros = 200_000
 /** How far back it is known what clocks stood at. */
 const keptSamplesMicros = 60_000_000
 
-interface Led {
-  index: number
-  /** The closing in which the index was new. */
-  changed: number
-}
+/** A partition and its last log index, or undefined if no lease here covers the timestamp. */
+export type Closable = readonly [partition: number, index: number | undefined]
 
 /** What this node closes in the partitions that it leads. */
 export class Closings {
   readonly #incarnation: number
   readonly #clock: HybridClock
   readonly #wallMicros: () => number
-  readonly #led = new Map<number, Led>()
-  /** Partitions that are led no longer, and since which closing. */
-  readonly #ended = new Map<number, number>()
+  /** The last index, by partition. */
+  readonly #led = new Map<number, number>()
+  /** By partition, the closing that changed its index or ended it, until all nodes have that closing. */
+  readonly #changed = new Map<number, number>()
   /** The last closing that other nodes have. */
   readonly #acknowledged = new Map<number, number>()
   #number = 0
   #at: Timestamp = 0
-  /** Who has less than this closing gets everything: what ended up to it is forgotten. */
+  /** Who has less than this closing gets everything: what changed up to it is forgotten. */
   #forgotten = 0
 
   constructor(incarnation: number, clock: HybridClock, wallMicros: () => number) {
@@ -58,39 +56,34 @@ export class Closings {
     this.#wallMicros = wallMicros
   }
 
-  /**
-   * Closes anew. `lastIndex` answers, for a timestamp, the last log index of each partition whose lease covers it now;
-   * called once, in this step.
-   */
-  close(lastIndex: (at: Timestamp) => Iterable<readonly [partition: number, index: number]>): void {
+  /** @param changes called once, in this step. A partition that it leaves out keeps its index, so its lease must cover the timestamp. */
+  close(changes: (at: Timestamp) => Iterable<Closable>): void {
     const at = Math.max(this.#at, this.#wallMicros() - closingLagMicros)
     // The wall clock may step back: commits must not follow it below what was closed.
     this.#clock.observe(at)
     this.#at = at
-    const number = ++this.#number
-    const gone = new Set(this.#led.keys())
-    for (const [partition, index] of lastIndex(at)) {
-      gone.delete(partition)
-      this.#ended.delete(partition)
-      const led = this.#led.get(partition)
-      if (led === undefined) this.#led.set(partition, { index, changed: number })
-      else if (led.index !== index) {
-        led.index = index
-        led.changed = number
-      }
+    for (const [partition, index] of changes(at)) {
+      if (index === this.#led.get(partition)) continue
+      if (index === undefined) this.#led.delete(partition)
+      else this.#led.set(partition, index)
+      this.#changed.set(partition, this.#number + 1)
     }
-    for (const partition of gone) {
-      this.#led.delete(partition)
-      this.#ended.set(partition, number)
-    }
+    this.#number++
+  }
+
+  /** Call when the replica is removed. */
+  end(partition: number): void {
+    if (this.#led.delete(partition)) this.#changed.set(partition, this.#number + 1)
   }
 
   /** The newest closing for a node: what has changed since the one that it has. */
   messageTo(node: number): Uint8Array {
     const known = this.#acknowledged.get(node) ?? 0
     const base = known < this.#forgotten ? 0 : known
-    const changed = [...this.#led].filter(([, led]) => led.changed > base)
-    const ended = base === 0 ? [] : [...this.#ended].filter(([, since]) => since > base)
+    const changed = base === 0 ? [...this.#led.keys()] : []
+    const ended: number[] = []
+    for (const [partition, since] of base === 0 ? [] : this.#changed)
+      if (since > base) (this.#led.has(partition) ? changed : ended).push(partition)
     const out = new ByteWriter(56 + changed.length * 12 + ended.length * 4)
     out.f64(this.#incarnation)
     out.f64(base)
@@ -99,12 +92,12 @@ export class Closings {
     out.f64(this.#wallMicros())
     out.f64(this.#clock.last)
     out.u32(changed.length)
-    for (const [partition, { index }] of changed) {
+    for (const partition of changed) {
       out.u32(partition)
-      out.f64(index)
+      out.f64(this.#led.get(partition)!)
     }
     out.u32(ended.length)
-    for (const [partition] of ended) out.u32(partition)
+    for (const partition of ended) out.u32(partition)
     return out.copy()
   }
 
@@ -115,9 +108,9 @@ export class Closings {
     const number = read.f64()
     this.#acknowledged.set(node, incarnation === this.#incarnation && number <= this.#number ? number : 0)
     const oldest = Math.min(...this.#acknowledged.values())
-    for (const [partition, since] of this.#ended) {
+    for (const [partition, since] of this.#changed) {
       if (since > oldest) continue
-      this.#ended.delete(partition)
+      this.#changed.delete(partition)
       this.#forgotten = Math.max(this.#forgotten, since)
     }
   }

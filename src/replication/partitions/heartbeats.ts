@@ -8,6 +8,7 @@
 import type { Timestamp } from '../../base/index.ts'
 import { channelLiveness } from '../../cluster/index.ts'
 import { PeriodicTask } from '../../io/index.ts'
+import type { Closable } from './closed-timestamps.ts'
 import type { Host } from './host.ts'
 import { clocksOf, heartbeatMs, isHeartbeat, leaseMicros, livenessBytes } from './liveness.ts'
 
@@ -27,7 +28,7 @@ const sampleRounds = 3
 const verdictRounds = 5
 
 type HeartbeatHost = Pick<Host, 'io' | 'nodeId' | 'now' | 'clock' | 'clockGuard' | 'transport' | 'peers'> &
-  Pick<Host, 'liveness' | 'closings' | 'closed' | 'replicas' | 'ticker' | 'restarted'>
+  Pick<Host, 'liveness' | 'closings' | 'closed' | 'idle' | 'ticker' | 'restarted'>
 
 export class Heartbeats {
   readonly task: PeriodicTask
@@ -77,14 +78,15 @@ export class Heartbeats {
 
   #beat(): void {
     const host = this.#host
-    const { clockGuard, liveness, replicas } = host
+    const { clockGuard, liveness, idle } = host
     clockGuard.evaluate()
     host.closings.close((at) => this.#closable(at))
     host.closed.note({ wall: clockGuard.wallMicros(), clock: host.clock.last })
     for (const peer of this.#targets()) this.#send(peer)
     this.#judge()
     const lapsed = liveness.lapsed()
-    for (const replica of replicas.values()) {
+    for (const node of lapsed) idle.wakePeersOf(node)
+    for (const replica of idle.awake) {
       const leaseless = replica.raft.role === 'leader' && !replica.raft.leaseHolds()
       if (leaseless || lapsed.includes(replica.leaderNode)) host.ticker.activate(replica)
     }
@@ -115,7 +117,8 @@ export class Heartbeats {
   }
 
   *#needed(): Iterable<number> {
-    for (const replica of this.#host.replicas.values()) {
+    yield* this.#host.idle.peers()
+    for (const replica of this.#host.idle.awake) {
       if (replica.raft.role === 'leader') yield* replica.nodes()
       else if (replica.leaderNode !== 0) yield replica.leaderNode
     }
@@ -132,9 +135,12 @@ export class Heartbeats {
         this.#options.observe(node, liveness.supportedBy(node))
   }
 
-  /** Yields the last index of each partition whose lease covers the timestamp, proposals of this turn included. */
-  *#closable(at: Timestamp): Iterable<readonly [number, number]> {
-    for (const [id, replica] of this.#host.replicas) if (replica.holdsLease(at)) yield [id, replica.raft.lastIndex]
+  /** A last index includes the proposals of this turn. */
+  *#closable(at: Timestamp): Iterable<Closable> {
+    const { idle } = this.#host
+    idle.advance(at)
+    for (const replica of idle.awake)
+      yield [replica.partition.id, replica.holdsLease(at) ? replica.raft.lastIndex : undefined]
   }
 
   #send(node: number): void {

@@ -21,6 +21,7 @@ import type { ClockGuard } from './clock-guard.ts'
 import { ClosedTimestamps, Closings } from './closed-timestamps.ts'
 import { nodeOfReplica } from './descriptor.ts'
 import { type HeartbeatOptions, Heartbeats } from './heartbeats.ts'
+import { IdleReplicas } from './idle-replicas.ts'
 import { NodeLiveness } from './liveness.ts'
 import type { PartitionMachine } from './machine.ts'
 import { PartitionEntries } from './partition-entries.ts'
@@ -85,6 +86,7 @@ export class Host {
   readonly lifecycle: ReplicaLifecycle
   readonly entries = new PartitionEntries(this)
   readonly ticker: RaftTicker
+  readonly idle: IdleReplicas = new IdleReplicas(this)
   readonly routes: RoutePublisher
   readonly directory: RouteDirectory
   readonly snapshots = new SnapshotReceiver(this)
@@ -243,9 +245,11 @@ export class Host {
     )
   }
 
-  /** Discards what was known of a node that has restarted. */
+  /** Discards what was known of a node that has restarted, or whose promise has begun again, as after each clock sample. */
   restarted(node: number): void {
-    for (const replica of this.replicas.values()) {
+    this.idle.wakePeersOf(node)
+    for (const replica of this.idle.awake) {
+      if (replica.raft.role === 'leader' ? !replica.nodes().includes(node) : replica.leaderNode !== node) continue
       replica.forgetLease()
       for (const r of replicasOf(replica.raft.configuration))
         if (nodeOfReplica(r) === node) replica.raft.peerRestarted(r)

@@ -10,7 +10,7 @@ const electionSpread = 8
 /** A replica that has no leader for this long may have been removed from its group. */
 const orphanMs = 1_500
 
-type TickerHost = Pick<Host, 'io' | 'now' | 'liveness'>
+type TickerHost = Pick<Host, 'io' | 'now' | 'liveness' | 'idle'>
 
 export class RaftTicker {
   /** The smoothed duration of a durable log write, and the number of such writes. */
@@ -49,6 +49,7 @@ export class RaftTicker {
   /** Ticks the replica until nothing is outstanding in it. */
   activate(replica: PartitionReplica): void {
     this.#active.add(replica)
+    this.#host.idle.wake(replica)
     if (this.#ticking) return
     this.#ticking = true
     this.task.start()

@@ -38,7 +38,7 @@ import { firstReplicaStream, NodeStream } from './node-stream.ts'
 import { fromLog, PartitionReplica, type ReplicaHost } from './partition-replica.ts'
 import { overlap, type Route } from './router.ts'
 
-type LifecycleHost = ReplicaHost & Pick<Host, 'router' | 'directory' | 'closed' | 'newId'>
+type LifecycleHost = ReplicaHost & Pick<Host, 'router' | 'directory' | 'closed' | 'closings' | 'idle' | 'newId'>
 
 export class ReplicaLifecycle {
   /** Set once all stored replicas are open. */
@@ -172,6 +172,7 @@ export class ReplicaLifecycle {
   #add(replica: PartitionReplica): void {
     assert(!this.#host.replicas.has(replica.partition.id), 'one replica of a partition on a node')
     this.#host.replicas.set(replica.partition.id, replica)
+    this.#host.idle.wake(replica)
     this.#host.routes.update(replica)
   }
 
@@ -243,7 +244,7 @@ export class ReplicaLifecycle {
   /** Removes the replicas that missed the merge of their partition. */
   collectMerged(): void {
     if (this.#making.size > 0) return
-    for (const replica of this.#host.replicas.values()) if (this.#isMergedAway(replica)) this.removeSoon(replica)
+    for (const replica of this.#host.idle.due('merged')) if (this.#isMergedAway(replica)) this.removeSoon(replica)
   }
 
   /**
@@ -311,6 +312,8 @@ export class ReplicaLifecycle {
     this.#host.replicas.delete(replica.partition.id)
     this.#host.ticker.forget(replica)
     replica.close()
+    this.#host.idle.forget(replica)
+    this.#host.closings.end(replica.partition.id)
     this.#host.machine.removed(replica)
     this.#host.closed.forget(replica.partition.id)
     this.#tombstones.set(replica.partition.id, replica.id)

@@ -18,7 +18,7 @@ import {
 import type { Host, LocalNode } from './host.ts'
 import type { PartitionReplica } from './partition-replica.ts'
 
-type RepairHost = LocalNode & Pick<Host, 'full' | 'liveness' | 'lifecycle' | 'snapshots'>
+type RepairHost = LocalNode & Pick<Host, 'full' | 'idle' | 'liveness' | 'lifecycle' | 'snapshots'>
 
 /** How many values the byte after each mode's prefix takes. */
 const subspaces = { events: 2, quorum: 4 }
@@ -31,10 +31,12 @@ export async function repairReplicas(host: RepairHost, changes: Changes): Promis
   const { integrity } = host.engine
   const damaged = integrity?.damaged() ?? []
   const work: Promise<unknown>[] = []
-  for (const replica of host.replicas.values()) {
+  for (const replica of damaged.length > 0 ? host.replicas.values() : host.idle.due('repair')) {
     const found = damaged.find((span) => spansOf(replica).some((own) => intersection(own, span)))
     if (found !== undefined && !replica.installing) replica.damage ??= `a block of ${found.path} fails its checksum`
-    if (replica.damage === undefined || replica.merging || host.full) continue
+    if (replica.damage === undefined) continue
+    host.idle.wake(replica)
+    if (replica.merging || host.full) continue
     const { leader, term } = replica.raft
     const heirs = replica.voterNodes().filter((node) => node !== host.nodeId && host.liveness.hears(node))
     if (replica.serving && heirs.length > 0) {

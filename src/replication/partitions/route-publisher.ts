@@ -7,7 +7,7 @@ import type { Route } from './router.ts'
 /** Minimum size change, in bytes, before a route is gossiped again. */
 const leastSizeChange = 64 * 1024
 
-type PublisherHost = Pick<Host, 'engine' | 'replicas' | 'router'>
+type PublisherHost = Pick<Host, 'engine' | 'idle' | 'replicas' | 'router'>
 
 export class RoutePublisher {
   readonly #host: PublisherHost
@@ -31,7 +31,7 @@ export class RoutePublisher {
 
   /** Republishes routes whose size has changed by over a tenth. The planner and placement use the sizes. */
   publishSizes(): void {
-    for (const replica of this.#host.replicas.values()) {
+    for (const replica of this.#host.idle.due('sizes')) {
       if (!replica.serving) continue
       const known = this.#host.router.find(replica.partition.start)
       const { bytes } = this.#host.engine.estimate(spanOf(replica.partition))

@@ -369,9 +369,10 @@ export class ClusterStore extends StoreState implements TransactionStore {
     this.leaseholder.handover.expire()
     this.#once('ended', () => this.#releaseEnded())
     const now = this.host.now()
-    for (const replica of this.host.replicas.values()) {
+    for (const replica of this.host.idle.awake) {
       if (!replica.serving) continue
       const state = this.machine.state(replica)
+      if (state.prepared.size + state.chunks.size + state.records.size > 0) this.host.idle.wake(replica)
       const { id } = replica.partition
       for (const prepared of state.prepared.values()) {
         const age = now - prepared.sinceMicros

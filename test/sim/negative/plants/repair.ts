@@ -156,7 +156,11 @@ export const repairPlants: readonly Plant[] = [
     breaks: 'no replica is rebuilt after the scrub finds a damaged block',
     guards: /^not-repaired/,
     edits: [
-      { file: 'replication/partitions/replica-repair.ts', find: 'replica.damage === undefined ||', replace: 'true ||' },
+      {
+        file: 'replication/partitions/replica-repair.ts',
+        find: 'if (replica.damage === undefined) continue',
+        replace: 'continue',
+      },
     ],
     wishes: {},
     simulation: 'everything',

@@ -1,0 +1,73 @@
+/** Idle partitions on a simulated cluster. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { PartitionReplica } from '../../src/replication/partitions/partition-replica.ts'
+import { simCluster } from '../../src/testing/index.ts'
+
+async function idleCluster(partitions: number) {
+  const cluster = await simCluster({ nodes: 3, seed: 1 })
+  const db = cluster.connect(1)
+  for (const name of ['auto_merge', 'auto_rebalance']) await db.query(`alter system set lattice.${name} = off`)
+  await db.query('create table t (id int primary key, v int)')
+  await db.query(`insert into t select generate_series(1, ${partitions}), 0`)
+  for (let id = 1; id <= partitions; id++) await cluster.splitAt('t', id)
+  await cluster.advance('10s')
+  const leader = (await cluster.partitionsOf('t')).at(-1)!.leader
+  const hostOf = (node: number) => cluster.opened(node).opened.host
+  const { id } = hostOf(leader).router.routes.findLast(({ partition }) => partition.end === undefined)!.partition
+  assert.ok(![...hostOf(leader).idle.awake].some(({ partition }) => partition.id === id))
+  return { cluster, leader, follower: (leader % 3) + 1, hostOf, id }
+}
+
+test('heartbeats do not visit idle partitions, whose closed timestamps still advance', async (t) => {
+  const { cluster, follower, hostOf, id } = await idleCluster(50)
+  await using _ = cluster
+  const host = hostOf(follower)
+  const closedAt = () => host.closed.closedAt(id, host.replicas.get(id)!.applied)
+  const before = closedAt()
+  const { mock } = t.mock.method(PartitionReplica.prototype, 'holdsLease')
+  await cluster.advance('2s')
+  const visited = new Set(mock.calls.map((call) => (call.this as PartitionReplica).partition.id))
+  assert.ok(visited.size < 5, `${visited.size} partitions were visited`)
+  assert.ok(closedAt() - before > 1_500_000)
+  const { idle, replicas } = host
+  assert.ok(idle.due('test').length < 40)
+  assert.equal(new Set([1, 2, 3].flatMap(() => idle.due('test'))).size, replicas.size)
+})
+
+test('the clock samples of a large cluster wake no replica', async () => {
+  await using cluster = await simCluster({ nodes: 12, seed: 1 })
+  await cluster.connect(1).query('create table t (id int primary key)')
+  for (let id = 1; id < 12; id++) await cluster.splitAt('t', id)
+  const hosts = cluster.nodes.map((node) => cluster.opened(node).opened.host)
+  const awake = () =>
+    hosts.flatMap(({ idle }) => [...idle.awake]).filter(({ partition }) => partition.end === undefined)
+  await cluster.advance('60s')
+  assert.ok(!hosts[0].heartbeats.isMesh)
+  for (let second = 0; second < 10; second++) {
+    await cluster.advance('1s')
+    assert.equal(awake().length, 0)
+  }
+})
+
+test('a write to an idle partition ends the closings of its old index', async () => {
+  const { cluster, follower, hostOf, id } = await idleCluster(2)
+  await using _ = cluster
+  const host = hostOf(follower)
+  const { applied } = host.replicas.get(id)!
+  await cluster.connect(follower).query('update t set v = 1 where id = 2')
+  const written = host.clock.last
+  await cluster.advance('1s')
+  assert.ok(host.replicas.get(id)!.applied > applied)
+  assert.ok(host.closed.closedAt(id, applied) < written)
+})
+
+test('the idle leader of a partition steps down when it is cut off, and its followers elect another', async () => {
+  const { cluster, leader, follower, hostOf, id } = await idleCluster(2)
+  await using _ = cluster
+  cluster.partition([leader], [follower, (follower % 3) + 1])
+  await cluster.advance('5s')
+  const serving = [1, 2, 3].filter((node) => hostOf(node).replicas.get(id)!.serving)
+  assert.equal(serving.length, 1)
+  assert.notEqual(serving[0], leader)
+})

@@ -20,8 +20,9 @@ const cluster = await splitCluster(joinSetup, [
 await cluster.advance('60s')
 after(() => Promise.all([standalone.close(), cluster[Symbol.asyncDispose]()]))
 
-const colocated = ['line join head using (k)', 'line join pair using (k)', 'ha join hb using (k)'].map(
-  (join) => `select k, count(*) from ${join} group by k`,
+// Only shares that are grouped by k are cut at whole values of it.
+const colocated = ['line join head using (k)', 'line join pair using (k)', 'ha join hb using (k)'].flatMap((join) =>
+  ['k', 'k + 1'].map((key) => `select ${key}, count(*) from ${join} group by 1`),
 )
 
 test('tables that are joined on their keys are cut at the same keys', async () => {

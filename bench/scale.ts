@@ -1,7 +1,7 @@
 /**
  * `npm run bench:scale`: threads on one node, and the pool from 3 to 100 nodes. It exits with 1 if a correctness check fails.
  *
- *   node bench/run.ts scale [--only tpch,sysbench,goals,joins,growth,overhead,directory,churn,hot,disks,regions,failover,connections] [--seed 1]
+ *   node bench/run.ts scale [--only tpch,sysbench,gateway,goals,joins,growth,overhead,directory,churn,hot,disks,regions,failover,connections] [--seed 1]
  *
  * `--nodes 3,10` limits the cluster sizes of the growth row.
  * `--costs statement,request,write,entry,sync` repeats a run with the microseconds of an earlier calibration.
@@ -31,7 +31,8 @@ const rows: Record<string, () => unknown> = {
   async tpch(): Promise<void> {
     for (const scale of (options.text('scale') ?? '0.1,1').split(',')) await tpchOnThreads(Number(scale), rounds)
   },
-  sysbench: () => sysbenchOnThreads(options.number('seconds', 5), rounds),
+  sysbench: () => sysbenchOnThreads('standalone', options.number('seconds', 5), rounds),
+  gateway: () => sysbenchOnThreads('three-nodes', options.number('seconds', 5), rounds),
   goals: () => realNodes('goals.ts', '--only', 'threads'),
   joins: () => joins(seed),
   growth: () => growth(seed, (options.text('nodes') ?? '3,10,30,100').split(',').map(Number)),

@@ -1,16 +1,19 @@
-/** A standalone node with two worker threads beside one without. Each figure is the median of alternating rounds. */
+/** Nodes with two worker threads beside nodes without. Each figure is the median of alternating rounds. */
 import assert from 'node:assert/strict'
 import pg from 'pg'
 import { sysbench } from '../oltp-tools.ts'
 import { figure } from '../outside-tool.ts'
-import { geometricMean, percentile, psql, type System, startSystem } from '../systems.ts'
+import { geometricMean, percentile, psql, type System, type SystemName, startSystem } from '../systems.ts'
 import { generateTpch } from '../tpch-data.ts'
 
 const median = (values: readonly number[]): number => percentile(values, 0.5)
 
-async function withBoth(run: (systems: readonly [one: System, two: System]) => Promise<void>): Promise<void> {
-  await using one = await startSystem('standalone', ['--threads', '1'])
-  await using two = await startSystem('standalone', ['--threads', '2'])
+async function withBoth(
+  run: (systems: readonly [one: System, two: System]) => Promise<void>,
+  name: SystemName = 'standalone',
+): Promise<void> {
+  await using one = await startSystem(name, ['--threads', '1'])
+  await using two = await startSystem(name, ['--threads', '2'])
   await run([one, two])
 }
 
@@ -100,7 +103,8 @@ async function runSysbench(system: System, workload: string, seconds: number): P
   return [count / seconds, (1e6 * cpu) / count, serial / cpu]
 }
 
-export function sysbenchOnThreads(seconds: number, rounds: number): Promise<void> {
+/** In a cluster, the clients are at a follower, and CPU is that of all nodes. */
+export function sysbenchOnThreads(name: SystemName, seconds: number, rounds: number): Promise<void> {
   return withBoth(async (systems) => {
     await Promise.all(
       systems.map(({ url }) => sysbench(url, 'oltp_read_write', 'prepare').then(() => psql(url, ['analyze']))),
@@ -116,5 +120,5 @@ export function sysbenchOnThreads(seconds: number, rounds: number): Promise<void
           `serial share ${(100 * two[2]).toFixed(0)} %${floor === undefined ? '' : ` (floor ${floor} %)`}`,
       )
     }
-  })
+  }, name)
 }

@@ -252,10 +252,7 @@ class StartingNode {
         port: pg.port,
         socket,
         sharedPort: this.#options.supervision,
-        workers:
-          this.#config.threads === 1
-            ? undefined
-            : () => (this.#member === undefined ? this.#opened?.workers : undefined),
+        workers: this.#config.threads === 1 ? undefined : () => this.#opened?.workers,
         maxConnections: limits.connections,
         messageBytes: limits.messageBytes,
         authenticationTimeoutMs: limits.authenticationSeconds * 1000,

@@ -41,6 +41,8 @@ export interface PendingUpdate extends RowUpdate {
 export interface BatchedAccess {
   /** Whether reads may need requests: other nodes lead partitions, and no barrier or read lease has made the statement's reads local. */
   readonly remote: boolean
+  /** Whether a row lock may take a round trip, which an optimistic run saves. */
+  readonly locksRemotely: boolean
   readonly traffic: Readonly<Traffic>
   /** Counts the transaction's reads, locks and writes, local ones included. */
   readonly accesses: number

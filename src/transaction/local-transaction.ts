@@ -4,20 +4,7 @@ import type { Engine, EngineCursor, Found, Span } from '../storage/index.ts'
 import { withOwnWrites } from './cursor.ts'
 import { ReadSet } from './read-set.ts'
 import type { StoreState } from './store-state.ts'
-import type { Isolation } from './transaction.ts'
 import { type LatestScan, TransactionState } from './transaction-state.ts'
-
-/** A transaction between two statements, without its locks, as one thread hands it to another. */
-export interface TransactionImage {
-  readonly isolation: Isolation
-  readonly readOnly: boolean
-  readonly startMicros: number
-  readonly statements: number
-  readonly snapshot: Timestamp
-  /** A write set. */
-  readonly writes: Uint8Array | undefined
-  readonly reads: readonly Span[]
-}
 
 /** Public members are documented in transaction.ts. */
 export abstract class LocalTransaction<

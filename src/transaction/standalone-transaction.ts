@@ -1,12 +1,12 @@
 /** A transaction on a standalone node: it takes its locks in the process, and its commit is one log entry. */
 import { assert, END, ROW, type Step, WAIT } from '../base/index.ts'
-import { WriteSetReader } from '../encoding/index.ts'
 import { addToWriteSet } from './buffer/overlay.ts'
-import { LocalTransaction, type TransactionImage } from './local-transaction.ts'
+import { LocalTransaction } from './local-transaction.ts'
 import { addParts, type LoggedParts } from './parts.ts'
 import { ReadSet } from './read-set.ts'
 import type { StandaloneStore } from './standalone-store.ts'
 import { type LockPolicy, rowLockNotAvailable, type Transaction } from './transaction.ts'
+import type { TransactionImage } from './transaction-image.ts'
 import type { TransactionState } from './transaction-state.ts'
 import { checkAppends, checkLocks, checkReads, checkTails, interleave } from './validation.ts'
 
@@ -29,21 +29,10 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
     return true
   }
 
-  /** Continues a transaction that began on a worker thread. It has taken its row locks through this one. */
-  adopt(image: TransactionImage): void {
-    this.isolation = image.isolation
-    this.readOnly = image.readOnly
-    this.startMicros = image.startMicros
-    this.statement = this.statements = image.statements
+  override adopt(image: TransactionImage): void {
+    super.adopt(image)
     this.snapshot = image.snapshot
     for (const { start, end } of image.reads) (this.reads ??= new ReadSet()).add(start, end)
-    if (image.writes === undefined) return
-    for (const writes = new WriteSetReader(image.writes); writes.left > 0; ) {
-      writes.next()
-      const key = image.writes.subarray(writes.keyStart, writes.keyEnd)
-      if (writes.valueStart < 0) this.delete(key)
-      else this.put(key, image.writes, writes.valueStart, writes.valueEnd)
-    }
   }
 
   lockRow(key: Uint8Array, mode: number, policy: LockPolicy = 'wait'): Step {

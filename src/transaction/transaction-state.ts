@@ -10,23 +10,27 @@ import {
   type Timestamp,
   WAIT,
 } from '../base/index.ts'
-import type { EngineCursor, Found, Span } from '../storage/index.ts'
+import { WriteSetBuilder, WriteSetReader } from '../encoding/index.ts'
+import { type EngineCursor, type Found, type Span, slabOf } from '../storage/index.ts'
 import { growInts, noInts } from './buffer/columns.ts'
 import { compareRanges } from './buffer/key-table.ts'
 import { keyText } from './buffer/key-text.ts'
 import { LockSet } from './buffer/lock-set.ts'
-import { Overlay, type OverlayEntry } from './buffer/overlay.ts'
+import { addToWriteSet, Overlay, type OverlayEntry } from './buffer/overlay.ts'
 import { withOwnWrites } from './cursor.ts'
 import { forKeyShare, type LockOwner } from './lock-table.ts'
 import type { ReadSpan } from './read-set.ts'
 import type { StoreState } from './store-state.ts'
 import { type Isolation, rowsEnd, type Savepoint, storageEnd } from './transaction.ts'
+import type { TransactionImage } from './transaction-image.ts'
 
 /** A cursor over the newest committed versions, and a timestamp up to which it has seen every commit. */
 export interface LatestScan {
   readonly cursor: EngineCursor
   readonly read: { readonly at: Timestamp }
 }
+
+const imageWrites = new WriteSetBuilder()
 
 /** Public members are documented in transaction.ts. */
 export abstract class TransactionState<Store extends StoreState = StoreState> {
@@ -185,6 +189,41 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     found.valueEnd = entry.valueEnd
     found.timestamp = maxTimestamp
     return ROW
+  }
+
+  /** Puts a version into `found`. Undefined means WAIT. */
+  give(version: { readonly timestamp: Timestamp; readonly value: Uint8Array | undefined } | undefined): Step {
+    if (version === undefined) return WAIT
+    const { found } = this
+    found.timestamp = version.timestamp
+    if (version.value === undefined) return END
+    found.slab = slabOf(version.value)
+    found.valueStart = 0
+    found.valueEnd = version.value.length
+    return ROW
+  }
+
+  protected image(snapshot: Timestamp, reads: readonly Span[]): TransactionImage {
+    const { isolation, readOnly, startMicros, statements, overlay } = this
+    imageWrites.reset()
+    overlay.forEach(addToWriteSet, imageWrites)
+    const writes = overlay.empty ? undefined : new Uint8Array(imageWrites.finish(0))
+    return { isolation, readOnly, startMicros, statements, snapshot, writes, reads }
+  }
+
+  /** Continues a transaction that began on a worker thread. It has taken its row locks through this one. */
+  adopt(image: TransactionImage): void {
+    this.isolation = image.isolation
+    this.readOnly = image.readOnly
+    this.startMicros = image.startMicros
+    this.statement = this.statements = image.statements
+    if (image.writes === undefined) return
+    for (const writes = new WriteSetReader(image.writes); writes.left > 0; ) {
+      writes.next()
+      const key = image.writes.subarray(writes.keyStart, writes.keyEnd)
+      if (writes.valueStart < 0) this.delete(key)
+      else this.put(key, image.writes, writes.valueStart, writes.valueEnd)
+    }
   }
 
   makeStorage(storage: number): void {

@@ -6,7 +6,8 @@
  *   SERIALIZABLE      the same, and all reads must be unchanged up to the commit timestamp (40001)
  *
  * After a method returns WAIT, await `blocker.ready()` and call it again with the same arguments.
- * Implementations: standalone-transaction.ts, threads/worker-transaction.ts and partitions/cluster-transaction.ts.
+ * Implementations: standalone-transaction.ts and partitions/cluster-transaction.ts, and for their worker threads
+ * threads/worker-transaction.ts and threads/relayed-transaction.ts.
  */
 import { DbError, largeValueMark, type Step, type Timestamp } from '../base/index.ts'
 import type { EngineCursor, Found, Span } from '../storage/index.ts'

@@ -1,7 +1,7 @@
 /**
  * A server for one suite of client tests: LatticeDB in this process on a free port, or, when PGURL names a PostgreSQL
  * server, a database of its own there, which proves that the tests ask for nothing but PostgreSQL. THREADS gives
- * LatticeDB worker threads.
+ * LatticeDB worker threads, and GATEWAY makes it a node of a cluster (cluster-server.ts).
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,6 +10,7 @@ import pg from 'pg'
 import { nodeIo } from '../../src/io/node/index.ts'
 import { checkConfig, type OpenedDatabase, openDatabase, startNode } from '../../src/node/index.ts'
 import { PgServer } from '../../src/wire/index.ts'
+import { type GatewayRole, startGateway } from './cluster-server.ts'
 
 export interface TestServer {
   readonly url: string
@@ -22,7 +23,9 @@ export interface TestServer {
 
 /** @param directory for the LSM engine; without one the data is in memory */
 export async function startTestServer(suite: string, directory?: string): Promise<TestServer> {
-  return process.env.PGURL === undefined ? startOurs(directory) : useDatabase(process.env.PGURL, `clients_${suite}`)
+  const { PGURL, GATEWAY, THREADS = 1 } = process.env
+  if (PGURL !== undefined) return useDatabase(PGURL, `clients_${suite}`)
+  return GATEWAY === undefined ? startOurs(directory) : startGateway(GATEWAY as GatewayRole, Number(THREADS))
 }
 
 /** The only node of a cluster, where sequences, advisory locks and row ids are asked for and waited for. */

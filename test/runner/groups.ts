@@ -15,6 +15,7 @@ const extended = [
   'test/sql/gateway/round-trips.test.ts',
   'test/sql/distributed/differential.test.ts',
   'test/sql/threads/cluster-threads.test.ts',
+  'test/sql/threads/cluster-sessions.test.ts',
   'src/testing/staleness.test.ts',
   'src/storage/lsm/lsm-engine.test.ts',
   'test/sql/gateway/bulk.test.ts',
@@ -71,7 +72,7 @@ const slow = [
   'src/cluster/members.test.ts',
 ]
 
-/** The SQL, isolation and privilege suites that run again with THREADS=2. */
+/** The SQL, isolation and privilege suites that run again with THREADS=2, on a standalone node and at a follower. */
 export const onThreads = [
   'test/sql/scripts/scripts.test.ts',
   'test/sql/interleaved/interleaved.test.ts',

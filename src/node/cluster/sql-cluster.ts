@@ -123,12 +123,13 @@ export class NodeSqlCluster implements SqlCluster {
     return id
   }
 
-  newRowId(): number {
-    if (this.#rows === rowsPerIdentifier) {
+  newRowId(count = 1): number {
+    if (this.#rows + count > rowsPerIdentifier) {
       this.#rowBlock = this.newObjectId()
       this.#rows = 0
     }
-    return this.#rowBlock * rowsPerIdentifier + this.#rows++
+    this.#rows += count
+    return this.#rowBlock * rowsPerIdentifier + this.#rows - count
   }
 
   broadcast(topic: string, message: unknown): Promise<Map<number, unknown>> {

@@ -7,10 +7,16 @@ import type { Io, ThreadCalls } from '../../io/index.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { Savepoint } from '../../transaction/index.ts'
-import type { TransactionImage } from '../../transaction/local-transaction.ts'
+import type {
+  OptimisticCommit,
+  OptimisticOutcome,
+  RelayRequest,
+  RelayResponse,
+} from '../../transaction/threads/relay-protocol.ts'
+import type { Assumption, BorrowedTransaction, SessionLink } from '../../transaction/threads/session-link.ts'
 import { SessionSlot } from '../../transaction/threads/session-slot.ts'
 import type { WorkerStore } from '../../transaction/threads/worker-store.ts'
-import type { Assumption, SessionLink, WorkerTransaction } from '../../transaction/threads/worker-transaction.ts'
+import type { TransactionImage } from '../../transaction/transaction-image.ts'
 import { Conversation, FrameReader, frontend, Outbox, type Rounds } from '../../wire/index.ts'
 import type { OrderingCalls, ReturnedSession, SessionOffer, StatementDefinition } from './protocol.ts'
 import type { RequestOutput } from './request-output.ts'
@@ -91,17 +97,20 @@ export class BorrowedSession implements SessionLink {
     }
   }
 
-  get #tx(): WorkerTransaction | undefined {
-    return this.#session.tx as unknown as WorkerTransaction | undefined
+  get #tx(): BorrowedTransaction | undefined {
+    return this.#session.tx as unknown as BorrowedTransaction | undefined
   }
 
-  /** A statement that locks rows may leave at any row. */
   get mayStream(): boolean {
-    return this.#tx?.locksRows !== true
+    return this.#tx?.mayLeave !== true
   }
 
   get mayAssumeLocks(): boolean {
     return this.#session.block === 'none' && !this.#output.isStreaming
+  }
+
+  get isStreaming(): boolean {
+    return this.#output.isStreaming
   }
 
   get isTerminated(): boolean {
@@ -184,7 +193,7 @@ export class BorrowedSession implements SessionLink {
   #divert(error: unknown): unknown {
     const tx = this.#tx
     // With its locks, the statement might have waited and then succeeded.
-    const hasAssumed = tx !== undefined && !tx.ended && tx.assumptions.length > 0
+    const hasAssumed = tx !== undefined && !tx.ended && tx.hasAssumedLocks
     const isCertain =
       error instanceof DbError && (error.code === 'query_canceled' || !(hasAssumed || isDoubtful(error)))
     if (isCertain || (this.#conversation.isCommitting && error !== leaveWorkerNow) || tx?.committing) return error
@@ -199,8 +208,9 @@ export class BorrowedSession implements SessionLink {
   }
 
   /** Queues the response of the request that has ended. */
-  finish(): void {
+  finishRequest(): void {
     const { status } = this.#session
+    this.#tx?.endRequest()
     this.#worker.requests++
     this.slot.state = status === 'I' ? 0 : status === 'T' ? 2 : 3
     this.#outbox.release()
@@ -283,5 +293,25 @@ export class BorrowedSession implements SessionLink {
 
   rollback(): void {
     this.#output.after(this.#worker.calls.call('rollback', this.#id))
+  }
+
+  relay(request: RelayRequest): Promise<RelayResponse> {
+    return this.#worker.calls.call('relay', this.#id, request)
+  }
+
+  post(request: RelayRequest): void {
+    this.#worker.calls.tell('post', this.#id, request)
+  }
+
+  interrupt(): void {
+    this.#worker.calls.tell('interrupt', this.#id)
+  }
+
+  finish(): void {
+    this.#worker.calls.tell('finish', this.#id)
+  }
+
+  commitOptimistic(image: TransactionImage, commit: OptimisticCommit): Promise<OptimisticOutcome | undefined> {
+    return this.#worker.calls.call('commitOptimistic', this.#id, image, commit)
   }
 }

@@ -1,20 +1,18 @@
 /**
  * The ordering thread's side of a session that a worker thread may run. The session's lasting state stays here. While it is
- * lent, its transaction is the mirror of the worker's, which holds the row locks and commits.
+ * lent, its transaction is the mirror of the worker's (mirror.ts).
  */
-import { DbError, ROW, type Timestamp, WAIT } from '../../base/index.ts'
+import { DbError } from '../../base/index.ts'
 import type { ThreadCalls } from '../../io/index.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
 import type { PreparedStatement } from '../../sql/session/statements/statements.ts'
 import { asOfSetting } from '../../sql/session/transaction/as-of.ts'
 import type { Prepared } from '../../sql/session-api.ts'
-import { textKey } from '../../transaction/index.ts'
-import type { TransactionImage } from '../../transaction/local-transaction.ts'
-import type { StandaloneTransaction } from '../../transaction/standalone-transaction.ts'
 import { SessionSlot } from '../../transaction/threads/session-slot.ts'
 import type { WorkerSessions } from '../../transaction/threads/worker-sessions.ts'
-import type { Assumption } from '../../transaction/threads/worker-transaction.ts'
+import type { TransactionImage } from '../../transaction/transaction-image.ts'
+import { Mirror } from './mirror.ts'
 import type { ReturnedSession, SessionOffer, StatementDefinition, WorkerCalls } from './protocol.ts'
 import { definitionOf } from './statement-definition.ts'
 
@@ -23,9 +21,12 @@ export interface Lender {
   readonly sessions: WorkerSessions
   /** Returns a recent catalog of a database. */
   catalogAt(serial: number, database: number): Catalog | undefined
+  /** Returns the number of the engine's views that the worker has been sent. */
+  postedViews(): number
 }
 
 export class LentSession {
+  readonly mirror: Mirror
   readonly #id: number
   readonly #session: ClientSession
   readonly #lender: Lender
@@ -40,6 +41,7 @@ export class LentSession {
     this.#id = id
     this.#session = session
     this.#lender = lender
+    this.mirror = new Mirror(session, lender)
     const slot = this.#slot
     this.#onWorker = { slot, cancel: () => lender.calls.tell('cancel', id, slot.request) }
     lender.sessions.add(session.owner, slot)
@@ -56,6 +58,7 @@ export class LentSession {
       options.replication ||
       session.database.inRecovery ||
       !session.reading.conforming ||
+      (session.maxStaleness > 0 && session.database.cluster !== undefined) ||
       settings.explicit(asOfSetting)
     if (isTied || session.tx !== undefined || session.onWorker !== undefined || session.closed) return
     const slot = this.#slot.buffer
@@ -105,7 +108,8 @@ export class LentSession {
       session.sequenceRecord = session.sequences.written
     }
     if (unnamed !== undefined) this.#replaceUnnamed(unnamed)
-    if (block !== undefined) {
+    if (block === undefined) this.mirror.discard()
+    else {
       session.transaction()
       session.block = 'explicit'
       if (block === 'failed') session.fail()
@@ -135,9 +139,9 @@ export class LentSession {
 
   #continue(image: TransactionImage, catalogSerial: number): void {
     const session = this.#session
-    this.#adopt(image)
+    this.mirror.handOver(image)
     session.types.transactionMicros = image.startMicros - 946_684_800_000_000
-    if (image.isolation === 'read committed' || image.snapshot === 0) return
+    if (image.isolation === 'read committed' || image.statements === 0) return
     const catalog = this.#lender.catalogAt(catalogSerial, session.databaseOid)
     if (catalog !== undefined) return session.noteSnapshotCatalog(catalog)
     session.events.terminate(
@@ -147,63 +151,11 @@ export class LentSession {
     )
   }
 
-  #adopt(image: TransactionImage): StandaloneTransaction {
-    const tx = this.#mirror()
-    tx.adopt(image)
-    this.#lender.sessions.handOver(tx)
-    return tx
-  }
-
-  #mirror(): StandaloneTransaction {
-    return this.#session.transaction() as StandaloneTransaction
-  }
-
   cancel(): void {
     if (this.#session.onWorker === undefined) this.#session.cancel()
   }
 
-  lockRow(text: string, mode: number): boolean {
-    return !this.#session.closed && this.#mirror().lockRow(textKey(text), mode, 'skip') === ROW
-  }
-
-  unlockRow(text: string): void {
-    if (!this.#session.closed) this.#mirror().unlockRow(text)
-  }
-
   unlockTable(key: string, mode: number): void {
     this.#lender.sessions.release(this.#session.owner, key, mode)
-  }
-
-  /** Takes the locks, without waiting, and checks that no key has changed. */
-  #confirm(assumptions: readonly Assumption[]): boolean {
-    const tx = this.#mirror()
-    return assumptions.every(([text, mode, at]) => {
-      const key = textKey(text)
-      if (mode >= 0 && tx.lockRow(key, mode, 'skip') !== ROW) return false
-      const newest = at === tx.store.visible && mode >= 0 ? 0 : tx.newest(key)
-      return newest >= 0 && newest <= at
-    })
-  }
-
-  async commit(image: TransactionImage, assumptions: readonly Assumption[]): Promise<Timestamp> {
-    const session = this.#session
-    const requireOpen = (): void => {
-      if (session.closed) throw new DbError('admin_shutdown', 'terminating connection due to administrator command')
-    }
-    requireOpen()
-    try {
-      if (!this.#confirm(assumptions)) return -1
-      const tx = this.#adopt(image)
-      if (image.writes === undefined) session.sequenceRecord = session.sequences.written
-      for (; session.commit() === WAIT; requireOpen()) await session.ready()
-      return tx.commitTimestamp
-    } catch (error) {
-      if (!session.closed) session.abort()
-      throw error
-    }
-  }
-
-  rollback(): void {
-    if (!this.#session.closed) this.#session.abort()
   }
 }

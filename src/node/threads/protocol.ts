@@ -6,28 +6,36 @@ import type { Change } from '../../sql/catalog/catalog.ts'
 import type { SequenceName } from '../../sql/execute/borrowed-counters.ts'
 import type { SavedSettings } from '../../sql/session/settings/settings.ts'
 import type { EngineView, SharedCache, Span } from '../../storage/index.ts'
-import type { TransactionImage } from '../../transaction/local-transaction.ts'
-import type { Assumption } from '../../transaction/threads/worker-transaction.ts'
+import type {
+  OptimisticCommit,
+  OptimisticOutcome,
+  RelayRequest,
+  RelayResponse,
+} from '../../transaction/threads/relay-protocol.ts'
+import type { Assumption } from '../../transaction/threads/session-link.ts'
+import type { TransactionImage } from '../../transaction/transaction-image.ts'
 import type { WorkerStatistics } from './statistics.ts'
 
 export interface WorkerInput {
   /** From 1. */
   readonly number: number
   readonly count: number
-  /** The thread only runs the fragments of a cluster node. */
-  readonly isInCluster: boolean
   readonly signals: SharedArrayBuffer
   readonly cache: SharedCache
   readonly budget: MemoryBudget | undefined
   readonly temporaryDirectory: string | undefined
   readonly catalogs: ReadonlyMap<number, readonly Change[]>
   readonly catalogSerial: number
+  readonly fences: Fences
 }
+
+/** In a cluster: the commit as of which each table's definition is known. */
+type Fences = readonly (readonly [table: number, at: Timestamp])[]
 
 /** Posted on the port that a worker reads before each snapshot. */
 export type Update =
   | { readonly view: EngineView }
-  | { readonly database: number; readonly changes: readonly Change[] }
+  | { readonly database: number; readonly changes: readonly Change[]; readonly fences: Fences }
   /** Pins the current view for a fragment, or without spans releases a view that no fragment has taken. */
   | { readonly fragment: string; readonly spans?: readonly Span[] }
 
@@ -93,6 +101,17 @@ export interface OrderingCalls {
   unlockTable(connection: number, key: string, mode: number): void
   commit(connection: number, image: TransactionImage, assumptions: readonly Assumption[]): Promise<Timestamp>
   rollback(connection: number): void
+  /** In a cluster. See `SessionLink`. */
+  relay(connection: number, request: RelayRequest): RelayResponse | Promise<RelayResponse>
+  post(connection: number, request: RelayRequest): void
+  interrupt(connection: number): void
+  finish(connection: number): void
+  commitOptimistic(
+    connection: number,
+    image: TransactionImage,
+    commit: OptimisticCommit,
+  ): Promise<OptimisticOutcome | undefined>
+
   lendCounter(storage: number, sequence?: SequenceName): SharedArrayBuffer | undefined
 }
 

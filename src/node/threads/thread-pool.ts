@@ -1,6 +1,6 @@
 /**
- * The worker threads of a node (docs/decisions/threads.md). They run the fragments of heavy queries, and a standalone node's
- * sessions. The thread that opened the store orders the commits, and runs whatever a worker cannot.
+ * The worker threads of a node (docs/decisions/threads.md). They run sessions and the fragments of heavy queries.
+ * The thread that opened the store orders the commits, and runs whatever a worker cannot.
  */
 import { DbError } from '../../base/index.ts'
 import { Backoff, type Socket, sleep } from '../../io/index.ts'
@@ -59,7 +59,16 @@ export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwn
     database.onInstall = (oid, changes) => {
       this.#catalogs.set(++this.#catalogSerial, database.catalogs())
       this.#catalogs.delete(this.#catalogSerial - keptCatalogs)
-      for (const worker of this.workers) worker.post({ database: oid, changes })
+      const fences = database.sync?.fencesOf(changes) ?? []
+      for (const worker of this.workers) worker.post({ database: oid, changes, fences })
+    }
+    const { sync, cluster } = database
+    if (sync !== undefined) {
+      sync.onLease = () => {
+        this.sessions.signals.showCatalogLease(sync.leasedUntil)
+        this.sessions.signals.showPlacement(cluster!.store)
+      }
+      sync.onLease()
     }
     for (let number = 1; number <= this.count; number++) this.#startWorker(number)
     await Promise.all(this.workers.map(({ started }) => started))
@@ -76,13 +85,13 @@ export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwn
     const worker = new WorkerThread(this, {
       number,
       count,
-      isInCluster: database.cluster !== undefined,
       signals: this.sessions.signals.buffer,
       cache: this.#cache,
       budget: budget && { ...budget, queries: budget.queries / count, transactions: budget.transactions / count },
       temporaryDirectory: database.encryption === undefined ? database.temporaryDirectory : undefined,
       catalogs: new Map(catalogs),
       catalogSerial: this.#catalogSerial,
+      fences: database.sync?.fencesOf() ?? [],
     })
     this.workers[number - 1] = worker
     const connect = (): void => {

@@ -185,7 +185,7 @@ export class WorkerConnection {
     this.#isRunning = false
     if (this.#isOver) return
     if (session.hasLeft) return this.#giveBack()
-    session.finish()
+    session.finishRequest()
     const input = this.#input!
     this.#input = this.#requestBytes === input.length ? noBytes : input.subarray(this.#requestBytes)
     this.#worker.rounds.flush(this.#output)
@@ -204,7 +204,7 @@ export class WorkerConnection {
   /** The session has ended itself, as after an idle timeout. */
   #terminated(): void {
     if (this.#isOver) return
-    this.#session!.finish()
+    this.#session!.finishRequest()
     this.end()
     this.#worker.calls.tell('closed', this.#id)
     this.#lastWords = this.#worker.io.tasks.after(lastWordsMs, () => this.destroy())

@@ -18,6 +18,7 @@ export class WorkerHosts implements FragmentHosts {
   /** Serves the requests that other threads send to this one. */
   handler: (body: Uint8Array) => Promise<Uint8Array> = () =>
     Promise.reject(new DbError('connection_failure', 'the worker thread is starting'))
+  holds: (span: Span) => boolean = () => true
   readonly #workers: readonly number[]
   readonly #engine: Pick<Engine, 'estimate' | 'splitKeys'>
   readonly #clock: Clock

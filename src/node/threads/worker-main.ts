@@ -43,29 +43,38 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
   }
   const reader = new ViewReader(io, source, input.cache, input.number)
   const store = new WorkerStore(io, reader, new StoreSignals(input.signals), () => parent.updates.drain())
+  const { isInCluster } = store.signals
   store.adopt(input.budget)
   store.catalogSerial = input.catalogSerial
   // In a cluster, hosts are nodes. None has the id 0, so every request goes through the ordering thread.
   const peers = new Map<number, ThreadCalls<PeerCalls>>()
-  const hosts = new WorkerHosts(input.isInCluster ? 0 : input.number, input.count, reader, io.clock, (to, body) => {
-    if (input.isInCluster) return calls.call('exchange', to, body)
+  const hosts = new WorkerHosts(isInCluster ? 0 : input.number, input.count, reader, io.clock, (to, body) => {
+    if (isInCluster) return calls.call('exchange', to, body)
     return peers.get(to)?.call('exchange', body) ?? Promise.reject(workerStarting(to))
   })
+  if (isInCluster) hosts.holds = () => store.signals.holdsAll
   const options = { io, store, workers: hosts, temporaryDirectory: input.temporaryDirectory }
   // Statements that need more than these leave the thread.
   const database = await openWorkerDatabase(options as unknown as DatabaseOptions)
   database.loadCopy(input.catalogs)
+  const fences = new Map(input.fences)
+  if (isInCluster) database.fenceOf = (table) => fences.get(table) ?? 0
   database.sequences.borrowed = new BorrowedCounters((...counter) => calls.call('lendCounter', ...counter))
   database.monitor.slowQueries = new SlowQueryRelay(database, (report) => calls.tell('reportSlow', report))
   parent.updates.onMessage((update: Update) => {
-    if ('view' in update) return reader.install(update.view)
+    if ('view' in update) {
+      store.views++
+      return reader.install(update.view)
+    }
     if ('fragment' in update) {
       const { fragment, spans } = update
       if (spans === undefined) return store.takePinned(fragment)?.release()
       const read = (key: Uint8Array): Promise<Uint8Array | undefined> => calls.call('readKey', fragment, key)
       return void store.pinned.set(fragment, new PinnedReads(reader.pin(), spans, read))
     }
+    for (const [table, at] of update.fences) fences.set(table, at)
     database.install(update.database, update.changes)
+    for (const { kind, oid, descriptor } of update.changes) if (kind === 'relation' && !descriptor) fences.delete(oid)
     store.catalogSerial++
   })
   store.refresh()

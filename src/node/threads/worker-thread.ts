@@ -12,7 +12,7 @@ import { type OrderingCalls, type Update, type WorkerCalls, type WorkerInput, wo
 import { RemoteSocket } from './remote-socket.ts'
 import { addStatistics } from './statistics.ts'
 
-export interface WorkerOwner extends Omit<Lender, 'calls'> {
+export interface WorkerOwner extends Omit<Lender, 'calls' | 'postedViews'> {
   readonly database: Database
   readonly store: StoreState
   requests: number
@@ -35,6 +35,7 @@ export class WorkerThread {
   readonly #thread: Thread
   readonly #owner: WorkerOwner
   #lastId = 0
+  #postedViews = 0
 
   constructor(owner: WorkerOwner, input: WorkerInput) {
     const { database, store } = owner
@@ -68,11 +69,16 @@ export class WorkerThread {
       closed: (id) => this.#close(id),
       giveBack: (id, session) => sessionOf(id)?.takeBack(session),
       cancel: (id) => sessionOf(id)?.cancel(),
-      lockRow: (id, text, mode) => sessionOf(id)?.lockRow(text, mode) ?? false,
-      unlockRow: (id, text) => sessionOf(id)?.unlockRow(text),
+      lockRow: (id, text, mode) => sessionOf(id)?.mirror.lockRow(text, mode) ?? false,
+      unlockRow: (id, text) => sessionOf(id)?.mirror.unlockRow(text),
       unlockTable: (id, key, mode) => sessionOf(id)?.unlockTable(key, mode),
-      commit: (id, image, assumptions) => sessionOf(id)!.commit(image, assumptions),
-      rollback: (id) => sessionOf(id)?.rollback(),
+      commit: (id, image, assumptions) => sessionOf(id)!.mirror.commit(image, assumptions),
+      rollback: (id) => sessionOf(id)?.mirror.rollback(),
+      relay: (id, request) => sessionOf(id)!.mirror.relay(request),
+      post: (id, request) => sessionOf(id)?.mirror.post(request),
+      interrupt: (id) => sessionOf(id)?.mirror.interrupt(),
+      finish: (id) => sessionOf(id)?.mirror.finish(),
+      commitOptimistic: (id, image, commit) => sessionOf(id)!.mirror.commitOptimistic(image, commit),
       lendCounter(storage, name) {
         if (name === undefined) return database.sequences.lendRowIds(storage)
         const sequence = database.catalog(name.database).relation(name.oid)
@@ -90,6 +96,7 @@ export class WorkerThread {
   }
 
   post(update: Update): void {
+    if ('view' in update) this.#postedViews++
     this.#thread.updates.post(update)
     this.#owner.sessions.signals.noteUpdate()
   }
@@ -105,7 +112,12 @@ export class WorkerThread {
     const id = ++this.#lastId
     if (!this.#thread.sendSocket(socket, id)) return undefined
     const owner = this.#owner
-    const lender: Lender = { calls: this.calls, sessions: owner.sessions, catalogAt: (...at) => owner.catalogAt(...at) }
+    const lender: Lender = {
+      calls: this.calls,
+      sessions: owner.sessions,
+      catalogAt: (...at) => owner.catalogAt(...at),
+      postedViews: () => this.#postedViews,
+    }
     const remote = new RemoteSocket(
       id,
       remoteAddress,

@@ -29,7 +29,9 @@ export class FragmentPlanner {
     if (known?.catalog === session.catalog && isReusable(known, session.clock)) return this.#planned!
     const inputs = new FragmentInputs(query, given)
     const rows = new Map(tables.map(([oid, , count]) => [oid, count]))
-    const context = session.bindContext('', new ParameterTypes([]))
+    const bound = session.bindContext('', new ParameterTypes([]))
+    // A fragment on a worker thread reads as a standalone node does.
+    const context = bound.cluster === undefined ? { ...bound, fenceOf: undefined } : bound
     const plan = makePlan(
       context,
       query,

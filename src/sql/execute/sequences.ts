@@ -54,6 +54,7 @@ export class Sequences {
 
   /** By storage. While one is lent to the worker threads, it has the last value instead of `#states` or `#rowIds`. */
   readonly #counters = new Map<number, SharedCounter>()
+  #clusterRowIds: SharedCounter | undefined
   /** Set on a worker thread. */
   borrowed: BorrowedCounters | undefined
 
@@ -90,15 +91,17 @@ export class Sequences {
     const relation = descriptor(x.session.catalog, sequence)
     const info = relation.sequence!
     x.session.requireWritable('nextval()', relation)
-    if (this.#cluster !== undefined) return this.#nextShared(x, relation)
     const { session } = x
     const name = this.borrowed && { database: session.catalog.databaseOid, oid: sequence }
     const out =
       this.borrowed?.take(session.running!.tx, relation.storage, name, info) ??
       this.#counters.get(relation.storage)?.take(Number(info.increment), Number(info.min), Number(info.max)) ??
-      this.#nextOwn(relation, info)
+      (this.#cluster === undefined ? this.#nextOwn(relation, info) : this.#nextShared(x, relation))
     session.sequenceRecord = this.written
-    session.noteSequence(sequence, out)
+    const { running } = session
+    if (running?.tx.batch !== undefined || this.#cluster !== undefined)
+      speculationOf(session).sequences?.push([sequence, out])
+    if (running === undefined || !isDry(running)) session.noteSequence(sequence, out)
     return out
   }
 
@@ -117,7 +120,12 @@ export class Sequences {
   lendSequence(relation: RelationDescriptor): SharedArrayBuffer | undefined {
     const { storage, sequence: info } = relation
     const increment = Number(info!.increment)
+    const isLent = this.#counters.has(storage)
     const counter = this.#counterOf(storage)
+    if (this.#cluster !== undefined) {
+      if (!isLent) this.#lendBlock(storage)
+      return counter.buffer
+    }
     if (!counter.continues(increment)) {
       const { called, last } = this.#state(relation)
       if (!called || typeof safe(last) === 'bigint') return undefined
@@ -136,6 +144,7 @@ export class Sequences {
 
   /** The same for a table's row ids. */
   lendRowIds(storage: number): SharedArrayBuffer {
+    if (this.#cluster !== undefined) return this.#lendClusterRowIds().buffer
     const counter = this.#counterOf(storage)
     if (!counter.continues(1)) counter.lend(this.#rowIdsOf(storage).next - 1, 1)
     counter.allow((limit) => {
@@ -143,6 +152,15 @@ export class Sequences {
       return true
     })
     return counter.buffer
+  }
+
+  /** All tables share the node's row ids, and so do its threads. */
+  #lendClusterRowIds(): SharedCounter {
+    const counter = (this.#clusterRowIds ??= new SharedCounter())
+    if (!counter.isLow) return counter
+    counter.recall()
+    counter.lendReserved(this.#cluster!.newRowId(rowIdStep) - 1, 1, rowIdStep)
+    return counter
   }
 
   #counterOf(storage: number): SharedCounter {
@@ -225,6 +243,7 @@ export class Sequences {
     }
     if (step !== ROW) return this.current(relation)
     const { value, called } = foundBy(x.tx)
+    this.#recall(relation.storage)
     const own = this.#states.get(relation.storage)
     return { last: safe(called && own?.reserved === value ? own.last : value), called }
   }
@@ -237,7 +256,8 @@ export class Sequences {
 
   /** A number that no row of the table has had. */
   nextRowId(tx: Transaction, storage: number): number {
-    if (this.#cluster !== undefined) return this.#cluster.newRowId()
+    if (this.#cluster !== undefined)
+      return (this.#clusterRowIds && this.#lendClusterRowIds().take(1)) ?? this.#cluster.newRowId()
     const shared = this.borrowed?.take(tx, storage) ?? this.#counters.get(storage)?.take(1)
     if (shared !== undefined) return shared
     const range = this.#rowIdsOf(storage)
@@ -313,6 +333,7 @@ export class Sequences {
   #nextShared(x: Execution, relation: RelationDescriptor): number | bigint {
     const info = relation.sequence!
     const { storage } = relation
+    this.#recall(storage)
     const state = this.#states.get(storage)
     // What ALTER SEQUENCE has changed counts at once.
     if (state === undefined || state.info !== info || (state.called && state.last === state.reserved)) {
@@ -325,16 +346,25 @@ export class Sequences {
     }
     state.last = state.called ? state.last + BigInt(info.increment) : state.last
     state.called = true
-    const out = safe(state.last)
-    speculationOf(x.session).sequences?.push([relation.oid, out])
-    if (x.session.running === undefined || !isDry(x.session.running)) x.session.noteSequence(relation.oid, out)
-    return out
+    this.#lendBlock(storage)
+    return safe(state.last)
+  }
+
+  /** Lends the rest of this node's block, if a worker has asked for the sequence. */
+  #lendBlock(storage: number): void {
+    const counter = this.#counters.get(storage)
+    const state = counter && this.#states.get(storage)
+    if (state?.info === undefined || !state.called) return
+    const increment = BigInt(state.info.increment)
+    counter!.lendReserved(Number(state.last), Number(increment), Number((state.reserved - state.last) / increment))
   }
 
   /** Takes back values that an abandoned run drew, as far as no later one has been handed out. */
   giveBack(catalog: Catalog, values: readonly SequenceValue[]): void {
     for (const [sequence, value] of values.toReversed()) {
-      const state = this.#states.get(catalog.relationOf(sequence).storage)
+      const { storage } = catalog.relationOf(sequence)
+      this.#recall(storage)
+      const state = this.#states.get(storage)
       if (
         state?.info === undefined ||
         state.last - (state.called ? 0n : BigInt(state.info.increment)) !== BigInt(value)

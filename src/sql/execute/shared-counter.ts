@@ -1,5 +1,5 @@
 /**
- * The next values of a sequence or of a table's row ids, in memory that all threads of a standalone node share. The ordering thread
+ * The next values of a sequence or of a table's row ids, in memory that all threads of a node share. The ordering thread
  * lends the counter, logs a reservation before it allows more values, and recalls the counter before it reads or sets the state.
  *
  *   base f64 │ increment f64 │ loan × 2^14 + values taken │ values allowed
@@ -73,6 +73,14 @@ export class SharedCounter {
     Atomics.store(this.#words, allowedWord, 0)
     this.#numbers.set([last, increment])
     Atomics.add(this.#words, takenWord, 1)
+  }
+
+  /** Starts a loan of values that are reserved already, as far as one loan holds them. */
+  lendReserved(last: number, increment: number, count: number): void {
+    const allowed = Math.min(takenMask - 1, count)
+    if (![last, last + allowed * increment].every(Number.isSafeInteger)) return
+    this.lend(last, increment)
+    Atomics.store(this.#words, allowedWord, allowed)
   }
 
   /** @param reserve logs that values up to this one may be in use, or returns false */

@@ -16,7 +16,8 @@ type Selector = { readonly writersOf: number } | { readonly snapshotsIn: number 
 /** A transaction changes its id when it leaves a worker thread, so a node with workers names each by its start. */
 function localTransactions(database: Database, selector: Selector): number[] {
   const { store, sessions, hosts, cluster } = database
-  const nameOf = (tx: Pick<Transaction, 'id' | 'startMicros'>): number => (hosts === cluster ? tx.id : tx.startMicros)
+  const hasWorkers = hosts !== cluster || cluster?.workers !== undefined
+  const nameOf = (tx: Pick<Transaction, 'id' | 'startMicros'>): number => (hasWorkers ? tx.startMicros : tx.id)
   const onWorkers = [...sessions.values()].flatMap(({ onWorker, databaseOid }) =>
     onWorker !== undefined && isSelected(onWorker.slot, databaseOid, selector) ? onWorker.slot.transactionMicros : [],
   )
@@ -36,7 +37,7 @@ function localTransactions(database: Database, selector: Selector): number[] {
 function isSelected(slot: SessionSlot, databaseOid: number, selector: Selector): boolean {
   return 'writersOf' in selector
     ? slot.locks().some(({ key, mode }) => key === String(selector.writersOf) && mode !== accessShare)
-    : databaseOid === selector.snapshotsIn && slot.snapshot !== 0 && slot.keepsSnapshot
+    : databaseOid === selector.snapshotsIn && slot.keepsSnapshot
 }
 
 export function serveDrains(database: Database): void {

@@ -2,6 +2,7 @@
  * Heavy queries may run on several nodes or threads. In a cluster they start with a read barrier, which lets this node read its
  * own replicas as a standalone node does.
  */
+import { requireOrderingThread } from '../../base/index.ts'
 import type { Span } from '../../storage/index.ts'
 import type { BindContext } from '../bind/context.ts'
 import type { Catalog } from '../catalog/catalog.ts'
@@ -49,7 +50,7 @@ export function planClusterRead(
   return { builder, planned: { ...planned, operator: new ReadBarrier(planned.operator, spans) } }
 }
 
-/** The same on a standalone node with worker threads. */
+/** The same on a standalone node with worker threads, and on a cluster node's workers. */
 export function planParallelRead(
   context: BindContext,
   locks: readonly { readonly key: string }[],
@@ -60,8 +61,13 @@ export function planParallelRead(
   // Weighing the parallel plans enumerates the joins several times, which one run over many tables must be worth.
   const made =
     lightPlan(context, plan, heavyCost * 2 ** Math.min(6, Math.max(0, locks.length - 2))) ??
-    plan((builder) => (builder.distributes = true))
+    plan((builder) => {
+      builder.distributes = true
+      builder.readsLocally ||= builder.clustered
+    })
   if (!made.builder.isDistributed) return made
+  // A cluster's planner can also use other nodes.
+  if (made.builder.clustered) requireOrderingThread()
   const spans = storedSpans(context.names.catalog, locks)
   made.builder.resets.push((x) => noteSharedSpans(x, spans))
   return made

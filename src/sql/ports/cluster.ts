@@ -68,12 +68,14 @@ export interface FragmentHosts {
   readonly hostKind?: 'Worker'
   /** The worker threads of this cluster node. */
   readonly workers?: FragmentWorkers | undefined
-  /** A number that no row of any table has had; they ascend on one node. */
-  newRowId(): number
+  /** A number that no row of any table has had; they ascend on one node. Returns the first of `count` in a row. */
+  newRowId(count?: number): number
   /** Sends a request of distributed execution. Throws connection_failure if the node does not respond in time. */
   exchange(node: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array>
   onExchange(handler: (body: Uint8Array) => Promise<Uint8Array>): void
   replicasOver(span: Span): ReplicatedSpan[]
+  /** Whether this node has replicas of the whole span. */
+  holds(span: Span): boolean
   /** Undefined until it is measured. */
   roundTripMs(node: number): number | undefined
   /** Approximate size of a span, wherever its replicas are. */
@@ -120,8 +122,6 @@ export interface SqlCluster extends FragmentHosts {
   leaseIfUnchanged(readAt: number): Promise<number | undefined> | undefined
   /** One handler per topic. What it returns, or resolves with, is its answer. */
   onBroadcast(topic: string, handler: (message: any, from: number) => unknown): void
-  /** Whether this node has replicas of the whole span. */
-  holds(span: Span): boolean
   setPlacementPolicy(policy: PlacementPolicy): void
   /** @param rules returns the current rules, cheaply */
   setSpanRules(rules: () => SpanRules, areCurrent: () => boolean): void

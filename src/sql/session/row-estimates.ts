@@ -19,7 +19,7 @@ export function rowEstimator(session: CallContext): (oid: number) => number | un
     // Storages come and go.
     if (sizes.size >= 1000) sizes.clear()
     const span = storageSpan(relation.storage)
-    if (session.database.cluster?.holds(span) === false) return session.catalog.statistics(relation.oid)?.rows
+    if (session.database.hosts?.holds(span) === false) return session.catalog.statistics(relation.oid)?.rows
     const entries = session.database.store.engine.liveKeys(span)
     sizes.set(relation.storage, { entries, at: now })
     return entries

@@ -146,6 +146,17 @@ export class ClusterStore extends StoreState implements TransactionStore {
     return transaction
   }
 
+  get leadsAll(): boolean {
+    const { router } = this.host
+    return router.oneLeader && router.firstLeader === this.nodeId
+  }
+
+  /** Whether this node has a replica of every partition, as far as it knows. */
+  get holdsAll(): boolean {
+    const { router, replicas } = this.host
+    return router.isComplete && router.size <= replicas.size
+  }
+
   latest(): Timestamp {
     return this.clock.next()
   }

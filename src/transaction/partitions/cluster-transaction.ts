@@ -8,6 +8,7 @@ import {
   DbError,
   END,
   maxSkewMicros,
+  maxTimestamp,
   ROW,
   type Step,
   storageOfKey,
@@ -15,9 +16,8 @@ import {
   WAIT,
 } from '../../base/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
-import { slabOf } from '../../storage/index.ts'
 import { abandoned, type PendingUpdate } from '../batched-access.ts'
-import { keyText } from '../buffer/key-text.ts'
+import { keyText, textKey } from '../buffer/key-text.ts'
 import { withOwnWrites } from '../cursor.ts'
 import { type LockOwner, rowExclusive } from '../lock-table.ts'
 import {
@@ -28,6 +28,7 @@ import {
   storageEnd,
   type Transaction,
 } from '../transaction.ts'
+import type { TransactionImage } from '../transaction-image.ts'
 import { type LatestScan, TransactionState } from '../transaction-state.ts'
 import { ClusterCursor } from './cluster-cursor.ts'
 import type { ClusterStore } from './cluster-store.ts'
@@ -36,13 +37,11 @@ import { GatewayLocks } from './gateway-locks.ts'
 import { OptimisticReads } from './optimistic-reads.ts'
 import { PendingRequests } from './pending-requests.ts'
 import { RequestBatch } from './request-batch.ts'
-import { type KeyCheck, type OwnerId, requireSize, type Version } from './requests.ts'
+import { type KeyCheck, type OwnerId, requireSize } from './requests.ts'
 import { Snapshot } from './snapshot.ts'
 
 /** Above this many, the spans that a transaction relies on widen to whole storages. */
 const maxReliedSpans = 100_000
-
-const maxOptimisticBytes = 64 * 1024
 
 interface ReliedSpan extends Span {
   readonly read: LatestScan['read']
@@ -98,14 +97,30 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     }
   }
 
+  /** As the mirror of a worker's transaction (threads/relay-server.ts): continues one of its statements. */
+  enter(statement: number, snapshot: Snapshot): void {
+    this.statement = statement
+    this.current = snapshot
+  }
+
+  /** @param optimistic the reads of the worker's optimistic run, if it commits one */
+  override adopt(image: TransactionImage, optimistic?: readonly KeyCheck[]): void {
+    super.adopt(image)
+    for (const span of image.reads) this.current.trackSpan(span)
+    for (const [text, at] of image.fences!) this.require(textKey(text), at)
+    if (optimistic === undefined) return
+    this.batch.mode = 'optimistic'
+    this.#access()!.adopt(optimistic)
+  }
+
   refreshSnapshot(): void {
     assert(this.isolation === 'read committed', 'only a statement snapshot moves')
     this.current = new Snapshot(this)
-    this.#forgetRequests()
+    this.forgetRequests()
   }
 
   /** Nobody comes back for the requests of a statement that has failed. */
-  #forgetRequests(): void {
+  forgetRequests(): void {
     this.pending.byName.clear()
     this.batch.clear()
     this.#locks?.releaseSpare()
@@ -157,6 +172,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     if (!first || this.hasLocked(key) || this.writtenBy(key) >= 0 || this.current.isLocalWithoutReadLease(key))
       return this.get(key)
     const requested = this.pending.byName.has(`lock ${this.text(key)}`)
+    if (!requested && this.#lacksHere(key)) return this.get(key)
     if (this.lockRow(key, mode) === WAIT) return WAIT
     // A spare lock's response is older than the statement.
     if (!requested) return this.get(key)
@@ -165,6 +181,12 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     this.current.choose(answer.at, answer.node)
     if (answer.value === undefined) this.unlockSince(this.lockCount - 1)
     return this.give(answer)
+  }
+
+  /** Whether this node's replica has no such row. Its lock would wait for an insert that the statement must not see. */
+  #lacksHere(key: Uint8Array): boolean {
+    const { host, engine } = this.store
+    return host.replicaFor(key) !== undefined && engine.get(key, maxTimestamp, this.found) === END
   }
 
   getLatest(key: Uint8Array, since?: Timestamp): Step {
@@ -189,18 +211,6 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
       this.current.chooseHere()
     }
     return timestamp
-  }
-
-  /** Puts a version into `found`. Undefined means WAIT. */
-  give(version: Version | undefined): Step {
-    if (version === undefined) return WAIT
-    const { found } = this
-    found.timestamp = version.timestamp
-    if (version.value === undefined) return END
-    found.slab = slabOf(version.value)
-    found.valueStart = 0
-    found.valueEnd = version.value.length
-    return ROW
   }
 
   cursor(span: Span, reverse = false, program?: ScanProgram): EngineCursor {
@@ -238,8 +248,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   protected admitsWrite(valueBytes: number): boolean {
     if (this.#hasReadStale) throw staleReader()
     requireSize(valueBytes)
-    // An optimistic run is for short statements, because it may be wasted.
-    if (this.#access() !== undefined && this.overlay.bytes > maxOptimisticBytes) throw abandoned
+    this.#access()?.requireShort()
     return this.batch.mode !== 'dry'
   }
 
@@ -288,7 +297,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
 
   override rollbackTo(savepoint: Savepoint): void {
     super.rollbackTo(savepoint)
-    this.#forgetRequests()
+    this.forgetRequests()
   }
 
   onPublish(hook: (at: Timestamp) => Promise<void>): void {

@@ -6,11 +6,12 @@ import { maxTimestamp, ROW, type Step, WAIT } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
 import type { Found } from '../../storage/index.ts'
 import { abandoned } from '../batched-access.ts'
-import type { ClusterTransaction } from './cluster-transaction.ts'
+import type { TransactionState } from '../transaction-state.ts'
 import type { KeyCheck, Version } from './requests.ts'
 
 /** A statement that touches more keys is more likely to conflict, and gains less. */
 const maxKeys = 32
+const maxWrittenBytes = 64 * 1024
 
 interface Seen extends Version {
   readonly key: Uint8Array
@@ -18,11 +19,11 @@ interface Seen extends Version {
 }
 
 export class OptimisticReads {
-  readonly #transaction: ClusterTransaction
+  readonly #transaction: TransactionState
   readonly #seen = new Map<string, Seen>()
   readonly #found: Found
 
-  constructor(transaction: ClusterTransaction) {
+  constructor(transaction: TransactionState) {
     this.#transaction = transaction
     this.#found = transaction.store.engine.found()
   }
@@ -48,6 +49,17 @@ export class OptimisticReads {
     if (seen === undefined) return WAIT
     seen.mode = Math.max(seen.mode ?? mode, mode)
     return ROW
+  }
+
+  /** An optimistic run is for short statements, because it may be wasted. */
+  requireShort(): void {
+    if (this.#transaction.overlay.bytes > maxWrittenBytes) throw abandoned
+  }
+
+  /** Takes over the `checks` of a run on another thread. */
+  adopt(checks: readonly KeyCheck[]): void {
+    for (const { key, at, mode } of checks)
+      this.#seen.set(this.#transaction.text(key), { key, timestamp: at, value: undefined, mode })
   }
 
   checks(): KeyCheck[] {

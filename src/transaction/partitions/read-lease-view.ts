@@ -79,14 +79,20 @@ export class ReadLeaseView {
     if (!this.coversAll) return undefined
     const replicas: [PartitionReplica, Span[]][] = []
     for (const span of spans.flatMap((one) => this.#store.splitSpan(one))) {
-      const replica = this.replicaFor(span.start)
-      if (replica === undefined || !coversSpan(replica.partition, span)) return undefined
-      if (this.limit > this.#snapshot.at || this.#writerIn(replica, span) !== undefined) return undefined
+      const replica = this.#store.host.replicaFor(span.start)
+      if (replica === undefined || !this.isFinal(replica, span)) return undefined
       replicas.push([replica, [span]])
     }
-    for (const [replica] of replicas) this.#store.host.readLeases.noteRead(replica)
     const { at, chosenBy } = this.#snapshot
     return { at, chosenBy, spans, certain: true, local: true, replicas }
+  }
+
+  /** Whether a follower may serve the whole span, and no write to it is undecided or uncertain. Counts it as a read. */
+  isFinal(replica: PartitionReplica, span: Span): boolean {
+    if (this.replicaFor(span.start) !== replica || !coversSpan(replica.partition, span)) return false
+    if (this.limit > this.#snapshot.at || this.#writerIn(replica, span) !== undefined) return false
+    this.#store.host.readLeases.noteRead(replica)
+    return true
   }
 
   #writerIn(replica: PartitionReplica, span: Span): { ready(): Promise<void> } | undefined {
@@ -109,7 +115,7 @@ export class ReadLeaseView {
     let covered = 0
     for (const { leader, partitions } of host.readLeases.held)
       if (host.readLeases.from(leader)) covered += partitions.size
-    if (covered === 0 || !host.router.isComplete || host.router.size > host.replicas.size) return
+    if (covered === 0 || !this.#store.holdsAll) return
     const at = this.#commonTimestamp()
     if (at >= host.engine.collectedBefore) this.#snapshot.chooseByLease(at, undefined)
   }

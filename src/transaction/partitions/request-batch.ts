@@ -64,9 +64,12 @@ export class RequestBatch implements BatchedAccess {
   }
 
   get remote(): boolean {
-    const { host, nodeId } = this.#transaction.store
     if (this.#transaction.current.readsLocally(this.#transaction.statement)) return false
-    return this.mode !== 'optimistic' && !(host.router.oneLeader && host.router.firstLeader === nodeId)
+    return this.mode !== 'optimistic' && this.locksRemotely
+  }
+
+  get locksRemotely(): boolean {
+    return !this.#transaction.store.leadsAll
   }
 
   noteReadOnly(): void {

@@ -6,7 +6,7 @@
  * real time (the uncertainty interval). The snapshot then moves up to that version, if nothing it has read has changed.
  */
 import { DbError, ROW, type Step, storageOfKey, type Timestamp, WAIT } from '../../base/index.ts'
-import { type PartitionReplica, uncertaintyMicros } from '../../replication/index.ts'
+import { coversSpan, type PartitionReplica, uncertaintyMicros } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { ReadSet, type ReadSpan } from '../read-set.ts'
 import { conflict, rerunStatement, storageEnd } from '../transaction.ts'
@@ -151,6 +151,12 @@ export class Snapshot {
     store.leaseholder.leases.requireKept(this.at)
     if (!this.#tracksSpans) this.trackSpan(part)
     return part
+  }
+
+  /** Whether a barrier has made a part of one replica final. */
+  hasPassedBarrier(replica: PartitionReplica, part: Span): boolean {
+    const final = this.#final?.find(replica, part.start)
+    return final !== undefined && coversSpan(final, part)
   }
 
   finalSpans(): Span[] {

@@ -1,11 +1,16 @@
 /**
  * The shared memory through which a store's ordering thread informs its workers.
  *
- *   newest visible commit i64 │ updates posted │ – │ contested tables × 1024, by the low bits of the oid
+ *   newest visible commit i64 │ updates posted │ catalog lease │ placement │ – │ contested tables × 1024, by the low bits of the oid
  */
 import type { Timestamp } from '../../base/index.ts'
 
 const updatesWord = 2
+const catalogLeaseWord = 3
+const placementWord = 4
+const [inClusterBit, holdsAllBit, leadsAllBit] = [1, 2, 4]
+/** The unit of the catalog lease's end. All threads of a process have the same monotonic clock. */
+const leaseUnitMicros = 100_000
 const contestedAt = 16
 const contestedSlots = 1024
 
@@ -35,6 +40,36 @@ export class StoreSignals {
 
   noteUpdate(): void {
     Atomics.add(this.#words, updatesWord, 1)
+  }
+
+  get isInCluster(): boolean {
+    return (this.#words[placementWord] & inClusterBit) !== 0
+  }
+
+  /** As in `ClusterStore`, up to a second ago. Only speed depends on these two. */
+  get holdsAll(): boolean {
+    return (this.#words[placementWord] & holdsAllBit) !== 0
+  }
+
+  get leadsAll(): boolean {
+    return (this.#words[placementWord] & leadsAllBit) !== 0
+  }
+
+  showPlacement({ holdsAll, leadsAll }: Pick<StoreSignals, 'holdsAll' | 'leadsAll'>): void {
+    Atomics.store(
+      this.#words,
+      placementWord,
+      inClusterBit | (holdsAll ? holdsAllBit : 0) | (leadsAll ? leadsAllBit : 0),
+    )
+  }
+
+  /** Whether all DDL that the cluster has acknowledged was posted. */
+  hasCatalogLease(nowMicros: number): boolean {
+    return nowMicros < Atomics.load(this.#words, catalogLeaseWord) * leaseUnitMicros
+  }
+
+  showCatalogLease(untilMicros: number): void {
+    Atomics.store(this.#words, catalogLeaseWord, Math.floor(Math.max(0, untilMicros) / leaseUnitMicros))
   }
 
   /** Whether a strong lock may be held or awaited on the table. */

@@ -6,8 +6,10 @@ import type { LockOwner } from '../lock-table.ts'
 import { StoreState } from '../store-state.ts'
 import type { Isolation, Transaction } from '../transaction.ts'
 import type { PinnedReads } from './pinned-reads.ts'
+import { RelayedTransaction } from './relayed-transaction.ts'
+import type { SessionLink } from './session-link.ts'
 import type { StoreSignals } from './store-signals.ts'
-import { type SessionLink, WorkerTransaction } from './worker-transaction.ts'
+import { WorkerTransaction } from './worker-transaction.ts'
 
 export class WorkerStore extends StoreState {
   readonly shared = false
@@ -18,6 +20,8 @@ export class WorkerStore extends StoreState {
   readonly links = new Map<LockOwner, SessionLink>()
   /** The number of catalog changes that the ordering thread had installed before this thread's catalog. */
   catalogSerial = 0
+  /** The number of the engine's views that `reader` has installed. */
+  views = 0
   /** On a cluster node: the views of fragments that are about to start, by their id. */
   readonly pinned = new Map<string, PinnedReads>()
   readonly #receiveUpdates: () => void
@@ -74,7 +78,8 @@ export class WorkerStore extends StoreState {
   }
 
   begin(owner: LockOwner, isolation: Isolation, readOnly = false): Transaction {
-    const transaction = new WorkerTransaction(this, owner, this.#nextTransactionId++, isolation, readOnly)
+    const Kind = this.signals.isInCluster && this.links.has(owner) ? RelayedTransaction : WorkerTransaction
+    const transaction = new Kind(this, owner, this.#nextTransactionId++, isolation, readOnly)
     this.active.add(transaction)
     return transaction as Omit<Transaction, 'store'> as Transaction
   }

@@ -1,47 +1,26 @@
 /**
- * A transaction on a worker thread. It buffers its own writes. Its row locks and its commit belong to a mirror transaction on
- * the ordering thread. It never waits for a lock: the statement moves to the ordering thread and waits there.
+ * A transaction on a standalone node's worker thread, or of a fragment. It buffers its own writes. Its row locks and its commit belong
+ * to a mirror transaction on the ordering thread. It never waits for a lock: the statement moves there and waits.
  *
  * A statement that is its own transaction assumes its locks, and takes them with its commit. The commit also checks that the
  * newest versions that the statement has read are still the newest. If either fails, the statement moves.
  */
 import { assert, END, leaveWorker, leaveWorkerNow, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
-import { WriteSetBuilder } from '../../encoding/index.ts'
 import type { Span } from '../../storage/index.ts'
-import { addToWriteSet } from '../buffer/overlay.ts'
-import { LocalTransaction, type TransactionImage } from '../local-transaction.ts'
-import { type LockOwner, rowExclusive } from '../lock-table.ts'
+import { LocalTransaction } from '../local-transaction.ts'
+import type { LockOwner } from '../lock-table.ts'
 import { type Isolation, type LockPolicy, rowLockNotAvailable } from '../transaction.ts'
+import type { TransactionImage } from '../transaction-image.ts'
 import type { LatestScan } from '../transaction-state.ts'
+import { FastPathLocks } from './fast-path-locks.ts'
 import type { PinnedReads } from './pinned-reads.ts'
-import { maxFastPathLocks, maxFastPathOid, type SessionSlot } from './session-slot.ts'
+import type { Assumption, BorrowedTransaction, SessionLink } from './session-link.ts'
 import type { WorkerStore } from './worker-store.ts'
 
 /** Each row lock takes a round trip, so a statement with more is faster on the ordering thread. */
 const maxStatementLocks = 16
 const maxAssumedKeys = 1024
-const maxWriteBytes = 256 * 1024
-
-/** A row lock to take, or with mode -1 none, and a timestamp after which the key must not have changed. */
-export type Assumption = readonly [text: string, mode: number, at: Timestamp]
-
-/** A session's requests to the ordering thread. They arrive in order. */
-export interface SessionLink {
-  readonly slot: SessionSlot
-  /** `WorkerStore.catalogSerial` when the client's request began. */
-  readonly catalogSerial: number
-  /** Whether the request is a transaction of its own, and can still be taken back. */
-  readonly mayAssumeLocks: boolean
-  /** They give the request's sequence values back. */
-  readonly draws: (() => void)[]
-  /** Resolves to false if another transaction holds the row. */
-  lockRow(text: string, mode: number): Promise<boolean>
-  unlockRow(text: string): void
-  unlockTable(key: string, mode: number): void
-  /** Resolves to -1, without ending the transaction, if an assumption does not hold. */
-  commit(image: TransactionImage, assumptions: readonly Assumption[]): Promise<Timestamp>
-  rollback(): void
-}
+export const maxWriteBytes = 256 * 1024
 
 interface LockRequest {
   readonly text: string
@@ -50,28 +29,29 @@ interface LockRequest {
   isGranted?: boolean
 }
 
-const writeSet = new WriteSetBuilder()
-
-export class WorkerTransaction extends LocalTransaction<WorkerStore> {
-  /** `WorkerStore.catalogSerial` at the first snapshot. */
+export class WorkerTransaction extends LocalTransaction<WorkerStore> implements BorrowedTransaction {
   catalogSerial = 0
-  /** Whether the current statement has come to a row that it locks or writes. */
-  locksRows = false
-  readonly assumptions: Assumption[] = []
+  mayLeave = false
+  readonly #assumptions: Assumption[] = []
   #hasDrawn = false
   #lockRequests = 0
   readonly #link: SessionLink | undefined
-  #tableLocks = 0
+  readonly #tableLocks: FastPathLocks | undefined
   #request: LockRequest | undefined
   #failure: { readonly error: unknown } | undefined
   #deadSpanScans = 0
-  #isHandedOver = false
   #pinned: PinnedReads | undefined
 
   constructor(store: WorkerStore, owner: LockOwner, id: number, isolation: Isolation, readOnly: boolean) {
     super(store, owner, id, isolation, readOnly)
     this.#link = store.links.get(owner)
-    if (this.#link !== undefined) this.#link.slot.transactionMicros = this.startMicros
+    if (this.#link === undefined) return
+    this.#link.slot.transactionMicros = this.startMicros
+    this.#tableLocks = new FastPathLocks(store, this.#link)
+  }
+
+  get hasAssumedLocks(): boolean {
+    return this.#assumptions.length > 0
   }
 
   get assumesLocks(): boolean {
@@ -97,7 +77,7 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
   }
 
   override startStatement(): void {
-    this.locksRows = false
+    this.mayLeave = false
     this.#lockRequests = 0
     if (this.#request?.isGranted !== undefined) this.#request = undefined
     this.#deadSpanScans = this.store.reader.deadSpanScans
@@ -127,15 +107,15 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
   }
 
   #assume(text: string, mode: number): Timestamp {
-    if (this.assumptions.length === maxAssumedKeys) throw leaveWorker
+    if (this.#assumptions.length === maxAssumedKeys) throw leaveWorker
     const at = this.store.visible
-    this.assumptions.push([text, mode, at])
+    this.#assumptions.push([text, mode, at])
     return at
   }
 
   /** An assumed lock may guard other keys than its own. */
   #noteLatestRead(key: Uint8Array): void {
-    if (this.assumptions.length > 0 && this.rowLocks.modeOf(this.text(key)) < 0) this.#assume(this.text(key), -1)
+    if (this.#assumptions.length > 0 && this.rowLocks.modeOf(this.text(key)) < 0) this.#assume(this.text(key), -1)
   }
 
   override getLatest(key: Uint8Array): Step {
@@ -149,7 +129,7 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
   }
 
   protected override scanLatest(span: Span, reverse: boolean): LatestScan {
-    if (this.assumptions.length > 0) throw leaveWorker
+    if (this.#assumptions.length > 0) throw leaveWorker
     return super.scanLatest(span, reverse)
   }
 
@@ -164,7 +144,7 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
   lockRow(key: Uint8Array, mode: number, policy: LockPolicy = 'wait'): Step {
     const text = this.text(key)
     const request = this.#request
-    this.locksRows = true
+    this.mayLeave = true
     if (request !== undefined) {
       if (request.isGranted === undefined) return this.waitUntil(request.answered)
       this.#request = undefined
@@ -191,24 +171,12 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
   }
 
   lockTable(table: string, mode: number): Step {
-    const { store } = this
-    const { slot, catalogSerial } = this.#link!
-    const oid = Number(table)
-    if (mode > rowExclusive || !(oid <= maxFastPathOid)) throw leaveWorker
-    if (slot.holds(this.#tableLocks, oid, mode)) return ROW
-    if (this.#tableLocks === maxFastPathLocks) throw leaveWorkerNow
-    slot.lock(this.#tableLocks++, oid, mode)
-    this.noteTableLock(table, mode)
-    if (store.signals.isContested(oid)) throw leaveWorkerNow
-    // DDL may have come and gone since the statement was planned.
-    store.refresh()
-    if (store.catalogSerial !== catalogSerial) throw leaveWorkerNow
+    this.#tableLocks!.lock(this, table, mode)
     return ROW
   }
 
   protected override releaseTable(table: string, mode: number): void {
-    const link = this.#link!
-    if (!this.#isHandedOver && link.slot.unlock(--this.#tableLocks)) link.unlockTable(table, mode)
+    this.#tableLocks!.release(table, mode)
   }
 
   protected releaseRow(text: string): void {
@@ -218,20 +186,17 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
   /** The mirror has released them. */
   protected releaseRows(): void {}
 
-  /** Ends the transaction here, and leaves its slot to the thread that continues it. */
+  endRequest(): void {}
+
   handOver(): TransactionImage {
     const image = this.#image()
-    this.isMirrored = this.#isHandedOver = true
+    this.isMirrored = this.#tableLocks!.isHandedOver = true
     this.finish('aborted')
     return image
   }
 
   #image(): TransactionImage {
-    const { isolation, readOnly, startMicros, statements, snapshot, overlay } = this
-    writeSet.reset()
-    overlay.forEach(addToWriteSet, writeSet)
-    const writes = overlay.empty ? undefined : new Uint8Array(writeSet.finish(0))
-    return { isolation, readOnly, startMicros, statements, snapshot, writes, reads: this.reads?.spans(snapshot) ?? [] }
+    return this.image(this.snapshot, this.reads?.spans(this.snapshot) ?? [])
   }
 
   commit(): Step {
@@ -239,7 +204,7 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
     if (this.state === 'committed') return END
     if (this.state === 'committing') return WAIT
     assert(this.state === 'active', 'an aborted transaction cannot commit')
-    if (!this.isMirrored && !this.#hasDrawn && this.overlay.empty && this.assumptions.length === 0) {
+    if (!this.isMirrored && !this.#hasDrawn && this.overlay.empty && this.#assumptions.length === 0) {
       this.finish('committed')
       return END
     }
@@ -258,7 +223,7 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
       this.#failure = { error }
       this.finish('aborted')
     }
-    return this.waitUntil(this.#link!.commit(this.#image(), this.assumptions).then(committed, failed))
+    return this.waitUntil(this.#link!.commit(this.#image(), this.#assumptions).then(committed, failed))
   }
 
   rollback(): void {
@@ -271,9 +236,6 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> {
   protected override finish(state: 'committed' | 'aborted'): void {
     super.finish(state)
     this.#pinned?.release()
-    const slot = this.#link?.slot
-    if (slot === undefined || this.#isHandedOver) return
-    slot.snapshot = slot.transactionMicros = 0
-    slot.keepsSnapshot = false
+    this.#tableLocks?.end()
   }
 }

@@ -1,101 +1,24 @@
 /** Sessions behave the same on worker threads, and ordinary statements stay there. */
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
 import { after, type TestContext, test } from 'node:test'
-import pg from 'pg'
-import { LentSession } from '../../../src/node/threads/lent-session.ts'
+import { Mirror } from '../../../src/node/threads/mirror.ts'
 import { sequenceKey } from '../../../src/sql/execute/sequences.ts'
 import { latestValue, transact } from '../../../src/transaction/index.ts'
 import { startOurs } from '../../clients/server.ts'
+import { accounts, connectTo } from './sessions.ts'
+import { testSharedBehaviour } from './shared-behaviour.ts'
 
 const server = await startOurs(undefined, 2)
 after(() => server.close())
 const pool = server.opened.workers!
 
-async function connect(t: TestContext) {
-  const client = new pg.Client(server.url)
-  client.on('error', () => {})
-  await client.connect()
-  t.after(() => client.end())
-  const rows = async (text: string, ...values: unknown[]) =>
-    (await client.query({ text, values, rowMode: 'array' })).rows
-  const value = async (text: string, ...values: unknown[]) => (await rows(text, ...values))[0]?.[0]
-  const { processID: pid } = client as unknown as { processID: number }
-  return {
-    client,
-    rows,
-    value,
-    pid,
-    /** Repeats a query until it returns true. */
-    async until(text: string): Promise<void> {
-      while ((await value(text)) !== true);
-    },
-    /** Returns how many requests workers have run since the last call. */
-    async onWorkers(): Promise<number> {
-      await value('select count(*) from pg_class')
-      const { requests } = pool
-      pool.requests = 0
-      return requests
-    },
-  }
-}
-
-let tables = 0
-async function accounts(session: { value(text: string): Promise<unknown> }, count = 10): Promise<string> {
-  const name = `account${++tables}`
-  await session.value(`create table ${name} (id int primary key, balance int check (balance >= 0))`)
-  await session.value(`insert into ${name} select generate_series(1, ${count}), 100`)
-  return name
-}
-
-test('reads, writes and commits run on a worker', async (t) => {
-  const a = await connect(t)
-  const table = await accounts(a)
-  await a.onWorkers()
-  await a.value('begin')
-  assert.equal(await a.value(`select balance from ${table} where id = $1`, 1), 100)
-  assert.equal(await a.value(`update ${table} set balance = balance - $1 where id = 1 returning balance`, 30), 70)
-  await a.value(`insert into ${table} values (11, 30)`)
-  await a.value(`delete from ${table} where id = 2`)
-  await a.value('commit')
-  await a.value(`update ${table} set balance = 0 where id = 3`)
-  await assert.rejects(a.value(`select 1 / balance from ${table} where id = 3`), { code: '22012' })
-  assert.equal(await a.value(`select sum(balance)::int from ${table}`), 800)
-  assert.equal(await a.onWorkers(), 9)
-})
-
-test('a transaction keeps its writes, locks, snapshot and clock when it leaves the worker', async (t) => {
-  const [a, b] = [await connect(t), await connect(t)]
-  const table = await accounts(a)
-  await a.value('begin isolation level repeatable read')
-  const began = await a.value('select now()::text')
-  await a.value(`update ${table} set balance = 1 where id = 1`)
-  await b.value(`update ${table} set balance = 2 where id = 2`)
-  await a.value('savepoint s')
-  assert.deepEqual(await a.rows(`select balance from ${table} where id < 3 order by id`), [[1], [100]])
-  assert.equal(await a.value('select now()::text'), began)
-  await assert.rejects(b.value(`select from ${table} where id = 1 for update nowait`), { code: '55P03' })
-  await assert.rejects(a.value(`update ${table} set balance = 3 where id = 2`), { code: '40001' })
-  await a.value('rollback to s')
-  await a.value('commit')
-  assert.deepEqual(await b.rows(`select balance from ${table} where id < 3 order by id`), [[1], [2]])
-})
-
-test('a statement that leaves midway takes effect once', async (t) => {
-  const a = await connect(t)
-  const table = await accounts(a, 100)
-  await a.value('begin')
-  await a.value(`update ${table} set balance = balance + 1 where id = 1`)
-  assert.equal((await a.rows(`update ${table} set balance = balance + 1 returning id`)).length, 100)
-  await a.value('commit')
-  assert.equal(await a.value(`select sum(balance)::int from ${table}`), 10_101)
-})
+const connect = (t: TestContext) => connectTo(t, server.url, pool)
 
 /** Runs other work just before the next commit of a worker reaches the ordering thread. */
 function beforeNextCommit(work: () => Promise<unknown>): void {
-  const { commit } = LentSession.prototype
-  LentSession.prototype.commit = async function (...given) {
-    LentSession.prototype.commit = commit
+  const { commit } = Mirror.prototype
+  Mirror.prototype.commit = async function (...given) {
+    Mirror.prototype.commit = commit
     await work()
     return commit.apply(this, given)
   }
@@ -126,10 +49,10 @@ test('assumed locks keep unique and foreign keys', async (t) => {
   beforeNextCommit(() => b.value('delete from parent where id = 1'))
   await assert.rejects(a.value('insert into child values (1, 1)'), { code: '23503' })
   // The child does not change its parent's row, so only a real lock keeps it out.
-  const { commit } = LentSession.prototype
+  const { commit } = Mirror.prototype
   beforeNextCommit(() => b.value('insert into child values (2, 2)'))
   await a.value('delete from parent where id = 2').catch(() => {})
-  LentSession.prototype.commit = commit
+  Mirror.prototype.commit = commit
   assert.equal(await a.value('select count(*)::int from child where parent not in (select id from parent)'), 0)
 })
 
@@ -159,42 +82,6 @@ test('workers draw from sequences and row ids without gaps or repeats', async (t
   assert.ok(Number.parseInt(Buffer.from(logged!).toString(), 10) >= Number(await a.value('select max(id) from drawn')))
 })
 
-test('serializable transactions on two threads do not skew', async (t) => {
-  const [a, b] = [await connect(t), await connect(t)]
-  const table = await accounts(a, 2)
-  for (const [i, session] of [a, b].entries()) {
-    await session.value('begin isolation level serializable')
-    await session.value(`select sum(balance) from ${table}`)
-    await session.value(`update ${table} set balance = 0 where id = $1`, i + 1)
-  }
-  await a.value('commit')
-  await assert.rejects(b.value('commit'), { code: '40001' })
-})
-
-test('DDL waits for the table lock of a reader on a worker', async (t) => {
-  const [a, b] = [await connect(t), await connect(t)]
-  const table = await accounts(a)
-  await a.value('begin')
-  await a.value(`select count(*) from ${table}`)
-  await b.value("set lock_timeout = '10ms'")
-  await assert.rejects(b.value(`truncate ${table}`), { code: '55P03' })
-  assert.deepEqual(await b.rows(`select pid, mode from pg_locks where relation = '${table}'::regclass`), [
-    [a.pid, 'AccessShareLock'],
-  ])
-  await a.value('commit')
-  await b.value(`alter table ${table} add note text default 'new'`)
-  assert.deepEqual(await a.rows(`select * from ${table} where id = 1`), [[1, 100, 'new']])
-})
-
-test('a reader on a worker waits for DDL', async (t) => {
-  const [a, b] = [await connect(t), await connect(t)]
-  const table = await accounts(a)
-  await a.value("set lock_timeout = '10ms'")
-  await b.value('begin')
-  await b.value(`lock table ${table}`)
-  await assert.rejects(a.value(`select count(*) from ${table}`), { code: '55P03' })
-})
-
 test('a snapshot on a worker holds back garbage collection', async (t) => {
   const [a, b] = [await connect(t), await connect(t)]
   const table = await accounts(a)
@@ -207,62 +94,6 @@ test('a snapshot on a worker holds back garbage collection', async (t) => {
   assert.equal(await a.value(`select sum(balance)::int from ${table}`), 1000)
   await a.value('commit')
   assert.equal(pool.sessions.oldestSnapshot(), Number.POSITIVE_INFINITY)
-})
-
-test('concurrent transfers keep their total, and each read sees it', async (t) => {
-  const sessions = [await connect(t), await connect(t), await connect(t), await connect(t)]
-  const table = await accounts(sessions[0], 6)
-  await Promise.all(
-    sessions.map(async ({ value }, k) => {
-      for (let i = 0; i < 100; i++) {
-        const [low, amount] = [1 + ((i * (k + 1)) % 5), i % 2 === 0 ? 1 : -1]
-        await value('begin')
-        await value(`update ${table} set balance = balance - $2 where id = $1`, low, amount)
-        await value(`update ${table} set balance = balance + $2 where id = $1`, low + 1, amount)
-        await value('commit')
-        assert.equal(await value(`select sum(balance)::int from ${table}`), 600)
-      }
-    }),
-  )
-})
-
-test('settings, roles, temporary tables and notifications follow the session', async (t) => {
-  const [a, b] = [await connect(t), await connect(t)]
-  const table = await accounts(a)
-  await a.value("set timezone = 'Asia/Tokyo'")
-  assert.equal(await a.value("select '2020-01-01 00:00Z'::timestamptz::text"), '2020-01-01 09:00:00+09')
-  await b.value('create role threads_guest')
-  await b.value(`grant select on ${table} to threads_guest`)
-  await a.value('set role threads_guest')
-  assert.equal(await a.value(`select count(*)::int from ${table}`), 10)
-  await b.value(`revoke select on ${table} from threads_guest`)
-  await assert.rejects(a.value(`select count(*)::int from ${table}`), { code: '42501' })
-  await a.value('reset role')
-  await a.value(`create temporary table ${table} as select 7 as balance`)
-  assert.equal(await a.value(`select balance from ${table}`), 7)
-  await a.value('listen news')
-  const [[notification]] = await Promise.all([once(a.client, 'notification'), b.value("select pg_notify('news', 'x')")])
-  assert.equal(notification.payload, 'x')
-})
-
-const endless = 'select count(*) from generate_series(1, 1e12::bigint)'
-const isRunning = (pid: number) =>
-  `select query = '${endless}' and state = 'active' from pg_stat_activity where pid = ${pid}`
-
-test('a runaway statement on a worker is listed, cancelled, timed out and terminated', async (t) => {
-  const [a, b] = [await connect(t), await connect(t)]
-  for (const [stop, code] of [
-    ['pg_cancel_backend', '57014'],
-    ['pg_terminate_backend', '57P01'],
-  ]) {
-    await a.value("set statement_timeout = '5ms'")
-    await assert.rejects(a.value(endless), { code: '57014' })
-    await a.value('reset statement_timeout')
-    const stopped = assert.rejects(a.value(endless), { code })
-    await b.until(isRunning(a.pid))
-    await b.value(`select ${stop}(${a.pid})`)
-    await stopped
-  }
 })
 
 test('a heavy query is divided among the workers', async (t) => {
@@ -284,23 +115,4 @@ test('a heavy query is divided among the workers', async (t) => {
   assert.deepEqual(rows, await a.rows(query))
 })
 
-test('the death of a worker ends only its sessions, and releases their locks', async (t) => {
-  while (pool.workers.some(({ sockets }) => sockets.size > 0)) await pool.store.io.tasks.yield()
-  const [a, b] = [await connect(t), await connect(t)]
-  const table = await accounts(b)
-  for (const [i, { value }] of [a, b].entries()) {
-    await value('begin')
-    await value(`update ${table} set balance = 0 where id = $1`, i + 1)
-  }
-  const [first] = pool.workers
-  first.terminate()
-  await first.ended
-  await assert.rejects(a.value('commit'))
-  await b.value(`update ${table} set balance = balance + 1 where id = 1`)
-  await b.value('commit')
-  while (pool.workers[0] === first) await b.value('select 1')
-  await pool.workers[0].started
-  const c = await connect(t)
-  assert.deepEqual(await c.rows(`select balance from ${table} where id < 3 order by id`), [[101], [0]])
-  assert.equal(pool.workers[0].sockets.size, 1)
-})
+testSharedBehaviour(connect, pool)

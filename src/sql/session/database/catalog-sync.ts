@@ -49,6 +49,8 @@ interface Message {
 
 export class CatalogSync {
   copy: CatalogCopy | undefined
+  /** Runs when the lease is renewed or given up. */
+  onLease: () => void = () => {}
   readonly #database: Database
   readonly #cluster: SqlCluster
   /** Every object and the commit that it was last changed by; dropped ones until all there is has been read after that. */
@@ -94,9 +96,14 @@ export class CatalogSync {
     store.onAbandoned = () => {
       this.#doubts++
       this.#leasedUntil = Math.min(this.#leasedUntil, store.host.now())
+      this.onLease()
     }
     this.#loaded = true
     this.#renewals.runNow()
+  }
+
+  get leasedUntil(): number {
+    return this.#leasedUntil
   }
 
   /** Whether all DDL is known here that was acknowledged until so long ago. */
@@ -145,6 +152,7 @@ export class CatalogSync {
     const relayed = this.isCurrent(-renewMs) ? this.#cluster.leaseIfUnchanged(this.#readAt) : undefined
     const until = (relayed && (await relayed)) ?? (await this.#leaseAndRefresh())
     if (doubts === this.#doubts) this.#leasedUntil = until
+    this.onLease()
     this.#failingSince = undefined
   }
 
@@ -233,8 +241,7 @@ export class CatalogSync {
     }
     this.versions.set(name, { at, change: { ...change, database: isShared(kind) ? 0 : database } })
     if (kind === 'relation') {
-      const relation = descriptor as RelationDescriptor | undefined
-      const table = relation?.index?.table ?? oid
+      const table = fencedTable(change)
       this.#fences.set(table, Math.max(at, this.#fences.get(table) ?? 0))
     }
     return true
@@ -243,6 +250,12 @@ export class CatalogSync {
   /** The commit that a table's definition is known as of. */
   fenceOf(table: number): Timestamp {
     return this.#fences.get(table) ?? this.#readAt
+  }
+
+  /** Returns `fenceOf` for the tables that the changes concern, or for all. */
+  fencesOf(changes?: readonly Change[]): [table: number, at: Timestamp][] {
+    const tables = changes?.flatMap((change) => (change.kind === 'relation' ? fencedTable(change) : []))
+    return tables?.map((table) => [table, this.fenceOf(table)]) ?? [...this.#fences]
   }
 
   /** Something relied on a definition that others have changed: look what it is. */
@@ -298,6 +311,10 @@ export function lastOf(changes: readonly Change[]): Change[] {
   const last = new Map<string, Change>()
   for (const change of changes) last.set(`${change.kind} ${change.oid} ${change.sub}`, change)
   return [...last.values()]
+}
+
+function fencedTable({ oid, descriptor }: Change): number {
+  return (descriptor as RelationDescriptor | undefined)?.index?.table ?? oid
 }
 
 function ignoreDbError(error: unknown): void {

@@ -135,7 +135,7 @@ export class Database implements SqlDatabase {
   /** Keeps this catalog like those of the cluster's other nodes. */
   readonly sync: CatalogSync | undefined
   /** See BindContext. */
-  readonly fenceOf: ((table: number) => number) | undefined
+  fenceOf: ((table: number) => number) | undefined
   readonly sequences: Sequences
   readonly jobs: JobRunner
   /** By parse node: may take over a statement that is alone in its transaction, and commit it. */

@@ -100,11 +100,11 @@ export class CatalogWriter {
   /** The transaction's work relies on the table's definition as this node knows it. */
   relyOn(tx: Transaction, table: number): void {
     const storage = this.#reliedStorage(table)
-    if (storage) tx.require(fenceKey(storage), this.#database.sync!.fenceOf(table))
+    if (storage) tx.require(fenceKey(storage), this.#database.fenceOf!(table))
   }
 
   #reliedStorage(table: number): number | undefined {
-    const isExempt = !this.#database.sync || this.#own.changes.some((c) => c.oid === table)
+    const isExempt = !this.#database.fenceOf || this.#own.changes.some((c) => c.oid === table)
     return isExempt ? undefined : fencedStorage(this.#own.current, table)
   }
 

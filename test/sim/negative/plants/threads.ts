@@ -6,6 +6,7 @@ const ofViews = guardedBy('src/storage/lsm/view-reader.test.ts')
 const ofBlocks = guardedBy('src/storage/lsm/shared-blocks.test.ts')
 const ofSessions = guardedBy('test/sql/threads/threads.test.ts')
 const ofFragments = guardedBy('test/sql/threads/cluster-threads.test.ts')
+const ofGateway = guardedBy('test/sql/threads/cluster-sessions.test.ts')
 
 export const threadPlants: readonly Plant[] = [
   ofViews('memtable-released-early', 'A worker releases a memtable that its scan still reads.', /open scan/, {
@@ -38,14 +39,14 @@ export const threadPlants: readonly Plant[] = [
     'A commit overwrites a row that changed after it was read.',
     /assumed its locks/,
     {
-      file: 'node/threads/lent-session.ts',
+      file: 'node/threads/mirror.ts',
       find: 'return newest >= 0 && newest <= at',
       replace: 'return true',
     },
   ),
   ofSessions('scan-under-assumed-lock', 'A delete looks for children without its lock.', /unique and foreign/, {
     file: 'transaction/threads/worker-transaction.ts',
-    find: 'if (this.assumptions.length > 0) throw leaveWorker',
+    find: 'if (this.#assumptions.length > 0) throw leaveWorker',
     replace: '',
   }),
   ofSessions('lent-values-not-logged', 'A restart repeats the sequence values of workers.', /draw from sequences/, {
@@ -68,4 +69,34 @@ export const threadPlants: readonly Plant[] = [
       replace: 'true',
     },
   ),
+  ofFragments('later-view-pinned', 'A session pins a view from after its replica has left.', /lost its replica/, {
+    file: 'transaction/threads/relay.ts',
+    find: 'tx.store.views === response.views',
+    replace: 'true',
+  }),
+  ofGateway('pinned-before-apply', 'A worker reads a follower that has yet to apply a commit.', /has not applied/, {
+    file: 'transaction/partitions/final-here.ts',
+    find: 'current.leases?.isFinal(replica, part) === true',
+    replace: 'current.leases?.replicaFor(part.start) === replica',
+  }),
+  ofGateway('pinned-reads-unreported', 'A commit does not validate what a worker read by itself.', /do not skew/, {
+    file: 'transaction/threads/relayed-snapshot.ts',
+    find: 'if (tracksReads) this.#unreported ??= new ReadSet()',
+    replace: '',
+  }),
+  ofGateway('worker-fences-dropped', 'A worker’s write passes DDL that missed its table lock.', /schema fence/, {
+    file: 'transaction/partitions/cluster-transaction.ts',
+    find: 'for (const [text, at] of image.fences!) this.require(textKey(text), at)',
+    replace: '',
+  }),
+  ofGateway('worker-without-catalog-lease', 'A worker uses a catalog whose lease has ended.', /catalog lease/, {
+    file: 'transaction/threads/store-signals.ts',
+    find: 'return nowMicros < Atomics.load(this.#words, catalogLeaseWord) * leaseUnitMicros',
+    replace: 'return true',
+  }),
+  ofGateway('worker-reads-unchecked', 'A worker’s optimistic commit overwrites a newer row.', /optimistic/, {
+    file: 'transaction/partitions/cluster-transaction.ts',
+    find: 'this.#access()!.adopt(optimistic)',
+    replace: '',
+  }),
 ]

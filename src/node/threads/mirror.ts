@@ -1,0 +1,157 @@
+/** The ordering thread's copy of a worker's transaction. It holds the row locks and commits. In a cluster it also reads. */
+import { DbError, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import type { ClientSession } from '../../sql/session/contexts.ts'
+import { abandoned, ClusterTransaction, endWait, type PendingUpdate, textKey } from '../../transaction/index.ts'
+import type { StandaloneTransaction } from '../../transaction/standalone-transaction.ts'
+import type {
+  OptimisticCommit,
+  OptimisticOutcome,
+  RelayRequest,
+  RelayResponse,
+} from '../../transaction/threads/relay-protocol.ts'
+import { RelayServer } from '../../transaction/threads/relay-server.ts'
+import type { Assumption } from '../../transaction/threads/session-link.ts'
+import type { WorkerSessions } from '../../transaction/threads/worker-sessions.ts'
+import type { TransactionImage } from '../../transaction/transaction-image.ts'
+
+interface MirrorHost {
+  readonly sessions: WorkerSessions
+  postedViews(): number
+}
+
+/** Methods without a comment are those of `SessionLink`. */
+export class Mirror {
+  readonly #session: ClientSession
+  readonly #host: MirrorHost
+  #server: RelayServer | undefined
+
+  constructor(session: ClientSession, host: MirrorHost) {
+    this.#session = session
+    this.#host = host
+  }
+
+  /** Begins it if there is none. */
+  get #tx(): StandaloneTransaction | ClusterTransaction {
+    this.#requireOpen()
+    return this.#session.transaction() as StandaloneTransaction | ClusterTransaction
+  }
+
+  #requireOpen(): void {
+    if (this.#session.closed) throw new DbError('admin_shutdown', 'terminating connection due to administrator command')
+  }
+
+  /** Makes it the transaction that this thread continues, with the worker's writes and table locks. */
+  handOver(image: TransactionImage): void {
+    const tx = this.#tx
+    if (this.#server?.tx === tx) this.#server.close()
+    this.#server = undefined
+    tx.adopt(image)
+    this.#host.sessions.handOver(tx)
+  }
+
+  /** Drops it without counting a rollback, because its statement runs again. */
+  discard(): void {
+    const { tx } = this.#session
+    this.#server = undefined
+    if (!(tx instanceof ClusterTransaction)) return
+    tx.isMirrored = true
+    this.#session.abort()
+  }
+
+  lockRow(text: string, mode: number): boolean {
+    return !this.#session.closed && this.#tx.lockRow(textKey(text), mode, 'skip') === ROW
+  }
+
+  unlockRow(text: string): void {
+    if (!this.#session.closed && this.#session.tx !== undefined) this.#tx.unlockRow(text)
+  }
+
+  relay(request: RelayRequest): RelayResponse | Promise<RelayResponse> {
+    const tx = this.#tx as ClusterTransaction
+    if (this.#server?.tx !== tx) this.#server = new RelayServer(tx, () => this.#host.postedViews())
+    this.#session.noteSeen(tx.snapshot)
+    return this.#server.serve(request)
+  }
+
+  post(request: RelayRequest): void {
+    try {
+      void this.relay(request)
+    } catch (error) {
+      // These calls only save requests. The next one with a result meets the same error.
+      if (!(error instanceof DbError)) throw error
+    }
+  }
+
+  interrupt(): void {
+    const { owner } = this.#session
+    const error = new DbError('query_canceled', 'canceling statement')
+    endWait(owner, error)
+    owner.remote?.abort(error)
+  }
+
+  /** Takes the locks, without waiting, and checks that no key has changed. */
+  #confirm(assumptions: readonly Assumption[]): boolean {
+    const tx = this.#tx as StandaloneTransaction
+    return assumptions.every(([text, mode, at]) => {
+      const key = textKey(text)
+      if (mode >= 0 && tx.lockRow(key, mode, 'skip') !== ROW) return false
+      const newest = at === tx.store.visible && mode >= 0 ? 0 : tx.newest(key)
+      return newest >= 0 && newest <= at
+    })
+  }
+
+  commit(image: TransactionImage, assumptions: readonly Assumption[]): Promise<Timestamp> {
+    const session = this.#session
+    return this.#abortOnError(async () => {
+      if (!this.#confirm(assumptions)) return -1
+      const tx = this.#tx
+      this.handOver(image)
+      if (image.writes === undefined) session.sequenceRecord = session.sequences.written
+      await this.#settle(() => session.commit())
+      return tx.commitTimestamp
+    })
+  }
+
+  commitOptimistic(image: TransactionImage, commit: OptimisticCommit): Promise<OptimisticOutcome | undefined> {
+    const session = this.#session
+    const update: PendingUpdate | undefined = commit.update
+    return this.#abortOnError(async () => {
+      const tx = this.#tx as ClusterTransaction
+      // The table locks stay with the worker, which may run the statement again.
+      tx.adopt(image, commit.checks)
+      try {
+        await this.#settle(() => tx.commitOptimistic(update), tx)
+      } catch (error) {
+        if (error !== abandoned) throw error
+        return void this.discard()
+      }
+      await this.#settle(() => session.commit())
+      return { timestamp: tx.commitTimestamp, row: update?.row && new Uint8Array(update.row) }
+    })
+  }
+
+  async #settle(call: () => Step, waiter: Pick<ClientSession, 'blocker'> = this.#session): Promise<void> {
+    for (this.#requireOpen(); call() === WAIT; this.#requireOpen()) await waiter.blocker?.ready()
+  }
+
+  async #abortOnError<T>(work: () => Promise<T>): Promise<T> {
+    try {
+      return await work()
+    } catch (error) {
+      this.rollback()
+      throw error
+    }
+  }
+
+  finish(): void {
+    if (!this.#session.closed) this.#session.commit()
+  }
+
+  rollback(): void {
+    const session = this.#session
+    if (session.closed) return
+    this.interrupt()
+    session.noteSeen(session.tx?.snapshot ?? 0)
+    session.abort()
+  }
+}

@@ -1,0 +1,79 @@
+/** The calls that a transaction on a cluster node's worker thread relays to its mirror. Keys travel as `keyText`. */
+import type { Step, Timestamp } from '../../base/index.ts'
+import type { Span } from '../../storage/index.ts'
+import type { RowUpdate } from '../batched-access.ts'
+import type { KeyCheck } from '../partitions/requests.ts'
+import type { Isolation, LockPolicy } from '../transaction.ts'
+
+export interface RelayedScan {
+  readonly start: string
+  readonly end: string | undefined
+  readonly reverse: boolean
+  /** Reads the newest committed versions instead of the snapshot's. */
+  readonly latest: boolean
+  readonly program: Uint8Array | undefined
+}
+
+/** Calls without a comment are those of `Transaction` and `BatchedAccess`. */
+export type RelayedCall =
+  | readonly ['get', key: string]
+  | readonly ['getLocked', key: string, mode: number]
+  | readonly ['getLatest' | 'newest', key: string, since: Timestamp | undefined]
+  | readonly ['lockRow', key: string, mode: number, policy: LockPolicy]
+  /** Returns a cursor's next batch. `scan` opens the cursor. */
+  | readonly ['next', cursor: number, limit: number, scan: RelayedScan | undefined]
+  | readonly ['close', cursor: number]
+  | readonly ['wantRead', key: string]
+  | readonly ['wantScan', scan: RelayedScan, limit: number]
+  | readonly ['beginLocking', quota: number | undefined]
+  | readonly ['endLocking' | 'forgetScans' | 'flush']
+  /** Drops the requests and spare locks of a statement that has failed or starts over. */
+  | readonly ['forget']
+
+export interface RelayRequest {
+  readonly call: RelayedCall
+  /** The number of the client's request. The mirror forgets the snapshots and cursors of earlier ones. */
+  readonly request: number
+  readonly statement: number
+  /** Numbers the worker's snapshots. */
+  readonly snapshot: number
+  readonly isolation: Isolation
+  readonly rerunnable: boolean
+  /** Set in a dry run: `BatchedAccess.assumed`. */
+  readonly assumed: boolean | undefined
+  /** The worker's own reads at the snapshot since its last request. */
+  readonly reads: readonly Span[] | undefined
+  /** A storage that the worker would rather read by itself. With `waits`, that is worth a read barrier. */
+  readonly pin: { readonly storage: number; readonly waits: boolean } | undefined
+}
+
+export interface RelayResponse {
+  /** Or the symbol that the call threw. 'pinned' says that the call was not made, because the storage is final. */
+  readonly step: Step | 'deferred' | 'abandoned' | 'rerun' | 'pinned'
+  /** The snapshot's timestamp, or 0. */
+  readonly at: Timestamp
+  /** The version that was read or locked. For a cursor, `value` has the entries (relayed-cursor.ts). */
+  readonly timestamp?: Timestamp
+  readonly value?: Uint8Array | undefined
+  /** The transaction now holds the row's lock. */
+  readonly isLocked?: boolean
+  /** With 'pinned': how many views of the engine the worker had been sent, and whether it must report its reads. */
+  readonly views?: number
+  readonly tracksReads?: boolean
+  /** As in `BatchedAccess`. */
+  readonly requests: number
+  readonly bytes: number
+  readonly assumed: boolean
+  readonly mispredicted: boolean
+}
+
+export interface OptimisticCommit {
+  readonly checks: readonly KeyCheck[]
+  readonly update: RowUpdate | undefined
+}
+
+export interface OptimisticOutcome {
+  readonly timestamp: Timestamp
+  /** See `PendingUpdate`. */
+  readonly row: Uint8Array | undefined
+}

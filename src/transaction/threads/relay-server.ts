@@ -1,0 +1,202 @@
+/** Makes the calls of a worker's transaction (relayed-transaction.ts) on its mirror, on a cluster node's ordering thread. */
+import { DbError, END, ROW, type Step, WAIT } from '../../base/index.ts'
+import { copyOf } from '../../encoding/index.ts'
+import type { EngineCursor, Span } from '../../storage/index.ts'
+import { abandoned, deferred } from '../batched-access.ts'
+import { textKey } from '../buffer/key-text.ts'
+import type { ClusterTransaction } from '../partitions/cluster-transaction.ts'
+import { isFinalHere } from '../partitions/final-here.ts'
+import { Snapshot } from '../partitions/snapshot.ts'
+import { rerunStatement, storageEnd } from '../transaction.ts'
+import type { RelayedCall, RelayedScan, RelayRequest, RelayResponse } from './relay-protocol.ts'
+import { encodeEntries } from './relayed-cursor.ts'
+
+type Result = Pick<RelayResponse, 'step' | 'timestamp' | 'value' | 'isLocked' | 'views' | 'tracksReads'>
+
+const done: Result = { step: ROW }
+const signals = new Map<unknown, Result>([
+  [deferred, { step: 'deferred' }],
+  [abandoned, { step: 'abandoned' }],
+  [rerunStatement, { step: 'rerun' }],
+])
+
+const spanOf = ({ start, end }: RelayedScan): Span => ({
+  start: textKey(start),
+  end: end === undefined ? undefined : textKey(end),
+})
+
+export class RelayServer {
+  readonly tx: ClusterTransaction
+  readonly #postedViews: () => number
+  readonly #snapshots = new Map<number, Snapshot>()
+  readonly #cursors = new Map<number, EngineCursor>()
+  #request = 0
+
+  /** @param postedViews returns the number of the engine's views that the worker has been sent */
+  constructor(tx: ClusterTransaction, postedViews: () => number) {
+    this.tx = tx
+    this.#postedViews = postedViews
+    tx.onEnd(() => this.#closeCursors())
+  }
+
+  serve(request: RelayRequest): RelayResponse | Promise<RelayResponse> {
+    const { tx } = this
+    if (request.request !== this.#request) this.#beginRequest(request)
+    tx.isolation = request.isolation
+    tx.enter(request.statement, this.#snapshotOf(request))
+    for (const span of request.reads ?? []) tx.current.trackSpan(span)
+    const pinned = request.pin && [{ start: storageEnd(request.pin.storage - 1), end: storageEnd(request.pin.storage) }]
+    return this.#attempt(request, pinned) ?? this.#retry(request, pinned)
+  }
+
+  /** The ordering thread continues the transaction. */
+  close(): void {
+    this.#closeCursors()
+    this.tx.forgetRequests()
+  }
+
+  #beginRequest({ request }: RelayRequest): void {
+    this.#request = request
+    this.#snapshots.clear()
+    this.#closeCursors()
+  }
+
+  #closeCursors(): void {
+    for (const cursor of this.#cursors.values()) cursor.close()
+    this.#cursors.clear()
+  }
+
+  #snapshotOf({ snapshot: id, isolation }: RelayRequest): Snapshot {
+    const { tx } = this
+    if (isolation !== 'read committed') return tx.current
+    if (!this.#snapshots.has(id)) {
+      if (this.#snapshots.size > 0) tx.suspendStatement(true)
+      this.#snapshots.set(id, new Snapshot(tx))
+    }
+    return this.#snapshots.get(id)!
+  }
+
+  async #retry(request: RelayRequest, pinned: readonly Span[] | undefined): Promise<RelayResponse> {
+    const { tx } = this
+    const { current } = tx
+    for (;;) {
+      await tx.blocker!.ready()
+      if (tx.ended) throw new DbError('query_canceled', 'the transaction has ended')
+      tx.enter(request.statement, current)
+      const response = this.#attempt(request, pinned)
+      if (response !== undefined) return response
+    }
+  }
+
+  /** Returns undefined for WAIT. */
+  #attempt(request: RelayRequest, pinned: readonly Span[] | undefined): RelayResponse | undefined {
+    const { tx } = this
+    const { batch } = tx
+    let result: Result
+    tx.rerunnable = request.rerunnable
+    batch.mode = request.assumed === undefined ? 'normal' : 'dry'
+    batch.assumed = request.assumed === true
+    try {
+      result = (pinned && this.#pin(pinned, request.pin!.waits)) ?? this.#call(request.call)
+    } catch (error) {
+      if (!signals.has(error)) throw error
+      result = signals.get(error)!
+    } finally {
+      tx.rerunnable = false
+      batch.mode = 'normal'
+    }
+    if (result.step === WAIT) return undefined
+    const { call } = request
+    if (call[0] === 'next' && (result.step === END || result.step === 'pinned')) this.#note(['close', call[1]])
+    const { traffic, assumed, mispredicted } = batch
+    return { ...result, at: tx.snapshot, requests: traffic.requests, bytes: traffic.bytes, assumed, mispredicted }
+  }
+
+  #pin(spans: readonly Span[], waits: boolean): Result | undefined {
+    const { tx } = this
+    const [span] = spans
+    const isHeld = tx.store.host.replicaFor(span.start) !== undefined
+    if (waits && isHeld && tx.batch.passBarrier(spans) === WAIT) return { step: WAIT }
+    if (!isFinalHere(tx, span)) return undefined
+    const tracksReads = tx.isolation === 'serializable' || !tx.current.isCertain
+    // This only notes that the snapshot has untracked reads.
+    if (!tracksReads) tx.current.trackSpan(span)
+    return { step: 'pinned', views: this.#postedViews(), tracksReads }
+  }
+
+  #call(call: RelayedCall): Result {
+    const { tx } = this
+    switch (call[0]) {
+      case 'get':
+        return this.#found(tx.get(textKey(call[1])))
+      case 'getLatest':
+        return this.#found(tx.getLatest(textKey(call[1]), call[2]))
+      case 'getLocked': {
+        const key = textKey(call[1])
+        return { ...this.#found(tx.getLocked(key, call[2])), isLocked: tx.rowLocks.modeOf(call[1]) >= call[2] }
+      }
+      case 'newest': {
+        const timestamp = tx.newest(textKey(call[1]), call[2])
+        return { step: timestamp < 0 ? WAIT : ROW, timestamp }
+      }
+      case 'lockRow':
+        return this.#lock(textKey(call[1]), call)
+      case 'next':
+        return this.#next(call)
+      case 'flush':
+        return { step: tx.batch.flush() }
+      default:
+        this.#note(call)
+        return done
+    }
+  }
+
+  #note(call: RelayedCall): void {
+    const { tx } = this
+    const { batch } = tx
+    if (call[0] === 'close') {
+      this.#cursors.get(call[1])?.close()
+      this.#cursors.delete(call[1])
+    } else if (call[0] === 'wantRead') batch.wantRead(textKey(call[1]))
+    else if (call[0] === 'wantScan') batch.wantScan(spanOf(call[1]), call[1].reverse, call[2])
+    else if (call[0] === 'beginLocking') batch.beginLocking(call[1])
+    else if (call[0] === 'endLocking') batch.endLocking()
+    else if (call[0] === 'forgetScans') batch.forgetScans()
+    else tx.forgetRequests()
+  }
+
+  #found(step: Step): Result {
+    const { slab, valueStart, valueEnd, timestamp } = this.tx.found
+    // A message would copy the whole buffer behind a view.
+    return {
+      step,
+      timestamp,
+      value: step === ROW ? new Uint8Array(copyOf(slab.bytes, valueStart, valueEnd)) : undefined,
+    }
+  }
+
+  /** A new lock brings the row's newest version along. */
+  #lock(key: Uint8Array, [, text, mode, policy]: RelayedCall & { 0: 'lockRow' }): Result {
+    const { tx } = this
+    const wasLocked = tx.rowLocks.modeOf(text) >= mode
+    const step = tx.lockRow(key, mode, policy)
+    if (step !== ROW || tx.batch.mode === 'dry') return { step }
+    if (wasLocked) return { step, isLocked: true }
+    const { timestamp, value } = tx.locks.last!
+    return { step, isLocked: true, timestamp, value: value && new Uint8Array(value) }
+  }
+
+  #next([, id, limit, scan]: RelayedCall & { 0: 'next' }): Result {
+    const { tx } = this
+    let cursor = this.#cursors.get(id)
+    if (cursor === undefined) {
+      const { reverse, latest, program } = scan!
+      const span = spanOf(scan!)
+      cursor = latest ? tx.cursorLatest(span, reverse) : tx.cursor(span, reverse, program && (() => program))
+      this.#cursors.set(id, cursor)
+    }
+    const step = cursor.next(limit)
+    if (step === WAIT) return { step: tx.waitUntil(cursor.ready()) }
+    return { step, value: step === ROW ? encodeEntries(cursor.batch) : undefined }
+  }
+}

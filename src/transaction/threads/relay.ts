@@ -1,0 +1,155 @@
+/** Sends a worker's calls to the mirror transaction, one at a time, and adapts the responses to the WAIT protocol. */
+import { leaveWorker } from '../../base/index.ts'
+import { abandoned, deferred } from '../batched-access.ts'
+import { rerunStatement } from '../transaction.ts'
+import type { RelayedCall, RelayRequest, RelayResponse } from './relay-protocol.ts'
+import { RelayedSnapshot } from './relayed-snapshot.ts'
+import type { RelayedTransaction } from './relayed-transaction.ts'
+import type { SessionLink } from './session-link.ts'
+
+/** Each call takes a round trip between threads, so a request with more is faster on the ordering thread. */
+const maxCalls = 128
+/** A request that can no longer leave goes on past `maxCalls`, but not past this many snapshots. */
+const maxSnapshots = 4096
+
+const signals: Partial<Record<RelayResponse['step'], symbol>> = { deferred, abandoned, rerun: rerunStatement }
+
+type Result = RelayResponse | { readonly error: unknown }
+
+export class Relay {
+  readonly tx: RelayedTransaction
+  /** The current statement's. */
+  snapshot = new RelayedSnapshot(0)
+  readonly #link: SessionLink
+  /** Those that the client's request has used in a call. */
+  readonly #snapshots = new Set<RelayedSnapshot>()
+  /** Results that their callers have not taken yet. */
+  readonly #results = new Map<string, Result>()
+  /** Settles with the call in flight, and never rejects. */
+  #inFlight: Promise<void> | undefined
+  #calls = 0
+  #lastId = 0
+
+  constructor(tx: RelayedTransaction, link: SessionLink) {
+    this.tx = tx
+    this.#link = link
+  }
+
+  newSnapshot(): void {
+    this.snapshot = new RelayedSnapshot(++this.#lastId)
+  }
+
+  newCursorId(): number {
+    return ++this.#lastId
+  }
+
+  /**
+   * Returns the response, or undefined for WAIT. Throws what the mirror has thrown.
+   * @param name identifies the call when it is repeated
+   * @param storage the storage that it reads at the snapshot, which may be pinned instead
+   */
+  ask(name: string, call: RelayedCall, storage?: number): RelayResponse | undefined {
+    const { tx, snapshot } = this
+    if (this.#inFlight !== undefined) return void tx.waitUntil(this.#inFlight)
+    const id = this.#idOf(name)
+    const known = this.#results.get(id)
+    if (known !== undefined && this.#results.delete(id)) return this.#consume(known)
+    if (++this.#calls > maxCalls && !this.#link.isStreaming) throw leaveWorker
+    if (this.#snapshots.add(snapshot).size > maxSnapshots) throw leaveWorker
+    const pin = storage === undefined ? undefined : snapshot.pinRequest(storage, call[0] === 'next')
+    const response = this.#link.relay(this.#request(call, pin)).then((one) => this.#receive(one, call, snapshot, pin))
+    const settle = (result: Result): void => {
+      if (this.#inFlight !== settled) return
+      this.#inFlight = undefined
+      if ('error' in result) this.#link.interrupt()
+      // The transaction's own lock set answers for a granted lock, and the snapshot for a pinned storage.
+      else if ((call[0] === 'lockRow' && result.isLocked) || (call[0] === 'get' && result.step === 'pinned')) return
+      this.#results.set(id, result)
+    }
+    const locks = call[0] === 'lockRow' || call[0] === 'getLocked'
+    const settled = tx.owner.interruptible(response, locks).then(settle, (error: unknown) => settle({ error }))
+    return void tx.waitUntil((this.#inFlight = settled))
+  }
+
+  #idOf(name: string): string {
+    return `${name} ${this.snapshot.id} ${this.tx.batch.mode}`
+  }
+
+  /** Returns the step of a result that waits to be taken. */
+  peek(name: string): RelayResponse['step'] | 'error' | undefined {
+    const result = this.#results.size === 0 ? undefined : this.#results.get(this.#idOf(name))
+    return result && ('error' in result ? 'error' : result.step)
+  }
+
+  /** Sends a call that has no result. */
+  tell(call: RelayedCall): void {
+    if (!this.tx.ended) this.#link.post(this.#request(call, undefined))
+  }
+
+  #request(call: RelayedCall, pin: RelayRequest['pin']): RelayRequest {
+    const { tx, snapshot } = this
+    const { statement, isolation, rerunnable, batch } = tx
+    tx.isMirrored = true
+    const assumed = batch.mode === 'dry' ? batch.assumed : undefined
+    const { request } = this.#link.slot
+    return {
+      call,
+      request,
+      statement,
+      snapshot: snapshot.id,
+      isolation,
+      rerunnable,
+      assumed,
+      reads: snapshot.takeReads(),
+      pin,
+    }
+  }
+
+  /** Records the effects of a call, which hold even if nobody comes back for its result. */
+  #receive(
+    response: RelayResponse,
+    call: RelayedCall,
+    snapshot: RelayedSnapshot,
+    pin: RelayRequest['pin'],
+  ): RelayResponse {
+    const { tx } = this
+    if (tx.ended || !this.#snapshots.has(snapshot)) return response
+    if (snapshot.at !== response.at) this.#link.slot.snapshot = response.at
+    snapshot.moveTo(response.at)
+    tx.batch.noteResponse(response)
+    if (response.isLocked && (call[0] === 'lockRow' || call[0] === 'getLocked')) {
+      // What was read without the lock may be out of date.
+      for (const id of this.#results.keys()) if (!id.startsWith('next ')) this.#results.delete(id)
+      tx.noteLocked(call[1], call[2], response)
+    }
+    if (response.step !== 'pinned') return response
+    tx.store.refresh()
+    // A later view may lack a replica that has left.
+    if (tx.store.views === response.views) snapshot.pin(pin!.storage, tx.store.reader.pin(), response.tracksReads!)
+    return response
+  }
+
+  #consume(result: Result): RelayResponse {
+    if ('error' in result) throw result.error
+    this.tx.batch.assumed ||= result.assumed
+    const signal = signals[result.step]
+    if (signal !== undefined) throw signal
+    return result
+  }
+
+  /** Drops the call of a statement that has failed or starts over. */
+  forget(): void {
+    if (this.#inFlight !== undefined) this.#link.interrupt()
+    this.#inFlight = undefined
+    this.#results.clear()
+    if (this.tx.isMirrored) this.tell(['forget'])
+  }
+
+  endRequest(): void {
+    for (const snapshot of this.#snapshots) snapshot.release()
+    this.#snapshots.clear()
+    this.#inFlight = undefined
+    this.#results.clear()
+    this.#calls = 0
+  }
+}

@@ -1,0 +1,337 @@
+/**
+ * A client's transaction on a cluster node's worker thread. It buffers its own writes. Snapshots, locks and the commit belong to
+ * a mirror, a `ClusterTransaction` on the ordering thread, to which it relays its calls (relay.ts, relay-server.ts).
+ *
+ * Two kinds of read need no message: those of a pinned storage (relayed-snapshot.ts), and those of an optimistic run.
+ */
+import {
+  assert,
+  END,
+  leaveWorker,
+  leaveWorkerNow,
+  ROW,
+  type Step,
+  storageOfKey,
+  type Timestamp,
+  WAIT,
+} from '../../base/index.ts'
+import type { EngineCursor, Span } from '../../storage/index.ts'
+import { abandoned, type PendingUpdate } from '../batched-access.ts'
+import { keyText } from '../buffer/key-text.ts'
+import { withOwnWrites } from '../cursor.ts'
+import type { LockOwner } from '../lock-table.ts'
+import { OptimisticReads } from '../partitions/optimistic-reads.ts'
+import type { Version } from '../partitions/requests.ts'
+import type { Isolation, LockPolicy, Savepoint, ScanProgram } from '../transaction.ts'
+import type { TransactionImage } from '../transaction-image.ts'
+import { type LatestScan, TransactionState } from '../transaction-state.ts'
+import { FastPathLocks } from './fast-path-locks.ts'
+import { Relay } from './relay.ts'
+import type { RelayResponse } from './relay-protocol.ts'
+import { RelayedBatch } from './relayed-batch.ts'
+import { RelayedCursor } from './relayed-cursor.ts'
+import type { BorrowedTransaction, SessionLink } from './session-link.ts'
+import type { WorkerStore } from './worker-store.ts'
+import { maxWriteBytes } from './worker-transaction.ts'
+
+const versionOf = ({ timestamp = 0, value }: RelayResponse): Version => ({ timestamp, value })
+
+export class RelayedTransaction extends TransactionState<WorkerStore> implements BorrowedTransaction {
+  readonly batch: RelayedBatch
+  /** An optimistic run handles its errors itself. */
+  readonly hasAssumedLocks = false
+  /** The mirror protects the snapshots from garbage collection. */
+  readonly oldestSnapshot = 0
+  catalogSerial = 0
+  mayLeave = false
+  readonly #link: SessionLink
+  readonly #relay: Relay
+  readonly #tableLocks: FastPathLocks
+  readonly #fences = new Map<string, Timestamp>()
+  /** The row that was locked last, with its newest version. */
+  #locked: (Version & { readonly text: string }) | undefined
+  #optimistic: OptimisticReads | undefined
+  #failure: { readonly error: unknown } | undefined
+  #deadSpanScans = 0
+  /** The number of statements before the client's request. */
+  #earlierStatements = 0
+
+  constructor(store: WorkerStore, owner: LockOwner, id: number, isolation: Isolation, readOnly: boolean) {
+    super(store, owner, id, isolation, readOnly)
+    this.#link = store.links.get(owner)!
+    this.#link.slot.transactionMicros = this.startMicros
+    this.#relay = new Relay(this, this.#link)
+    this.#tableLocks = new FastPathLocks(store, this.#link)
+    this.batch = new RelayedBatch(this.#relay)
+  }
+
+  get snapshot(): Timestamp {
+    return this.#relay.snapshot.at
+  }
+
+  get prefersOrderingThread(): boolean {
+    return this.store.reader.deadSpanScans !== this.#deadSpanScans
+  }
+
+  startStatement(): void {
+    this.statement = ++this.statements
+    // The statements of a function may be too many for this thread.
+    this.mayLeave = this.statement > this.#earlierStatements + 1
+    if (!this.mayLeave) this.#deadSpanScans = this.store.reader.deadSpanScans
+    if (this.statement === 1) this.catalogSerial = this.#link.catalogSerial
+    else if (this.isolation === 'read committed') this.#relay.newSnapshot()
+    this.#link.slot.keepsSnapshot = this.isolation !== 'read committed'
+  }
+
+  suspendStatement(): () => void {
+    const { statement } = this
+    const { snapshot } = this.#relay
+    return () => {
+      this.statement = statement
+      this.#relay.snapshot = snapshot
+    }
+  }
+
+  refreshSnapshot(): void {
+    assert(this.isolation === 'read committed', 'only a statement snapshot moves')
+    this.#relay.newSnapshot()
+    this.#relay.forget()
+  }
+
+  endRequest(): void {
+    this.#earlierStatements = this.statements
+    this.#relay.endRequest()
+  }
+
+  // The ordering thread runs the sessions that read the past, and DDL and COPY.
+  readAt(): void {
+    throw leaveWorker
+  }
+  onPublish(): void {
+    throw leaveWorker
+  }
+  cursorRelied(): EngineCursor {
+    throw leaveWorker
+  }
+  hasRead(): boolean {
+    throw leaveWorker
+  }
+  override claimTail(): Step {
+    throw leaveWorker
+  }
+  override append(): boolean {
+    return false
+  }
+  // A current snapshot meets every bound, and reads that stay are only validated without need.
+  boundStaleness(): void {}
+  discardReads(): void {}
+
+  require(key: Uint8Array, at: Timestamp): void {
+    const text = keyText(key, 0, key.length)
+    if (!this.#fences.has(text)) this.#fences.set(text, at)
+  }
+
+  noteDraw(giveBack: () => void): void {
+    this.#link.draws.push(giveBack)
+  }
+
+  /** Counts an access. Returns the optimistic run, if one is in progress. */
+  #access(): OptimisticReads | undefined {
+    this.batch.accesses++
+    return this.batch.mode === 'optimistic' ? (this.#optimistic ??= new OptimisticReads(this)) : undefined
+  }
+
+  get(key: Uint8Array): Step {
+    const optimistic = this.#access()
+    const own = this.readOwn(key, this.statement)
+    if (own !== undefined) return own
+    if (optimistic !== undefined) return this.give(optimistic.read(key))
+    const { snapshot } = this.#relay
+    const step = snapshot.get(key, this.found)
+    if (step !== undefined) return step === WAIT ? this.waitFor(this.found) : step
+    const text = this.text(key)
+    const known = snapshot.rows.get(text)
+    if (known !== undefined) return this.give(known)
+    return this.#giveRead(text, this.#relay.ask(`get ${text}`, ['get', text], storageOfKey(key)))
+  }
+
+  #giveRead(text: string, response: RelayResponse | undefined): Step {
+    if (response === undefined) return WAIT
+    const version = versionOf(response)
+    this.#relay.snapshot.rows.set(text, version, version.value?.length ?? 0)
+    return this.give(version)
+  }
+
+  getLocked(key: Uint8Array, mode: number): Step {
+    const text = this.text(key)
+    const name = `getLocked ${text}`
+    const isFirst = this.isolation === 'read committed' && this.snapshot === 0 && this.batch.mode === 'normal'
+    if (this.#relay.peek(name) === undefined && (!isFirst || this.hasLocked(key) || this.writtenBy(key) >= 0))
+      return this.get(key)
+    this.#access()
+    this.mayLeave = true
+    return this.#giveRead(text, this.#relay.ask(name, ['getLocked', text, mode]))
+  }
+
+  getLatest(key: Uint8Array, since?: Timestamp): Step {
+    const optimistic = this.#access()
+    const own = this.readOwn(key, Number.POSITIVE_INFINITY)
+    return own ?? this.give(optimistic ? optimistic.read(key) : this.#latest('getLatest', key, since))
+  }
+
+  newest(key: Uint8Array, since?: Timestamp): Timestamp {
+    return this.#access() === undefined ? (this.#latest('newest', key, since)?.timestamp ?? -1) : 0
+  }
+
+  #latest(method: 'getLatest' | 'newest', key: Uint8Array, since: Timestamp | undefined): Version | undefined {
+    const text = this.text(key)
+    // The mirror's `newest` also chooses the transaction's snapshot.
+    const choosesSnapshot = method === 'newest' && this.snapshot === 0 && this.isolation !== 'read committed'
+    if (this.#locked?.text === text && since === undefined && !choosesSnapshot) return this.#locked
+    const response = this.#relay.ask(`${method} ${text}`, [method, text, since])
+    return response && versionOf(response)
+  }
+
+  cursor(span: Span, reverse = false, program?: ScanProgram): EngineCursor {
+    if (this.#access() !== undefined) throw abandoned
+    const isSent = !this.store.signals.holdsAll && !this.overlay.hasStorage(storageOfKey(span.start))
+    const cursor = new RelayedCursor(this.#relay, span, reverse, false, isSent ? program?.() : undefined)
+    return withOwnWrites(cursor, this.overlay, span, this.statement, reverse)
+  }
+
+  protected scanLatest(span: Span, reverse: boolean): LatestScan {
+    if (this.#access() !== undefined) throw abandoned
+    return { cursor: new RelayedCursor(this.#relay, span, reverse, true), read: { at: 0 } }
+  }
+
+  protected admitsWrite(valueBytes: number): boolean {
+    if (this.overlay.bytes + valueBytes > maxWriteBytes) throw leaveWorkerNow
+    this.#access()?.requireShort()
+    return this.batch.mode !== 'dry'
+  }
+
+  lockRow(key: Uint8Array, mode: number, policy: LockPolicy = 'wait'): Step {
+    this.mayLeave = true
+    const assumed = this.#access()?.lock(key, mode)
+    if (assumed !== undefined) return assumed
+    const text = this.text(key)
+    if (this.rowLocks.modeOf(text) >= mode) return ROW
+    const response = this.#relay.ask(`lock ${mode} ${policy} ${text}`, ['lockRow', text, mode, policy])
+    return response === undefined ? WAIT : (response.step as Step)
+  }
+
+  /** Records a lock that the mirror has taken. */
+  noteLocked(text: string, mode: number, response: RelayResponse): void {
+    this.noteRowLock(text, mode, 0)
+    this.#locked = response.timestamp === undefined ? undefined : { text, ...versionOf(response) }
+  }
+
+  lockTable(table: string, mode: number): Step {
+    const { store } = this
+    // The ordering thread knows which statements may run without a catalog lease.
+    if (!store.signals.hasCatalogLease(store.io.clock.monotonicMicros())) throw leaveWorkerNow
+    this.#tableLocks.lock(this, table, mode)
+    return ROW
+  }
+
+  protected override releaseTable(table: string, mode: number): void {
+    this.#tableLocks.release(table, mode)
+  }
+
+  protected releaseRow(text: string): void {
+    if (this.#locked?.text === text) this.#locked = undefined
+    this.#link.unlockRow(text)
+  }
+
+  /** The mirror has released them. */
+  protected releaseRows(): void {}
+
+  override savepoint(): Savepoint {
+    if (this.batch.mode !== 'normal') throw abandoned
+    return super.savepoint()
+  }
+
+  override rollbackTo(savepoint: Savepoint): void {
+    this.#relay.forget()
+    super.rollbackTo(savepoint)
+  }
+
+  handOver(): TransactionImage {
+    const image = this.#image()
+    this.isMirrored = this.#tableLocks.isHandedOver = true
+    this.finish('aborted')
+    return image
+  }
+
+  #image(): TransactionImage {
+    const reads = this.isolation === 'read committed' ? undefined : this.#relay.snapshot.takeReads()
+    return { ...this.image(this.snapshot, reads ?? []), fences: [...this.#fences] }
+  }
+
+  commit(): Step {
+    const step = this.#commitInFlight()
+    if (step !== undefined) return step
+    if (this.overlay.empty && this.lockCount === 0) {
+      if (this.isMirrored) this.#link.finish()
+      this.finish('committed')
+      return END
+    }
+    return this.#awaitCommit(this.#link.commit(this.#image(), []))
+  }
+
+  commitOptimistic(update: PendingUpdate | undefined): Step {
+    const step = this.#commitInFlight()
+    if (step !== undefined) return step
+    if (this.overlay.empty) throw abandoned
+    const checks = this.#optimistic?.checks() ?? []
+    const outcome = this.#link.commitOptimistic(this.#image(), { checks, update })
+    return this.#awaitCommit(
+      outcome.then((committed) => {
+        if (update !== undefined) update.row = committed?.row
+        return committed?.timestamp
+      }),
+    )
+  }
+
+  /** Returns undefined if no commit has been sent. */
+  #commitInFlight(): Step | undefined {
+    const failure = this.#failure
+    if (this.state === 'active') this.#failure = undefined
+    if (failure !== undefined) throw failure.error
+    assert(this.state !== 'aborted', 'an aborted transaction cannot commit')
+    return this.state === 'active' ? undefined : this.state === 'committed' ? END : WAIT
+  }
+
+  /** @param outcome undefined after the conflict of an optimistic run */
+  #awaitCommit(outcome: Promise<Timestamp | undefined>): Step {
+    this.state = 'committing'
+    this.isMirrored = true
+    const settled = (timestamp: Timestamp | undefined): void => {
+      if (timestamp === undefined) {
+        this.state = 'active'
+        this.#failure = { error: abandoned }
+        return
+      }
+      this.commitTimestamp = timestamp
+      this.finish('committed')
+    }
+    const failed = (error: unknown): void => {
+      this.#failure = { error }
+      this.finish('aborted')
+    }
+    return this.waitUntil(outcome.then(settled, failed))
+  }
+
+  rollback(): void {
+    if (this.ended) return
+    assert(this.state === 'active', 'a transaction on its way to the log cannot be taken back')
+    if (this.isMirrored) this.#link.rollback()
+    this.finish('aborted')
+  }
+
+  protected override finish(state: 'committed' | 'aborted'): void {
+    super.finish(state)
+    this.#relay.endRequest()
+    this.#tableLocks.end()
+  }
+}

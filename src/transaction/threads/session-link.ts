@@ -1,0 +1,56 @@
+/** The interfaces between a session on a worker thread and its transaction. */
+import type { Timestamp } from '../../base/index.ts'
+import type { Transaction } from '../transaction.ts'
+import type { TransactionImage } from '../transaction-image.ts'
+import type { OptimisticCommit, OptimisticOutcome, RelayRequest, RelayResponse } from './relay-protocol.ts'
+import type { SessionSlot } from './session-slot.ts'
+
+/** A row lock to take, or with mode -1 none, and a timestamp after which the key must not have changed. */
+export type Assumption = readonly [text: string, mode: number, at: Timestamp]
+
+/** A session's requests to the ordering thread. They arrive in order. */
+export interface SessionLink {
+  readonly slot: SessionSlot
+  /** `WorkerStore.catalogSerial` when the client's request began. */
+  readonly catalogSerial: number
+  /** Whether the request is a transaction of its own, and can still be taken back. */
+  readonly mayAssumeLocks: boolean
+  /** Whether the client has a part of the response, so that the request can no longer leave the thread. */
+  readonly isStreaming: boolean
+  /** They give the request's sequence values back. */
+  readonly draws: (() => void)[]
+  /** On a standalone node. Resolves to false if another transaction holds the row. */
+  lockRow(text: string, mode: number): Promise<boolean>
+  unlockRow(text: string): void
+  unlockTable(key: string, mode: number): void
+  /** Resolves to -1, without ending the transaction, if an assumption does not hold. */
+  commit(image: TransactionImage, assumptions: readonly Assumption[]): Promise<Timestamp>
+  rollback(): void
+
+  // ---- on a cluster node
+
+  relay(request: RelayRequest): Promise<RelayResponse>
+  /** As `relay`, for a request without a result. */
+  post(request: RelayRequest): void
+  /** Ends the wait of the request in flight. */
+  interrupt(): void
+  /** Commits a transaction that has neither writes nor row locks. */
+  finish(): void
+  /** Resolves to undefined after a conflict. The ordering thread has then forgotten the transaction. */
+  commitOptimistic(image: TransactionImage, commit: OptimisticCommit): Promise<OptimisticOutcome | undefined>
+}
+
+/** A client's transaction on a worker thread. */
+export interface BorrowedTransaction extends Omit<Transaction, 'store' | 'isMirrored'> {
+  isMirrored: boolean
+  /** `WorkerStore.catalogSerial` at the first snapshot. */
+  readonly catalogSerial: number
+  /** Whether the current statement may still leave the thread, so that its rows must be held back. */
+  readonly mayLeave: boolean
+  /** Whether an error may be due to locks that it has only assumed. */
+  readonly hasAssumedLocks: boolean
+  /** Call after each request of the client. */
+  endRequest(): void
+  /** Ends the transaction here, and leaves its slot to the thread that continues it. */
+  handOver(): TransactionImage
+}

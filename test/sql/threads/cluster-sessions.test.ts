@@ -1,0 +1,138 @@
+/** Sessions run on the worker threads of a follower in a cluster of three. */
+import assert from 'node:assert/strict'
+import { after, type TestContext, test } from 'node:test'
+import { Mirror } from '../../../src/node/threads/mirror.ts'
+import { PgServer } from '../../../src/wire/index.ts'
+import { startGateway } from '../../clients/cluster-server.ts'
+import { accounts, connectTo } from './sessions.ts'
+import { testSharedBehaviour } from './shared-behaviour.ts'
+
+const server = await startGateway('follower', 2)
+const [leader] = server.nodes
+const leaderServer = await PgServer.start({ io: leader.io, database: leader.database, host: server.host, port: 0 })
+after(() => leaderServer.stop(0).then(() => server.close()))
+const pool = server.opened.workers!
+const { host } = server.opened.opened
+
+const connect = (t: TestContext) => connectTo(t, server.url, pool)
+const connectToLeader = (t: TestContext) => connectTo(t, server.url.replace(/:\d+/, `:${leaderServer.port}`), pool)
+
+/** Returns the fewest calls to the ordering thread of several runs. The first ones may lack a read lease. */
+async function callsOf(t: TestContext, run: () => Promise<unknown>): Promise<string[]> {
+  const spies = (['relay', 'commit', 'commitOptimistic'] as const).map((name) => t.mock.method(Mirror.prototype, name))
+  const runs: string[][] = []
+  while (runs.length < 10) {
+    for (const { mock } of spies) mock.resetCalls()
+    await run()
+    const [relayed, commits, optimistic] = spies.map(({ mock }) => mock.calls)
+    const names = relayed.map((one) => one.arguments[0].call[0])
+    names.push(...commits.map(() => 'commit'), ...optimistic.map(() => 'optimistic'))
+    if (host.readLeases.from(1) !== undefined && names.length > 0) runs.push(names)
+  }
+  for (const { mock } of spies) mock.restore()
+  return runs.sort((a, b) => a.length - b.length)[0]
+}
+
+test('short statements make one call to the ordering thread', async (t) => {
+  const a = await connect(t)
+  const table = await accounts(a, 500)
+  const calls = (text: string) => callsOf(t, () => a.value(text))
+  assert.deepEqual(await calls(`select balance from ${table} where id = 7`), ['get'])
+  assert.deepEqual(await calls(`select sum(balance) from ${table} where id < 400`), ['next'])
+  assert.deepEqual(await calls(`select count(*) from ${table} x join ${table} y on y.id = x.balance`), ['next'])
+  assert.deepEqual(await calls(`update ${table} set balance = 1 where id = 7`), ['optimistic'])
+  const block = async () => {
+    for (const text of ['begin', `update ${table} set balance = 1 where id = 8`, 'commit']) await a.value(text)
+  }
+  assert.deepEqual(await callsOf(t, block), ['getLocked', 'commit'])
+})
+
+test('a worker sees a commit that its node has not applied', async (t) => {
+  const [a, b] = [await connect(t), await connectToLeader(t)]
+  const table = await accounts(a)
+  const total = () => a.value(`select sum(balance)::int from ${table}`)
+  await callsOf(t, total)
+  const stall = Promise.withResolvers<void>()
+  Object.defineProperty(host.engine, 'stalled', { value: true, configurable: true })
+  t.mock.method(host.engine, 'unstalled', () => stall.promise)
+  t.after(() => {
+    Reflect.deleteProperty(host.engine, 'stalled')
+    stall.resolve()
+  })
+  await b.value(`update ${table} set balance = 0 where id = 1`)
+  assert.equal(await total(), 900)
+})
+
+test('an optimistic write runs again if its row has changed', async (t) => {
+  const [a, b] = [await connect(t), await connectToLeader(t)]
+  const table = await accounts(a)
+  const { commitOptimistic } = Mirror.prototype
+  t.mock.method(Mirror.prototype, 'commitOptimistic', async function (this: Mirror, ...given: never[]) {
+    await b.value(`update ${table} set balance = balance + 10 where id = 1`)
+    return commitOptimistic.apply(this, given)
+  })
+  // The first conflict starts the statement over. The leaseholder resolves the later ones.
+  for (const balance of [111, 122, 133])
+    assert.equal(await a.value(`update ${table} set balance = balance + 1 where id = $1 returning balance`, 1), balance)
+})
+
+test('a statement waits for a row lock without leaving its worker', async (t) => {
+  const [a, b] = [await connect(t), await connectToLeader(t)]
+  const table = await accounts(a)
+  await b.value('begin')
+  await b.value(`update ${table} set balance = 1 where id = 1`)
+  await a.value("set lock_timeout = '10ms'")
+  await assert.rejects(a.value(`delete from ${table} where id = 1`), { code: '55P03' })
+  await a.value('reset lock_timeout')
+  await a.onWorkers()
+  await a.value('begin')
+  const waiting = a.value(`update ${table} set balance = balance + 1 where id = 1 returning balance`)
+  await b.until('select exists (select from pg_locks where not granted)')
+  await b.value('commit')
+  assert.equal(await waiting, 2)
+  await a.value('commit')
+  assert.equal(await a.onWorkers(), 3)
+})
+
+test('the schema fence stops a worker whose table lock DDL has missed', async (t) => {
+  const [a, b] = [await connect(t), await connectToLeader(t)]
+  const table = await accounts(a)
+  await a.value('begin')
+  await a.value(`insert into ${table} values (11, 500)`)
+  pool.database.sessions.get(a.pid)!.onWorker!.slot.clearLocks()
+  await b.value(`alter table ${table} add check (balance < 200)`)
+  await assert.rejects(a.value('commit'), { code: '40001' })
+})
+
+test('a worker uses no table without the catalog lease', async (t) => {
+  const a = await connect(t)
+  const table = await accounts(a)
+  const { signals } = pool.sessions
+  signals.showCatalogLease(0)
+  t.mock.method(signals, 'showCatalogLease', () => {})
+  t.after(() => {
+    t.mock.restoreAll()
+    return pool.database.sync!.renew()
+  })
+  await a.onWorkers()
+  assert.equal(await a.value(`select balance from ${table} where id = 1`), 100)
+  assert.equal(await a.onWorkers(), 0)
+})
+
+test('all threads of a node draw sequence values and row ids in order', async (t) => {
+  const sessions = [await connect(t), await connect(t)]
+  const [a, b] = sessions
+  await a.value('create table drawn (id serial, n int)')
+  const insert = 'insert into drawn (n) values ($1) returning id'
+  await a.onWorkers()
+  for (let n = 1; n <= 150; n++) assert.equal(await sessions[n % 2].value(insert, n), n)
+  assert.ok((await a.onWorkers()) + (await b.onWorkers()) > 100)
+  assert.equal(await b.value("select currval('drawn_id_seq')::int"), 149)
+  assert.equal(await a.value('select array_agg(n) = array(select generate_series(1, 150)) from drawn'), true)
+  await (await connectToLeader(t)).value("select setval('drawn_id_seq', 1000)")
+  assert.equal(await a.value(insert, 0), 1001)
+  await a.value('alter sequence drawn_id_seq restart 5000')
+  for (const id of [5000, 5001, 5002]) assert.equal(await b.value(insert, 0), id)
+})
+
+testSharedBehaviour(connect, pool)

@@ -238,7 +238,12 @@ export class BorrowedSession implements SessionLink {
     session.abort()
     session.sync()
     session.timeouts.busy()
-    return { block, unnamed: this.#takeUnnamed(input), sequences: this.#takeSequences() }
+    return {
+      block,
+      unnamed: this.#takeUnnamed(input),
+      sequences: this.#takeSequences(),
+      newestSeen: session.newestSeen,
+    }
   }
 
   #takeSequences(): ReturnedSession['sequences'] {

@@ -98,10 +98,11 @@ export class LentSession {
   }
 
   /** Has no effect unless the session is lent. */
-  takeBack({ block, unnamed, sequences }: ReturnedSession): void {
+  takeBack({ block, unnamed, sequences, newestSeen = 0 }: ReturnedSession): void {
     const session = this.#session
     if (session.onWorker === undefined || session.closed) return
     session.onWorker = undefined
+    session.noteSeen(newestSeen)
     if (sequences !== undefined) {
       for (const [sequence, value] of sequences.values) session.noteSequence(sequence, value)
       session.lastSequence = sequences.last

@@ -69,7 +69,6 @@ export class Mirror {
   relay(request: RelayRequest): RelayResponse | Promise<RelayResponse> {
     const tx = this.#tx as ClusterTransaction
     if (this.#server?.tx !== tx) this.#server = new RelayServer(tx, () => this.#host.postedViews())
-    this.#session.noteSeen(tx.snapshot)
     return this.#server.serve(request)
   }
 
@@ -151,7 +150,6 @@ export class Mirror {
     const session = this.#session
     if (session.closed) return
     this.interrupt()
-    session.noteSeen(session.tx?.snapshot ?? 0)
     session.abort()
   }
 }

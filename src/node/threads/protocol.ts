@@ -69,6 +69,7 @@ export interface ReturnedSession {
   readonly block?: 'failed' | { readonly image: TransactionImage; readonly catalogSerial: number } | undefined
   /** The values for currval(), by sequence, if it has drawn any. `last` is the sequence of lastval(). */
   readonly sequences?: { readonly values: ReadonlyMap<number, number | bigint>; readonly last: number } | undefined
+  readonly newestSeen?: Timestamp
   /** Set if the worker has replaced the unnamed statement, or dropped it (null). */
   readonly unnamed?: StatementDefinition | null | undefined
 }

@@ -8,12 +8,14 @@ import { SystemSettings } from '../../sql/session/settings/system-settings.ts'
 import { maxFingerprints } from '../../sql/session/statements/statement-monitor.ts'
 import type { StatementCounts } from '../../sql/session/statements/statement-statistics.ts'
 import type { StoreState } from '../../transaction/store-state.ts'
+import type { WorkerStore } from '../../transaction/threads/worker-store.ts'
 
 /** Everything since the previous report. */
 export interface WorkerStatistics {
   readonly requests: number
   readonly transactions: readonly (readonly [database: number, commits: number, rollbacks: number])[]
   readonly scans: readonly (readonly [relation: number, count: number])[]
+  readonly directReads: readonly (readonly [storage: number, count: number])[]
   readonly usedIndexes: readonly number[]
   readonly statements: readonly StatementCounts[]
   readonly fingerprints: readonly StatementCounts[]
@@ -23,7 +25,7 @@ export interface WorkerStatistics {
   readonly slowStatements: number
 }
 
-export function takeStatistics(database: Database, requests: number): WorkerStatistics {
+export function takeStatistics(database: Database, { directReads }: WorkerStore, requests: number): WorkerStatistics {
   const { monitor } = database
   const usage = database.service(UsageCounters)
   const { failures, slowStatements } = monitor
@@ -31,6 +33,7 @@ export function takeStatistics(database: Database, requests: number): WorkerStat
     requests,
     transactions: Array.from(usage.databases, ([oid, { commits, rollbacks }]) => [oid, commits, rollbacks]),
     scans: [...usage.scans].flatMap(([oid, { count }]) => (count === 0 ? [] : [[oid, count] as const])),
+    directReads: [...directReads],
     usedIndexes: database.service(IndexUse).take(),
     statements: database.statistics.take(),
     fingerprints: monitor.statistics.take(),
@@ -41,6 +44,7 @@ export function takeStatistics(database: Database, requests: number): WorkerStat
   }
   for (const counters of usage.databases.values()) counters.commits = counters.rollbacks = 0
   for (const [oid] of statistics.scans) usage.scansOf(oid).count = 0
+  directReads.clear()
   monitor.estimates.byOperator.clear()
   monitor.failures = monitor.slowStatements = 0
   return statistics

@@ -12,6 +12,7 @@ import { StandaloneStore } from '../../transaction/index.ts'
 import type { StoreState } from '../../transaction/store-state.ts'
 import { WorkerSessions } from '../../transaction/threads/worker-sessions.ts'
 import type { ConnectionWorkers } from '../../wire/index.ts'
+import { ClusterSignals } from './cluster-signals.ts'
 import { workerStarting } from './protocol.ts'
 import type { RemoteSocket } from './remote-socket.ts'
 import { WorkerHosts } from './worker-hosts.ts'
@@ -28,6 +29,7 @@ export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwn
   /** By their number minus 1. */
   readonly workers: WorkerThread[] = []
   requests = 0
+  cluster: ClusterSignals | undefined
   readonly #cache: SharedCache
   readonly #catalogs = new Map<number, ReadonlyMap<number, Catalog>>()
   #catalogSerial = 0
@@ -63,13 +65,7 @@ export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwn
       for (const worker of this.workers) worker.post({ database: oid, changes, fences })
     }
     const { sync, cluster } = database
-    if (sync !== undefined) {
-      sync.onLease = () => {
-        this.sessions.signals.showCatalogLease(sync.leasedUntil)
-        this.sessions.signals.showPlacement(cluster!.store)
-      }
-      sync.onLease()
-    }
+    this.cluster = cluster && new ClusterSignals(cluster.store, sync!, this.sessions.signals)
     for (let number = 1; number <= this.count; number++) this.#startWorker(number)
     await Promise.all(this.workers.map(({ started }) => started))
     for (let number = 1; number <= this.count; number++) void this.#replaceWhenEnded(number)

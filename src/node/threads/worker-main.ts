@@ -90,7 +90,7 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
     rounds: new Rounds(io.tasks),
     requests: 0,
     reportStatistics(): void {
-      if (worker.requests > 0 || hasFragments) calls.tell('report', takeStatistics(database, worker.requests))
+      if (worker.requests > 0 || hasFragments) calls.tell('report', takeStatistics(database, store, worker.requests))
       worker.requests = 0
       hasFragments = store.active.size > 0
     },

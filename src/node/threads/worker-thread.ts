@@ -7,6 +7,7 @@ import type { FragmentGrant } from '../../sql/ports/cluster.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { StoreState } from '../../transaction/store-state.ts'
+import type { ClusterSignals } from './cluster-signals.ts'
 import { type Lender, LentSession } from './lent-session.ts'
 import { type OrderingCalls, type Update, type WorkerCalls, type WorkerInput, workerEnded } from './protocol.ts'
 import { RemoteSocket } from './remote-socket.ts'
@@ -15,6 +16,7 @@ import { addStatistics } from './statistics.ts'
 export interface WorkerOwner extends Omit<Lender, 'calls' | 'postedViews'> {
   readonly database: Database
   readonly store: StoreState
+  readonly cluster: ClusterSignals | undefined
   requests: number
 }
 
@@ -57,6 +59,7 @@ export class WorkerThread {
       report(statistics): void {
         owner.requests += statistics.requests
         addStatistics(database, store, statistics)
+        owner.cluster?.countLoad(statistics)
       },
       reportSlow: (report) => database.service(Diagnostics).slowQueries.receive(report),
       releaseMemtable: (id) => views.releaseMemtable(id),
@@ -74,7 +77,10 @@ export class WorkerThread {
       unlockTable: (id, key, mode) => sessionOf(id)?.unlockTable(key, mode),
       commit: (id, image, assumptions) => sessionOf(id)!.mirror.commit(image, assumptions),
       rollback: (id) => sessionOf(id)?.mirror.rollback(),
-      relay: (id, request) => sessionOf(id)!.mirror.relay(request),
+      relay(id, request) {
+        if (request.wantsQuiet) owner.cluster!.searchQuietSnapshot()
+        return sessionOf(id)!.mirror.relay(request)
+      },
       post: (id, request) => sessionOf(id)?.mirror.post(request),
       interrupt: (id) => sessionOf(id)?.mirror.interrupt(),
       finish: (id) => sessionOf(id)?.mirror.finish(),

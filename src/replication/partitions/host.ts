@@ -102,6 +102,8 @@ export class Host {
   transactions = 0
   /** The disk still has room for replication, but this node accepts no new rows as a leaseholder. */
   nearlyFull = false
+  /** Runs before a replica logs an entry, or gives up a lease or a read lease. */
+  onUnsettled: () => void = () => {}
   readonly #sender: SnapshotSender
 
   constructor(options: HostOptions) {

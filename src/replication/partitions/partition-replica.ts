@@ -66,7 +66,7 @@ interface Sync {
 
 export type ReplicaHost = LocalNode &
   Pick<Host, 'clockGuard' | 'liveness' | 'keptEntries' | 'proposals' | 'sendRaft'> &
-  Pick<Host, 'ticker' | 'entries' | 'routes' | 'snapshots' | 'readLeases' | 'readLeaseGrants'>
+  Pick<Host, 'ticker' | 'entries' | 'routes' | 'snapshots' | 'readLeases' | 'readLeaseGrants' | 'onUnsettled'>
 
 export class PartitionReplica {
   readonly id: number
@@ -217,6 +217,11 @@ export class PartitionReplica {
     return this.#host.now() < this.#leaseUntil && at <= this.#ceiling
   }
 
+  /** Monotonic microseconds. Valid after `holdsLease` has returned true. */
+  get leaseEndMicros(): number {
+    return this.#leaseUntil
+  }
+
   /** Returns the highest timestamp that the lease covers, or 0 if it does not cover `at`. */
   leaseCeiling(at: Timestamp): Timestamp {
     // Asking for more first replaces a ceiling that was measured long ago.
@@ -250,6 +255,7 @@ export class PartitionReplica {
 
   /** What was measured of the lease holds no more: a peer restarted, voters changed. */
   forgetLease(): void {
+    this.#host.onUnsettled()
     this.#leaseUntil = 0
     this.#ceiling = 0
     this.#host.readLeaseGrants.stopClosing(this)
@@ -433,6 +439,7 @@ export class PartitionReplica {
       else for (const message of messages) this.#host.sendRaft(this, message)
       return
     }
+    this.#host.onUnsettled()
     const sync: Sync = { messages: [...messages], last: entries[entries.length - 1], sinceMicros: this.#host.now() }
     this.#syncs.push(sync)
     const durable = () => this.#becameDurable(sync)

@@ -58,7 +58,7 @@ export interface ReadLeaseRules {
 
 type HolderHost = Pick<
   Host,
-  'io' | 'nodeId' | 'now' | 'transport' | 'replicas' | 'router' | 'clockGuard' | 'readLeaseRules'
+  'io' | 'nodeId' | 'now' | 'transport' | 'replicas' | 'router' | 'clockGuard' | 'readLeaseRules' | 'onUnsettled'
 >
 
 export class ReadLeases {
@@ -103,12 +103,13 @@ export class ReadLeases {
     this.#wanted.set(leader, idleRenewals)
   }
 
-  noteRead(replica: PartitionReplica): void {
-    this.#reads.set(replica, (this.#reads.get(replica) ?? 0) + 1)
+  noteRead(replica: PartitionReplica, count = 1): void {
+    this.#reads.set(replica, (this.#reads.get(replica) ?? 0) + count)
   }
 
   /** Ends the lease that covers the replica, and voids the grants in flight. */
   revoke(replica: PartitionReplica): void {
+    this.#host.onUnsettled()
     this.#revoked.set(replica, this.#host.now())
     this.#reads.delete(replica)
     for (const [leader, { partitions }] of this.#held) if (partitions.has(replica)) this.#held.delete(leader)

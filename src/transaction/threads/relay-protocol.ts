@@ -45,6 +45,8 @@ export interface RelayRequest {
   readonly reads: readonly Span[] | undefined
   /** A storage that the worker would rather read by itself. With `waits`, that is worth a read barrier. */
   readonly pin: { readonly storage: number; readonly waits: boolean } | undefined
+  /** The statement would have used a quiet snapshot. */
+  readonly wantsQuiet: boolean
 }
 
 export interface RelayResponse {

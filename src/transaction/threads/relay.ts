@@ -19,7 +19,7 @@ type Result = RelayResponse | { readonly error: unknown }
 export class Relay {
   readonly tx: RelayedTransaction
   /** The current statement's. */
-  snapshot = new RelayedSnapshot(0)
+  snapshot: RelayedSnapshot
   readonly #link: SessionLink
   /** Those that the client's request has used in a call. */
   readonly #snapshots = new Set<RelayedSnapshot>()
@@ -28,15 +28,25 @@ export class Relay {
   /** Settles with the call in flight, and never rejects. */
   #inFlight: Promise<void> | undefined
   #calls = 0
+  #wantsQuiet = false
   #lastId = 0
 
   constructor(tx: RelayedTransaction, link: SessionLink) {
     this.tx = tx
     this.#link = link
+    this.snapshot = new RelayedSnapshot(0, tx.store)
   }
 
   newSnapshot(): void {
-    this.snapshot = new RelayedSnapshot(++this.#lastId)
+    this.snapshot = new RelayedSnapshot(++this.#lastId, this.tx.store)
+  }
+
+  /** Call when a statement that only reads has started. */
+  preferQuietSnapshot(): void {
+    const { snapshot, tx } = this
+    if (tx.isolation !== 'read committed' || snapshot.at !== 0 || this.#snapshots.has(snapshot)) return
+    if (snapshot.takeQuiet()) this.#snapshots.add(snapshot)
+    else this.#wantsQuiet = true
   }
 
   newCursorId(): number {
@@ -92,6 +102,8 @@ export class Relay {
     tx.isMirrored = true
     const assumed = batch.mode === 'dry' ? batch.assumed : undefined
     const { request } = this.#link.slot
+    const wantsQuiet = this.#wantsQuiet
+    this.#wantsQuiet = false
     return {
       call,
       request,
@@ -102,6 +114,7 @@ export class Relay {
       assumed,
       reads: snapshot.takeReads(),
       pin,
+      wantsQuiet,
     }
   }
 

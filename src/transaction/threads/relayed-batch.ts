@@ -39,6 +39,7 @@ export class RelayedBatch implements BatchedAccess {
 
   noteReadOnly(): void {
     this.#readingStatement = this.#relay.tx.statement
+    this.#relay.preferQuietSnapshot()
   }
 
   wantRead(key: Uint8Array): boolean {

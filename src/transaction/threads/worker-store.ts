@@ -22,6 +22,8 @@ export class WorkerStore extends StoreState {
   catalogSerial = 0
   /** The number of the engine's views that `reader` has installed. */
   views = 0
+  /** In a cluster, by storage: the reads since the last report that the ordering thread has not seen. */
+  readonly directReads = new Map<number, number>()
   /** On a cluster node: the views of fragments that are about to start, by their id. */
   readonly pinned = new Map<string, PinnedReads>()
   readonly #receiveUpdates: () => void

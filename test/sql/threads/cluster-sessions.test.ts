@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, type TestContext, test } from 'node:test'
 import { Mirror } from '../../../src/node/threads/mirror.ts'
+import { firstKey } from '../../../src/replication/index.ts'
 import { PgServer } from '../../../src/wire/index.ts'
 import { startGateway } from '../../clients/cluster-server.ts'
 import { accounts, connectTo } from './sessions.ts'
@@ -27,13 +28,56 @@ async function callsOf(t: TestContext, run: () => Promise<unknown>): Promise<str
     const [relayed, commits, optimistic] = spies.map(({ mock }) => mock.calls)
     const names = relayed.map((one) => one.arguments[0].call[0])
     names.push(...commits.map(() => 'commit'), ...optimistic.map(() => 'optimistic'))
-    if (host.readLeases.from(1) !== undefined && names.length > 0) runs.push(names)
+    if (host.readLeases.from(1) !== undefined) runs.push(names)
   }
   for (const { mock } of spies) mock.restore()
   return runs.sort((a, b) => a.length - b.length)[0]
 }
 
-test('short statements make one call to the ordering thread', async (t) => {
+test('reads make no call to the ordering thread while no write is undecided', async (t) => {
+  const a = await connect(t)
+  const table = await accounts(a)
+  assert.deepEqual(await callsOf(t, () => a.value(`select sum(balance) from ${table}`)), [])
+})
+
+/** Returns once workers have a quiet snapshot, which then outlasts the test unless it is withdrawn. */
+async function holdQuietSnapshot(t: TestContext, read: () => Promise<unknown>): Promise<void> {
+  const { signals } = pool.sessions
+  const show = signals.showQuietSnapshot.bind(signals)
+  show(undefined)
+  const { mock } = t.mock.method(signals, 'showQuietSnapshot', (found) =>
+    show(found && { ...found, untilMicros: Infinity }),
+  )
+  t.after(() => {
+    mock.restore()
+    show(undefined)
+  })
+  while (signals.quietSerial % 2 === 0) await read()
+}
+
+test('a write on another node ends the quiet snapshot', async (t) => {
+  const [a, b] = [await connect(t), await connectToLeader(t)]
+  const table = await accounts(a)
+  const total = () => a.value(`select sum(balance)::int from ${table}`)
+  await holdQuietSnapshot(t, total)
+  await b.value(`update ${table} set balance = 0 where id = 1`)
+  assert.equal(await total(), 900)
+})
+
+test('the quiet snapshot ends with its read lease', async (t) => {
+  const [a, b] = [await connect(t), await connectToLeader(t)]
+  const table = await accounts(a)
+  const total = () => a.value(`select sum(balance)::int from ${table}`)
+  while (pool.sessions.signals.quietSerial % 2 === 0) await total()
+  const { mock } = t.mock.method(host.replicaFor(firstKey)!, 'step', () => {})
+  await b.value(`update ${table} set balance = 0 where id = 1`)
+  assert.equal(await total(), 900)
+  mock.restore()
+})
+
+test('other short statements make one call to the ordering thread', async (t) => {
+  pool.sessions.signals.showQuietSnapshot(undefined)
+  t.mock.method(pool.cluster!, 'searchQuietSnapshot', () => {})
   const a = await connect(t)
   const table = await accounts(a, 500)
   const calls = (text: string) => callsOf(t, () => a.value(text))
@@ -60,7 +104,8 @@ test('a worker sees a commit that its node has not applied', async (t) => {
     stall.resolve()
   })
   await b.value(`update ${table} set balance = 0 where id = 1`)
-  assert.equal(await total(), 900)
+  // The first read looks for a quiet snapshot.
+  for (let i = 0; i < 2; i++) assert.equal(await total(), 900)
 })
 
 test('an optimistic write runs again if its row has changed', async (t) => {

@@ -79,6 +79,16 @@ export const threadPlants: readonly Plant[] = [
     find: 'current.leases?.isFinal(replica, part) === true',
     replace: 'current.leases?.replicaFor(part.start) === replica',
   }),
+  ofGateway('quiet-snapshot-kept', 'A follower acknowledges a write and keeps its quiet snapshot.', /ends the quiet/, {
+    file: 'replication/partitions/partition-replica.ts',
+    find: 'this.#host.onUnsettled()\n    const sync',
+    replace: 'const sync',
+  }),
+  ofGateway('quiet-snapshot-unexpired', 'A quiet snapshot outlasts its read lease.', /ends with its read lease/, {
+    file: 'transaction/threads/store-signals.ts',
+    find: 'serial & 1 && nowMicros < this.#quiet[1]',
+    replace: 'serial & 1',
+  }),
   ofGateway('pinned-reads-unreported', 'A commit does not validate what a worker read by itself.', /do not skew/, {
     file: 'transaction/threads/relayed-snapshot.ts',
     find: 'if (tracksReads) this.#unreported ??= new ReadSet()',

@@ -41,8 +41,10 @@ export interface PendingUpdate extends RowUpdate {
 export interface BatchedAccess {
   /** Whether reads may need requests: other nodes lead partitions, and no barrier or read lease has made the statement's reads local. */
   readonly remote: boolean
-  /** Whether a row lock may take a round trip, which an optimistic run saves. */
+  /** Whether locks, and reads of the newest versions, may need requests. */
   readonly locksRemotely: boolean
+  /** Whether an optimistic run saves round trips. */
+  readonly prefersOptimism: boolean
   readonly traffic: Readonly<Traffic>
   /** Counts the transaction's reads, locks and writes, local ones included. */
   readonly accesses: number
@@ -72,8 +74,8 @@ export interface BatchedAccess {
   /** Requests the recorded items: ROW or WAIT. In a dry run it throws `deferred` and leaves them to the outer batch. */
   flush(): Step
 
-  /** Says that the statement neither writes nor locks rows. Under a read lease, `remote` is then false. */
-  noteReadOnly(): void
+  /** Says that the statement has no locking clause. Under a read lease, `remote` is then false. */
+  notePlainReads(isReadOnly: boolean): void
   /** Lets this node's replicas of the spans serve the statement's snapshot (partitions/read-barrier.ts): ROW or WAIT. */
   passBarrier(spans: readonly Span[]): Step
   /**

@@ -122,7 +122,7 @@ export interface Transaction {
    * that lost a conflict, returned no row and called no volatile function: no later statement can depend on them.
    */
   discardReads(): void
-  /** Makes commit fail if a schema fence has changed after the timestamp. */
+  /** Makes commit fail if a key, such as a schema fence, has changed after the timestamp. */
   require(key: Uint8Array, at: Timestamp): void
 
   put(key: Uint8Array, value: Uint8Array, valueStart?: number, valueEnd?: number): void
@@ -148,6 +148,13 @@ export interface Transaction {
 
   /** ROW: granted. */
   lockRow(key: Uint8Array, mode: number, policy?: LockPolicy): Step
+  /** In a cluster: whether it has locked a row that other transactions are likely to be waiting for. */
+  readonly holdsHotRow?: boolean
+  /**
+   * Claims an unused key without a request to its leaseholder. Commit fails if another transaction has written the key since.
+   * END: the key needs a lock. Present with `holdsHotRow`.
+   */
+  claimAtCommit?(key: Uint8Array): Step
   hasLocked(key: Uint8Array): boolean
   readonly lockCount: number
   /** Releases the row locks taken since `lockCount` was `count`, except the one on `kept`. SERIALIZABLE keeps them all. */

@@ -4,7 +4,7 @@
  *
  *   FAULTS=30 SEED=2 NODES=5 node --test test/cluster/checkers.test.ts
  *
- * With JOINS, that many of the nodes join during the run, and another is decommissioned.
+ * With JOINS, that many of the nodes join during the run, and another is decommissioned. THREADS gives each node workers.
  */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
@@ -30,6 +30,10 @@ const count = Number(process.env.NODES ?? 5)
 const joins = Number(process.env.JOINS ?? 0)
 const seed = process.env.SEED ?? '1'
 const clients = 10
+const optionsOf = (id: number) => ({
+  advertise: (port: number) => links.proxy(id, port),
+  args: ['--threads', process.env.THREADS ?? '1'],
+})
 
 const cluster = new ProcessCluster(mkdtempSync(join(tmpdir(), 'lattice-checkers-')))
 const links = new BreakableLinks()
@@ -48,7 +52,7 @@ async function attach(id: number): Promise<void> {
 }
 
 async function addNode(id: number): Promise<void> {
-  await cluster.start(id, [1], { advertise: (port) => links.proxy(id, port) })
+  await cluster.start(id, [1], optionsOf(id))
   await attach(id)
 }
 
@@ -106,7 +110,7 @@ const faults: Record<string, (id: number) => Promise<() => unknown>> = {
 test('real processes keep reads linearizable and transactions strictly serializable through faults', {
   timeout: 240_000 + faultCount * 60_000,
 }, async (t) => {
-  await cluster.form(count - joins, (id) => ({ advertise: (port) => links.proxy(id, port) }))
+  await cluster.form(count - joins, optionsOf)
   for (const id of cluster.nodes.keys()) await attach(id)
   const workloads = ['registers', 'lists', 'bank', 'sessions', 'snapshots'].map((name) => makeWorkload(name, bench))
   const sharded = /(create table (lists|account|snapshot) \(.*?\));/

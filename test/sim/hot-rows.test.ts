@@ -171,3 +171,67 @@ test('after a lost response, the update counts once and returns what the leaseho
   assert.deepEqual((await behind(cluster, 'n = 5')).rows, [{ n: 6, k: 1, note: 'one' }])
   assert.deepEqual([await cluster.connect(2).sql`select n from t`, seen.rows], [[{ n: 106 }], 1])
 })
+
+const entries = `create table entry (id serial primary key, k int references t, note text unique);
+  create table event (id uuid primary key default gen_random_uuid()); grant all on entry, event, entry_id_seq to app`
+
+/** Begins a transaction at the gateway that locks the row, after a wait if `isHot`. */
+async function lockRow(cluster: SimCluster, isHot: boolean) {
+  await app.query('insert into entry default values')
+  await app.query('select from entry')
+  await cluster.advance('200ms')
+  const tx = await app.begin()
+  const rival = await cluster.connect(1).begin()
+  if (isHot) await rival.query('update t set n = n + 1')
+  const locked = tx.query('select from t where k = 1 for update')
+  await cluster.advance('20ms')
+  await rival.commit()
+  await locked
+  await cluster.advance('5ms')
+  return tx
+}
+
+test('a transaction that holds a hot row inserts generated keys without a round trip', async () => {
+  await using cluster = await start(entries)
+  for (const isHot of [true, false]) {
+    const tx = await lockRow(cluster, isHot)
+    const trips = await countTrips(cluster, async () => {
+      await tx.query('update t set n = n + 1 where k = 1')
+      await tx.query('insert into entry (k) values (1)')
+      await tx.query('insert into event default values')
+    })
+    assert.equal(trips, isHot ? 0 : 2)
+    await tx.commit()
+  }
+  assert.deepEqual(await cluster.connect(2).sql`select count(*)::int from entry, event where k = 1`, [{ count: 4 }])
+})
+
+test('a generated key that is taken is refused at once, and so is another unique value', async () => {
+  await using cluster = await start(entries)
+  await cluster.connect(1).query("insert into entry values (2, 1, 'taken')")
+  for (const note of ['free', 'taken']) {
+    const tx = await lockRow(cluster, true)
+    await assert.rejects(tx.query('insert into entry (note) values ($1)', [note]), { sqlstate: '23505' })
+    await tx.rollback()
+  }
+})
+
+test('a generated key that another transaction inserts first fails the commit', async () => {
+  await using cluster = await start(entries)
+  const tx = await lockRow(cluster, true)
+  const [{ id }] = (await tx.query("insert into entry (note) values ('second') returning id")).rows
+  await cluster.connect(1).query("insert into entry values ($1, null, 'first')", [id])
+  await assert.rejects(tx.commit(), { sqlstate: '40001' })
+  assert.deepEqual(await cluster.connect(2).sql`select note from entry where id = ${id}`, [{ note: 'first' }])
+})
+
+test('a generated key that another transaction has locked commits once', async () => {
+  await using cluster = await start(entries)
+  const tx = await lockRow(cluster, true)
+  const rival = await cluster.connect(1).begin()
+  await rival.query("insert into entry values (2, null, 'second')")
+  await tx.query("insert into entry (note) values ('first')")
+  await tx.commit()
+  await assert.rejects(rival.commit(), { sqlstate: '40001' })
+  assert.deepEqual(await cluster.connect(2).sql`select note from entry where id = 2`, [{ note: 'first' }])
+})

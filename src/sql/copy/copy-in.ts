@@ -369,7 +369,7 @@ export class CopyIn implements Portal {
     const record = writer.options.triggers === undefined ? '' : this.#record()
     const row = { values, writer, line: this.#line, record, sequences }
     // A default that reads tables must see the rows before its own.
-    const batches = x.tx.batch?.remote && x.tableCalls === 0
+    const batches = x.tx.batch?.locksRemotely && x.tableCalls === 0
     if (!batches && this.#queue.length === 0) this.#running = this.#write(row)
     else if (this.#queue.push(row) >= windowRows || (this.#queuedBytes += rowBytes(values)) > windowBytes || !batches)
       this.#writeQueue()

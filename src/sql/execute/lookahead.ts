@@ -90,7 +90,8 @@ export class Lookahead extends Operator {
   open(x: Execution): void {
     const { kind, work } = this.#options
     this.#clear()
-    this.#prefetcher = work.length > 0 && x.tx.batch?.remote ? this.#newPrefetcher() : undefined
+    const isRemote = kind === 'read' ? x.tx.batch?.remote : x.tx.batch?.locksRemotely
+    this.#prefetcher = work.length > 0 && isRemote ? this.#newPrefetcher() : undefined
     // The first row of a statement that is run again keeps its values.
     if (kind === 'write') this.#draws[0] = x.draws
     this.#ungrouped = rowsBeforeGroups + (Number.isFinite(this.rowGoal) ? this.rowGoal : 0)

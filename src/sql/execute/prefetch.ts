@@ -160,7 +160,7 @@ export function* forEachPrefetched<T>(
   work: (item: T) => DryRun,
 ): Generator<Step, void, void> {
   const { batch } = x.tx
-  const prefetches = batch?.remote && batch.mode === 'normal'
+  const prefetches = batch?.locksRemotely && batch.mode === 'normal'
   const prefetcher = prefetches ? new Prefetcher({ locking: true, dryRun: (_, i) => work(items[i]) }) : undefined
   prefetcher?.start(items.length)
   try {

@@ -1,4 +1,5 @@
 /** Planning for a cluster: the price of requests to other nodes, and the guards that make expressions safe to dry-run. */
+import { functionRow } from '../bind/calls.ts'
 import { forEachChild, queryUsesLevel } from '../bind/scope.ts'
 import type { Eval } from '../execute/execution.ts'
 import { guardVolatile, type Volatility } from '../execute/speculation.ts'
@@ -55,6 +56,14 @@ export function unbatchedCost(conditions: readonly { scope: PlanScope; expr: Exp
 }
 
 const generators = /^(nextval|random|gen_random_\w+|gen_salt|uuid_generate_\w+|clock_timestamp|timeofday)$/
+
+/** Whether the expression takes the next value of a sequence, or makes a random UUID. */
+export function generatesUniqueValues(scope: PlanScope, expr: Expr): boolean {
+  const { clustered, context } = scope.builder
+  if (!clustered || expr.kind !== 'func') return clustered && expr.kind === 'nextval'
+  if (expr.form === 'cast' || expr.form === 'implicit') return generatesUniqueValues(scope, expr.args[0])
+  return /^(nextval|gen_random_uuid|uuid_generate_v4|uuidv[47])$/.test(functionRow(context, expr.func)?.name ?? '')
+}
 
 /** Guards a call of a volatile function. */
 export function volatileCall(scope: PlanScope, call: Expr, name: string, compute: Eval): Eval {

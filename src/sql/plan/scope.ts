@@ -64,6 +64,8 @@ export class PlanBuilder {
   reruns = false
   /** The plan locks rows, so one whose primary key has changed makes it start over. */
   locksRows = false
+  /** It has FOR UPDATE or a weaker such clause. */
+  hasLockingClause = false
   /** Describes a row-security policy or a view's filter that reads other rows, such as memberships. They must be the present ones. */
   policyReadsRows: string | undefined
   /** Something that the plan writes to has triggers that ask for transition tables. */

@@ -258,6 +258,20 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     return this.#access()?.lock(key, mode) ?? this.locks.lock(key, mode, policy)
   }
 
+  get holdsHotRow(): boolean {
+    return this.#locks?.holdsHotRow === true
+  }
+
+  claimAtCommit(key: Uint8Array): Step {
+    const { current, store } = this
+    if (this.isolation !== 'read committed' || this.writtenBy(key) >= 0 || this.isMade(key)) return END
+    if (store.leaseholder.leases.serves(key, 0) !== undefined || !current.isLocal(key)) return END
+    const step = current.get(key)
+    if (step !== END) return step === WAIT ? WAIT : END
+    if (this.batch.mode === 'normal') this.require(key, current.at)
+    return ROW
+  }
+
   lockTable(table: string, mode: number, wait = true): Step {
     const name = `table ${table} ${mode}`
     if (!this.pending.byName.has(name)) {

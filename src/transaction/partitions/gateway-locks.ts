@@ -34,6 +34,9 @@ export class GatewayLocks {
   epoch = 0
   /** The response to the last lock that was taken. */
   last: LockAnswer | undefined
+  /** It has waited for a row that another transaction changed, so others are likely to be waiting for it. */
+  holdsHotRow = false
+  #requestMicros = 0
   #lastText: string | undefined
   readonly #transaction: ClusterTransaction
   readonly #versions = new ByteCache<LockAnswer>()
@@ -138,9 +141,11 @@ export class GatewayLocks {
     const ask = (): Promise<LockAnswer> => {
       const request = this.#request(new Uint8Array(key), mode, tries ? 'skip' : policy)
       this.noteLeaderOf(key)
+      this.#requestMicros = store.host.now()
       return store.routing.ask(lockOperation, request.key, request, batch.traffic)
     }
     const answer = pending.get(name, ask, 'lock')?.value
+    if (answer?.granted) this.holdsHotRow ||= answer.at - answer.timestamp < store.host.now() - this.#requestMicros
     if (answer === undefined || answer.granted || policy !== 'wait') return answer
     // Spare locks were taken out of turn. Holding them while waiting could deadlock.
     this.releaseSpare()

@@ -64,16 +64,19 @@ export class RequestBatch implements BatchedAccess {
   }
 
   get remote(): boolean {
-    if (this.#transaction.current.readsLocally(this.#transaction.statement)) return false
-    return this.mode !== 'optimistic' && this.locksRemotely
+    return this.locksRemotely && !this.#transaction.current.readsLocally(this.#transaction.statement)
   }
 
   get locksRemotely(): boolean {
+    return this.mode !== 'optimistic' && this.prefersOptimism
+  }
+
+  get prefersOptimism(): boolean {
     return !this.#transaction.store.leadsAll
   }
 
-  noteReadOnly(): void {
-    this.#transaction.current.noteReadOnly(this.#transaction.statement)
+  notePlainReads(): void {
+    this.#transaction.current.notePlainReads(this.#transaction.statement)
   }
 
   passBarrier(spans: readonly Span[]): Step {

@@ -47,8 +47,8 @@ export class Snapshot {
   #barriers: Map<readonly Span[], Barrier> | undefined
   /** The statement whose tables are all final here. */
   #localStatement = -1
-  /** The statement that neither writes nor locks rows. */
-  #readingStatement = -1
+  /** The statement that has no locking clause. */
+  #plainStatement = -1
   #leases: ReadLeaseView | undefined
   #final: FinalSpans | undefined
   /** The barrier's spans are in `reads` whole, so that single keys need not be. */
@@ -125,13 +125,11 @@ export class Snapshot {
   }
 
   readsLocally(statement: number): boolean {
-    return (
-      this.#localStatement === statement || (this.#readingStatement === statement && this.leases?.coversAll === true)
-    )
+    return this.#localStatement === statement || (this.#plainStatement === statement && this.leases?.coversAll === true)
   }
 
-  noteReadOnly(statement: number): void {
-    this.#readingStatement = statement
+  notePlainReads(statement: number): void {
+    this.#plainStatement = statement
   }
 
   /** See `BatchedAccess.shareSnapshot`. */

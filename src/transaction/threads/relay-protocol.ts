@@ -16,7 +16,7 @@ export interface RelayedScan {
 
 /** Calls without a comment are those of `Transaction` and `BatchedAccess`. */
 export type RelayedCall =
-  | readonly ['get', key: string]
+  | readonly ['get' | 'claimAtCommit', key: string]
   | readonly ['getLocked', key: string, mode: number]
   | readonly ['getLatest' | 'newest', key: string, since: Timestamp | undefined]
   | readonly ['lockRow', key: string, mode: number, policy: LockPolicy]
@@ -62,6 +62,7 @@ export interface RelayResponse {
   /** With 'pinned': how many views of the engine the worker had been sent, and whether it must report its reads. */
   readonly views?: number
   readonly tracksReads?: boolean
+  readonly holdsHotRow: boolean
   /** As in `BatchedAccess`. */
   readonly requests: number
   readonly bytes: number

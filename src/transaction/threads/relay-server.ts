@@ -109,7 +109,15 @@ export class RelayServer {
     const { call } = request
     if (call[0] === 'next' && (result.step === END || result.step === 'pinned')) this.#note(['close', call[1]])
     const { traffic, assumed, mispredicted } = batch
-    return { ...result, at: tx.snapshot, requests: traffic.requests, bytes: traffic.bytes, assumed, mispredicted }
+    return {
+      ...result,
+      at: tx.snapshot,
+      holdsHotRow: tx.holdsHotRow,
+      requests: traffic.requests,
+      bytes: traffic.bytes,
+      assumed,
+      mispredicted,
+    }
   }
 
   #pin(spans: readonly Span[], waits: boolean): Result | undefined {
@@ -129,6 +137,8 @@ export class RelayServer {
     switch (call[0]) {
       case 'get':
         return this.#found(tx.get(textKey(call[1])))
+      case 'claimAtCommit':
+        return { step: tx.claimAtCommit(textKey(call[1])) }
       case 'getLatest':
         return this.#found(tx.getLatest(textKey(call[1]), call[2]))
       case 'getLocked': {

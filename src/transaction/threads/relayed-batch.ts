@@ -9,15 +9,15 @@ import { relayedScan } from './relayed-cursor.ts'
 export class RelayedBatch implements BatchedAccess {
   readonly traffic: Traffic = { requests: 0, bytes: 0 }
   /** Even a lock on this node takes a round trip between threads. */
-  readonly locksRemotely = true
+  readonly prefersOptimism = true
   accesses = 0
   mode: BatchedAccess['mode'] = 'normal'
   usesReadLeases = true
   assumed = false
   mispredicted = false
   readonly #relay: Relay
-  /** The statement that neither writes nor locks rows. */
-  #readingStatement = -1
+  /** The statement that has no locking clause. */
+  #plainStatement = -1
   #hasWanted = false
 
   constructor(relay: Relay) {
@@ -26,8 +26,11 @@ export class RelayedBatch implements BatchedAccess {
 
   get remote(): boolean {
     const { store, statement } = this.#relay.tx
-    const { leadsAll, holdsAll } = store.signals
-    return this.mode !== 'optimistic' && !leadsAll && !(holdsAll && this.#readingStatement === statement)
+    return this.locksRemotely && !(store.signals.holdsAll && this.#plainStatement === statement)
+  }
+
+  get locksRemotely(): boolean {
+    return this.mode !== 'optimistic' && !this.#relay.tx.store.signals.leadsAll
   }
 
   noteResponse({ requests, bytes, mispredicted, step, assumed }: RelayResponse): void {
@@ -37,9 +40,9 @@ export class RelayedBatch implements BatchedAccess {
     this.#hasWanted ||= assumed || step === 'deferred'
   }
 
-  noteReadOnly(): void {
-    this.#readingStatement = this.#relay.tx.statement
-    this.#relay.preferQuietSnapshot()
+  notePlainReads(isReadOnly: boolean): void {
+    this.#plainStatement = this.#relay.tx.statement
+    if (isReadOnly) this.#relay.preferQuietSnapshot()
   }
 
   wantRead(key: Uint8Array): boolean {

@@ -44,6 +44,7 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
   readonly oldestSnapshot = 0
   catalogSerial = 0
   mayLeave = false
+  holdsHotRow = false
   readonly #link: SessionLink
   readonly #relay: Relay
   readonly #tableLocks: FastPathLocks
@@ -218,6 +219,12 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     if (this.rowLocks.modeOf(text) >= mode) return ROW
     const response = this.#relay.ask(`lock ${mode} ${policy} ${text}`, ['lockRow', text, mode, policy])
     return response === undefined ? WAIT : (response.step as Step)
+  }
+
+  claimAtCommit(key: Uint8Array): Step {
+    if (this.writtenBy(key) >= 0) return END
+    const text = this.text(key)
+    return (this.#relay.ask(`claim ${text}`, ['claimAtCommit', text])?.step as Step | undefined) ?? WAIT
   }
 
   /** Records a lock that the mirror has taken. */

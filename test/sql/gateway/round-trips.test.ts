@@ -6,6 +6,7 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { type Client, open } from '../../../src/client/index.ts'
+import { Prefetcher } from '../../../src/sql/execute/prefetch.ts'
 import { simCluster } from '../../../src/testing/index.ts'
 import { SimSocket } from '../../../src/testing/sim-network.ts'
 import { RequestBatch } from '../../../src/transaction/partitions/request-batch.ts'
@@ -81,8 +82,28 @@ test('planted: without prefetching, the count shows a request per row', async (t
   await using cluster = await simCluster({ nodes: 3, seed: 1 })
   const db = cluster.connect(gateway)
   await db.query('create table t (id int primary key)')
-  t.mock.getter(RequestBatch.prototype, 'remote', () => false)
+  t.mock.getter(RequestBatch.prototype, 'locksRemotely', () => false)
   assert.ok((await countTrips(cluster, () => db.query('insert into t select generate_series(1, 50)'))) > 50)
+})
+
+test('under a read lease, only locks need dry runs, and an optimistic run saves a round trip', async (t) => {
+  await using cluster = await simCluster({ nodes: 3, seed: 1, localities: Array(3).fill('region=one') })
+  const db = cluster.connect(gateway)
+  await db.script('create table t (id int primary key, n int); insert into t select i, i from generate_series(1, 50) i')
+  await db.query('select from t')
+  await cluster.advance('200ms')
+  const { mock } = t.mock.method(Prefetcher.prototype, 'start')
+  const lookups = 'select x.id from t x where x.n = (select n from t y where y.id = x.n)'
+  await db.query(lookups)
+  assert.equal(mock.callCount(), 0)
+  await db.query(`insert into t select 50 + id from (${lookups}) found`)
+  assert.equal(mock.callCount(), 1)
+  const update = () => countTrips(cluster, () => db.query('update t set n = 0 where id = 1'))
+  await cluster.advance('200ms')
+  assert.equal(await update(), 2)
+  t.mock.getter(RequestBatch.prototype, 'prefersOptimism', () => false)
+  await cluster.advance('200ms')
+  assert.equal(await update(), 3)
 })
 
 test('a commit costs each follower one socket write in each direction', async (t) => {

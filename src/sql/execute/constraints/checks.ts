@@ -94,7 +94,7 @@ function* runQueue(x: Execution, queue: (Check | undefined)[]): Checking {
   let window: Check[] = []
   let item = 0
   const dryRun = (y: Execution, i: number): Checking => window[i](y)
-  const prefetcher = x.tx.batch?.remote ? new Prefetcher({ locking: true, dryRun }) : undefined
+  const prefetcher = x.tx.batch?.locksRemotely ? new Prefetcher({ locking: true, dryRun }) : undefined
   try {
     // Not `shift`, which moves all the rest of a long array.
     for (let i = 0; i < queue.length; i++) {

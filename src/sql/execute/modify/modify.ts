@@ -230,6 +230,8 @@ export interface InsertOptions extends WriteOptions {
   readonly conflict: ConflictAction | undefined
   /** Many rows are expected: as long as they come behind all others of the table, they need neither locks nor look-ups. */
   readonly bulk: boolean
+  /** See `RowWriter.insert`. */
+  readonly hasGeneratedKey?: boolean
 }
 
 export interface ConflictAction {
@@ -256,7 +258,7 @@ export class Insert extends Write<InsertOptions> {
     const key = writer.keyOf(x, values)
     if (conflict === undefined) {
       while (bulk && writer.claimTail(x) === WAIT) yield WAIT
-      if (!bulk || !writer.append(x, values, key)) yield* writer.insert(x, values, key)
+      if (!bulk || !writer.append(x, values, key)) yield* writer.insert(x, values, key, this.options.hasGeneratedKey)
     } else {
       const there = yield* writer.findConflict(x, values, key, conflict.indexes, conflict.update)
       if (there !== undefined) {

@@ -116,12 +116,14 @@ export class RowWriter {
   readonly #entryValue = new ByteWriter(64)
   readonly #encoder: RowEncoder
   readonly #suspending: readonly CompiledIndex[]
+  readonly #secondaryIndexes: ReadonlySet<number>
 
   constructor(options: WriterOptions, format: RowFormat = 1) {
     this.#encoder = new RowEncoder(options.access, format)
     this.options = options
     const { indexes, unordered, exclusions } = options
     this.#suspending = [...indexes, ...unordered.map((w) => w.index), ...exclusions].filter((i) => i.suspends)
+    this.#secondaryIndexes = new Set([...indexes, ...exclusions].map(({ access }) => access.descriptor.oid))
   }
 
   /** Rows are locked before they are changed. */
@@ -340,14 +342,22 @@ export class RowWriter {
     return key.copy()
   }
 
-  /** Inserts a complete row. Raises unique_violation. */
-  *insert(x: Execution, values: readonly Value[], key: Uint8Array): Writing {
+  /**
+   * Inserts a complete row. Raises unique_violation.
+   * @param isGenerated the key has a new value of a sequence or a random UUID, which no other transaction is expected to write
+   */
+  *insert(x: Execution, values: readonly Value[], key: Uint8Array, isGenerated = false): Writing {
     // A row id is new: nobody else can have it.
     if (this.options.access.keyColumns.length === 0 && this.appendable) {
       while (this.claimTail(x) === WAIT) yield WAIT
       if (this.append(x, values, key)) return
     }
-    const conflict = yield* this.findConflict(x, values, key, undefined)
+    let claim: Step = END
+    while (isGenerated && x.tx.holdsHotRow && (claim = x.tx.claimAtCommit!(key)) === WAIT) {
+      x.blocker = x.tx.blocker
+      yield WAIT
+    }
+    const conflict = yield* this.findConflict(x, values, key, claim === ROW ? this.#secondaryIndexes : undefined)
     if (conflict !== undefined) throw yield* this.#violation(x, values, conflict)
     this.put(x, values, key)
   }

@@ -19,6 +19,7 @@ import type { Computation } from '../../execute/operators/basic.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
 import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
 import type { Expr, Modify, Query, Target } from '../../query.ts'
+import { generatesUniqueValues } from '../cluster-planning.ts'
 import { compile } from '../expressions/compile.ts'
 import { exprText } from '../expressions/expr-text.ts'
 import { indexPlanners } from '../index-planner.ts'
@@ -211,6 +212,10 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   const key = registerOf(scope, modify.target, rowKey)
   const policies = rowRules(scope, access.descriptor, 'a')
   const keeper = keepingTriggers(scope.builder, access.descriptor)
+  const sourceOf = (column: number): Expr =>
+    targets[modify.columns.indexOf(column)]?.expr ??
+    defaultOf(scope.builder.context, access.descriptor.columns[column - 1])
+  const hasGeneratedKey = access.keyColumns.some((column) => generatesUniqueValues(scope, sourceOf(column)))
   const insertInto: InsertInto = (table, given) => {
     const writer = makeWriter(scope, modify.target, table)
     return new Insert(input, {
@@ -228,6 +233,7 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
       values: given,
       conflict: conflict === undefined ? undefined : conflictIn(scope, table, conflict),
       bulk: from.rows >= bulkRows && writer.appendable && table === access,
+      hasGeneratedKey: hasGeneratedKey && writer.options.triggers === undefined,
     })
   }
   const operator =

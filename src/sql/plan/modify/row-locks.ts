@@ -30,6 +30,7 @@ export function planRowLocks(scope: PlanScope, input: Operator): Operator {
   for (const mark of scope.query.marks) {
     for (const entry of mark.entries) addLock(scope, entry, mark, locks)
   }
+  scope.builder.hasLockingClause ||= locks.length > 0
   return locks.length === 0 ? input : new LockRows(input, locks, scope.builder.clustered)
 }
 

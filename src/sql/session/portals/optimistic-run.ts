@@ -24,7 +24,7 @@ const hotPlans = new WeakMap<Plan, { readonly update: RemoteUpdate | undefined; 
 /** @param alone nothing follows the statement in its transaction */
 export function runsOptimistically(session: TransactionAccess & CatalogAccess, plan: Plan, alone: boolean): boolean {
   const tx = session.transaction()
-  if (!tx.batch?.locksRemotely || !alone || plan.query.modify === undefined || session.block === 'explicit')
+  if (!tx.batch?.prefersOptimism || !alone || plan.query.modify === undefined || session.block === 'explicit')
     return false
   if (tx.statement !== 1 || !tx.overlay.empty || tx.isolation !== 'read committed' || session.temporarySchema !== 0)
     return false

@@ -328,7 +328,7 @@ export class QueryPortal implements Portal {
     this.#x = x
     this.#rows = 0
     if (tx.batch !== undefined) {
-      if (plan.onlyReads) tx.batch.noteReadOnly()
+      if (!plan.builder.hasLockingClause) tx.batch.notePlainReads(plan.onlyReads)
       plan.operator.expect(maxRows || Number.POSITIVE_INFINITY)
       this.#optimistic = x.recordsDraws = runsOptimistically(
         session,

@@ -30,4 +30,9 @@ export const hotRowPlants: readonly Plant[] = [
       replace: 'false',
     },
   ),
+  plant('claimed-key-unchecked', 'A key that was claimed without a lock overwrites a row.', /inserts first/, {
+    file: 'transaction/partitions/cluster-transaction.ts',
+    find: "if (this.batch.mode === 'normal') this.require(key, current.at)",
+    replace: '',
+  }),
 ]

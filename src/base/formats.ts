@@ -95,8 +95,8 @@ export const formats = {
   gossip: { title: 'gossip', current: 2, oldest: 1, media: ['peer'] },
   /** Node heartbeats and the closed timestamps that follow them. */
   heartbeat: { title: 'heartbeat', current: 2, oldest: 2, media: ['peer'] },
-  /** Version 2 adds read leases. */
-  raft: { title: 'Raft message', current: 2, oldest: 1, media: ['peer'] },
+  /** Version 2 adds read leases, and version 3 their extension. */
+  raft: { title: 'Raft message', current: 3, oldest: 1, media: ['peer'] },
   /** Version 2 adds the GC threshold and the merge state to the header. */
   snapshot: { title: 'Raft snapshot', current: 2, oldest: 1, media: ['peer'] },
   /** Version 3 adds parallel commits. */

@@ -1,6 +1,9 @@
 /** Idle partitions on a simulated cluster. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { ByteReader } from '../../src/encoding/index.ts'
+import { PlanningViews } from '../../src/node/pool/planning-view.ts'
+import { LoadSampler } from '../../src/replication/partitions/load-sampler.ts'
 import { PartitionReplica } from '../../src/replication/partitions/partition-replica.ts'
 import { simCluster } from '../../src/testing/index.ts'
 
@@ -31,6 +34,7 @@ test('heartbeats do not visit idle partitions, whose closed timestamps still adv
   assert.ok(visited.size < 5, `${visited.size} partitions were visited`)
   assert.ok(closedAt() - before > 1_500_000)
   const { idle, replicas } = host
+  assert.equal(idle.due('test').length, replicas.size)
   assert.ok(idle.due('test').length < 40)
   assert.equal(new Set([1, 2, 3].flatMap(() => idle.due('test'))).size, replicas.size)
 })
@@ -76,4 +80,45 @@ test('the idle leader of a partition steps down when it is cut off, and its foll
   const serving = [1, 2, 3].filter((node) => hostOf(node).replicas.get(id)!.serving)
   assert.equal(serving.length, 1)
   assert.notEqual(serving[0], leader)
+})
+
+test('reports, plans and read leases do not visit idle partitions', async (t) => {
+  const { cluster, leader, follower, hostOf, id } = await idleCluster(150)
+  await using _ = cluster
+  const read = () => cluster.connect(follower).query('select v from t where id = 150')
+  await read()
+  await cluster.advance('40s')
+  await read()
+  await cluster.advance('200ms')
+  const spies = [
+    t.mock.method(LoadSampler.prototype, 'measure'),
+    t.mock.method(PlanningViews.prototype, 'next'),
+    t.mock.method(PartitionReplica.prototype, 'leaseCeiling'),
+  ]
+  await cluster.advance('6s')
+  assert.ok(hostOf(follower).readLeases.from(leader)?.isWhole)
+  const [measured, rounds, leased] = spies.map(({ mock }) => mock.callCount())
+  // Visiting all would take 900 measurements, 12 rounds and 9,000 checks.
+  assert.ok(measured < 250 && rounds <= 6 && leased < 900, `${measured}, ${rounds} and ${leased}`)
+  for (let i = 0; i < 300; i++) await read().then(() => cluster.advance('10ms'))
+  const loadOf = () => hostOf(leader).replicas.get(id)!.load.rate!
+  assert.ok(loadOf() > 30 && [...cluster.opened(leader).opened.controller.busyReplicas].length < 4)
+  await cluster.advance('60s')
+  assert.equal(loadOf(), 0)
+})
+
+test('an extension names a partition that was written while earlier messages were lost', async (t) => {
+  const { cluster, leader, follower, hostOf, id } = await idleCluster(2)
+  await using _ = cluster
+  const host = hostOf(follower)
+  await cluster.connect(follower).query('select v from t where id = 2')
+  await cluster.advance('250ms')
+  t.mock.method(host.readLeases, 'receiveClosing', (_leader: number, read: ByteReader) => {
+    read.at += 24
+    read.at += 4 + 12 * Buffer.from(read.bytes).readUInt32BE(read.at)
+  })
+  await cluster.connect(leader).query('update t set v = 1 where id = 2')
+  await cluster.advance('200ms')
+  const replica = host.replicas.get(id)!
+  assert.equal(host.readLeases.from(leader)!.partitions.get(replica)!.index, replica.applied)
 })

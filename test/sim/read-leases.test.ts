@@ -165,7 +165,7 @@ test('a restarted holder rejects a grant to its earlier incarnation', async () =
   const before = cluster.opened(holder).opened.host.readLeases
   let grant = new Uint8Array(0)
   before.receiveGrant = (_, reader) => (grant = reader.rest().slice())
-  await cluster.advance('200ms')
+  await cluster.until(() => grant.length > 0)
   await cluster.crash(holder)
   await cluster.restart(holder)
   await cluster.advance('1s')

@@ -323,7 +323,7 @@ class Opening {
     const lastCommit = (): Timestamp => store.history.recent.newest
     supply.store = store
     const options = { ...this.#options, host, membership, allocator, supply, admission, lastCommit }
-    const agent = new HostAgent(options, controller.map)
+    const agent = new HostAgent({ ...options, busyReplicas: () => controller.busyReplicas }, controller.map)
     this.#opened.push(async () => {
       agent.stop()
       controller.stop()

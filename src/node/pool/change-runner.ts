@@ -13,6 +13,8 @@ const settleMicros = 400_000
 const backoffMicros = 1_000_000
 
 export class ChangeRunner {
+  /** Counts the changes that it has started. */
+  started = 0
   readonly #host: Host
   readonly #changes: Changes
   readonly #running = new Map<number, { readonly change: Change; readonly leader: NodeId }>()
@@ -81,6 +83,7 @@ export class ChangeRunner {
     const leader = host.router.byId(partition)?.leader
     if (!leader || this.isBusy(partition)) return
     this.#running.set(partition, { change, leader })
+    this.started++
     io.log.info(event, { partition, ...fields })
     const work = async (): Promise<number> => {
       try {

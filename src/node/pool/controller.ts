@@ -16,13 +16,14 @@ import {
   type PlacementNode,
 } from '../../cluster/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
-import { Changes, firstKey, readRoute, repairReplicas } from '../../replication/index.ts'
+import { Changes, firstKey, type PartitionReplica, readRoute, repairReplicas } from '../../replication/index.ts'
 import { balance, carryOut } from './balancer.ts'
 import { ChangeRunner, movesPerNode } from './change-runner.ts'
 import { HealthScores } from './health-scores.ts'
 import { align, MergePlanner, requiredBoundaries, splitAtBoundaries } from './layout.ts'
 import { LoadTrials } from './load-trials.ts'
 import { PartitionSizes } from './partition-sizes.ts'
+import { PlanningRest } from './planning-rest.ts'
 import { type PlannedPartition, type PlanningView, PlanningViews } from './planning-view.ts'
 import { PoolMap, type PoolMapOptions } from './pool-map.ts'
 import type { PoolRpc } from './pool-rpc.ts'
@@ -43,6 +44,8 @@ const warningTicks = 10
 const partitionsPerTick = 5_000
 /** Seconds after a change of its lease or span before a partition moves to another copyset. */
 const migrationRest = 3
+/** Seconds after the last change of a lease or span before the planner may rest. Most rules wait for less. */
+const calmAge = 25
 
 export class Controller {
   readonly changes: Changes
@@ -57,6 +60,8 @@ export class Controller {
   readonly #merges: MergePlanner
   readonly #trials: LoadTrials
   readonly #health: HealthScores
+  readonly #planningRest = new PlanningRest()
+  readonly #warningRest = new PlanningRest()
   readonly #ticker: PeriodicTask
   #ticks = 0
   /** The region leader that this node last chose. */
@@ -83,6 +88,11 @@ export class Controller {
   /** Whether this is the cluster's controller. */
   get leads(): boolean {
     return this.#options.host.replicaFor(firstKey)?.serving === true
+  }
+
+  /** The replicas that this node leads and that serve requests. */
+  get busyReplicas(): Iterable<PartitionReplica> {
+    return this.#reports.measured.busy
   }
 
   stop(): void {
@@ -119,15 +129,27 @@ export class Controller {
     if (ticks % (Math.floor(host.router.size / partitionsPerTick) | 1) !== 0) return
     // Without the tables' parameters, a planner would undo them.
     if (this.map.rules === undefined || !(this.leads || (leadsRegion && ticks % balanceTicks === 0))) return
-    this.#remindLeaders()
-    if (ticks % balanceTicks === 0) {
-      this.#runner.dropQueued()
-      this.#trials.check(this.#reports.throughput(), this.#runner)
+    this.#plan(ticks % balanceTicks === 0)
+  }
+
+  #plan(balances: boolean): void {
+    const { host } = this.#options
+    const [runner, reports] = [this.#runner, this.#reports]
+    if (balances) {
+      runner.dropQueued()
+      this.#trials.check(reports.throughput(), runner)
+      if (this.leads) this.#health.update(reports.observations(), host.now())
     }
-    const view = this.#views.next(this.#reports.partitions(), this.#runner)
-    if (this.leads) this.#control(view, ticks % balanceTicks === 0)
-    const directive = this.leads ? this.#reports.issued : this.#reports.directive
-    if (directive !== undefined && ticks % balanceTicks === 0) this.#balanceRegion(view, directive.reserved)
+    const inputs = [...this.map.inputs(), this.leads, reports.serial, runner.started, this.#trials.isPaused]
+    if (this.#planningRest.isResting(inputs, host.now())) return
+    this.#remindLeaders()
+    const view = this.#views.next(reports.partitions(), runner)
+    if (this.leads) this.#control(view, balances)
+    const directive = this.leads ? reports.issued : reports.directive
+    if (directive === undefined || !balances) return
+    this.#balanceRegion(view, directive.reserved)
+    const isCalm = view.partitions.every(({ id, leader, age }) => leader !== 0 && age > calmAge && !runner.isBusy(id))
+    if (isCalm) this.#planningRest.begin(view.partitions.length, host.now())
   }
 
   // ---- every node
@@ -148,9 +170,7 @@ export class Controller {
       if (replica.serving && replica.merge.right !== 0) this.#background(this.changes.abandonMerge(replica))
     if (ticks % learnerTicks !== 0) return
     host.routes.publishProgress()
-    const withLearners = [...host.replicas.values()].filter(
-      (r) => r.serving && r.raft.configuration.learners.length > 0,
-    )
+    const withLearners = host.idle.due('learners').filter((r) => r.serving && r.raft.configuration.learners.length > 0)
     const readers = withLearners.length > 0 ? readReplicas(this.map.nodes()) : []
     for (const replica of withLearners) {
       const { regions } = this.map.spanRules.at(replica.partition.start)
@@ -193,6 +213,12 @@ export class Controller {
   }
 
   #reportReplication(): void {
+    const { host, membership } = this.#options
+    const states = membership.members
+      .map(({ nodeId, state, incarnation }) => `${nodeId} ${state} ${incarnation}`)
+      .join()
+    if (this.#warningRest.isResting([host.router.layoutSerial, this.map.rules?.(), states], host.now())) return
+    this.#warningRest.begin(Number.POSITIVE_INFINITY, host.now())
     const found = this.underReplication()
     if (found?.hint === this.#reportedHint) return
     this.#reportedHint = found?.hint
@@ -258,7 +284,6 @@ export class Controller {
     const repairable = anchors.filter((one) => isFree(one) && !(mixed.has(one.id) && one.replicas.length > one.wanted))
     for (const move of placement.repairs(repairable, limit())) runner.move(move)
     if (!balances) return
-    this.#health.update(this.#reports.observations(), host.now())
     const settled = (): PlannedPartition[] => anchors.filter((one) => isFree(one) && !mixed.has(one.id))
     for (const move of placement.rebalance(settled(), limit(), (_from, _to, required) => required)) runner.move(move)
     const leases = new LeaseBalance(placement, nodes, anchors)

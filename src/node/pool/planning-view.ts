@@ -2,8 +2,8 @@
 import { isSystemKey, type LedPartition, type Membership, type Placement, type SpanRules } from '../../cluster/index.ts'
 import type { Host, Route } from '../../replication/index.ts'
 import type { ChangeRunner } from './change-runner.ts'
+import type { PartitionReport } from './partition-reports.ts'
 import type { PoolMap, PoolNode } from './pool-map.ts'
-import type { PartitionReport } from './reports.ts'
 
 export interface PlannedPartition extends LedPartition {
   readonly route: Route

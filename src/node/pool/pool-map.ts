@@ -56,6 +56,8 @@ const unknownRegion = 'inferred-unknown'
 /** The first cluster version whose nodes publish a status. */
 const statusProtocol = 3
 
+type Holdings = Map<NodeId, { readonly replicas: number; readonly bytes: number }>
+
 export class PoolMap {
   /** Set by ALTER SYSTEM. */
   policy: PlacementPolicy = {
@@ -74,6 +76,7 @@ export class PoolMap {
   readonly #awaySince = new Map<NodeId, number>()
   readonly #leftSince = new Map<NodeId, number>()
   readonly #fullSince = new Map<NodeId, number>()
+  #held: { readonly serial: number; readonly byNode: Holdings } | undefined
   readonly #settled = new SettledRegions()
   #regions: { readonly byNode: ReadonlyMap<NodeId, string | undefined>; readonly micros: number } | undefined
 
@@ -137,12 +140,7 @@ export class PoolMap {
     const statuses = new Map(members.flatMap(({ nodeId }) => entry(nodeId, membership.status(nodeId))))
     const roles = deriveRoles(statuses, replicas)
     const localityOf = this.#localities(members)
-    const held = new Map<NodeId, { replicas: number; bytes: number }>()
-    for (const { nodes, learners, bytes } of host.router.isComplete ? host.router.routes : [])
-      for (const node of [...nodes, ...learners]) {
-        const sum = held.get(node) ?? { replicas: 0, bytes: 0 }
-        held.set(node, { replicas: sum.replicas + 1, bytes: sum.bytes + bytes })
-      }
+    const held = host.router.isComplete ? this.#holdings() : undefined
     const copysets = this.policy.fillsInOrder ? [] : this.copysets
     const copysetOf = new Map(copysets.flatMap((set, i) => set.map((node) => [node, i + 1])))
     const busiest = Math.max(1, ...[...statuses.values()].map(({ load }) => load))
@@ -162,7 +160,7 @@ export class PoolMap {
         machine: machineOf(member),
         locality,
         replicas: host.router.isComplete ? 0 : (last?.replicas ?? 0),
-        ...held.get(nodeId),
+        ...held?.get(nodeId),
         capacity: last && capacityOf(last),
         load: (last?.load ?? 0) / busiest,
         unreliability: health.score,
@@ -174,6 +172,35 @@ export class PoolMap {
         status,
       }
     })
+  }
+
+  #holdings(): Holdings {
+    const { router } = this.#options.host
+    if (this.#held?.serial === router.layoutSerial) return this.#held.byNode
+    const byNode: Holdings = new Map()
+    for (const { nodes, learners, bytes } of router.routes)
+      for (const node of [...nodes, ...learners]) {
+        const sum = byNode.get(node) ?? { replicas: 0, bytes: 0 }
+        byNode.set(node, { replicas: sum.replicas + 1, bytes: sum.bytes + bytes })
+      }
+    this.#held = { serial: router.layoutSerial, byNode }
+    return byNode
+  }
+
+  /** Whatever plans depend on, besides reports and time. Each element keeps its identity until it changes. */
+  inputs(): unknown[] {
+    const { membership, host } = this.#options
+    const nodes = this.nodes().map(({ nodeId, state, role, locality, full, unsettled, shuns, copyset }) =>
+      JSON.stringify([nodeId, state, membership.get(nodeId)?.state, role, locality, full, unsettled, shuns, copyset]),
+    )
+    return [
+      host.router.layoutSerial,
+      host.router.isComplete,
+      this.rules?.(),
+      this.policy,
+      this.controller,
+      nodes.join(),
+    ]
   }
 
   placement(nodes: readonly PoolNode[] = this.nodes()): Placement {

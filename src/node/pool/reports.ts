@@ -4,39 +4,36 @@
  *   node ── load, sizes, observations ──► region leader ── all of its region ──► controller
  *                                                       ◄── directive ──────────
  *
- * A region leader balances its own nodes only while it holds a recent directive.
+ * A region leader balances its own nodes only while it holds a recent directive. After the first report, only the partitions
+ * that have changed are sent.
  */
-import type { Membership, NodeId } from '../../cluster/index.ts'
-import type { Host, PartitionReplica } from '../../replication/index.ts'
+import { idleLoad, type Membership, type NodeId } from '../../cluster/index.ts'
+import type { Host } from '../../replication/index.ts'
+import { type PartitionReport, PartitionReports } from './partition-reports.ts'
 import type { PartitionSizes } from './partition-sizes.ts'
 import type { PoolRpc } from './pool-rpc.ts'
+import { type ReportChanges, ReportSet } from './report-set.ts'
 
-export interface PartitionReport {
-  readonly id: number
-  readonly generation: number
-  readonly liveBytes: number
-  readonly load: number
-  /** The part of the load that moves with the lease. The previous release does not report it. */
-  readonly leaseLoad?: number
-  readonly origins: readonly (readonly [node: NodeId, load: number])[]
-  /** Absent at rest, and in the previous release. */
-  readonly commits?: number
-  readonly partners?: readonly (readonly [partition: number, rate: number])[]
-  /** A key that halves the load, in base64. */
-  readonly split?: { readonly key: string; readonly straddled: boolean }
-}
-
-interface NodeReport {
+interface NodeSummary {
   readonly node: NodeId
   /** Committed by its sessions per second. Absent at rest, and in the previous release. */
   readonly transactions?: number
-  readonly partitions: readonly PartitionReport[]
   readonly scores: readonly (readonly [node: NodeId, score: number])[]
+}
+
+type NodeReport = NodeSummary & ReportChanges
+
+interface Received {
+  readonly summary: NodeSummary
+  readonly partitions: ReportSet
+  readonly micros: number
 }
 
 export interface Directive {
   /** The partitions that the controller is changing or aligning. */
   readonly reserved: readonly number[]
+  /** In a response: the nodes whose changes the controller has taken. Absent in the previous release. */
+  readonly accepted?: readonly NodeId[]
 }
 
 /** An unchanged report is repeated after the first time. Reports and directives expire after the second. */
@@ -50,12 +47,14 @@ const slowSyncMicros = 500_000
 export class Reports {
   /** On the controller: what region leaders are told. */
   issued: Directive = { reserved: [] }
+  /** Rises when a report changes in a way that may matter to a planner. */
+  serial = 0
+  readonly measured: PartitionReports
   readonly #host: Host
   readonly #membership: Membership
   readonly #rpc: PoolRpc
-  readonly #sizes: PartitionSizes
-  readonly #liveBytes = new WeakMap<PartitionReplica, number>()
-  readonly #received = new Map<NodeId, { readonly report: NodeReport; readonly micros: number }>()
+  readonly #own = new ReportSet()
+  readonly #received = new Map<NodeId, Received>()
   /** The nodes that report here directly. */
   readonly #followers = new Set<NodeId>()
   #sent = { to: 0, text: '', micros: 0 }
@@ -68,17 +67,15 @@ export class Reports {
     this.#host = host
     this.#membership = membership
     this.#rpc = rpc
-    this.#sizes = sizes
+    this.measured = new PartitionReports(host, sizes)
     rpc.on('node report', (report: NodeReport) => {
       this.#followers.add(report.node)
-      this.#keep(report)
+      return this.#keep(report)
     })
     rpc.on('region report', (reports: readonly NodeReport[]) => {
-      for (const report of reports) {
-        this.#followers.delete(report.node)
-        this.#keep(report)
-      }
-      return isController() ? this.issued : null
+      for (const { node } of reports) this.#followers.delete(node)
+      const accepted = reports.filter((report) => this.#keep(report)).map(({ node }) => node)
+      return isController() ? { ...this.issued, accepted } : null
     })
   }
 
@@ -89,77 +86,78 @@ export class Reports {
 
   /** The newest report of each partition, by partition. */
   partitions(): Map<number, PartitionReport> {
-    return new Map(this.#current().flatMap(({ partitions }) => partitions.map((report) => [report.id, report])))
+    return new Map(this.#current().flatMap(({ partitions }) => [...partitions.byId]))
   }
 
   /** Transactions per second at all nodes that report here. */
   throughput(): number {
-    return this.#current().reduce((sum, { transactions = 0 }) => sum + transactions, 0)
+    return this.#current().reduce((sum, { summary }) => sum + (summary.transactions ?? 0), 0)
   }
 
   observations(): [observer: NodeId, subject: NodeId, score: number][] {
-    return this.#current().flatMap(({ node, scores }) =>
+    return this.#current().flatMap(({ summary: { node, scores } }) =>
       scores.map(([subject, score]): [NodeId, NodeId, number] => [node, subject, score]),
     )
   }
 
   async reportTo(leader: NodeId): Promise<void> {
-    const report = this.#measure()
-    const sent = { to: leader, text: JSON.stringify(report), micros: this.#host.now() }
+    const { changed, gone } = this.measured.measure()
+    const summary = this.#summarize()
+    const sent = { to: leader, text: JSON.stringify(summary), micros: this.#host.now() }
     const last = this.#sent
-    if (leader === last.to && sent.text === last.text && sent.micros - last.micros < repeatMicros) return
+    const isSame = leader === last.to && sent.text === last.text && changed.length + gone.length === 0
+    this.#own.apply({ partitions: changed, gone })
+    if (isSame && this.#own.isSentTo(leader) && sent.micros - last.micros < repeatMicros) return
     this.#sent = sent
-    await this.#rpc.ask(leader, 'node report', report)
+    const isAccepted = await this.#rpc.ask(leader, 'node report', { ...summary, ...this.#own.changesFor(leader) })
+    if (isAccepted !== true) this.#own.sendAllNext()
   }
 
   async reportRegionTo(controller: NodeId): Promise<void> {
-    const reports = this.#current().filter(({ node }) => this.#followers.has(node))
+    const received = this.#current().filter(({ summary }) => this.#followers.has(summary.node))
+    const reports = received.map(({ summary, partitions }) => ({ ...summary, ...partitions.changesFor(controller) }))
     const value = await this.#rpc.ask<Directive>(controller, 'region report', reports)
+    for (const { summary, partitions } of received)
+      if (!value?.accepted?.includes(summary.node)) partitions.sendAllNext()
     if (value !== null) this.#directive = { value, micros: this.#host.now() }
   }
 
-  #keep(report: NodeReport): void {
+  /** Returns false for changes to a report that is not here. */
+  #keep({ partitions: changed, gone, ...summary }: NodeReport): boolean {
+    const partitions = gone === undefined ? new ReportSet() : this.#received.get(summary.node)?.partitions
+    if (partitions === undefined) return false
+    const matters = ({ id, generation, liveBytes, load }: PartitionReport): boolean => {
+      const before = partitions.byId.get(id)
+      return (
+        before?.generation !== generation ||
+        before.liveBytes !== liveBytes ||
+        2 * Math.max(load, before.load) >= idleLoad
+      )
+    }
+    if (gone?.length !== 0 || changed.some(matters)) this.serial++
+    partitions.apply({ partitions: changed, gone })
     // The map stays in the order of arrival.
-    this.#received.delete(report.node)
-    this.#received.set(report.node, { report, micros: this.#host.now() })
+    this.#received.delete(summary.node)
+    this.#received.set(summary.node, { summary, partitions, micros: this.#host.now() })
+    return true
   }
 
-  #current(): NodeReport[] {
+  #current(): Received[] {
     for (const [node, { micros }] of this.#received)
-      if (this.#host.now() - micros > expiryMicros) this.#received.delete(node)
-    return [...this.#received.values()].map(({ report }) => report)
+      if (this.#host.now() - micros > expiryMicros && this.#received.delete(node)) this.serial++
+    return [...this.#received.values()]
   }
 
-  #measure(): NodeReport {
+  #summarize(): NodeSummary {
     const host = this.#host
     const membership = this.#membership
-    const partitions: PartitionReport[] = []
-    for (const replica of host.idle.due('reports')) this.#liveBytes.delete(replica)
-    for (const replica of host.replicas.values()) {
-      const { load, partition } = replica
-      if (!replica.serving) continue
-      load.measure(host.now())
-      if (load.rate === undefined) continue
-      if (!this.#liveBytes.has(replica)) this.#liveBytes.set(replica, this.#sizes.liveBytes(replica))
-      partitions.push({
-        id: partition.id,
-        generation: partition.generation,
-        liveBytes: this.#liveBytes.get(replica)!,
-        load: Math.round(load.rate),
-        leaseLoad: Math.round(load.leaseRate),
-        origins: rounded(load.origins.byKey),
-        commits: Math.round(load.commitRate) || undefined,
-        partners: load.partners.byKey.size === 0 ? undefined : rounded(load.partners.byKey),
-        split: load.split && { ...load.split, key: Buffer.from(load.split.key).toString('base64') },
-      })
-    }
     // The smoothed time says nothing about a disk that has had no write since.
     membership.observe(host.nodeId, host.ticker.syncs === this.#syncs || host.ticker.syncMicros < slowSyncMicros)
     this.#syncs = host.ticker.syncs
     const observed = new Set([host.nodeId, ...host.heartbeats.monitored, ...membership.recentlyPinged])
     const scores = [...observed].map((node) => [node, Math.round(membership.unreliability(node) * 100) / 100] as const)
     const transactions = this.#transactionRate() || undefined
-    return { node: host.nodeId, transactions, partitions, scores: scores.sort((a, b) => a[0] - b[0]) }
+    return { node: host.nodeId, transactions, scores: scores.sort((a, b) => a[0] - b[0]) }
   }
 
   #transactionRate(): number {
@@ -170,8 +168,4 @@ export class Reports {
       ? 0
       : Math.round((1e6 * (last.count - first.count)) / (last.micros - first.micros))
   }
-}
-
-function rounded(rates: ReadonlyMap<number, number>): [number, number][] {
-  return [...rates].map(([key, rate]) => [key, Math.round(rate * 10) / 10])
 }

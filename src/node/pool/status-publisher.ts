@@ -25,6 +25,7 @@ export interface StatusOptions {
   readonly supply: IdentifierSupply
   readonly admission: Admission
   readonly lastCommit: () => number
+  readonly busyReplicas: () => Iterable<PartitionReplica>
 }
 
 /** A node turns read-only below this share of free space, or below `maxHeadroom` if that is less. */
@@ -42,7 +43,8 @@ const maxRanges = 8
 export class StatusPublisher {
   status: HostStatus
   readonly #options: StatusOptions
-  readonly #lagging = new WeakMap<PartitionReplica, { readonly index: number; readonly since: number }>()
+  /** The replicas that were behind their leader's gossiped index when they were last looked at. */
+  readonly #lagging = new Map<PartitionReplica, { readonly index: number; readonly since: number }>()
   readonly #cpuRating: number
   #published: HostStatus | undefined
   #publishedMicros = 0
@@ -81,7 +83,7 @@ export class StatusPublisher {
     const freeBytes = this.#freeBytes ?? 0
     const least = Math.min(maxHeadroom / storesOnDisk, headroom * (usedBytes + freeBytes))
     if (this.#freeBytes !== undefined) host.nearlyFull = freeBytes < least * (host.nearlyFull ? recovery : 1)
-    const loads = [...host.replicas.values()]
+    const loads = [...this.#options.busyReplicas()]
       .map(({ serving, partition, load }) => [partition.id, serving ? Math.round(load.rate ?? 0) : 0])
       .filter(([, rate]) => rate > 0)
       .sort((a, b) => b[1] - a[1])
@@ -99,7 +101,7 @@ export class StatusPublisher {
       load: loads.reduce((sum, [, rate]) => sum + rate, 0),
       ...(host.directory.isOnDemand && {
         replicas: host.replicas.size,
-        leases: [...host.replicas.values()].filter(({ serving }) => serving).length,
+        leases: host.idle.leases,
       }),
       ranges: ranges.slice(0, maxRanges),
       reserve: supply.reserve,
@@ -110,7 +112,7 @@ export class StatusPublisher {
   #state(): HostState {
     const { host, admission } = this.#options
     if (admission.state === 'proposal') return 'proposal'
-    const lagging = [...host.replicas.values()].filter((replica) => this.#lags(replica))
+    const lagging = [...new Set([...this.#lagging.keys(), ...host.idle.due('lag')])].filter((one) => this.#lags(one))
     if (admission.state === 'unknown' || !host.clockGuard.trusted) return 'inactive'
     if (host.full) return 'read'
     return lagging.length > 0 ? 'inactive' : 'write'
@@ -119,9 +121,12 @@ export class StatusPublisher {
   #lags(replica: PartitionReplica): boolean {
     const { host } = this.#options
     const known = this.#lagging.get(replica)
-    if (known !== undefined && replica.applied < known.index) return host.now() - known.since > lagMicros
-    const route = host.router.byId(replica.partition.id)
-    if (route?.nodes.includes(host.nodeId)) this.#lagging.set(replica, { index: route.index, since: host.now() })
+    if (known !== undefined && replica.applied < known.index && !replica.removed)
+      return host.now() - known.since > lagMicros
+    this.#lagging.delete(replica)
+    const route = replica.removed ? undefined : host.router.byId(replica.partition.id)
+    if (route?.nodes.includes(host.nodeId) && replica.applied < route.index)
+      this.#lagging.set(replica, { index: route.index, since: host.now() })
     return false
   }
 }

@@ -1,21 +1,26 @@
 /** The replicas that must have an entry before it commits, besides a quorum: those that hold a read lease, or may. */
 
+/** The end of a read lease, in monotonic microseconds. One lease covers many partitions, and may be extended. */
+export interface LeaseEnd {
+  untilMicros: number
+}
+
 export class CommitGate {
-  /** By replica id, the end of its lease in monotonic microseconds. */
-  readonly #until = new Map<number, number>()
+  /** By replica id. */
+  readonly #until = new Map<number, LeaseEnd>()
 
   get replicas(): Iterable<number> {
     return this.#until.keys()
   }
 
-  add(replica: number, untilMicros: number): void {
-    this.#until.set(replica, untilMicros)
+  add(replica: number, end: LeaseEnd): void {
+    this.#until.set(replica, end)
   }
 
   /** Returns true if a lease has ended. */
   expire(nowMicros: number): boolean {
     const { size } = this.#until
-    for (const [replica, until] of this.#until) if (until <= nowMicros) this.#until.delete(replica)
+    for (const [replica, end] of this.#until) if (end.untilMicros <= nowMicros) this.#until.delete(replica)
     return this.#until.size < size
   }
 

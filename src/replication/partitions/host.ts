@@ -28,7 +28,7 @@ import { PartitionEntries } from './partition-entries.ts'
 import type { PartitionReplica } from './partition-replica.ts'
 import { RaftTicker } from './raft-ticker.ts'
 import { ReadLeaseGrants } from './read-lease-grants.ts'
-import { messageGrant, messageRequest, readLeasePartition } from './read-lease-messages.ts'
+import { messageExtension, messageGrant, messageRequest, readLeasePartition } from './read-lease-messages.ts'
 import { type ReadLeaseRules, ReadLeases } from './read-leases.ts'
 import { ReplicaLifecycle } from './replica-lifecycle.ts'
 import { type GossipRoute, RouteDirectory } from './route-directory.ts'
@@ -221,6 +221,7 @@ export class Host {
       const kind = read.u8()
       if (kind === messageRequest) return this.readLeaseGrants.grant(from, read)
       if (kind === messageGrant) return this.readLeases.receiveGrant(from, read)
+      if (kind === messageExtension) return this.readLeases.receiveExtension(from, read)
       this.readLeases.receiveClosing(from, read)
       id = read.u32()
     }

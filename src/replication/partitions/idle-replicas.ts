@@ -6,7 +6,7 @@ import type { Timestamp } from '../../base/index.ts'
 import type { Host } from './host.ts'
 import type { PartitionReplica } from './partition-replica.ts'
 
-/** Heartbeat rounds without activity before a replica sleeps. Each caller of `due` runs at least once in that time. */
+/** Heartbeat rounds without activity before a replica sleeps. */
 const idleRounds = 30
 /** The sleeping replicas that one call of `due` adds. */
 const sampleSize = 32
@@ -24,12 +24,16 @@ interface Group {
 type IdleHost = Pick<Host, 'nodeId' | 'replicas' | 'liveness' | 'clockGuard' | 'ticker'>
 
 export class IdleReplicas {
+  /** Counts the replicas that were removed. */
+  removals = 0
   readonly #host: IdleHost
   /** Each with the round of its last activity. */
   readonly #awake = new Map<PartitionReplica, number>()
   readonly #asleep = new Map<PartitionReplica, Group>()
   readonly #groups = new Map<string, Group>()
   readonly #samples = new Map<string, Iterator<PartitionReplica, undefined>>()
+  /** By task: the replicas that have fallen asleep or were read since it last ran. */
+  readonly #touched = new Map<string, Set<PartitionReplica>>()
   #round = 0
 
   constructor(host: IdleHost) {
@@ -45,18 +49,39 @@ export class IdleReplicas {
     for (const { peers } of this.#groups.values()) yield* peers
   }
 
-  /** Returns the replicas that a periodic task should look at: those awake, and the next few of the others. */
+  /** The number of partitions that this node serves as their leaseholder. */
+  get leases(): number {
+    let count = 0
+    for (const { serving } of this.#awake.keys()) count += Number(serving)
+    for (const { leader, members } of this.#groups.values()) if (leader === this.#host.nodeId) count += members.size
+    return count
+  }
+
+  /** Yields one replica of each sleeping group that this node leads. Its lease stands for the group's. */
+  *sleepingLeaders(): Iterable<PartitionReplica> {
+    for (const { leader, members } of this.#groups.values())
+      if (leader === this.#host.nodeId) yield members.values().next().value!
+  }
+
+  /** Returns the replicas that a periodic task should look at: those in use since it last ran, and the next few of the others. */
   due(task: string): PartitionReplica[] {
-    if (this.#asleep.size <= sampleSize) return [...this.#host.replicas.values()]
-    const due = [...this.#awake.keys()]
+    const due = this.#touched.get(task)
+    this.#touched.set(task, new Set())
+    if (due === undefined || this.#asleep.size <= sampleSize) return [...this.#host.replicas.values()]
+    for (const replica of this.#awake.keys()) due.add(replica)
     const sample = this.#samples.get(task) ?? this.#asleep.keys()
     this.#samples.set(task, sample)
     for (let i = 0; i < sampleSize; i++) {
       const { value } = sample.next()
       if (value === undefined) this.#samples.delete(task)
-      else due.push(value)
+      else due.add(value)
     }
-    return due
+    return [...due]
+  }
+
+  /** Makes a replica due for every task, without waking it. */
+  touch(replica: PartitionReplica): void {
+    if (!replica.removed) for (const touched of this.#touched.values()) touched.add(replica)
   }
 
   wake(replica: PartitionReplica): void {
@@ -68,6 +93,8 @@ export class IdleReplicas {
   forget(replica: PartitionReplica): void {
     this.#leaveGroup(replica)
     this.#awake.delete(replica)
+    for (const touched of this.#touched.values()) touched.delete(replica)
+    this.removals++
   }
 
   /** Wakes the replicas that follow the node, or that lead a replica on it. */
@@ -101,6 +128,7 @@ export class IdleReplicas {
     this.#groups.set(key, group)
     group.members.add(replica)
     this.#asleep.set(replica, group)
+    this.touch(replica)
     this.#awake.delete(replica)
   }
 

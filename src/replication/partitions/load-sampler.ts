@@ -41,6 +41,18 @@ export class LoadSampler {
   #sinceMicros: number | undefined
   #intervals = 0
   #random = 1
+  #isUsed = false
+  readonly #onUse: () => void
+
+  /** @param onUse runs at the first request of an interval */
+  constructor(onUse: () => void) {
+    this.#onUse = onUse
+  }
+
+  /** Whether it has measured rates of zero. Then it needs no `measure` until `onUse` has run. */
+  get isAtRest(): boolean {
+    return this.rate === 0 && this.partners.byKey.size === 0 && this.leaseRate + this.commitRate < 0.5
+  }
 
   note(origin: number, low: Uint8Array, high?: Uint8Array): void {
     this.noteReplicaReads(origin, 1)
@@ -61,11 +73,14 @@ export class LoadSampler {
   /** Counts reads that a node has served from its own replica. */
   noteReplicaReads(origin: number, count: number): void {
     this.origins.add(origin, count)
+    if (!this.#isUsed) this.#onUse()
+    this.#isUsed = true
   }
 
-  /** Ends an interval. */
-  measure(nowMicros: number): void {
-    const seconds = (nowMicros - (this.#sinceMicros ?? nowMicros)) / 1e6
+  /** Ends an interval. After a rest, it began at `previousMicros`. */
+  measure(nowMicros: number, previousMicros: number): void {
+    const seconds = (nowMicros - Math.max(this.#sinceMicros ?? nowMicros, previousMicros)) / 1e6
+    this.#isUsed = false
     this.#sinceMicros = nowMicros
     const weight = seconds > 0 ? Math.max(smoothing, 1 / ++this.#intervals) : 0
     this.origins.measure(seconds, weight)

@@ -14,7 +14,6 @@ import {
   replicaStateKey,
 } from './descriptor.ts'
 import type { Host, LocalNode } from './host.ts'
-import { LoadSampler } from './load-sampler.ts'
 import { decodeMerge, type MergeCommit, type MergeEntry, mergeCommitOf } from './merge-entry.ts'
 import type { PartitionReplica } from './partition-replica.ts'
 import { birthState } from './replica-lifecycle.ts'
@@ -67,7 +66,7 @@ export class PartitionEntries {
     const rightPartition = { id, start: key, end: partition.end, generation: generation + 1 }
     const right = birthState(rightPartition, this.#host.nodeId, configuration)
     left.state = { ...left.state, partition: { ...partition, end: key, generation: generation + 1 } }
-    left.load = new LoadSampler()
+    left.load = left.newLoadSampler()
     // The right side's log records follow this one, so a restart that finds them knows that the split is committed.
     const { term, vote } = this.#host.log.hardState(left.stream)
     this.#host.log.saveHardState(left.stream, { term, vote, commit: index }, undefined)
@@ -119,7 +118,7 @@ export class PartitionEntries {
     if (left.serving) right.serving = false
     this.#host.lifecycle.detach(right)
     left.state = { ...left.state, partition: commit.merged }
-    left.load = new LoadSampler()
+    left.load = left.newLoadSampler()
     putTombstone(set, right.partition.id, right.id)
     set.delete(replicaStateKey(right.stream))
     return right

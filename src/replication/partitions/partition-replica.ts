@@ -65,7 +65,7 @@ interface Sync {
 }
 
 export type ReplicaHost = LocalNode &
-  Pick<Host, 'clockGuard' | 'liveness' | 'keptEntries' | 'proposals' | 'sendRaft'> &
+  Pick<Host, 'clockGuard' | 'liveness' | 'keptEntries' | 'proposals' | 'sendRaft' | 'idle'> &
   Pick<Host, 'ticker' | 'entries' | 'routes' | 'snapshots' | 'readLeases' | 'readLeaseGrants' | 'onUnsettled'>
 
 export class PartitionReplica {
@@ -83,7 +83,7 @@ export class PartitionReplica {
   /** Bytes appended to its log since it was opened. */
   writtenBytes = 0
   /** Replaced when the lease or the span changes. */
-  load = new LoadSampler()
+  load = this.newLoadSampler()
   /** Why its stored rows cannot be trusted. It then serves no follower reads, and takes no lease that is offered. */
   damage: string | undefined
   /** It is fetching a snapshot to replace damaged rows, and takes no entries, so that the snapshot covers its log. */
@@ -186,6 +186,10 @@ export class PartitionReplica {
   /** Whether no change of its term, span or replicas is in progress. Only then can a read lease begin. */
   get isSteady(): boolean {
     return this.isReadable && this.applied >= this.#changeIndex && !this.merging
+  }
+
+  newLoadSampler(): LoadSampler {
+    return new LoadSampler(() => this.#host.idle.touch(this))
   }
 
   /** Nodes with a replica, learners too. */
@@ -348,7 +352,7 @@ export class PartitionReplica {
   /** A new leader does not know who holds its predecessor's read leases, so it commits once each replica follows it or they have expired. */
   #outlastReadLeases(): void {
     const { raft, gate } = this
-    const until = this.#host.now() + readLeaseMicros
+    const until = { untilMicros: this.#host.now() + readLeaseMicros }
     const before = raft.lastIndex - 1
     this.previousTerm = this.window.term(before)
     gate.clear()
@@ -581,7 +585,7 @@ export class PartitionReplica {
   #noteServing(): void {
     if (this.serving || this.raft.role !== 'leader' || this.window.term(this.applied) !== this.raft.term) return
     this.serving = true
-    this.load = new LoadSampler()
+    this.load = this.newLoadSampler()
     this.forgetLease()
     this.#host.machine.events.leaseAcquired(this)
     this.#host.readLeaseGrants.noteServing()

@@ -1,11 +1,12 @@
 /**
  * The messages of read leases. They share the Raft channel, and so its order, under a partition id that no partition has.
  *
- *   request   u32 0 │ u8 1 │ f64 sent │ u32 n │ n × (u32 partition │ u32 reads)
+ *   request   u32 0 │ u8 1 │ f64 sent │ u32 n │ n × (u32 partition │ u32 reads) │ f64 held
  *   grant     u32 0 │ u8 2 │ f64 sent │ f64 since │ f64 written │ f64 closed │
  *             u32 n │ n × (u32 partition │ u32 generation │ f64 term │ f64 index)
  *   closing   u32 0 │ u8 3 │ f64 written │ f64 previous │ f64 closed │ u32 n │ n × (u32 partition │ f64 index) │
  *             the Raft message that it precedes
+ *   extension u32 0 │ u8 4 │ f64 sent │ f64 held │ f64 written │ f64 closed │ u32 n │ n × (u32 partition │ f64 index)
  */
 import type { Timestamp } from '../../base/index.ts'
 import { type ByteWriter, beginMessage } from '../../encoding/index.ts'
@@ -14,6 +15,7 @@ export const readLeasePartition = 0
 export const messageRequest = 1
 export const messageGrant = 2
 export const messageClosing = 3
+export const messageExtension = 4
 
 /** How long a leader honours a read lease after granting it. */
 export const readLeaseMicros = 400_000

@@ -7,7 +7,7 @@ import { ReadLeases } from './read-leases.ts'
 const leader = 2
 const bytesOf = (hex: string) => new ByteReader(Buffer.from(hex.replaceAll(' ', ''), 'hex'))
 
-// Messages of Raft format 2, without their first five bytes. The numbers are 1, 2, 3, 4, 5 and 6.
+// Messages of Raft format 3, without their first five bytes. The numbers are 1, 2, 3, 4, 5 and 6.
 const [f1, f2, f3, f4, f5, f6] = ['3ff0', '4000', '4008', '4010', '4014', '4018'].map((hex) => hex.padEnd(16, '0'))
 const grant = `${f1} ${f1} ${f2} ${f3} 00000001 00000007 00000001 ${f5} ${f2}`
 const closing = `${f4} ${f3} ${f5} 00000001 00000007 ${f3}`
@@ -24,6 +24,7 @@ function holder() {
     replicas: new Map([[7, replica]]),
     router: { routes: [] },
     clockGuard: { trusted: true },
+    onUnsettled() {},
     readLeaseRules: { isEnabled: () => true, isNear: () => true },
   } as never)
   leases.want(replica)
@@ -34,7 +35,7 @@ function holder() {
 
 test('a holder writes and reads the documented bytes, and a gap stops the closings', () => {
   const { leases, replica, sent } = holder()
-  assert.deepEqual(sent, [`0000000001${f1}000000010000000700000001`])
+  assert.deepEqual(sent, [`0000000001${f1}000000010000000700000001${'0'.repeat(16)}`])
   const state = () => {
     const { written, closed, partitions } = leases.from(leader)!
     return [written, closed, partitions.get(replica)!.index]
@@ -45,6 +46,10 @@ test('a holder writes and reads the documented bytes, and a gap stops the closin
   assert.deepEqual(state(), [4, 5, 3])
   leases.receiveClosing(leader, bytesOf(closingAfterGap))
   assert.deepEqual(state(), [6, 5, 3])
+  leases.receiveExtension(leader, bytesOf(`${f1} ${f2} ${f6} ${f6} 00000000`))
+  assert.deepEqual(state(), [6, 5, 3])
+  leases.receiveExtension(leader, bytesOf(`${f1} ${f1} ${f6} ${f6} 00000001 00000007 ${f4}`))
+  assert.deepEqual(state(), [6, 6, 4])
 })
 
 test('a grant is void if it was requested before a revocation, or by an earlier incarnation', () => {

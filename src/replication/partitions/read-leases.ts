@@ -35,7 +35,9 @@ export interface LeasedPartition {
 export interface ReadLease {
   readonly leader: number
   /** Monotonic microseconds. */
-  readonly expiresMicros: number
+  expiresMicros: number
+  /** Names the grant, by the time of its request. 0 if this node has refused a part of it, and needs a new one. */
+  readonly grant: number
   /** When the leader last acquired a partition. */
   readonly since: Timestamp
   readonly partitions: ReadonlyMap<PartitionReplica, LeasedPartition>
@@ -118,7 +120,8 @@ export class ReadLeases {
   receiveGrant(leader: number, read: ByteReader): void {
     const [sent, since, written, closed] = [read.f64(), read.f64(), this.#noteWritten(leader, read.f64()), read.f64()]
     const partitions = new Map<PartitionReplica, LeasedPartition>()
-    for (let n = read.u32(); n > 0; n--) {
+    const count = read.u32()
+    for (let n = count; n > 0; n--) {
       const replica = this.#host.replicas.get(read.u32())
       const [generation, term, index] = [read.u32(), read.f64(), read.f64()]
       if (!replica?.isSteady || replica.partition.generation !== generation || replica.raft.term !== term) continue
@@ -127,10 +130,31 @@ export class ReadLeases {
     }
     // A grant to an earlier incarnation has a time of another monotonic clock.
     if (!this.#requests.includes(sent)) return
-    const expiresMicros = sent + readLeaseMicros - readLeaseMarginMicros
+    const expiresMicros = expiryOf(sent)
     const isWhole = partitions.size >= this.#host.router.size && coverKeyspace([...partitions.keys()])
+    const grant = partitions.size === count ? sent : 0
     if (partitions.size === 0) this.#held.delete(leader)
-    else this.#held.set(leader, { leader, expiresMicros, since, partitions, isWhole, written, closed })
+    else this.#held.set(leader, { leader, expiresMicros, grant, since, partitions, isWhole, written, closed })
+  }
+
+  /** Extends a grant for the same partitions. It names only those whose log may have grown since the grant. */
+  receiveExtension(leader: number, read: ByteReader): void {
+    const lease = this.#held.get(leader)
+    const [sent, grant, written, closed] = [read.f64(), read.f64(), this.#noteWritten(leader, read.f64()), read.f64()]
+    if (lease?.grant !== grant || !this.#requests.includes(sent)) return
+    this.#readIndexes(read, lease)
+    lease.expiresMicros = Math.max(lease.expiresMicros, expiryOf(sent))
+    lease.written = written
+    lease.closed = Math.max(lease.closed, closed)
+  }
+
+  #readIndexes(read: ByteReader, lease: ReadLease | undefined): void {
+    for (let n = read.u32(); n > 0; n--) {
+      const replica = this.#host.replicas.get(read.u32())
+      const index = read.f64()
+      const partition = replica && lease?.partitions.get(replica)
+      if (partition !== undefined) partition.index = Math.max(partition.index, index)
+    }
   }
 
   /** Reads up to the Raft message that follows. After a lost closing, the lease closes nothing until it is renewed. */
@@ -140,12 +164,7 @@ export class ReadLeases {
     const previous = read.f64()
     const closed = read.f64()
     const follows = lease?.closed === previous
-    for (let n = read.u32(); n > 0; n--) {
-      const replica = this.#host.replicas.get(read.u32())
-      const index = read.f64()
-      const partition = replica && lease?.partitions.get(replica)
-      if (partition !== undefined && follows) partition.index = index
-    }
+    this.#readIndexes(read, follows ? lease : undefined)
     if (lease === undefined) return
     lease.written = written
     if (follows) lease.closed = closed
@@ -177,9 +196,14 @@ export class ReadLeases {
         out.u32(partition.id)
         out.u32(count)
       }
+      out.f64(this.#held.get(leader)?.grant ?? 0)
       this.#host.transport.send(leader, channelRaft, endMessage(out))
     }
   }
+}
+
+function expiryOf(sent: number): number {
+  return sent + readLeaseMicros - readLeaseMarginMicros
 }
 
 function coverKeyspace(replicas: readonly PartitionReplica[]): boolean {

@@ -45,7 +45,7 @@ export class RoutePublisher {
    * message from later leaders; it removes itself when a route without it passes that entry's index.
    */
   publishProgress(): void {
-    for (const replica of this.#host.replicas.values())
+    for (const replica of this.#host.idle.due('progress'))
       if (replica.serving && this.#host.router.find(replica.partition.start)?.index !== replica.applied)
         this.update(replica, true)
   }

@@ -31,6 +31,8 @@ export interface Route {
 export class Router {
   /** False while this node only caches some routes. A missing or old one then says nothing about its partition. */
   isComplete = true
+  /** Rises when a route comes or goes, or changes in more than its term and index. */
+  layoutSerial = 0
   #routes: Route[] = []
   /** A copy that later changes do not touch. */
   #copy: readonly Route[] | undefined
@@ -112,6 +114,7 @@ export class Router {
     const to = partition.end === undefined ? this.#routes.length : this.#count(partition.end, -1)
     const replaced = this.#routes.slice(from, to)
     if (replaced.some((r) => r.partition.generation > partition.generation)) return false
+    if (same === undefined || layoutOf(same) !== layoutOf(route)) this.layoutSerial++
     for (const old of replaced) this.#forget(old)
     this.#byId.set(partition.id, route)
     this.#leaders.set(route.leader, (this.#leaders.get(route.leader) ?? 0) + 1)
@@ -136,6 +139,7 @@ export class Router {
     for (const route of unused.sort((a, b) => lastUse(a) - lastUse(b)).slice(0, this.#routes.length - size))
       this.#forget(route)
     this.#routes = this.#routes.filter(({ partition }) => this.#byId.has(partition.id))
+    this.layoutSerial++
     this.#copy = undefined
   }
 
@@ -146,6 +150,10 @@ export class Router {
     if (left === 0) this.#leaders.delete(leader)
     else this.#leaders.set(leader, left)
   }
+}
+
+function layoutOf({ partition, leader, nodes, learners, bytes }: Route): string {
+  return `${partition.generation} ${leader} ${nodes} ${learners} ${Math.round(8 * Math.log2(bytes + 1))}`
 }
 
 function newer(a: Route, b: Route): boolean {

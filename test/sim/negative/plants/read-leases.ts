@@ -24,7 +24,7 @@ export const readLeasePlants: readonly Plant[] = [
   }),
   plant('commit-before-holder', 'A commit is visible before a holder has it.', /cut off/, {
     file: 'replication/partitions/read-lease-grants.ts',
-    find: 'replica.gate.add(progress.replica, now + readLeaseMicros)',
+    find: 'for (const [replica, id] of survey.covered) replica.gate.add(id, end)',
     replace: '',
   }),
   plant('unapplied-write-ignored', 'A follower reads past a write that it has not applied.', /has received/, {

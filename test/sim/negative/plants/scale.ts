@@ -15,6 +15,16 @@ export const scalePlants: readonly Plant[] = [
     find: 'return clockGuard.trusted && 2 * supporters.length > voters.length',
     replace: 'return true',
   }),
+  ofIdle(
+    'extension-without-indexes',
+    'A read lease is extended past a write that it does not name.',
+    /an extension names/,
+    {
+      file: 'replication/partitions/read-lease-grants.ts',
+      find: 'writeIndexes(out, holder.active)',
+      replace: 'writeIndexes(out, new Set())',
+    },
+  ),
   guardedBy('test/pool/standby-replay.test.ts')(
     'overtaken-replayer-commits',
     'A node replays a segment that another node has replayed.',

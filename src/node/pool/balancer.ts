@@ -1,5 +1,5 @@
 /** Evens out load, leases and disks. A region leader does so within its region, and the controller between regions. */
-import { type LeaseAction, LeaseBalance, type PlacementNode } from '../../cluster/index.ts'
+import { idleLoad, type LeaseAction, LeaseBalance, type PlacementNode } from '../../cluster/index.ts'
 import type { PlacementPolicy } from '../../sql/ports/cluster.ts'
 import { type ChangeRunner, movesPerNode } from './change-runner.ts'
 import type { LoadTrials } from './load-trials.ts'
@@ -37,7 +37,10 @@ export function balance(view: PlanningView, scope: Scope, policy: PlacementPolic
   }
   carryOut(view, actions, runner)
   if (!policy.rebalances) return
-  const rested = anchors.filter((partition) => isFree(partition) && partition.age >= diskRest)
+  // Moving a busy partition would spoil the measurement of a trial.
+  const mayMove = ({ age, load }: PlannedPartition): boolean =>
+    age >= diskRest && !(scope.trials.isOpen && load >= idleLoad)
+  const rested = anchors.filter((partition) => isFree(partition) && mayMove(partition))
   const limit = movesPerNode * scope.nodes.length - runner.moves.length
   for (const move of placement.rebalance(rested, limit, (from, to, required) => !required && scope.allows(from, to)))
     runner.move(move)

@@ -48,6 +48,10 @@ export class LoadTrials {
     return this.#failed !== undefined
   }
 
+  get isOpen(): boolean {
+    return this.#open !== undefined
+  }
+
   noteMove(partition: number, from: NodeId): void {
     const { leaders } = this.#trial()
     if (!leaders.has(partition)) leaders.set(partition, from)

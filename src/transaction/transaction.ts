@@ -91,8 +91,8 @@ export interface Transaction {
   shareSnapshot?(spans: readonly Span[]): Timestamp | undefined
   /** On a worker thread: whether `lockRow` grants a lock that it would wait for at once, and the commit confirms it. */
   readonly assumesLocks?: boolean
-  /** On a worker thread: a value was taken from a shared counter. The function returns it if the statement leaves. */
-  noteDraw?(giveBack: () => void): void
+  /** On a worker thread: a value was taken from a shared counter. It goes back if the statement leaves. */
+  noteDraw?(counter: { giveBack(value: number): void }, value: number): void
   /** On a cluster node's worker thread: reads from the view that was pinned for a fragment (threads/pinned-reads.ts). */
   readPinned?(fragment: string): void
   /** Whether `boundStaleness` chose the current snapshot. Absent on a standalone node. */

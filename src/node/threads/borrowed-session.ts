@@ -7,6 +7,7 @@ import type { Io, ThreadCalls } from '../../io/index.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { Savepoint } from '../../transaction/index.ts'
+import { Draws } from '../../transaction/threads/draws.ts'
 import type {
   OptimisticCommit,
   OptimisticOutcome,
@@ -46,7 +47,7 @@ const isDoubtful = ({ sqlstate }: DbError): boolean => /^(42|0A|XX|54001)/.test(
 
 export class BorrowedSession implements SessionLink {
   readonly slot: SessionSlot
-  readonly draws: (() => void)[] = []
+  readonly draws = new Draws()
   catalogSerial = 0
   /** The request has been undone, and must run on the ordering thread. */
   hasLeft = false
@@ -141,7 +142,7 @@ export class BorrowedSession implements SessionLink {
   begin(request: Buffer, statement: string | undefined): Step {
     const { store } = this.#worker
     this.slot.beginRequest()
-    this.draws.length = 0
+    this.draws.keep()
     store.refresh()
     this.catalogSerial = store.catalogSerial
     const tx = this.#tx
@@ -227,7 +228,7 @@ export class BorrowedSession implements SessionLink {
       this.#output.discardRequest()
       session.portals.closeUnnamed()
       tx?.rollbackTo(this.#requestStart)
-      for (const giveBack of this.draws.toReversed()) giveBack()
+      this.draws.giveBack()
     }
     this.hasLeft = false
     const { status } = session

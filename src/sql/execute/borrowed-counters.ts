@@ -1,7 +1,7 @@
 /** A worker thread's access to the counters that the ordering thread lends (shared-counter.ts). */
 import { leaveWorkerNow } from '../../base/index.ts'
 import type { Transaction } from '../../transaction/index.ts'
-import type { SequenceInfo } from '../catalog/descriptors.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { SharedCounter } from './shared-counter.ts'
 
 /** Asks for more values of a sequence, or of a table's row ids. Resolves to the counter's memory, if it is lent. */
@@ -23,13 +23,14 @@ export class BorrowedCounters {
     this.#source = source
   }
 
-  /** Leaves the worker if no value is at hand. */
-  take(tx: Transaction, storage: number, sequence?: SequenceName, info?: SequenceInfo): number {
+  /** Takes a row id, or a value of the sequence in the database. Leaves the worker if none is at hand. */
+  take(tx: Transaction, storage: number, sequence?: RelationDescriptor, database = 0): number {
+    const info = sequence?.sequence
     const counter = this.#counters.get(storage)
     const value = info ? counter?.take(Number(info.increment), Number(info.min), Number(info.max)) : counter?.take(1)
-    if (value === undefined || counter!.isLow) this.#request(storage, sequence)
+    if (value === undefined || counter!.isLow) this.#request(storage, sequence && { database, oid: sequence.oid })
     if (value === undefined) throw leaveWorkerNow
-    tx.noteDraw!(() => counter!.giveBack(value))
+    tx.noteDraw!(counter!, value)
     return value
   }
 

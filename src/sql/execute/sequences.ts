@@ -92,9 +92,8 @@ export class Sequences {
     const info = relation.sequence!
     x.session.requireWritable('nextval()', relation)
     const { session } = x
-    const name = this.borrowed && { database: session.catalog.databaseOid, oid: sequence }
     const out =
-      this.borrowed?.take(session.running!.tx, relation.storage, name, info) ??
+      this.borrowed?.take(session.running!.tx, relation.storage, relation, session.catalog.databaseOid) ??
       this.#counters.get(relation.storage)?.take(Number(info.increment), Number(info.min), Number(info.max)) ??
       (this.#cluster === undefined ? this.#nextOwn(relation, info) : this.#nextShared(x, relation))
     session.sequenceRecord = this.written

@@ -13,18 +13,18 @@ export interface Activity {
 export function activityOf(session: ConnectionState & TransactionControl & Waiting): Activity {
   const { tx, block, running, owner, onWorker } = session
   const own = { text: session.currentText, micros: session.stateMicros }
+  const waitsForLock = owner.waiting !== undefined || owner.remote?.forLock === true
   if (onWorker !== undefined) {
     const { slot } = onWorker
     const there = slot.statement()
     const transactionMicros = slot.transactionMicros || undefined
     return {
       state: sessionStates[slot.state],
-      waitsForLock: false,
+      waitsForLock,
       transactionMicros,
       ...(there.micros === 0 ? own : there),
     }
   }
-  const waitsForLock = owner.waiting !== undefined || owner.remote?.forLock === true
   const isActive =
     waitsForLock || (tx !== undefined && (running !== undefined || owner.remote !== undefined || block === 'none'))
   const state = sessionStates[isActive ? 1 : session.failed ? 3 : block === 'explicit' ? 2 : 0]

@@ -25,6 +25,7 @@ import type { Version } from '../partitions/requests.ts'
 import type { Isolation, LockPolicy, Savepoint, ScanProgram } from '../transaction.ts'
 import type { TransactionImage } from '../transaction-image.ts'
 import { type LatestScan, TransactionState } from '../transaction-state.ts'
+import type { Counter } from './draws.ts'
 import { FastPathLocks } from './fast-path-locks.ts'
 import { Relay } from './relay.ts'
 import type { RelayResponse } from './relay-protocol.ts'
@@ -132,8 +133,8 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     if (!this.#fences.has(text)) this.#fences.set(text, at)
   }
 
-  noteDraw(giveBack: () => void): void {
-    this.#link.draws.push(giveBack)
+  noteDraw(counter: Counter, value: number): void {
+    this.#link.draws.note(counter, value)
   }
 
   /** Counts an access. Returns the optimistic run, if one is in progress. */

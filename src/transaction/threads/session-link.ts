@@ -2,6 +2,7 @@
 import type { Timestamp } from '../../base/index.ts'
 import type { Transaction } from '../transaction.ts'
 import type { TransactionImage } from '../transaction-image.ts'
+import type { Draws } from './draws.ts'
 import type { OptimisticCommit, OptimisticOutcome, RelayRequest, RelayResponse } from './relay-protocol.ts'
 import type { SessionSlot } from './session-slot.ts'
 
@@ -17,8 +18,7 @@ export interface SessionLink {
   readonly mayAssumeLocks: boolean
   /** Whether the client has a part of the response, so that the request can no longer leave the thread. */
   readonly isStreaming: boolean
-  /** They give the request's sequence values back. */
-  readonly draws: (() => void)[]
+  readonly draws: Draws
   /** On a standalone node. Resolves to false if another transaction holds the row. */
   lockRow(text: string, mode: number): Promise<boolean>
   unlockRow(text: string): void

@@ -12,6 +12,7 @@ import type { LockOwner } from '../lock-table.ts'
 import { type Isolation, type LockPolicy, rowLockNotAvailable } from '../transaction.ts'
 import type { TransactionImage } from '../transaction-image.ts'
 import type { LatestScan } from '../transaction-state.ts'
+import type { Counter } from './draws.ts'
 import { FastPathLocks } from './fast-path-locks.ts'
 import type { PinnedReads } from './pinned-reads.ts'
 import type { Assumption, BorrowedTransaction, SessionLink } from './session-link.ts'
@@ -101,9 +102,9 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
     return true
   }
 
-  noteDraw(giveBack: () => void): void {
+  noteDraw(counter: Counter, value: number): void {
     this.#hasDrawn = true
-    this.#link!.draws.push(giveBack)
+    this.#link!.draws.note(counter, value)
   }
 
   #assume(text: string, mode: number): Timestamp {

@@ -133,6 +133,7 @@ test('a statement waits for a row lock without leaving its worker', async (t) =>
   await a.value('begin')
   const waiting = a.value(`update ${table} set balance = balance + 1 where id = 1 returning balance`)
   await b.until('select exists (select from pg_locks where not granted)')
+  await (await connect(t)).until(`select wait_event_type = 'Lock' from pg_stat_activity where pid = ${a.pid}`)
   await b.value('commit')
   assert.equal(await waiting, 2)
   await a.value('commit')

@@ -86,7 +86,11 @@ async function costOn(name: SystemName, workload: Workload, options: Options, se
   await run(options.number('settle', 60))
   const before = system.cpuSeconds()
   const transactions = await run(seconds)
-  return { cpuMs: (1000 * (system.cpuSeconds() - before)) / transactions, perSecond: transactions / seconds }
+  const cpuMs = (1000 * (system.cpuSeconds() - before)) / transactions
+  const layout =
+    "select count(*) || ' partitions led by ' || count(distinct leaseholder) || ' nodes' from lattice_partitions"
+  if (name === 'three-nodes' && settings.length === 0) console.log(`  ${(await psql(url, [layout])).output}`)
+  return { cpuMs, perSecond: transactions / seconds }
 }
 
 export async function capacity(options: Options, report: Report): Promise<void> {

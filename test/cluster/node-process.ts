@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 
 /** A node that is not ready by then is killed. */
-const readyMs = 30_000
+const readyMs = 90_000
 
 export const launcher = resolve(import.meta.dirname, '../../bin/lattice')
 

@@ -1,7 +1,7 @@
 /**
  * `npm run bench:scale`: threads on one node, and the pool from 3 to 100 nodes. It exits with 1 if a correctness check fails.
  *
- *   node bench/run.ts scale [--only tpch,sysbench,gateway,goals,joins,growth,overhead,directory,churn,hot,disks,regions,failover,connections] [--seed 1]
+ *   node bench/run.ts scale [--only tpch,sysbench,gateway,goals,joins,growth,overhead,idle,directory,churn,hot,disks,regions,failover,connections] [--seed 1]
  *
  * `--nodes 3,10` limits the cluster sizes of the growth row.
  * `--costs statement,request,write,entry,sync` repeats a run with the microseconds of an earlier calibration.
@@ -12,7 +12,7 @@ import { Options } from './report.ts'
 import { disks, hotTable, regions } from './scale/balancing.ts'
 import { useCosts } from './scale/cpu-model.ts'
 import { growth, joins } from './scale/growth.ts'
-import { overhead } from './scale/overhead.ts'
+import { idlePartitions, overhead } from './scale/overhead.ts'
 import { sysbenchOnThreads, tpchOnThreads } from './scale/threads.ts'
 
 const options = new Options(process.argv.slice(2))
@@ -37,6 +37,7 @@ const rows: Record<string, () => unknown> = {
   joins: () => joins(seed),
   growth: () => growth(seed, (options.text('nodes') ?? '3,10,30,100').split(',').map(Number)),
   overhead: () => overhead(seed),
+  idle: () => idlePartitions(seed),
   directory: () => realNodes('scale/directory.ts'),
   churn: () => {
     Object.assign(process.env, { NODES: '12', JOINS: '3', SEED: String(seed) })

@@ -1,6 +1,7 @@
 /** What one more partition and one more node cost an idle cluster, from differences between simulated clusters. */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import { simCluster } from '../../src/testing/index.ts'
 import { spreadCluster } from './growth.ts'
 
 /** The whole cluster's heap in KiB, and its CPU time in microseconds per idle second. */
@@ -25,6 +26,28 @@ async function usage(nodes: number, partitionsPerNode: number, seed: number): Pr
 
 function show(what: string, [heap, cpu]: readonly number[]): void {
   console.log(`  ${what}: ${heap.toFixed(1)} KiB of heap and ${cpu.toFixed(1)} µs of CPU per idle second`)
+}
+
+/** Returns a node's CPU in microseconds per idle second, in a cluster of three. */
+async function idleCpu(partitions: number, seed: number): Promise<number> {
+  await using cluster = await simCluster({ nodes: 3, seed })
+  const db = cluster.connect(1)
+  await db.query('create table t (id int primary key)')
+  for (let id = 1; id < partitions; id++) await cluster.splitAt('t', id)
+  await cluster.advance('100s')
+  const before = process.threadCpuUsage()
+  await cluster.advance('120s')
+  const { user, system } = process.threadCpuUsage(before)
+  return (user + system) / 120 / 3
+}
+
+export async function idlePartitions(seed: number): Promise<void> {
+  // The first cluster compiles the code.
+  await idleCpu(100, seed)
+  for (const partitions of [1, 100, 800])
+    console.log(
+      `  ${partitions} idle partitions: ${(await idleCpu(partitions, seed)).toFixed(0)} µs of CPU per second and node`,
+    )
 }
 
 export async function overhead(seed: number): Promise<void> {

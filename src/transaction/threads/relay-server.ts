@@ -1,6 +1,5 @@
 /** Makes the calls of a worker's transaction (relayed-transaction.ts) on its mirror, on a cluster node's ordering thread. */
 import { DbError, END, ROW, type Step, WAIT } from '../../base/index.ts'
-import { copyOf } from '../../encoding/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { abandoned, deferred } from '../batched-access.ts'
 import { textKey } from '../buffer/key-text.ts'
@@ -181,7 +180,7 @@ export class RelayServer {
     return {
       step,
       timestamp,
-      value: step === ROW ? new Uint8Array(copyOf(slab.bytes, valueStart, valueEnd)) : undefined,
+      value: step === ROW ? new Uint8Array(slab.bytes.subarray(valueStart, valueEnd)) : undefined,
     }
   }
 

@@ -2,7 +2,7 @@
  * A client's transaction on a cluster node's worker thread. It buffers its own writes. Snapshots, locks and the commit belong to
  * a mirror, a `ClusterTransaction` on the ordering thread, to which it relays its calls (relay.ts, relay-server.ts).
  *
- * Two kinds of read need no message: those of a pinned storage (relayed-snapshot.ts), and those of an optimistic run.
+ * Reads need no message at a quiet snapshot, in a pinned storage (both in relayed-snapshot.ts), or in an optimistic run.
  */
 import {
   assert,
@@ -115,9 +115,6 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
   cursorRelied(): EngineCursor {
     throw leaveWorker
   }
-  hasRead(): boolean {
-    throw leaveWorker
-  }
   override claimTail(): Step {
     throw leaveWorker
   }
@@ -127,6 +124,12 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
   // A current snapshot meets every bound, and reads that stay are only validated without need.
   boundStaleness(): void {}
   discardReads(): void {}
+
+  /** Only the mirror knows the reads of a serializable transaction. */
+  hasRead(): boolean {
+    if (this.isolation === 'serializable') throw leaveWorkerNow
+    return false
+  }
 
   require(key: Uint8Array, at: Timestamp): void {
     const text = keyText(key, 0, key.length)

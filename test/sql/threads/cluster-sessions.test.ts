@@ -140,6 +140,14 @@ test('a statement waits for a row lock without leaving its worker', async (t) =>
   assert.equal(await a.onWorkers(), 3)
 })
 
+test('a duplicate key is reported by the worker', async (t) => {
+  const a = await connect(t)
+  const table = await accounts(a)
+  await a.onWorkers()
+  await assert.rejects(a.value(`insert into ${table} values (1, 0)`), { code: '23505' })
+  assert.equal(await a.onWorkers(), 1)
+})
+
 test('the schema fence stops a worker whose table lock DDL has missed', async (t) => {
   const [a, b] = [await connect(t), await connectToLeader(t)]
   const table = await accounts(a)

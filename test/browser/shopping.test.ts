@@ -4,7 +4,6 @@
  */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -12,6 +11,7 @@ import type { Browser, Page } from 'playwright-core'
 import { type ModuleServer, serveModules } from '../../examples/module-server.ts'
 import { shoppingPage } from '../../examples/shopping/page.ts'
 import { type NodeProcess, startNode } from '../cluster/node-process.ts'
+import { freePort } from '../cluster/process-cluster.ts'
 import { launch, screenshots, withoutChromium } from './chromium.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'lattice-shopping-'))
@@ -40,15 +40,6 @@ async function start(): Promise<void> {
   const config = join(root, 'config.json')
   writeFileSync(config, JSON.stringify({ cors: [server.url] }))
   node = await startNode(join(root, 'data'), { args: ['--config', config, '--http', `127.0.0.1:${httpPort}`] })
-}
-
-function freePort(): Promise<number> {
-  return new Promise((resolve) => {
-    const taken = createServer().listen(0, '127.0.0.1', () => {
-      const { port } = taken.address() as { port: number }
-      taken.close(() => resolve(port))
-    })
-  })
 }
 
 async function person(name: string, colorScheme: 'light' | 'dark', errors: string[]): Promise<Page> {

@@ -2,10 +2,12 @@
  * A cluster of real processes on this host, each node with ports that it keeps over restarts. Nodes say of themselves
  * that they are on hosts of their own.
  */
+
+import { randomInt } from 'node:crypto'
 import { rmSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { join } from 'node:path'
 import pg from 'pg'
+import { freePort as reservePort } from '../../src/cli/server/free-port.ts'
 import { type NodeProcess, startNode, statusOf } from './node-process.ts'
 
 export interface NodeOptions {
@@ -162,18 +164,7 @@ export async function until(what: string, ms: number, holds: () => Promise<boole
   throw new Error(`waited ${ms} ms in vain for ${what}`, { cause: last })
 }
 
-/** A port that stays free until a node takes it: below those that systems give to outgoing connections. */
-export async function freePort(): Promise<number> {
-  for (;;) {
-    const port = 20_000 + Math.floor(Math.random() * 12_000)
-    if (await isFree(port)) return port
-  }
-}
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((done) => {
-    const server = createServer()
-    server.once('error', () => done(false))
-    server.listen(port, '127.0.0.1', () => server.close(() => done(true)))
-  })
+/** A loopback port that no other test takes while this process lives. */
+export function freePort(): Promise<number> {
+  return reservePort({ below: randomInt }, '127.0.0.1')
 }

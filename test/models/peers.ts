@@ -3,10 +3,10 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { ensureInstalled } from '../../tools/side-packages.ts'
+import { freePort } from '../cluster/process-cluster.ts'
 
 export function findProgram(name: string): string | undefined {
   const directories = [join(import.meta.dirname, '../../.tmp/models/bin'), ...(process.env.PATH ?? '').split(delimiter)]
@@ -21,14 +21,6 @@ export function driver(name: string): any {
 const peers = {
   mongod: { flags: '--bind_ip 127.0.0.1 --nounixsocket --dbpath .', ready: 'Waiting for connections' },
   'valkey-server': { flags: '--bind 127.0.0.1 --appendonly yes --appendfsync always', ready: 'Ready to accept' },
-}
-
-export async function freePort(): Promise<number> {
-  const probe = createServer().listen(0, '127.0.0.1')
-  await once(probe, 'listening')
-  const { port } = probe.address() as AddressInfo
-  await once(probe.close(), 'close')
-  return port
 }
 
 export async function startPeer(name: keyof typeof peers): Promise<{ port: number } & AsyncDisposable> {

@@ -3,7 +3,7 @@ import { chmodSync, existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { startPostgres } from '../../bench/postgres.ts'
-import { freePort } from './peers.ts'
+import { freePort } from '../cluster/process-cluster.ts'
 
 export const hasPostgis = existsSync('/usr/share/postgresql/15/extension/postgis.control')
 

@@ -2,11 +2,11 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { S3mini } from 's3mini'
+import { freePort } from '../cluster/process-cluster.ts'
 
 const program = [
   process.env.SEAWEEDFS,
@@ -25,20 +25,12 @@ export interface S3Server {
   stop(): Promise<void>
 }
 
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map((server) => once(server, 'listening')))
-  const ports = servers.map((server) => (server.address() as AddressInfo).port)
-  await Promise.all(servers.map((server) => once(server.close(), 'close')))
-  return ports
-}
-
 export async function startSeaweedFs(): Promise<S3Server> {
   const directory = mkdtempSync(join(tmpdir(), 'lattice-s3-'))
   const [accessKey, secret] = ['test', 'test-secret-4711']
   const identity = { name: 'test', credentials: [{ accessKey, secretKey: secret }], actions: ['Admin'] }
   writeFileSync(join(directory, 's3.json'), JSON.stringify({ identities: [identity] }))
-  const ports = await freePorts(8)
+  const ports = await Promise.all(Array.from({ length: 8 }, freePort))
   const flags = [
     ...['s3', 'master', 'volume', 'filer'].flatMap((part, at) => [
       `-${part}.port=${ports[2 * at]}`,

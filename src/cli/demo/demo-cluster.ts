@@ -70,7 +70,7 @@ export class DemoCluster {
     for (let number = 1; number <= Math.max(count, ...known); number++) {
       const at = async ({ host, port }: ListenAddress) => ({
         host,
-        port: port === 0 ? await freePort(io, host) : port + number - 1,
+        port: port === 0 ? await freePort(io.random, host) : port + number - 1,
       })
       const places = { pg: await at(first.pg), http: await at(first.http), peer: await at(first.peer) }
       const directory = join(data, `node-${number}`)

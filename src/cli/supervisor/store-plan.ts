@@ -37,7 +37,7 @@ export async function planStores(io: Io, config: NodeConfig): Promise<StorePlan[
   const plans: StorePlan[] = []
   for (const number of numbers) {
     const shifted = ({ host, port }: ListenAddress): ListenAddress => ({ host, port: port && port + number - 1 })
-    const listen = { host: peer.host, port: shifted(peer).port || (await freePort(io, peer.host)) }
+    const listen = { host: peer.host, port: shifted(peer).port || (await freePort(io.random, peer.host)) }
     const own: NodeConfig = {
       ...config,
       ...(number === numbers[0] ? {} : { init: undefined, nodeId: undefined }),

@@ -64,10 +64,10 @@ export const formats = {
   catalog: { title: 'catalog', current: 4, oldest: 1, media: ['disk', 'peer'] },
   /** The CATALOG file of a cluster node. Its descriptors have the catalog format. */
   catalogCopy: { title: 'catalog copy', current: 1, oldest: 1, media: ['disk'] },
-  /** Version 2 adds merges, and 3 staged prepares. */
-  partitionLog: { title: 'partition log entry', current: 3, oldest: 1, media: ['disk', 'peer'] },
-  /** Replica records, prepares, commit records and chunks under storage id 0. Version 2 adds the merge state, and 3 staged prepares. */
-  partitionState: { title: 'partition state', current: 3, oldest: 1, media: ['disk', 'peer'] },
+  /** Version 2 adds merges, 3 staged prepares, and 4 their installation. */
+  partitionLog: { title: 'partition log entry', current: 4, oldest: 1, media: ['disk', 'peer'] },
+  /** Replica records, prepares, commit records and chunks under storage id 0. Version 2 adds the merge state, 3 staged prepares, and 4 those without rows. */
+  partitionState: { title: 'partition state', current: 4, oldest: 1, media: ['disk', 'peer'] },
   /** The reserves of identifiers and the accepted addresses of nodes. */
   pool: { title: 'pool record', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Job records, with the payloads and checkpoints of all job kinds. Version 2 adds backups, restores and `awaited`. */

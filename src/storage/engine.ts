@@ -129,9 +129,9 @@ export interface Engine extends Resealable {
    */
   apply(writeSet: Uint8Array, stream: number, index: number): void
   /**
-   * As `apply`, in slices: for writes that would hold the loop for too long, in one set or several of one timestamp. Until
+   * As `apply`, in slices: for writes that would hold the loop for too long, or that have several timestamps. Until
    * the last step nothing else of the stream is applied, and the caller leaves the sets unchanged; readers stay below their
-   * timestamp. A crash before counts as if nothing had been applied: the whole entry comes again.
+   * timestamps. A crash before counts as if nothing had been applied: the whole entry comes again.
    */
   beginApply(writeSets: readonly Uint8Array[], stream: number, index: number): ApplyTask
   /**

@@ -4,9 +4,9 @@ import { test } from 'node:test'
 import { SimCluster } from '../../src/testing/sim-cluster.ts'
 import { type Files, fixtureNames, loadFixture, restoreDisks } from './archive.ts'
 
-for (const name of fixtureNames('staged'))
-  test(`${name}: staged prepares`, async () => {
-    const onWorld = restoreDisks(loadFixture<Record<string, Files>>(name, 'staged'))
+for (const [name, kind] of ['staged', 'installed'].flatMap((kind) => fixtureNames(kind).map((name) => [name, kind])))
+  test(`${name}: ${kind} prepares`, async () => {
+    const onWorld = restoreDisks(loadFixture<Record<string, Files>>(name, kind))
     await using cluster = new SimCluster({ nodes: 3, seed: 2, onWorld })
     await Promise.all([1, 2, 3].map((node) => cluster.restart(node)))
     const { rows } = await cluster

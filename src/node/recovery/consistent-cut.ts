@@ -4,11 +4,11 @@
  * A follower may have one partition's part of a commit and lack another's. The logs name each commit's participants, and a
  * partition's log is in timestamp order, so a participant lacks a commit only if its log ends before it.
  */
-import { maxTimestamp, type Timestamp } from '../../base/index.ts'
-import { compareKeys, inSpan, visitAll } from '../../storage/index.ts'
+import { maxTimestamp, successor, type Timestamp } from '../../base/index.ts'
+import { compareKeys, type Engine, inSpan, visitAll } from '../../storage/index.ts'
 import type { RecordEntry } from '../../transaction/partitions/entry.ts'
 import { type LogEvidence, readLogEvidence } from '../../transaction/partitions/log-evidence.ts'
-import { commitTimestampOf, type PartitionState } from '../../transaction/partitions/partition-state.ts'
+import { commitTimestampOf, type PartitionState, type Prepared } from '../../transaction/partitions/partition-state.ts'
 import type { KeyRange, Source } from './key-ranges.ts'
 
 export interface RecoveredRange extends KeyRange {
@@ -34,12 +34,31 @@ export async function examineRange(range: KeyRange, source: Source): Promise<Rec
   const { survivor, replica } = source
   const state = survivor.machine.state(replica)
   const evidence = await readLogEvidence(survivor.log, replica, state)
+  for (const prepared of state.prepared.values()) {
+    if (!(await hasInstalled(survivor.engine, prepared))) continue
+    const { transaction, timestamp, anchor, firstKey, staging } = prepared
+    evidence.anchors.set(transaction, anchor)
+    evidence.commits.set(transaction, timestamp)
+    if (compareKeys(firstKey, anchor) === 0)
+      evidence.records.set(transaction, { transaction, timestamp, anchor, participants: staging!.participants })
+  }
   let frontier = evidence.last
   if (frontier === 0)
     await visitAll(survivor.engine.cursor(range, maxTimestamp, { deletions: true }), (_key, _value, timestamp) => {
       frontier = Math.max(frontier, timestamp)
     })
   return { ...range, source, state, evidence, frontier }
+}
+
+/** Whether a staged prepare's rows are in the store, which proves that its transaction has committed. */
+async function hasInstalled(engine: Engine, { staging, isInstalled, firstKey, timestamp }: Prepared): Promise<boolean> {
+  if (isInstalled || staging?.validTo !== timestamp) return isInstalled
+  let newest = 0
+  const cursor = engine.cursor({ start: firstKey, end: successor(firstKey) }, maxTimestamp, { deletions: true })
+  await visitAll(cursor, (_key, _value, at) => {
+    newest = at
+  })
+  return newest === timestamp
 }
 
 export function findCut(ranges: readonly RecoveredRange[]): Cut {

@@ -54,6 +54,7 @@ export async function openSurvivor(
   // Without a wall clock it follows the replayed entries.
   const clock = new HybridClock(() => 0, engine.newestInTables)
   const machine = new TransactionMachine(engine, clock, io)
+  machine.installsEarly = false
   machine.events = {
     leaseAcquired() {},
     leaseLost() {},

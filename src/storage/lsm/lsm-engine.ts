@@ -209,7 +209,8 @@ export class LsmEngine implements Engine {
         this.#memtables[0].applied.set(stream, index)
         this.#applied.set(stream, index)
         // Until the position is flushed, the log keeps the loaded rows and a restart applies them again.
-        if (this.#flushesApply) this.#freeze(0)
+        if (!this.#flushesApply || this.#unfinished.size > 0) return true
+        this.#freeze(0)
         this.#flushesApply = false
         return true
       },

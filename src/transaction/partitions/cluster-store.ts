@@ -136,6 +136,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
   }
 
   stop(): void {
+    this.resolution.recordDeferred()
     void this.#sweep.stop()
     void this.#detector.task.stop()
   }

@@ -8,6 +8,7 @@
  *   fence     u8 20 │ u32 generation │ i64 transaction │ block anchor                aborts it unless it is known here
  *   forget    u8 21 │ u32 generation │ i64 transaction │ block anchor                every participant has resolved
  *   stage     u8 23 │ as prepare, with block key │ i64 valid to │ u16 n │ n × block key before the write set
+ *   install   u8 24 │ u32 generation │ i64 transaction                               its staged rows have committed
  *
  * The anchor is the first key that the transaction wrote; its partition holds the commit record. The keys of a record
  * say where the other prepares are: addressed by key, they follow splits. Entries of an older generation are refused
@@ -31,6 +32,7 @@ export const kindFence = 20
 export const kindForget = 21
 export const kindChunk = 22
 export const kindStage = 23
+export const kindInstall = 24
 
 /** The length of an entry's kind and generation. A write entry's write set follows them. */
 export const writeHeader = 5
@@ -59,7 +61,7 @@ export interface PrepareEntry {
   readonly writes: Uint8Array
 }
 
-/** A prepare of a parallel commit. Its write set may be empty. */
+/** A prepare of a parallel commit. Its write set may be empty. A stored one has none after its install entry. */
 export interface StageEntry extends PrepareEntry {
   readonly staging: {
     /** Addresses the share. */

@@ -83,7 +83,8 @@ export class FollowerReads {
     if (here === undefined) return host.closed.closedAt(partition.id, Number.MAX_SAFE_INTEGER) - hearsayMicros
     let { at } = here
     // Below what is prepared nothing has to be waited for.
-    for (const { timestamp } of this.#machine.state(here.replica).prepared.values()) at = Math.min(at, timestamp - 1)
+    for (const { timestamp, isInstalled } of this.#machine.state(here.replica).prepared.values())
+      if (!isInstalled) at = Math.min(at, timestamp - 1)
     return at
   }
 

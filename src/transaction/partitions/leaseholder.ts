@@ -42,7 +42,7 @@ export class Leaseholder implements MachineEvents {
     this.host = host
     this.machine = machine
     this.leases = new Leases(host)
-    this.pending = new PendingWrites(host, machine.prepared)
+    this.pending = new PendingWrites(host, machine)
     this.reads = new LeasedReads(host, this.leases, this.pending)
     this.followers = new FollowerReads(host, machine, this, distance)
     this.locks = new RowLocks(host, this.leases, this.pending, rows)
@@ -55,6 +55,9 @@ export class Leaseholder implements MachineEvents {
   }
 
   leaseAcquired(replica: PartitionReplica): void {
+    // The install entries of an earlier term may be lost.
+    const { prepared, unannounced } = this.machine.state(replica)
+    for (const one of prepared.values()) if (one.isInstalled && !one.isAnnounced) unannounced.add(one.transaction)
     this.catalogLeases.leaseAcquired(replica)
     this.leases.uncertainty.leaseStart = this.host.clock.next()
     this.handover.leaseAcquired(replica)
@@ -71,6 +74,8 @@ export class Leaseholder implements MachineEvents {
   }
 
   quiescent(replica: PartitionReplica): boolean {
+    // A split or merge is waiting.
+    this.staging.resolution.recordDeferred()
     return this.pending.flightsOf(replica).length === 0
   }
 

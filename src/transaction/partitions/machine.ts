@@ -6,6 +6,7 @@
  *   prepare   the writes, or what names chunks, under one addressed key       ─┐ resolve: rows at the commit timestamp,
  *   record    the commit record, and what the anchor's partition had prepared  ├─ or nothing; the addressed key goes
  *   stage     a prepare of a parallel commit                                   │
+ *   install   a staged prepare's rows, unless they are there (early-install.ts) │
  *   fence     "aborted" for a transaction that nothing here knows             ─┘
  *
  * A record is accepted only while its anchor's prepare stands: whoever gave the transaction up has taken that away
@@ -15,8 +16,8 @@
  */
 
 import { assert, type HybridClock, maxTimestamp, ROW, type Timestamp, WAIT } from '../../base/index.ts'
-import { decode, encode } from '../../encoding/codec.ts'
-import { ByteWriter, stampSet, WriteSetBuilder, WriteSetReader, writeSetHeader } from '../../encoding/index.ts'
+import { decode, encode, i64 } from '../../encoding/codec.ts'
+import { ByteWriter, WriteSetBuilder, WriteSetReader } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import {
   addressedSpan,
@@ -34,6 +35,7 @@ import { type Engine, visitAll, writeSetOf } from '../../storage/index.ts'
 import { NodeHistory } from '../feed/node-history.ts'
 import { applyInSlices } from '../sliced-apply.ts'
 import { Chunked, chunkEntry, chunkKey, decodePointer, isPointer } from './chunks.ts'
+import { joinSets, type LocalShare, StagedShares, withoutRows } from './early-install.ts'
 import {
   type AnyPrepare,
   anchorEntry,
@@ -43,6 +45,7 @@ import {
   kindChunk,
   kindFence,
   kindForget,
+  kindInstall,
   kindPrepare,
   kindRecord,
   kindResolve,
@@ -86,7 +89,10 @@ export class TransactionMachine implements PartitionMachine {
   readonly #states = new Map<PartitionReplica, PartitionState>()
   readonly #empty = new Uint8Array(12)
   readonly #chunkSet = new WriteSetBuilder()
+  readonly #staged = new StagedShares()
   events!: MachineEvents
+  /** False while entries that may be uncommitted are applied, as recovery after quorum loss does. */
+  installsEarly = true
 
   constructor(engine: Engine, clock: HybridClock, io: Io) {
     this.#engine = engine
@@ -190,6 +196,8 @@ export class TransactionMachine implements PartitionMachine {
       case kindPrepare:
       case kindStage:
         return this.#applyPrepare(replica, payload, index)
+      case kindInstall:
+        return this.#applyInstall(replica, decodeEntry(i64, payload), index)
       case kindResolve: {
         const { transaction, timestamp } = decodeEntry(resolveEntry, payload)
         return this.#resolve(replica, transaction, timestamp, undefined, index)
@@ -456,13 +464,37 @@ export class TransactionMachine implements PartitionMachine {
       return this.#skip(replica, index, 0)
     const prepared = this.#prepare(state, e)
     if (prepared === undefined) return this.#dropChunks(replica, state, e.transaction, index)
+    this.#clock.observe(prepared.timestamp)
+    const committed = this.installsEarly && payload.length < slicedBytes ? this.#staged.add({ replica, prepared }) : []
     const set = new WriteSetBuilder()
     set.put(prepareKey(prepared), payload.subarray(writeHeader))
-    // Below the prepare's timestamp, so that the deletion at the commit timestamp is always above it.
-    this.#engine.apply(set.finish(prepared.timestamp - 1), replica.stream, index)
+    // Below its later versions, which reach up to the commit timestamp: an equal one would change a Raft snapshot in flight.
+    this.#install(committed, set.finish(prepared.timestamp - (prepared.staging ? 2 : 1)), replica, index)
     this.prepared.add(prepared)
-    this.#clock.observe(prepared.timestamp)
     return prepared.timestamp
+  }
+
+  #applyInstall(replica: PartitionReplica, transaction: number, index: number): Applied {
+    const state = this.state(replica)
+    const prepared = state.prepared.get(transaction)
+    if (prepared === undefined || prepared.isAnnounced) return this.#skip(replica, index, 0)
+    this.#install(prepared.isInstalled ? [] : [{ replica, prepared }], withoutRows(prepared), replica, index)
+    prepared.isAnnounced = true
+    state.unannounced.delete(transaction)
+    return 0
+  }
+
+  /** Applies an entry of `by` that makes the shares' rows visible, and then writes `last`. */
+  #install(shares: readonly LocalShare[], last: Uint8Array, by: PartitionReplica, index: number): void {
+    if (shares.length === 0) return this.#engine.apply(last, by.stream, index)
+    const task = this.#engine.beginApply([...shares.map(({ prepared }) => prepared.writes), last], by.stream, index)
+    while (!task.step(Number.MAX_SAFE_INTEGER));
+    for (const { replica, prepared } of shares) {
+      this.history.recent.record(prepared.writes, prepared.timestamp)
+      this.prepared.delete(prepared)
+      prepared.markInstalled()
+      this.state(replica).unannounced.add(prepared.transaction)
+    }
   }
 
   /** Ends a prepared transaction here; with `record`, its outcome becomes known to all. */
@@ -485,7 +517,7 @@ export class TransactionMachine implements PartitionMachine {
     if (record !== undefined) state.records.set(transaction, record)
     if (record === undefined || prepared.staging) this.resolved.noteCommit(prepared.timestamp, timestamp)
     const at = timestamp > 0 ? timestamp : prepared.timestamp
-    const bytes = timestamp > 0 ? withRows(prepared.writes, ends, at) : ends.finish(at)
+    const bytes = timestamp > 0 ? joinSets([prepared.writes, ends.finish(0)], at) : ends.finish(at)
     this.#engine.apply(bytes, replica.stream, index)
     if (timestamp > 0) this.history.recent.record(bytes, timestamp)
     else this.#reclaim(replica, prepared.chunked)
@@ -531,13 +563,15 @@ export class TransactionMachine implements PartitionMachine {
 
   #drop(state: PartitionState, prepared: Prepared): void {
     state.prepared.delete(prepared.transaction)
+    state.unannounced.delete(prepared.transaction)
+    this.#staged.delete(prepared)
     this.prepared.delete(prepared)
     prepared.end()
   }
 
   quiescent(replica: PartitionReplica): boolean {
     const { prepared, chunks } = this.state(replica)
-    return prepared.size === 0 && chunks.size === 0 && this.events.quiescent(replica)
+    return this.events.quiescent(replica) && prepared.size === 0 && chunks.size === 0
   }
 
   isLoading(replica: PartitionReplica): boolean {
@@ -637,15 +671,4 @@ function generationOf(payload: Uint8Array): number {
 function setTimestamp(set: Uint8Array): Timestamp {
   const view = new DataView(set.buffer, set.byteOffset, set.length)
   return view.getUint32(0) * 0x1_0000_0000 + view.getUint32(4)
-}
-
-/** The rows of one write set, then those of another. */
-function withRows(rows: Uint8Array, ends: WriteSetBuilder, timestamp: Timestamp): Uint8Array {
-  const end = ends.finish(0)
-  const out = Buffer.allocUnsafeSlow(rows.length + end.length - writeSetHeader)
-  out.set(rows)
-  out.set(end.subarray(writeSetHeader), rows.length)
-  stampSet(new DataView(out.buffer), 0, timestamp)
-  out.writeUInt32BE(new WriteSetReader(rows).count + ends.count, 8)
-  return out
 }

@@ -8,7 +8,7 @@
  * Not here: deciding (machine.ts), waiting for outcomes (pending-writes.ts).
  */
 import type { Timestamp } from '../../base/index.ts'
-import { ByteReader, ByteWriter, WriteSetReader } from '../../encoding/index.ts'
+import { ByteReader, ByteWriter, WriteSetBuilder, WriteSetReader } from '../../encoding/index.ts'
 import { addressedKey } from '../../replication/index.ts'
 import { keyText } from '../buffer/key-text.ts'
 import { type Chunked, chunkMark } from './chunks.ts'
@@ -22,14 +22,15 @@ export const keptOutcomes = 20_000
 const prepareMark = 0x50
 const recordMark = 0x52
 const stageMark = 0x53
+const noWrites = new WriteSetBuilder().finish(0)
 
 /** A prepared transaction's writes in one partition. */
 export class Prepared extends Undecided {
   readonly transaction: number
   readonly gateway: number
   readonly anchor: Uint8Array
-  /** A write set, or what names chunks; its timestamp is the prepare's. */
-  readonly writes: Uint8Array
+  /** A write set, or what names chunks; its timestamp is the prepare's. Empty once it is installed. */
+  writes: Uint8Array
   /** The chunks that hold the writes, if any do. */
   readonly chunked: Chunked | undefined
   readonly timestamp: Timestamp
@@ -37,9 +38,11 @@ export class Prepared extends Undecided {
   /** Undefined in a two-phase commit. */
   readonly staging: AnyPrepare['staging']
   /** Without those in chunks. */
-  readonly keys: readonly string[]
+  keys: readonly string[]
   /** When this node learnt of it; monotonic. */
   readonly sinceMicros: number
+  /** Its install entry is applied: the stored prepare has no rows, and later writes to its keys may follow. */
+  isAnnounced: boolean
 
   constructor(
     { transaction, gateway, anchor, writes, staging }: AnyPrepare,
@@ -50,12 +53,13 @@ export class Prepared extends Undecided {
     this.transaction = transaction
     this.gateway = gateway
     this.anchor = anchor.slice()
-    this.writes = writes.slice()
+    this.isAnnounced = writes.length === 0
+    this.writes = this.isAnnounced ? noWrites : writes.slice()
     this.chunked = chunked
     this.staging = staging
     this.sinceMicros = sinceMicros
-    const read = new WriteSetReader(writes)
-    this.timestamp = read.timestamp
+    const read = new WriteSetReader(this.writes)
+    this.timestamp = this.isInstalled ? staging!.validTo : read.timestamp
     const keys: string[] = []
     let first: Uint8Array | undefined = staging?.key ?? chunked?.first
     while (read.next()) {
@@ -64,6 +68,17 @@ export class Prepared extends Undecided {
     }
     this.firstKey = first!
     this.keys = keys
+  }
+
+  /** Whether its transaction has committed and its rows are visible here, although it is not resolved. */
+  get isInstalled(): boolean {
+    return this.writes === noWrites
+  }
+
+  markInstalled(): void {
+    this.writes = noWrites
+    this.keys = []
+    this.end()
   }
 }
 
@@ -75,6 +90,8 @@ export function commitTimestampOf(shares: readonly Validity[]): Timestamp {
 
 export class PartitionState {
   readonly prepared = new Map<number, Prepared>()
+  /** The transactions that were installed here, but for which the log may lack an install entry. */
+  readonly unannounced = new Set<number>()
   readonly records = new Map<number, RecordEntry>()
   /** Chunks of transactions that are neither prepared nor committed yet. */
   readonly chunks = new Map<number, Chunked>()

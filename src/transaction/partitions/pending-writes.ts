@@ -3,11 +3,13 @@
  * applied, prepared transactions (prepared-keys.ts), and large commits from their registration to their end.
  */
 import type { Timestamp } from '../../base/index.ts'
+import { i64 } from '../../encoding/codec.ts'
 import type { Host, Outcome, PartitionReplica } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { keyText } from '../buffer/key-text.ts'
 import type { Chunked } from './chunks.ts'
-import type { Applied } from './machine.ts'
+import { encodeEntry, isPrepare, kindInstall, kindWrite } from './entry.ts'
+import type { Applied, TransactionMachine } from './machine.ts'
 import { Misrouted, OutcomeUnknown } from './misrouted.ts'
 import type { PreparedKeys } from './prepared-keys.ts'
 
@@ -71,17 +73,21 @@ class Proposal extends Flight<readonly string[]> {
   giveUp!: () => void
 }
 
+const ignore = (): void => {}
+
 export class PendingWrites {
   readonly #host: Pick<Host, 'now'>
+  readonly #machine: TransactionMachine
   readonly #prepared: PreparedKeys
   /** In the order of proposal. */
   readonly #inFlight = new Set<Proposal>()
   readonly #inFlightKeys = new Map<string, Proposal>()
   readonly #large = new Set<Flight<Chunked>>()
 
-  constructor(host: Pick<Host, 'now'>, prepared: PreparedKeys) {
+  constructor(host: Pick<Host, 'now'>, machine: TransactionMachine) {
     this.#host = host
-    this.#prepared = prepared
+    this.#machine = machine
+    this.#prepared = machine.prepared
   }
 
   /**
@@ -148,7 +154,9 @@ export class PendingWrites {
         else if (outcome.kind === 'dropped') fail(new Misrouted(undefined))
         else fail(new OutcomeUnknown())
       }
-      if (!replica.propose(payload, transaction, end, keys.length === 0)) {
+      const force = keys.length === 0
+      const mayFollow = (payload[0] !== kindWrite && !isPrepare(payload)) || this.#announce(replica, force)
+      if (!mayFollow || !replica.propose(payload, transaction, end, force)) {
         fail(new Misrouted(undefined))
         return
       }
@@ -156,6 +164,17 @@ export class PendingWrites {
       this.#inFlight.add(flight)
       for (const key of keys) this.#inFlightKeys.set(key, flight)
     })
+  }
+
+  /** Logs the early installations here, so that every replica has their rows before it applies a later write. */
+  #announce(replica: PartitionReplica, force: boolean): boolean {
+    const { unannounced } = this.#machine.state(replica)
+    for (const transaction of unannounced) {
+      const entry = encodeEntry(kindInstall, replica.partition.generation, i64, transaction)
+      if (!replica.propose(entry, 0, ignore, force)) return false
+      unannounced.delete(transaction)
+    }
+    return true
   }
 
   /** Reports an unknown outcome for proposals that no quorum has acknowledged in time. */

@@ -5,9 +5,13 @@ import type { RecordEntry } from './entry.ts'
 import { OutcomeUnknown } from './misrouted.ts'
 import { forgetOperation, outcomeOperation, type Routing, recordOperation, resolveOperation } from './routing.ts'
 
+/** How long the record of an installed transaction waits for others, with which it shares its Raft rounds. */
+const deferMs = 200
+
 export class Resolution {
   readonly #io: Io
   readonly #routing: Routing
+  readonly #deferred: RecordEntry[] = []
 
   constructor(io: Io, routing: Routing) {
     this.#io = io
@@ -25,6 +29,15 @@ export class Resolution {
     }
     this.background(this.finish({ ...record, timestamp }))
     return timestamp
+  }
+
+  /** As `record`, but later and in the background: for a transaction whose rows are visible on all replicas without it. */
+  defer(record: RecordEntry): void {
+    if (this.#deferred.push(record) === 1) this.#io.tasks.after(deferMs, () => this.recordDeferred()).unref?.()
+  }
+
+  recordDeferred(): void {
+    for (const record of this.#deferred.splice(0)) this.background(this.record(record))
   }
 
   /** Resolves the other participants, and then deletes the record. A timestamp of 0 aborts them. */

@@ -111,10 +111,23 @@ export class Staging {
       return notStaged
     if (results.some(({ status }) => status === 'rejected')) throw new OutcomeUnknown()
     if (staged.length > participants.length) {
-      this.resolution.background(this.resolution.record({ transaction, timestamp, anchor, participants }))
+      const record = { transaction, timestamp, anchor, participants }
+      if (this.#isInstalledEverywhere(transaction, staged)) this.resolution.defer(record)
+      else this.resolution.background(this.resolution.record(record))
       locks.releaseCommitted(owner)
     }
     return { timestamp, validTo }
+  }
+
+  /** Whether this node has installed all shares, and every other replica's node can do so too. */
+  #isInstalledEverywhere(transaction: number, parts: readonly Part[]): boolean {
+    const nodes = parts[0].replica.nodes().join()
+    return parts.every(
+      ({ replica }) =>
+        !replica.removed &&
+        replica.nodes().join() === nodes &&
+        this.#at.machine.state(replica).prepared.get(transaction)?.isInstalled,
+    )
   }
 
   /** Returns the validity of a staged share. If there is none, a later one will have a timestamp above `request.above`. */

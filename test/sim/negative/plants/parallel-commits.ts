@@ -15,6 +15,7 @@ export const guardedBy =
     test,
   })
 const commit = guardedBy('test/sim/parallel-commit.test.ts')
+const install = guardedBy('test/sim/early-install.test.ts')
 const locks = guardedBy('test/sim/lock-handover.test.ts')
 
 export const parallelCommitPlants: readonly Plant[] = [
@@ -42,6 +43,26 @@ export const parallelCommitPlants: readonly Plant[] = [
     file: 'node/recovery/consistent-cut.ts',
     find: 'of stagedCommits(ranges)',
     replace: 'of []',
+  }),
+  install('partly-staged-installed', 'A share is installed although another is missing.', /another is missing/, {
+    file: 'transaction/partitions/early-install.ts',
+    find: 'participants.every(shareAt)',
+    replace: 'participants',
+  }),
+  install('install-not-logged', 'A write overtakes the installed rows on another replica.', /the same leader/, {
+    file: 'transaction/partitions/pending-writes.ts',
+    find: 'of unannounced)',
+    replace: 'of [])',
+  }),
+  install('lost-install-forgotten', 'A leader relies on an install entry of an earlier term.', /logs it again/, {
+    file: 'transaction/partitions/leaseholder.ts',
+    find: 'one.isInstalled && !one.isAnnounced',
+    replace: 'false',
+  }),
+  install('recovery-keeps-installed', 'Recovery after quorum loss keeps half of a commit.', /quorum loss/, {
+    file: 'node/recovery/consistent-cut.ts',
+    find: '!(await hasInstalled(survivor.engine, prepared))',
+    replace: 'true',
   }),
   locks('granted-lock-handed-over', 'A lock comes back although its row was locked since.', /at the new/, {
     file: handover,

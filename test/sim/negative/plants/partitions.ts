@@ -55,7 +55,7 @@ export const partitionPlants: readonly Plant[] = [
     edits: [
       {
         file: machine,
-        find: 'return prepared.size === 0 && chunks.size === 0 && this.events.quiescent(replica)',
+        find: 'return this.events.quiescent(replica) && prepared.size === 0 && chunks.size === 0',
         replace: 'return prepared.size + chunks.size >= 0 && this.events.quiescent(replica)',
       },
       {

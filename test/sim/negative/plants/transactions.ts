@@ -128,8 +128,8 @@ export const transactionPlants: readonly Plant[] = [
     edits: [
       {
         file: machine,
-        find: 'timestamp > 0 ? withRows(prepared.writes, ends, at) : ends.finish(at)',
-        replace: 'withRows(prepared.writes, ends, at)',
+        find: 'timestamp > 0 ? joinSets([prepared.writes, ends.finish(0)], at) : ends.finish(at)',
+        replace: 'joinSets([prepared.writes, ends.finish(0)], at)',
       },
     ],
     wishes: { ...spread, faults: ['split', 'isolate'], workloads: ['bank', 'lists'] },

@@ -1,16 +1,9 @@
 /** Runs one node as the whole of this process. */
-import { setFlagsFromString } from 'node:v8'
 import type { NodeIo } from '../../io/node/index.ts'
 import { type NodeConfig, type NodeOptions, type RunningNode, readFailpoints, startNode } from '../../node/index.ts'
+import { tuneCollector } from './collector-flags.ts'
 import { collectWhenIdle } from './idle-collection.ts'
 import { initialization } from './initialization.ts'
-
-/**
- * V8 lets the heap grow to four times its live size between collections. That is cheap for a small heap, but thousands
- * of sessions make a large one, so a node that admits them collects sooner.
- */
-const manyConnections = 2_000
-const heapGrowthPercent = 10
 
 export interface ServeOptions extends Pick<NodeOptions, 'supervision' | 'demo'> {
   readonly io: NodeIo
@@ -20,7 +13,7 @@ export interface ServeOptions extends Pick<NodeOptions, 'supervision' | 'demo'> 
 
 /** Resolves when the node has stopped. Throws if it cannot start. */
 export async function serveNode(config: NodeConfig, { io, stop, onReady, ...options }: ServeOptions): Promise<void> {
-  if (config.limits.connections > manyConnections) setFlagsFromString(`--heap-growing-percent=${heapGrowthPercent}`)
+  tuneCollector(config.limits.connections)
   const failpoints = readFailpoints(process.env.LATTICE_FAILPOINTS)
   if (failpoints !== undefined) io.log.warn('failpoints', { ...failpoints })
   // A stop during startup does not wait: the next start resumes the work.

@@ -148,11 +148,11 @@ export interface Transaction {
 
   /** ROW: granted. */
   lockRow(key: Uint8Array, mode: number, policy?: LockPolicy): Step
-  /** In a cluster: whether it has locked a row that other transactions are likely to be waiting for. */
-  readonly holdsHotRow?: boolean
+  /** In a cluster: whether generated keys should use `claimAtCommit`, because it holds a hot row or has made many lock requests. */
+  readonly defersClaims?: boolean
   /**
    * Claims an unused key without a request to its leaseholder. Commit fails if another transaction has written the key since.
-   * END: the key needs a lock. Present with `holdsHotRow`.
+   * END: the key needs a lock. Present with `defersClaims`.
    */
   claimAtCommit?(key: Uint8Array): Step
   hasLocked(key: Uint8Array): boolean

@@ -235,3 +235,30 @@ test('a generated key that another transaction has locked commits once', async (
   await assert.rejects(rival.commit(), { sqlstate: '40001' })
   assert.deepEqual(await cluster.connect(2).sql`select note from entry where id = 2`, [{ note: 'first' }])
 })
+
+const audit = `create table history (id serial primary key, k int, padding text); grant all on history, history_id_seq to app;
+  insert into t (k, n) select generate_series(2, 600), 0;
+  create function remember() returns trigger language plpgsql as
+    $$ begin insert into history (k, padding) values (new.k, repeat('x', new.n)); return null; end $$;
+  create trigger remember after update on t for each row execute function remember()`
+
+for (const [name, padding] of [
+  ['small', 1],
+  ['large', 3000],
+] as const)
+  test(`an audit trigger soon stops requesting a lock for each row, and the ${name} commit checks the keys`, async () => {
+    await using cluster = await start(audit)
+    await app.query('delete from history')
+    await app.query('select from history')
+    await cluster.advance('200ms')
+    for (const collides of [false, true]) {
+      const tx = await app.begin()
+      const { traffic } = [...cluster.opened(gateway).opened.store.active].find((one) => one.owner.id !== 0)!.batch!
+      await tx.query('update t set n = $1', [padding])
+      assert.ok(traffic.requests < 50, `${traffic.requests} requests`)
+      const [{ id }] = (await tx.query('select max(id) - 100 as id from history')).rows
+      if (collides) await cluster.connect(1).query('insert into history values ($1, 0)', [id])
+      await (collides ? assert.rejects(tx.commit(), { sqlstate: '40001' }) : tx.commit())
+    }
+    assert.deepEqual(await cluster.connect(2).sql`select count(*)::int from history`, [{ count: 601 }])
+  })

@@ -42,6 +42,10 @@ import { Snapshot } from './snapshot.ts'
 
 /** Above this many, the spans that a transaction relies on widen to whole storages. */
 const maxReliedSpans = 100_000
+/** So many requests for one lock each suggest a row trigger or a loop, which no dry run can batch. */
+const manyLockRequests = 32
+/** The commit request names each deferred claim. */
+const maxDeferredClaims = 32_768
 
 interface ReliedSpan extends Span {
   readonly read: LatestScan['read']
@@ -258,8 +262,10 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     return this.#access()?.lock(key, mode) ?? this.locks.lock(key, mode, policy)
   }
 
-  get holdsHotRow(): boolean {
-    return this.#locks?.holdsHotRow === true
+  get defersClaims(): boolean {
+    const locks = this.#locks
+    if (locks === undefined || this.#fences.size >= maxDeferredClaims) return false
+    return locks.holdsHotRow || locks.singleRequests >= manyLockRequests
   }
 
   claimAtCommit(key: Uint8Array): Step {

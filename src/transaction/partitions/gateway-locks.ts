@@ -36,6 +36,8 @@ export class GatewayLocks {
   last: LockAnswer | undefined
   /** It has waited for a row that another transaction changed, so others are likely to be waiting for it. */
   holdsHotRow = false
+  /** The number of requests that it has made for one lock. */
+  singleRequests = 0
   #requestMicros = 0
   #lastText: string | undefined
   readonly #transaction: ClusterTransaction
@@ -141,6 +143,7 @@ export class GatewayLocks {
     const ask = (): Promise<LockAnswer> => {
       const request = this.#request(new Uint8Array(key), mode, tries ? 'skip' : policy)
       this.noteLeaderOf(key)
+      this.singleRequests++
       this.#requestMicros = store.host.now()
       return store.routing.ask(lockOperation, request.key, request, batch.traffic)
     }

@@ -62,7 +62,7 @@ export interface RelayResponse {
   /** With 'pinned': how many views of the engine the worker had been sent, and whether it must report its reads. */
   readonly views?: number
   readonly tracksReads?: boolean
-  readonly holdsHotRow: boolean
+  readonly defersClaims: boolean
   /** As in `BatchedAccess`. */
   readonly requests: number
   readonly bytes: number

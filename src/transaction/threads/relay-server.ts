@@ -111,7 +111,7 @@ export class RelayServer {
     return {
       ...result,
       at: tx.snapshot,
-      holdsHotRow: tx.holdsHotRow,
+      defersClaims: tx.defersClaims,
       requests: traffic.requests,
       bytes: traffic.bytes,
       assumed,

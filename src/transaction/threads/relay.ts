@@ -129,7 +129,7 @@ export class Relay {
     if (tx.ended || !this.#snapshots.has(snapshot)) return response
     if (snapshot.at !== response.at) this.#link.slot.snapshot = response.at
     snapshot.moveTo(response.at)
-    tx.holdsHotRow = response.holdsHotRow
+    tx.defersClaims = response.defersClaims
     tx.batch.noteResponse(response)
     if (response.isLocked && (call[0] === 'lockRow' || call[0] === 'getLocked')) {
       // What was read without the lock may be out of date.

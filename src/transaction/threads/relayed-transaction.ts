@@ -45,7 +45,7 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
   readonly oldestSnapshot = 0
   catalogSerial = 0
   mayLeave = false
-  holdsHotRow = false
+  defersClaims = false
   readonly #link: SessionLink
   readonly #relay: Relay
   readonly #tableLocks: FastPathLocks

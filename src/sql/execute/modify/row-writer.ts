@@ -353,7 +353,7 @@ export class RowWriter {
       if (this.append(x, values, key)) return
     }
     let claim: Step = END
-    while (isGenerated && x.tx.holdsHotRow && (claim = x.tx.claimAtCommit!(key)) === WAIT) {
+    while (isGenerated && x.tx.defersClaims && (claim = x.tx.claimAtCommit!(key)) === WAIT) {
       x.blocker = x.tx.blocker
       yield WAIT
     }

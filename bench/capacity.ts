@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { sysbench, tpcc } from './oltp-tools.ts'
 import { figure, runTool } from './outside-tool.ts'
 import type { Options, Report } from './report.ts'
-import { psql, type SystemName, startSystem } from './systems.ts'
+import { percentile, psql, type System, startSystem } from './systems.ts'
 
 interface Workload {
   /** A multiple of three. */
@@ -71,35 +71,53 @@ interface Cost {
   readonly perSecond: number
 }
 
-async function costOn(name: SystemName, workload: Workload, options: Options, settings: string[] = []): Promise<Cost> {
-  await using system = await startSystem(name)
+/** Loads the workload, and runs it until the balancer has settled. Returns a function that measures one round. */
+async function settle(system: System, workload: Workload, options: Options): Promise<() => Promise<Cost>> {
   const { url, urls } = system
-  for (const setting of settings) await psql(url, [`alter system set ${setting}`])
   await workload.prepare(url)
   await psql(url, ['analyze'])
   const run = async (seconds: number): Promise<number> => {
     const counts = await Promise.all(urls.map((one) => workload.run(one, workload.clients / urls.length, seconds)))
     return counts.reduce((a, b) => a + b)
   }
-  const seconds = options.number('seconds', 10)
-  // The balancer settles while the compilers warm up.
   await run(options.number('settle', 60))
-  const before = system.cpuSeconds()
-  const transactions = await run(seconds)
-  const cpuMs = (1000 * (system.cpuSeconds() - before)) / transactions
+  const seconds = options.number('seconds', 10)
+  return async () => {
+    const before = system.cpuSeconds()
+    const transactions = await run(seconds)
+    return { cpuMs: (1000 * (system.cpuSeconds() - before)) / transactions, perSecond: transactions / seconds }
+  }
+}
+
+/** The systems take turns, and each figure is the median of the rounds. */
+async function compare(workload: Workload, options: Options): Promise<Cost[]> {
+  await using alone = await startSystem('standalone')
+  await using still = await startSystem('three-nodes')
+  await using three = await startSystem('three-nodes')
+  for (const setting of ['auto_split', 'auto_rebalance'])
+    await psql(still.url, [`alter system set lattice.${setting} = off`])
+  const measures: (() => Promise<Cost>)[] = []
+  for (const system of [alone, still, three]) measures.push(await settle(system, workload, options))
+  const costs: Cost[][] = [[], [], []]
+  for (let round = 0; round < options.number('rounds', 3); round++)
+    for (const [i, measure] of measures.entries()) costs[i].push(await measure())
   const layout =
     "select count(*) || ' partitions led by ' || count(distinct leaseholder) || ' nodes' from lattice_partitions"
-  if (name === 'three-nodes' && settings.length === 0) console.log(`  ${(await psql(url, [layout])).output}`)
-  return { cpuMs, perSecond: transactions / seconds }
+  console.log(`  ${(await psql(three.url, [layout])).output}`)
+  console.log(
+    `  CPU by round: ${costs.map((rounds) => rounds.map(({ cpuMs }) => cpuMs.toFixed(2)).join(' ')).join(' / ')}`,
+  )
+  const median = (values: number[]): number => percentile(values, 0.5)
+  return costs.map((rounds) => ({
+    cpuMs: median(rounds.map((one) => one.cpuMs)),
+    perSecond: median(rounds.map((one) => one.perSecond)),
+  }))
 }
 
 export async function capacity(options: Options, report: Report): Promise<void> {
   for (const name of options.text('workloads')?.split(',') ?? Object.keys(workloads)) {
     if (!Object.hasOwn(workloads, name)) throw new Error(`--workloads takes ${Object.keys(workloads).join(', ')}`)
-    const alone = await costOn('standalone', workloads[name], options)
-    const three = await costOn('three-nodes', workloads[name], options)
-    const off = ['lattice.auto_split = off', 'lattice.auto_rebalance = off']
-    const still = await costOn('three-nodes', workloads[name], options, off)
+    const [alone, still, three] = await compare(workloads[name], options)
     const cpu = { ours: three.cpuMs, peer: alone.cpuMs, peerName: 'a standalone node' }
     report.row({ bench: 'cluster', row: `${name}: CPU`, ...cpu, unit: 'ms', higherIsBetter: false })
     const rate = { ours: three.perSecond, peer: still.perSecond, peerName: 'no splits or balancing' }

@@ -6,7 +6,7 @@
  *   prepare   the writes, or what names chunks, under one addressed key       ─┐ resolve: rows at the commit timestamp,
  *   record    the commit record, and what the anchor's partition had prepared  ├─ or nothing; the addressed key goes
  *   stage     a prepare of a parallel commit                                   │
- *   install   a staged prepare's rows, unless they are there (early-install.ts) │
+ *   install   a staged prepare's rows (early-install.ts)                       │
  *   fence     "aborted" for a transaction that nothing here knows             ─┘
  *
  * A record is accepted only while its anchor's prepare stands: whoever gave the transaction up has taken that away

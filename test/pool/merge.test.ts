@@ -1,6 +1,7 @@
 /** Merges survive a power cut at any moment, and replicas that miss them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { covers } from '../../src/replication/index.ts'
 import { type SimCluster, simCluster } from '../../src/testing/index.ts'
 import { eventually } from './scenario.ts'
 
@@ -73,6 +74,31 @@ for (const splitsAgain of [undefined, 11, 5, 15])
     await cluster.restart(3)
     await cluster.settle()
   })
+
+test('a gateway that missed the merge divides its two-phase commit again', async () => {
+  const made = await splitTable(1)
+  await using cluster = made.cluster
+  const { store } = cluster.opened(3).opened
+  const routes = store.host.router.routes
+  await Promise.all([made.merge(), cluster.advance('1s')])
+  const tx = await cluster.connect(3).begin()
+  await tx.query('update t set v = 7 where id in (1, 20)')
+  store.partitionOf = (key) => routes.find(({ partition }) => covers(partition, key))!.partition.id
+  // Before an upgrade is finalized, every commit over several partitions has two phases.
+  store.versionGate.finalized = false
+  const { commits } = cluster.opened(1).opened.store.leaseholder
+  const prepare = commits.prepare.bind(commits)
+  let prepares = 0
+  commits.prepare = (request) => {
+    prepares++
+    Reflect.deleteProperty(store, 'partitionOf')
+    return prepare(request)
+  }
+  await tx.commit()
+  await cluster.advance('100ms')
+  assert.equal(prepares, 2)
+  assert.deepEqual(await cluster.connect(2).sql`select id from t where v = 7`, [{ id: 1 }, { id: 20 }])
+})
 
 test('row locks on the right side outlive the merge', async () => {
   const made = await splitTable(1)

@@ -39,9 +39,9 @@ export const poolPlants: readonly Plant[] = [
         replace: 'return false',
       },
     ],
-    wishes: { ...merging, faults: ['split', 'merge', 'slow'], delayMicros: [1_000, 20_000] },
-    seconds: 15,
-    guards: /^(missing-version|lost-write|lost-append|wrong-total|leftover|no-progress)/,
+    wishes: {},
+    test: 'test/pool/merge.test.ts',
+    guards: /missed the merge/,
   },
   {
     name: 'relay-hides-delivery',

@@ -6,6 +6,7 @@ import { type PartitionReplica, uncertaintyMicros } from '../../replication/inde
 import type { Span } from '../../storage/index.ts'
 import type { ClusterTransaction } from './cluster-transaction.ts'
 import { Misrouted } from './misrouted.ts'
+import type { Prepared } from './partition-state.ts'
 import { type BarrierRequest, type BarrierResponse, serveBarrier } from './read-barrier.ts'
 import { chooseTimestamp } from './requests.ts'
 import { barrierOperation } from './routing.ts'
@@ -78,12 +79,19 @@ async function ask(
 }
 
 async function caughtUp(
-  { store: { host } }: ClusterTransaction,
+  { store: { host, leaseholder } }: ClusterTransaction,
   { spans, response }: Part,
 ): Promise<Barrier['replicas'][number] | undefined> {
-  const { partition, index } = response!
+  const { partition, index, at } = response!
   const replica = host.closedHere(partition)?.replica
   if (replica === undefined) return undefined
   if (replica.applied < index) await waitAtMost(host.io.tasks, catchUpMs, replica.appliedTo(index))
-  return replica.applied >= index ? [replica, spans] : undefined
+  if (replica.applied < index) return undefined
+  // The leaseholder may have installed a staged prepare whose other shares this node still lacks (early-install.ts).
+  for (const span of spans)
+    for (let one: Prepared | undefined; (one = leaseholder.followers.blockingSpan(span, at)) !== undefined; ) {
+      const isDecided = one.ready().then(() => true)
+      if (!(await waitAtMost(host.io.tasks, catchUpMs, isDecided))) return undefined
+    }
+  return [replica, spans]
 }

@@ -2,7 +2,7 @@
  * Linearizable reads from a follower's replica: Raft's ReadIndex, once per partition and statement.
  *
  *   1. The leaseholder moves its clock past the snapshot, waits for writes in flight below it, and returns its applied index.
- *   2. The follower applies up to that index. Its copy of the spans is then final at the snapshot.
+ *   2. The follower applies up to that index, and waits for its prepares at or below the snapshot. Its copy of the spans is then final at the snapshot.
  *
  * If a new snapshot meets an uncertain version, it moves to the highest of the leaseholders' clocks, above which none can be.
  * A partition that does not respond quickly is left out, and is read through its leaseholder as usual.

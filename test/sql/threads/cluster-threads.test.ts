@@ -34,7 +34,7 @@ async function start(nodeId: number) {
   const assigned: number[] = []
   const assign = pool.assign.bind(pool)
   pool.assign = (...given) => assigned[assigned.push(assign(...given)!) - 1]
-  return { ...node.opened, io, pool, assigned, server, close: node.close }
+  return { ...node.opened, database: node.database, io, pool, assigned, server, close: node.close }
 }
 
 async function connect(node: typeof first, t?: TestContext) {
@@ -171,7 +171,10 @@ test('a session does not pin a view that has lost its replica', async (t) => {
 })
 
 test('a query whose worker dies runs on its gateway', async (t) => {
-  const query = await connect(first, t)
+  // A session on the worker would end with it, so this listener keeps its sessions on the ordering thread.
+  const server = await PgServer.start({ io: first.io, database: first.database, host, port: 0 })
+  const query = await connect({ ...first, server }, t)
+  t.after(() => server.stop(0))
   const { pool } = first
   const { assign } = pool
   pool.assign = (...given) => {

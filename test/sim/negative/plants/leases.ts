@@ -171,6 +171,12 @@ export const leasePlants: readonly Plant[] = [
         find: '      (finish) => {',
         replace: 'async (last) => { const result = await last(), finish = () => result',
       },
+      // The follower's own wait for its prepares is a second safeguard.
+      {
+        file: 'transaction/partitions/barrier-gateway.ts',
+        find: 'for (const span of spans)',
+        replace: 'for (const span of [])',
+      },
     ],
     wishes: {},
     test: 'test/sim/unresolved-commit.test.ts',

@@ -1,0 +1,5 @@
+/** The knobs and probes of the transaction layer. */
+
+export const transactionKnobs = {}
+
+export const transactionProbes = [] as const

@@ -1,4 +1,5 @@
 /** Runs one node as the whole of this process. */
+import { parseKnobs, setKnobs } from '../../base/index.ts'
 import type { NodeIo } from '../../io/node/index.ts'
 import { type NodeConfig, type NodeOptions, type RunningNode, readFailpoints, startNode } from '../../node/index.ts'
 import { tuneCollector } from './collector-flags.ts'
@@ -16,6 +17,11 @@ export async function serveNode(config: NodeConfig, { io, stop, onReady, ...opti
   tuneCollector(config.limits.connections)
   const failpoints = readFailpoints(process.env.LATTICE_FAILPOINTS)
   if (failpoints !== undefined) io.log.warn('failpoints', { ...failpoints })
+  if (process.env.LATTICE_KNOBS) {
+    const changed = parseKnobs(process.env.LATTICE_KNOBS)
+    setKnobs(changed)
+    io.log.warn('knobs', changed)
+  }
   // A stop during startup does not wait: the next start resumes the work.
   let serving = false
   void stop.then(() => serving || process.exit(0))

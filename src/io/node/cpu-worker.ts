@@ -3,14 +3,15 @@
  *
  * Not here: the queue (worker-pool.ts).
  */
-import { parentPort } from 'node:worker_threads'
-import { DbError } from '../../base/index.ts'
+import { parentPort, workerData } from 'node:worker_threads'
+import { DbError, setKnobs } from '../../base/index.ts'
 import type { JobAnswer, JobMessage } from './worker-pool.ts'
 
 /** Below this copying is as cheap as moving. Bytes. */
 const worthMoving = 16 * 1024
 
 const port = parentPort!
+setKnobs(workerData)
 
 /** How long a job keeps its core. Milliseconds; the scheduler would leave it there for three. */
 const turnMs = 0.2

@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
+import { type Knobs, knobs } from '../../base/index.ts'
 import type { Socket } from '../ports.ts'
 import type { Port, Thread, Threads } from '../threads.ts'
 import { TcpSocket } from './node-network.ts'
@@ -10,6 +11,7 @@ import { TcpSocket } from './node-network.ts'
 export interface ThreadData {
   readonly module: string
   readonly input: unknown
+  readonly knobs: Knobs
   readonly calls: MessagePort
   readonly updates: MessagePort
 }
@@ -66,7 +68,7 @@ export const nodeThreads: Threads = {
   start(module: string, input: unknown): Thread {
     const [calls, updates] = [new MessageChannel(), new MessageChannel()]
     const body = new URL(`./thread-main${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
-    const workerData: ThreadData = { module, input, calls: calls.port2, updates: updates.port2 }
+    const workerData: ThreadData = { module, input, knobs, calls: calls.port2, updates: updates.port2 }
     // Workers inherit --input-type from a program that was given as text, and then refuse to begin with a file.
     const worker = new Worker(new URL(`data:text/javascript,import ${encodeURIComponent(JSON.stringify(body))}`), {
       workerData,

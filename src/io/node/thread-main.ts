@@ -2,13 +2,15 @@
 import { once } from 'node:events'
 import type { Socket as NetSocket } from 'node:net'
 import { type MessagePort, workerData } from 'node:worker_threads'
+import { setKnobs } from '../../base/index.ts'
 import type { Socket } from '../ports.ts'
 import type { ThreadParent } from '../threads.ts'
 import { nodeIo } from './node-io.ts'
 import { TcpSocket } from './node-network.ts'
 import { NodePort, type ThreadData } from './node-threads.ts'
 
-const { module, input, calls, updates }: ThreadData = workerData
+const { module, input, knobs, calls, updates }: ThreadData = workerData
+setKnobs(knobs)
 let onSocket: (socket: Socket, id: number) => void = () => {}
 let onPeer: Parameters<ThreadParent['onPeer']>[0] = () => {}
 

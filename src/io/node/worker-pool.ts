@@ -8,7 +8,7 @@
 import { closeSync, openSync } from 'node:fs'
 import { devNull } from 'node:os'
 import { Worker } from 'node:worker_threads'
-import { assert, DbError, type ErrorCode, isErrorCode } from '../../base/index.ts'
+import { assert, DbError, type ErrorCode, isErrorCode, knobs } from '../../base/index.ts'
 
 export interface JobMessage {
   readonly id: number
@@ -108,7 +108,11 @@ export class WorkerPool {
     const extension = import.meta.url.slice(import.meta.url.lastIndexOf('.'))
     const body = new URL(`./cpu-worker${extension}`, import.meta.url)
     // Workers inherit --input-type from a program that was given as text, and then refuse to begin with a file.
-    const worker = new Worker(`import(${JSON.stringify(body)})`, { eval: true, resourceLimits: { stackSizeMb } })
+    const worker = new Worker(`import(${JSON.stringify(body)})`, {
+      eval: true,
+      workerData: knobs,
+      resourceLimits: { stackSizeMb },
+    })
     const slot: Slot = { worker, job: undefined, timer: undefined }
     worker.on('message', (answer: JobAnswer) => {
       const error = answer.failure && revive(answer.failure)

@@ -2,11 +2,11 @@
  * Continuous archiving: appends the changes of each round to a chain of segments. One node holds a lease and writes.
  * The lease only avoids duplicate work: segments are written conditionally, so two writers cannot fork the chain.
  */
-import { DbError, type Timestamp } from '../base/index.ts'
+import { DbError, knobs, type Timestamp } from '../base/index.ts'
 import { type Observation, PeriodicTask, redactLocation } from '../io/index.ts'
 import { divergedArchive, markHistory, newestManifest, requireOwnArchive } from './history.ts'
 import { prefixes, writerOf } from './repository/manifest.ts'
-import { collect, partsInFlight, pipelined } from './repository/pipeline.ts'
+import { collect, pipelined } from './repository/pipeline.ts'
 import { Repository, type RepositoryOptions } from './repository/repository.ts'
 import { confirmFence, isFenceRequested, replacedByStandby } from './standby/fence.ts'
 import { type Heartbeat, heartbeatName } from './standby/heartbeat.ts'
@@ -17,7 +17,6 @@ import { type ChangePosition, ChangeReader } from './stream/read-changes.ts'
 import { keepChanges } from './stream/retained-changes.ts'
 import type { NodeStores } from './stream/source.ts'
 
-const roundMs = 500
 const renewMs = 2_000
 const leaseMicros = 6_000_000
 /** An idle database still extends the restorable range this often. */
@@ -26,7 +25,6 @@ const idleSegmentMicros = 30_000_000
 const heartbeatMicros = 900_000
 /** A round that takes longer is reported as stuck. */
 const stuckSeconds = 60
-const protectMicros = 5_000_000
 /** After a longer outage the archive has a gap and restarts from a full backup. */
 const maxOutageMs = 86_400_000
 const maxUnreadMicros = (maxOutageMs / 2) * 1000
@@ -84,7 +82,7 @@ export class Archiver {
     this.#options = options
     this.#loops = [
       new PeriodicTask(io, 'archiver lease renewal', renewMs, () => this.#renewLease()),
-      new PeriodicTask(io, 'archiving', roundMs, () => this.#tryRound(false)),
+      new PeriodicTask(io, 'archiving', knobs.archiveRoundMs, () => this.#tryRound(false)),
     ]
     for (const loop of this.#loops) loop.wake()
     io.problems.watch(() => this.#stuck())
@@ -183,11 +181,11 @@ export class Archiver {
     const after = this.#archived!
     const began = store.wallMicros()
     const write = (batch: Batch) => repository.writePart(prefixes.archivePart, after, batch)
-    const parts = await collect(pipelined(reader.round(), partsInFlight, write))
+    const parts = await collect(pipelined(reader.round(), knobs.backupPartsInFlight, write))
     // Quorum rows and events do not advance a standalone node's time, but a segment needs an end after its start.
     while (parts.length > 0 && reader.timestamp === after) {
       await updateState<number>(store, 'clock', () => store.wallMicros())
-      parts.push(...(await collect(pipelined(reader.round(), partsInFlight, write))))
+      parts.push(...(await collect(pipelined(reader.round(), knobs.backupPartsInFlight, write))))
     }
     const { timestamp, positions } = reader
     const isDue = isLast || timestamp - after >= idleSegmentMicros
@@ -199,7 +197,8 @@ export class Archiver {
     this.#archived = timestamp
     this.#isNewChain = false
     this.segments++
-    if (timestamp - this.#protected >= protectMicros) await this.#protect(repository, { timestamp, positions })
+    if (timestamp - this.#protected >= knobs.archiveProtectMicros)
+      await this.#protect(repository, { timestamp, positions })
   }
 
   async #beat(repository: Repository, heartbeat: Heartbeat): Promise<void> {

@@ -2,7 +2,7 @@
  * The backup job. A full backup reads a snapshot and resumes from a progress object at the destination. An incremental one
  * reads the change feed since the newest backup, compares the quorum tables with their copies, and starts over after an interruption.
  */
-import { DbError, type Timestamp } from '../base/index.ts'
+import { DbError, knobs, type Timestamp } from '../base/index.ts'
 import { redactLocation } from '../io/index.ts'
 import {
   heldPhase,
@@ -17,7 +17,7 @@ import { ignoreDamage, isOnHistory, markHistory, requireOwnArchive } from './his
 import type { BackupOptions } from './options.ts'
 import { diffQuorumRows } from './quorum-diff.ts'
 import { type Manifest, nameOf, type Part, prefixes, writerOf } from './repository/manifest.ts'
-import { collect, partsInFlight, pipelined } from './repository/pipeline.ts'
+import { collect, pipelined } from './repository/pipeline.ts'
 import { Repository } from './repository/repository.ts'
 import { quorumChain, readChain } from './repository/restore-plan.ts'
 import { applyRetention } from './repository/retention.ts'
@@ -37,8 +37,6 @@ const defaultFullEvery = 14
 const defaultHistorySeconds = 25 * 3600
 /** A job that takes longer loses its snapshot and starts over. */
 const jobProtectionMs = 7 * 86_400_000
-const queuePollMs = 500
-const reportMicros = 1_000_000
 
 interface Payload {
   readonly location: string
@@ -131,7 +129,7 @@ class BackupRun {
     for (;;) {
       const others = await this.#jobs.list()
       if (!others.some((other) => other.phase !== undefined && isAhead(other))) break
-      await this.#job.pause(queuePollMs)
+      await this.#job.pause(knobs.backupQueuePollMs)
     }
     await this.#job.save({ phase: 'starting' })
     // Two jobs that left the queue together both see each other here, or the later one sees the earlier.
@@ -228,12 +226,12 @@ class BackupRun {
     }
     let rows = parts.reduce((sum, { count }) => sum + count, 0)
     let reported = clock.monotonicMicros()
-    for await (const { read, lastKey, part } of pipelined(batches, partsInFlight, write)) {
+    for await (const { read, lastKey, part } of pipelined(batches, knobs.backupPartsInFlight, write)) {
       this.#job.signal.throwIfAborted()
       parts.push(part)
       rows += part.count
       yield { lastKey }
-      if (clock.monotonicMicros() - reported >= reportMicros) {
+      if (clock.monotonicMicros() - reported >= knobs.backupReportMicros) {
         await this.#job.save({ rows })
         reported = clock.monotonicMicros()
       }

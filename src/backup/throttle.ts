@@ -1,7 +1,7 @@
 /** Paces a background reader: it rests while clients are active, and keeps to a rate limit. */
+import { knobs } from '../base/index.ts'
 import type { TransactionStore } from '../transaction/index.ts'
 
-const sliceMicros = 2_000
 /** While clients are active, the reader rests for this multiple of the time that it worked. */
 const restFactor = 5
 const maxRestMs = 100
@@ -38,7 +38,7 @@ export class Throttle {
   readonly pace = async (): Promise<void> => {
     const now = this.#now
     const worked = now - this.#sliceStart
-    if (worked < sliceMicros) return
+    if (worked < knobs.backupSliceMicros) return
     const elapsed = now - this.#window.start
     if (elapsed >= loadWindowMicros) {
       const transactions = this.#store.commits + this.#store.rollbacks

@@ -7,7 +7,7 @@
  * A job starts on the node that creates it. When its lease expires, the leaseholder of the job records adopts it.
  * The lease only avoids duplicate work: a paused node may run on briefly, so a kind's steps must be idempotent.
  */
-import { DbError } from '../base/index.ts'
+import { DbError, knobs } from '../base/index.ts'
 import { type Io, type Observation, PeriodicTask, redactCredentials, redactLocation, sleep } from '../io/index.ts'
 import { type Transaction, type TransactionStore, transact } from '../transaction/index.ts'
 import type { MaintenanceWindow } from './maintenance-window.ts'
@@ -24,9 +24,6 @@ import {
 } from './records.ts'
 
 const leaseMicros = 10_000_000
-const heartbeatMs = 3_000
-const retryMs = 200
-const windowPollMs = 1_000
 export const heldPhase = 'waiting for maintenance window'
 /** A running job that saves no progress for this long is reported as stuck. */
 const stuckMicros = 600e6
@@ -95,7 +92,7 @@ export class JobRunner {
     this.#io = io
     this.#store = store
     this.#cluster = cluster
-    this.#heartbeat = new PeriodicTask(io, 'job heartbeat', heartbeatMs, () => this.#renewAndAdopt(), {
+    this.#heartbeat = new PeriodicTask(io, 'job heartbeat', knobs.jobHeartbeatMs, () => this.#renewAndAdopt(), {
       bestEffort: true,
     })
     io.problems.watch(() => this.#troubled())
@@ -159,7 +156,7 @@ export class JobRunner {
   async #poll(id: number, isAttended: () => boolean): Promise<void> {
     while (!this.#stopped) {
       const lease = this.#leases.get(id)
-      await (lease?.done ?? sleep(this.#io.tasks, retryMs))
+      await (lease?.done ?? sleep(this.#io.tasks, knobs.jobRetryMs))
       if (this.#stopped) break
       const records = lease ? [lease.record] : await readRecords(this.#store, id).catch(ignoreTransient)
       if (records?.length === 0) throw new DbError('undefined_object', `job ${id} does not exist`)
@@ -247,7 +244,7 @@ export class JobRunner {
         lease.failure = error
         lease.failedMicros = this.#io.clock.monotonicMicros()
         this.#io.log.info('job-retry', { job: lease.record.id, error: String(error) })
-        await sleep(this.#io.tasks, retryMs * Math.min(++failures, 10))
+        await sleep(this.#io.tasks, knobs.jobRetryMs * Math.min(++failures, 10))
       }
     }
   }
@@ -301,7 +298,7 @@ export class JobRunner {
       [...this.#waiters].some((waiter) => waiter.id === id && waiter.isAttended())
     if (mayRun()) return
     await this.#update(lease, () => ({ phase: heldPhase }))
-    while (!mayRun() && !signal.aborted) await sleep(this.#io.tasks, windowPollMs)
+    while (!mayRun() && !signal.aborted) await sleep(this.#io.tasks, knobs.jobWindowPollMs)
     lease.progressMicros = this.#io.clock.monotonicMicros()
     signal.throwIfAborted()
     await this.#update(lease, () => ({ phase: phase === heldPhase ? undefined : phase }))

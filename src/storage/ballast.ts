@@ -12,7 +12,7 @@
  *
  * Not here: who is refused (the log's users), what other nodes do (replication/partitions).
  */
-import { DbError } from '../base/index.ts'
+import { DbError, knobs } from '../base/index.ts'
 import { type File, type Io, PeriodicTask } from '../io/index.ts'
 import { whenDescriptor } from './descriptors.ts'
 
@@ -20,7 +20,6 @@ const name = 'BALLAST'
 const zeros = Buffer.alloc(1 << 20)
 /** The part that is left for starts. */
 const restShare = 1 / 16
-const lookMs = 1_000
 
 export class Ballast {
   readonly #io: Io
@@ -36,7 +35,7 @@ export class Ballast {
     this.#directory = directory
     this.#whole = bytes
     this.#rest = Math.ceil(bytes * restShare)
-    const period = (): number => (this.#full ? lookMs : Number.POSITIVE_INFINITY)
+    const period = (): number => (this.#full ? knobs.ballastCheckMs : Number.POSITIVE_INFINITY)
     const look = () => this.#look().catch((error) => io.fatal('could not reserve disk space', error))
     this.#refill = new PeriodicTask(io, 'disk space reservation', period, look, { keepAlive: true })
   }
@@ -76,7 +75,7 @@ export class Ballast {
     if (free < this.#rest && this.#size > 0) await this.#resize(this.#size > this.#rest ? this.#rest : 0)
     if (this.#size === this.#whole) return
     if (free + this.#size < this.#enough) this.#noteFull()
-    else this.#refill.start(lookMs)
+    else this.#refill.start(knobs.ballastCheckMs)
   }
 
   /** What has to be free for the disk to count as one with room, the file included. */
@@ -87,7 +86,7 @@ export class Ballast {
   #noteFull(): void {
     if (!this.#full) this.#io.log.warn('disk-full', { directory: this.#directory })
     this.#full = true
-    this.#refill.start(lookMs)
+    this.#refill.start(knobs.ballastCheckMs)
   }
 
   /** Keeps room back again, as far as there is enough. */

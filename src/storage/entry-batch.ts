@@ -9,6 +9,7 @@
  *
  * Not here: who fills it.
  */
+import { knobs } from '../base/index.ts'
 import type { ColumnBlock, EntryBatch, Slab } from './engine.ts'
 
 export const batchCapacity = 1024
@@ -45,7 +46,6 @@ export class SlabBatch implements EntryBatch {
 }
 
 const pool: SlabBatch[] = []
-const poolLimit = 64
 
 export function takeBatch(): SlabBatch {
   return pool.pop() ?? new SlabBatch()
@@ -53,5 +53,5 @@ export function takeBatch(): SlabBatch {
 
 export function returnBatch(batch: SlabBatch): void {
   batch.clear()
-  if (pool.length < poolLimit) pool.push(batch)
+  if (pool.length < knobs.maxPooledBatches) pool.push(batch)
 }

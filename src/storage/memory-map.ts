@@ -5,7 +5,7 @@
  *
  * Not here: versions' meaning (memory.ts), speed (lsm/memtable).
  */
-import type { Timestamp } from '../base/index.ts'
+import { knobs, type Timestamp } from '../base/index.ts'
 import type { Slab } from './engine.ts'
 import { compareKeys } from './key-order.ts'
 
@@ -27,7 +27,6 @@ export interface Row {
   generation?: number
 }
 
-const chunkLimit = 512
 let generations = 0
 
 export class MemoryMap {
@@ -76,7 +75,8 @@ export class MemoryMap {
     const chunk = this.#ownChunk(index)
     chunk.splice(lowerBound(chunk, row.key), 0, row)
     this.size++
-    if (chunk.length > chunkLimit) this.#chunks.splice(index + 1, 0, chunk.splice(chunkLimit / 2))
+    if (chunk.length > knobs.memoryChunkEntries)
+      this.#chunks.splice(index + 1, 0, chunk.splice(knobs.memoryChunkEntries / 2))
   }
 
   /** Visits rows ≥ start (after it when `exclusive`) upwards until the visitor answers false. */

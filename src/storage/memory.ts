@@ -4,7 +4,7 @@
  *
  * Not here: durability. `flushed` means here that nothing more could be kept by flushing.
  */
-import { assert, END, ROW, type Step, type Timestamp } from '../base/index.ts'
+import { assert, END, knobs, ROW, type Step, type Timestamp } from '../base/index.ts'
 import { WriteSetReader } from '../encoding/index.ts'
 import type {
   ApplyTask,
@@ -30,8 +30,6 @@ import { SingleTimestampWriter } from './single-timestamp-writer.ts'
 
 const slabBytes = 1 << 20
 const firstSlabBytes = 1 << 14
-/** Fewer versions may stay although nobody can read them any more. */
-const leastSuperseded = 10_000
 const resolved = Promise.resolve()
 
 export class MemoryEngine implements Engine {
@@ -178,7 +176,11 @@ export class MemoryEngine implements Engine {
     this.#retention.collectBefore(at)
     // All rows are looked at for that: only when all can go that was superseded since the last time, and is much.
     const superseded = this.#versions - this.#rows.size + this.#deletions
-    if (this.collectedBefore > this.#tidied && superseded > leastSuperseded && superseded > this.#rows.size / 4)
+    if (
+      this.collectedBefore > this.#tidied &&
+      superseded > knobs.minCollectedVersions &&
+      superseded > this.#rows.size / 4
+    )
       void this.compact()
   }
 

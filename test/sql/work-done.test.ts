@@ -6,11 +6,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import pg from 'pg'
+import { knobs } from '../../src/base/index.ts'
 import { TermWriter } from '../../src/sql/execute/modify/index-writer.ts'
 import { RowWriter } from '../../src/sql/execute/modify/row-writer.ts'
 import { KeptRows } from '../../src/sql/execute/operators/row-store.ts'
 import { RowDecoder } from '../../src/sql/execute/scan/decoder.ts'
-import { maxPlans } from '../../src/sql/plan/plan-cache.ts'
 import { PlanBuilder } from '../../src/sql/plan/scope.ts'
 import { StatementCache } from '../../src/sql/session/statements/statements.ts'
 import { StoredObject } from '../../src/sql/types/json/stored-jsonb.ts'
@@ -268,8 +268,11 @@ test('a statement keeps a bounded number of plans', async () => {
     const flags = numbers(6).map((bit) => (mask >> (bit - 1)) % 2 === 1)
     assert.deepEqual(await rowsOf(sql, flags), [[2 + flags.filter(Boolean).length]])
   }
-  for (let mask = 0; mask <= maxPlans; mask++) await run(mask)
-  assert.deepEqual([(await workOf(() => run(maxPlans))).plans, (await workOf(() => run(0))).plans], [0, 1])
+  for (let mask = 0; mask <= knobs.maxPlansPerStatement; mask++) await run(mask)
+  assert.deepEqual(
+    [(await workOf(() => run(knobs.maxPlansPerStatement))).plans, (await workOf(() => run(0))).plans],
+    [0, 1],
+  )
 })
 
 test('an unnamed statement follows privileges, policies and settings', async () => {

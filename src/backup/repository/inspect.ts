@@ -1,9 +1,9 @@
 /** Lists and verifies the contents of a backup destination. */
-import { DbError, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, type Timestamp } from '../../base/index.ts'
 import { EntryReader } from '../stream/entries.ts'
 import { formatTime } from '../time-text.ts'
 import { type Manifest, manifestName, nameOf, type Part, prefixes, storedBytes } from './manifest.ts'
-import { collect, manifestsInFlight, partsInFlight, pipelined } from './pipeline.ts'
+import { collect, pipelined } from './pipeline.ts'
 import { noBackups, type Repository } from './repository.ts'
 
 export interface BackupSummary {
@@ -29,7 +29,9 @@ export function summarize(manifest: Manifest): BackupSummary {
 }
 
 async function* readManifests(repository: Repository, prefix: string): AsyncGenerator<Manifest> {
-  yield* pipelined(await repository.timestamps(prefix), manifestsInFlight, (at) => repository.readManifest(prefix, at))
+  yield* pipelined(await repository.timestamps(prefix), knobs.backupManifestsInFlight, (at) =>
+    repository.readManifest(prefix, at),
+  )
 }
 
 export async function listBackups(repository: Repository): Promise<Listing> {
@@ -71,7 +73,7 @@ export async function verifyBackups(repository: Repository, progress?: (so: Veri
   for (const prefix of [prefixes.backup, prefixes.archive]) {
     let previous: Manifest | undefined
     const read = (at: Timestamp) => repository.readManifest(prefix, at).catch(report)
-    for await (const manifest of pipelined(await repository.timestamps(prefix), manifestsInFlight, read)) {
+    for await (const manifest of pipelined(await repository.timestamps(prefix), knobs.backupManifestsInFlight, read)) {
       const known = result.problems.length
       if (manifest !== undefined && !backups.includes(manifest.after)) {
         if (manifest.kind === 'incremental') report(repository.missing(nameOf(prefix, manifest.after)))
@@ -85,7 +87,9 @@ export async function verifyBackups(repository: Repository, progress?: (so: Veri
       }
       previous = manifest
       if (manifest !== undefined) result.objects++
-      for await (const _ of pipelined(manifest?.parts ?? [], partsInFlight, (part) => verifyPart(part).catch(report)))
+      for await (const _ of pipelined(manifest?.parts ?? [], knobs.backupPartsInFlight, (part) =>
+        verifyPart(part).catch(report),
+      ))
         progress?.(result)
       // Retention may have deleted it meanwhile, and deletes a manifest before its parts.
       if (

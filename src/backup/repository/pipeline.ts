@@ -20,10 +20,6 @@ export async function* pipelined<I, O>(
   }
 }
 
-/** Parts are megabytes, manifests are small. */
-export const partsInFlight = 4
-export const manifestsInFlight = 32
-
 export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
   const all: T[] = []
   for await (const item of items) all.push(item)

@@ -3,11 +3,11 @@
  *
  *   full backup ─► incremental backups ─► archive segments, cut at the target
  */
-import { DbError, maxTimestamp, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, maxTimestamp, type Timestamp } from '../../base/index.ts'
 import type { Section } from '../stream/entries.ts'
 import { formatTime } from '../time-text.ts'
 import { type Manifest, nameOf, type Part, prefixes } from './manifest.ts'
-import { manifestsInFlight, partsInFlight, pipelined } from './pipeline.ts'
+import { pipelined } from './pipeline.ts'
 import { noBackups, type Repository } from './repository.ts'
 
 /** The entries of the part with timestamps in (after, until] belong to the restore. */
@@ -77,7 +77,7 @@ async function readSegments(repository: Repository, base: Timestamp, target: Tim
   const beyond = all.findIndex((after) => after >= (target ?? maxTimestamp))
   const wanted = all.slice(firstSegmentFor(all, base), beyond < 0 ? undefined : beyond + 1)
   const read = (after: Timestamp) => repository.readManifest(prefixes.archive, after)
-  for await (const segment of pipelined(wanted, manifestsInFlight, read)) {
+  for await (const segment of pipelined(wanted, knobs.backupManifestsInFlight, read)) {
     if (segment.after > reached) {
       // The archive restarts only from a backup, so any other gap is a lost segment.
       if (segment.after <= (target ?? maxTimestamp) && reached < (target ?? maxTimestamp))
@@ -113,5 +113,8 @@ export function readSteps(
   sections: readonly Section[],
 ): AsyncGenerator<RestoreStep & { readonly bytes: Uint8Array }> {
   const wanted = steps.filter(({ part }) => sections.includes(part.section))
-  return pipelined(wanted, partsInFlight, async (step) => ({ ...step, bytes: await repository.readPart(step.part) }))
+  return pipelined(wanted, knobs.backupPartsInFlight, async (step) => ({
+    ...step,
+    bytes: await repository.readPart(step.part),
+  }))
 }

@@ -1,6 +1,7 @@
 /** Deletes expired backups, the archive before the oldest remaining one, and parts that failed backups left behind. */
+import { knobs } from '../../base/index.ts'
 import { nameOf, prefixes, timestampOf } from './manifest.ts'
-import { collect, manifestsInFlight, pipelined } from './pipeline.ts'
+import { collect, pipelined } from './pipeline.ts'
 import type { Repository } from './repository.ts'
 import { firstSegmentFor, readChain } from './restore-plan.ts'
 
@@ -37,5 +38,5 @@ export async function applyRetention(repository: Repository, keep: number | unde
 }
 
 async function deleteAll({ objects }: Repository, names: readonly string[]): Promise<void> {
-  await collect(pipelined(names, manifestsInFlight, (name) => objects.delete(name)))
+  await collect(pipelined(names, knobs.backupManifestsInFlight, (name) => objects.delete(name)))
 }

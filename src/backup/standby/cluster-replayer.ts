@@ -4,7 +4,7 @@
  *
  * It ends after each change to the catalog, which every node loads before any later write is replayed.
  */
-import { DbError, storageIds, storageOfKey, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, storageIds, storageOfKey, type Timestamp } from '../../base/index.ts'
 import { replicasOf } from '../../replication/quorum/index.ts'
 import { type ClusterStore, LockOwner, readForUpdate, type Transaction } from '../../transaction/index.ts'
 import { settle } from '../../transaction/transact.ts'
@@ -22,9 +22,6 @@ export interface ClusterTarget {
   /** Resolves once every node has loaded the catalog, or has lost its lease on it. */
   syncCatalog(): Promise<void>
 }
-
-/** A transaction of the cluster ends at the next commit of the primary once it has this many bytes. */
-const batchBytes = 1024 * 1024
 
 export class ClusterReplayer implements Replayer {
   lastCommit: Timestamp | undefined
@@ -59,7 +56,7 @@ export class ClusterReplayer implements Replayer {
       if (storage >= this.#target.firstIdentifier) throw idsOverlap()
       if (storage > this.highestStorage) this.highestStorage = storage
       if (timestamp <= this.visible) continue
-      const isDue = this.#isCatalogChanged || (this.#tx?.overlay.bytes ?? 0) >= batchBytes
+      const isDue = this.#isCatalogChanged || (this.#tx?.overlay.bytes ?? 0) >= knobs.clusterReplayBytes
       if (timestamp !== this.#timestamp && isDue) await this.commitBefore(timestamp)
       const tx = this.#tx ?? (await this.#begin())
       this.#timestamp = timestamp

@@ -2,7 +2,7 @@
  * Replays a primary's transactions through a standby's commit log. Each is one atomic commit with its original
  * timestamp, so `store.visible` is both the readers' snapshot and the point at which replay resumes after a crash.
  */
-import { logStreams, maxTimestamp, storageIds, storageOfKey, type Timestamp } from '../../base/index.ts'
+import { knobs, logStreams, maxTimestamp, storageIds, storageOfKey, type Timestamp } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
 import { partsOf } from '../../replication/solo.ts'
 import type { CommitLog } from '../../storage/index.ts'
@@ -23,10 +23,6 @@ export interface ReplayTarget {
   /** Receives a commit's writes to the catalog and to sequences as it becomes visible. */
   replayed(writes: readonly ReplayedWrite[]): void
 }
-
-const partBytes = 512 * 1024
-/** Bounds the time for which one group commit blocks readers. */
-const maxCommitsInFlight = 1_000
 
 export class CommitReplayer implements Replayer {
   lastCommit: Timestamp | undefined
@@ -61,7 +57,7 @@ export class CommitReplayer implements Replayer {
       if (storage > this.highestStorage) this.highestStorage = storage
       if (timestamp <= store.visible) continue
       if (timestamp !== this.#timestamp) await this.commitBefore(timestamp)
-      else if (this.#set.writer.length >= partBytes) await this.#addPart()
+      else if (this.#set.writer.length >= knobs.replayPartBytes) await this.#addPart()
       this.#timestamp = timestamp
       if (value === undefined) this.#set.delete(withoutNodeId(key))
       else this.#set.put(withoutNodeId(key), value)
@@ -126,7 +122,7 @@ export class CommitReplayer implements Replayer {
     }
     this.#applied = promise
     this.#reset()
-    if (++this.#inFlight >= maxCommitsInFlight) await promise
+    if (++this.#inFlight >= knobs.maxReplayedCommitsInFlight) await promise
   }
 
   #reset(): void {

@@ -5,11 +5,11 @@
  * read the last segments after the primary's region is lost.
  */
 
-import { DbError, maxTimestamp, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, maxTimestamp, type Timestamp } from '../../base/index.ts'
 import { PeriodicTask, sleep, waitAtMost, waitWhile } from '../../io/index.ts'
 import type { TransactionStore } from '../../transaction/index.ts'
 import { type Manifest, nameOf, type Part, prefixes, timestampOf } from '../repository/manifest.ts'
-import { partsInFlight, pipelined } from '../repository/pipeline.ts'
+import { pipelined } from '../repository/pipeline.ts'
 import { Repository } from '../repository/repository.ts'
 import { applyEventEntries } from '../stream/event-entries.ts'
 import type { EventStores } from '../stream/source.ts'
@@ -19,7 +19,6 @@ import { type Heartbeat, heartbeatName } from './heartbeat.ts'
 import { reseedHint, type StandbyPosition } from './position.ts'
 import type { Replayer } from './replayer.ts'
 
-const pollMs = 200
 /** A listing costs more than a read, so an idle standby looks for a gap only this often. */
 const gapCheckMicros = 5_000_000
 /** A promotion or a shutdown gives up on an archive that makes no progress for this long. */
@@ -59,7 +58,9 @@ export class Follower {
     this.#replayer = target.replayer
     this.#replayer.lastCommit = position.lastCommit
     this.#replayer.highestStorage = position.highestStorage
-    this.#loop = new PeriodicTask(target.store.io, 'archive replay', pollMs, () => this.#attempt(() => this.#poll()))
+    this.#loop = new PeriodicTask(target.store.io, 'archive replay', knobs.standbyPollMs, () =>
+      this.#attempt(() => this.#poll()),
+    )
   }
 
   get position(): StandbyPosition {
@@ -118,7 +119,7 @@ export class Follower {
       if (this.error === undefined) return
       if (this.#next > from) progressed = clock.monotonicMicros()
       else if (!this.error.retryable) return
-      await sleep(tasks, pollMs)
+      await sleep(tasks, knobs.standbyPollMs)
     }
   }
 
@@ -223,7 +224,7 @@ export class Follower {
     const target = this.#target
     const replayer = this.#replayer
     const read = async (part: Part) => ({ section: part.section, bytes: await this.#read(repository.readPart(part)) })
-    for await (const { section, bytes } of pipelined(parts, partsInFlight, read)) {
+    for await (const { section, bytes } of pipelined(parts, knobs.backupPartsInFlight, read)) {
       if (section === 'changes') {
         await replayer.addChanges(bytes)
         continue

@@ -3,7 +3,7 @@
  *
  *   entry   block key │ i64 timestamp │ varint value length + 1, or 0 for a deletion │ value
  */
-import { storageOfKey, type Timestamp } from '../../base/index.ts'
+import { knobs, storageOfKey, type Timestamp } from '../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 
 /**
@@ -22,8 +22,6 @@ export interface Batch {
   readonly lastKey?: Uint8Array
 }
 
-export const defaultBatchBytes = 4 * 1024 * 1024
-
 export class BatchBuilder {
   readonly #section: Section
   readonly #limit: number
@@ -33,7 +31,7 @@ export class BatchBuilder {
   #lastKeyAt = 0
   #lastKeyBytes = 0
 
-  constructor(section: Section, limit = defaultBatchBytes) {
+  constructor(section: Section, limit = knobs.backupPartBytes) {
     this.#section = section
     this.#limit = limit
   }

@@ -5,6 +5,7 @@
  *   1 │ store name  →  a record, as sync sends it
  */
 import { crc32 } from 'node:zlib'
+import { knobs } from '../../base/index.ts'
 import type { SyncStore } from '../../events/store/index.ts'
 import { viewFromDefinition } from '../../events/store/views/index.ts'
 import { readRecord } from '../../replication/sync/index.ts'
@@ -13,8 +14,6 @@ import type { EventSettings, EventStores, NodeStores, Positions } from './source
 
 const settingsEntry = 0
 const recordEntry = 1
-const pageEvents = 1_000
-const pageBytes = 1024 * 1024
 /** The sender of restored records. */
 const noPeer = new Uint8Array(16)
 
@@ -37,7 +36,7 @@ export async function* readEvents({ events, batchBytes }: NodeStores, positions:
     const key = entryKey(recordEntry, name)
     const position = `events ${store.identity.store} ${store.identity.incarnation}`
     for (const end = store.position; (positions[position] ?? 0) < end; ) {
-      const { ids, upTo } = await store.idsAfter(positions[position] ?? 0, pageEvents, undefined)
+      const { ids, upTo } = await store.idsAfter(positions[position] ?? 0, knobs.backupPageEvents, undefined)
       const keys = ids.map((id) => id.key)
       for await (const records of recordsOf(store, keys)) {
         for (const record of records) builder.add(key, readRecord(record).timestamp, record)
@@ -52,7 +51,7 @@ export async function* readEvents({ events, batchBytes }: NodeStores, positions:
 async function* recordsOf(store: SyncStore, keys: readonly Uint8Array[]): AsyncGenerator<readonly Uint8Array[]> {
   let behind: Uint8Array | undefined
   for (let from = 0; from < keys.length; ) {
-    const page = await store.records(keys.slice(from), pageBytes, store.position, behind)
+    const page = await store.records(keys.slice(from), knobs.backupEventPageBytes, store.position, behind)
     yield page.records
     from += page.taken
     behind = page.behind
@@ -81,8 +80,8 @@ export async function applyEventEntries(
   }
   for (const [name, list] of records) {
     const { store } = (await stores.open(name))!
-    for (let from = 0; from < list.length; from += pageEvents)
-      await store.receive(noPeer, list.slice(from, from + pageEvents), undefined)
+    for (let from = 0; from < list.length; from += knobs.backupPageEvents)
+      await store.receive(noPeer, list.slice(from, from + knobs.backupPageEvents), undefined)
   }
 }
 

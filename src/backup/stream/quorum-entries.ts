@@ -1,5 +1,5 @@
 /** The rows of quorum tables as entries: the row's key, the time of its newest write, and its record. */
-import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, storageIds, type Timestamp } from '../../base/index.ts'
 import {
   decodeRecord,
   type Entry,
@@ -20,7 +20,6 @@ import { storageEnd } from '../../transaction/index.ts'
 import { type Batch, BatchBuilder, EntryReader } from './entries.ts'
 import type { NodeStores, Positions, QuorumTables } from './source.ts'
 
-const pageRows = 1_000
 const positionOf = (node: number): string => `quorum ${node}`
 /** The wall time of the last read that reached a quorum of every range. */
 const lastCompleteRead = 'quorum time'
@@ -91,7 +90,7 @@ export async function* readQuorumTables(
     let rest: { start: Uint8Array; end: Uint8Array } | undefined = tableSpan(rowSpace, replicas, id)
     let partition: Uint8Array | undefined
     while (rest !== undefined) {
-      const page = await reads.scan({ ...rest, partition, reverse: false, limit: pageRows }, 'quorum')
+      const page = await reads.scan({ ...rest, partition, reverse: false, limit: knobs.backupQuorumPageRows }, 'quorum')
       // The previous page may have come from replicas that had already purged these range tombstones.
       const { parts: ranges } = decodeRecord(page.partition)
       const isDeleted = ({ key, record }: Entry) => isCovered(ranges, key, decodeRecord(record))
@@ -118,7 +117,7 @@ async function reconcileLate({ store, quorum }: NodeStores, entries: readonly En
   const { late = [], fresh = [] } = Object.groupBy(entries, (entry) => (isLate(entry) ? 'late' : 'fresh'))
   for (const group of Map.groupBy(late, ({ key }) => replicasOf(key)).values()) {
     for (let at = 0; at < group.length; ) {
-      const rows = group.slice(at, at + pageRows)
+      const rows = group.slice(at, at + knobs.backupQuorumPageRows)
       // A partition's record precedes its rows, because range tombstones are purged last.
       const keys = rows.flatMap(({ key }) => [partitionKeyOf(key), key].filter((k) => k !== undefined))
       const records = await quorum!.node.reads.get(keys, 'quorum')
@@ -161,6 +160,6 @@ export async function applyQuorumEntries(quorum: QuorumTables, bytes: Uint8Array
   for (const entry = new EntryReader(bytes); entry.next(); )
     if (entry.timestamp <= until) entries.push({ key: entry.key, record: entry.value! })
   for (const replicas of new Set(entries.map(({ key }) => replicasOf(key)))) await quorum.loadRing(replicas)
-  for (let from = 0; from < entries.length; from += pageRows)
-    await quorum.node.replica.merge(undefined, 'repair', entries.slice(from, from + pageRows))
+  for (let from = 0; from < entries.length; from += knobs.backupQuorumPageRows)
+    await quorum.node.replica.merge(undefined, 'repair', entries.slice(from, from + knobs.backupQuorumPageRows))
 }

@@ -1,5 +1,8 @@
 /** Probes name rare branches, so that a test can assert that it reached them (FoundationDB's CODE_PROBE). */
+import { executorProbes } from './executor.ts'
+import { plannerProbes } from './planner.ts'
 import { replicationProbes } from './replication.ts'
+import { serviceProbes } from './service.ts'
 import { sqlProbes } from './sql.ts'
 import { storageProbes } from './storage.ts'
 import { transactionProbes } from './transaction.ts'
@@ -9,6 +12,9 @@ export const probesByLayer = {
   replication: replicationProbes,
   transaction: transactionProbes,
   sql: sqlProbes,
+  planner: plannerProbes,
+  executor: executorProbes,
+  service: serviceProbes,
 } as const
 
 export type Probe = (typeof probesByLayer)[keyof typeof probesByLayer][number]

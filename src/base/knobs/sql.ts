@@ -1,5 +1,87 @@
 /** The knobs and probes of the SQL layer. */
+import { threshold } from './knob.ts'
 
-export const sqlKnobs = {}
+export const sqlKnobs = {
+  /** Lists from this length share a plan. The planner uses the single values of shorter ones. */
+  minTemplateListItems: threshold(16, 2, 3),
+  /** A statement that turns out not to fit its template is parsed on the event loop. */
+  maxTemplateTextLength: threshold(1024 * 1024, 400),
+  /** Entries of a session's cache of list templates. */
+  maxListTemplates: threshold(200, 2),
+  /** The total length of their texts. */
+  maxListTemplateCharacters: threshold(100_000, 2_000),
+  /** Entries of each statement cache of a session. */
+  maxCachedStatements: threshold(500, 4),
+  /** The total length of their texts. A parse tree and a plan take about 100 bytes per character. */
+  maxCachedStatementCharacters: threshold(250_000, 4_000),
+  /** Longer texts are fingerprinted on each run. */
+  maxFingerprintCacheLength: threshold(4096, 16),
+  /** Texts above this many characters are parsed by a worker. */
+  minWorkerParseLength: threshold(64 * 1024, 10_000),
+  /** A worker sends longer lists of a parse tree in pieces. */
+  minSplitParseList: threshold(256, 2),
+  /** Characters of such a piece. */
+  parsePieceLength: threshold(64 * 1024, 64),
+  /** Operators that lean to the left this deep are bound, and kept, as a list. */
+  minOperatorChain: threshold(500, 3),
+  /** Changes that a catalog map keeps apart before it copies its base. */
+  maxCatalogLayerChanges: threshold(128, 2),
+  /** Letters whose folded form a collation caches. */
+  maxFoldedLetters: threshold(50_000, 2),
+  /** Locales that have such a cache. */
+  maxFoldedLocales: threshold(100, 1),
+  /** OIDs that are reserved at once. */
+  oidBlock: threshold(200, 2),
+  /** Delay that lets dropped storages be reclaimed together. */
+  reclaimDelayMs: threshold(5_000, 200),
+  /** Wait for one background task before the next starts. */
+  backgroundTurnMs: threshold(5_000, 100),
+  /** Interval between renewals of the catalog lease. */
+  catalogRenewMs: threshold(1_000, 300),
+  /** Catalog changes within this time share one write of the node's copy. */
+  catalogCopyDelayMs: threshold(20, 1),
+  /** Delay after a failed write of that copy, and the longest after any. */
+  catalogCopyRetryMs: threshold(5_000, 500),
+  /** The event loop runs between chunks of this many characters. */
+  catalogCopyChunkLength: threshold(256 * 1024, 4096),
+  /** How long an estimate of a table's size is used again. */
+  tableSizeCacheMicros: threshold(1_000_000, 0),
+  /** Interval between rounds of automatic ANALYZE. */
+  autoAnalyzeMs: threshold(15_000, 2_000),
+  /** Values that ANALYZE groups without yielding. */
+  analyzeSliceValues: threshold(1024, 7),
+  /** Rows in one transaction of an online index build or validation. */
+  backfillBatchRows: threshold(512, 7),
+  /** Size at which that transaction ends early. */
+  backfillBatchBytes: threshold(1 << 20, 512),
+  /** Bailouts before a routine's generated code is dropped, if it also fails one run in four. */
+  minRoutineBailouts: threshold(16, 1, 1e9),
+  /** Iterations of a compiled loop between two clock checks. Invariant: a power of two. */
+  loopIterationsPerClockCheck: threshold(32, 1),
+  /** The time slice of a compiled loop. */
+  compiledLoopSliceMicros: threshold(2000, 0),
+  /** Statements after these are left to the interpreter, which bounds the time that compiling takes. */
+  maxCompiledStatements: threshold(500, 4),
+  /** Worst-case steps up to which V8's backtracking engine matches a pattern. */
+  maxRegexpBacktracking: threshold(1e9, 1),
+  /** Text length up to which it matches nested quantifiers. */
+  maxNestedRegexpLength: threshold(16, 0),
+  /** Larger containers reserve memory before they are decoded. */
+  maxUnmeteredJsonbMembers: threshold(4096, 1),
+  /** Single lookups before a time zone builds its table of transitions. */
+  zoneLookupsBeforeTable: threshold(200, 0, 1e9),
+  /** jsonb containment builds a set for more items. */
+  maxLinearContainmentItems: threshold(8, 0),
+  /** Pieces that a text builder joins at once. */
+  textPiecesPerChunk: threshold(4096, 2),
+  /** Smaller geometry operations run without the watchdog, which would cost more than the call. */
+  minWatchedGeometryPairs: threshold(4096, 16),
+  /** Words whose lexemes are cached, for each language. */
+  maxCachedLexemes: threshold(20_000, 2),
+  /** COPY scans a cell byte by byte up to this length. */
+  maxBytewiseCellBytes: threshold(16, 1),
+  /** Shorter records are read as soon as they are complete. */
+  longCopyRecordBytes: threshold(16 * 1024, 8),
+}
 
 export const sqlProbes = [] as const

@@ -1,5 +1,109 @@
 /** The knobs and probes of the storage layer. */
+import { threshold } from './knob.ts'
 
-export const storageKnobs = {}
+export const storageKnobs = {
+  /** Block size of an external sort's runs. */
+  sortedRunBlockBytes: threshold(128 * 1024, 256),
+  /** The largest buffer of an external sort. */
+  maxSortBufferBytes: threshold(32 << 20, 16_384),
+  /** The size of the first buffers, and of all while the pool is exhausted. */
+  leanSortBufferBytes: threshold(4 << 20, 4096),
+  /** A smaller buffer is sorted at once, on the event loop. */
+  minWorkerSortBytes: threshold(128 * 1024, 2048),
+  /** Unsorted buffers at which the producer waits. */
+  maxQueuedSortBytes: threshold(32 << 20, 4096),
+  /** Shorter ranges are sorted by insertion. */
+  minRadixRecords: threshold(24, 2),
+  /** Blocks of a spill file that are cached, besides two for each run. */
+  minCachedSpillBlocks: threshold(64, 4),
+  /** Superseded versions before the memory engine collects garbage. */
+  minCollectedVersions: threshold(10_000, 2),
+  /** A larger chunk of the memory engine splits. Invariant: even. */
+  memoryChunkEntries: threshold(512, 4),
+  /** Entry batches that are kept for reuse. */
+  maxPooledBatches: threshold(64, 1),
+  /** Derived encryption keys that are cached. */
+  maxCachedRecordKeys: threshold(64, 1),
+  /** Delay after a failed step of a key rotation. */
+  keyRotationRetryMs: threshold(5_000, 200),
+  /** Interval between checks for free space on a full disk. */
+  ballastCheckMs: threshold(1_000, 200),
+  /** Released log segments that are kept for recycling. */
+  maxSpareSegments: threshold(8, 1),
+  /** Delay after a failure to prepare a segment. */
+  segmentRetryMs: threshold(200, 20),
+  /** A group buffer that has grown beyond this is not reused. */
+  maxReusedGroupBytes: threshold(4 * 1024 * 1024, 131_072),
+  /** Size of one read of log entries. */
+  logReadBytes: threshold(256 * 1024, 512),
+  /** Bounds the delay that one group's write adds to its commits. */
+  maxCommitGroupBytes: threshold(4 * 1024 * 1024, 4096),
+  /** Live entries that are copied out of the oldest segment to release it. */
+  maxCopyForwardBytes: threshold(64 * 1024, 1024),
+  /** Cursor sources of each kind that are kept for reuse. */
+  maxPooledSources: threshold(64, 1),
+  /** Key buffers that are kept for reuse. */
+  maxPooledKeys: threshold(128, 1),
+  /** Entries of a write set for which a memtable reserves space at once. */
+  memtableSliceEntries: threshold(4096, 2),
+  /** Delay after a failed access to the cold tier. */
+  coldRetryMs: threshold(5_000, 200),
+  /** Delay after a failed flush or compaction. */
+  storageRetryMs: threshold(1000, 100),
+  /** Interval between searches for SSTables to move to another tier. */
+  tierCheckMs: threshold(5_000, 500),
+  /** Blocks from which a storage gets its own section of an SSTable's index. */
+  minSectionBlocks: threshold(8, 2),
+  /** A compaction of more SSTables groups their blocks to choose its slices. */
+  maxUngroupedTables: threshold(64, 2),
+  /** Storages whose selection of sorted runs is cached. */
+  maxRunSelections: threshold(1024, 1),
+  /** Uses of an incomplete selection before it is rebuilt. */
+  provisionalSelectionUses: threshold(256, 1),
+  /** After this many old versions of one key, a seek is likely to cost less than stepping over the rest. */
+  maxSequentialSkips: threshold(8, 1, 2),
+  /** Time for which an unused memtable arena is kept: about the life of an idle worker. */
+  idleArenaMs: threshold(30_000, 100),
+  /** Blocks that a scan reads ahead. */
+  maxReadaheadBlocks: threshold(32, 2),
+  /** Rows take many times the memory of their columnar block, so a long scan caches only its first ones. */
+  maxCachedExpansions: threshold(128, 1),
+  /** A larger manifest is rewritten. */
+  maxManifestBytes: threshold(1 << 20, 2048),
+  /** SSTables that a bulk load builds concurrently. */
+  maxBuildingTables: threshold(3, 1),
+  /** Entries that are read after a seek in a memtable. */
+  firstMemtableEntries: threshold(12, 1),
+  /** In a smaller block, the headers of the columns outweigh the savings. */
+  minColumnarEntries: threshold(16, 2),
+  /** Spans of deleted keys that the engine remembers. */
+  maxDeadSpans: threshold(1024, 2),
+  /** The most keys that one discovery reads in each direction. */
+  maxDeadSpanKeys: threshold(32_768, 8),
+  /** A span that is split this often between two scans is being refilled, and is dropped. */
+  maxDeadSpanSplits: threshold(4096, 2),
+  /** Adjacent spans merge at the latest when both are this old. An older snapshot steps over their versions. */
+  deadSpanMergeMicros: threshold(5_000_000, 0),
+  /** Blocks that a checksum scan reads at once. */
+  verifiedBlocksPerRead: threshold(32, 1),
+  /** A smaller SSTable stays in the CPU cache without prefetching. */
+  minPrefetchedTableBlocks: threshold(32, 1),
+  /** Size of one write to an SSTable. */
+  tableWriteBytes: threshold(1 << 20, 8192),
+  /** A storage is swept when this share of its versions is unswept, so a write costs at most four reads. */
+  adapterSweepShare: threshold(0.25, 0.01),
+  /** Fewer deleted bytes are not worth a compaction or vacuum of the backend. */
+  adapterShrinkBytes: threshold(256 << 10, 1024),
+  /** Interrupted change checks that are remembered. Abandoned ones are dropped beyond this. */
+  adapterResumableChecks: threshold(256, 16),
+  /** A memtable reserves the worst case for each entry of a slice. */
+  adapterSliceEntries: threshold(256, 2),
+  /** Entries in a scan's first read from a backend. Most scans are short. */
+  adapterFirstRunEntries: threshold(8, 1),
+  /** Entries in its largest read. */
+  adapterMaxRunEntries: threshold(512, 8),
+  /** Versions of one key that a scan steps over before it seeks instead. */
+  adapterStepsBeforeSeek: threshold(16, 1),
+}
 
 export const storageProbes = [] as const

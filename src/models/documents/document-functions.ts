@@ -1,5 +1,5 @@
 /** The `lattice_document_*` functions. Collections are ordinary tables whose queries, indexes and checks call them. */
-import { DbError, withEffort } from '../../base/index.ts'
+import { DbError, knobs, withEffort } from '../../base/index.ts'
 import { compileValidator, type JsonSchema, type Validator } from '../../events/store/json-schema.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
 import { registerCode } from '../../sql/functions/registry.ts'
@@ -62,7 +62,6 @@ function newId({ database }: NodeAccess, isObjectId: boolean): Jsonb {
   return isObjectId ? tagged('$oid', objectIdAt(micros, random)) : uuidAt(micros, random)
 }
 
-const maxCachedSchemas = 64
 const validators = new Map<string, TextValidator>()
 
 function parseSchema(text: string): JsonSchema {
@@ -102,7 +101,7 @@ async function loadValidator(text: string): Promise<TextValidator> {
     const isQuick = isSmall && !refers && !matches && !(isSuperlinear && json.length > smallDocument)
     return isQuick ? validate(value) : limited(() => validate(value))
   }
-  if (validators.size >= maxCachedSchemas) validators.clear()
+  if (validators.size >= knobs.maxCachedJsonSchemas) validators.clear()
   validators.set(text, guarded)
   return guarded
 }

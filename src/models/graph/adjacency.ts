@@ -3,7 +3,7 @@
  * and row security apply, and a batch shares its requests to other nodes.
  */
 
-import { END, ROW, type Step, YIELD } from '../../base/index.ts'
+import { END, knobs, ROW, type Step, YIELD } from '../../base/index.ts'
 import { ParameterTypes, type PlanWay } from '../../sql/bind/context.ts'
 import { bindSelectNode } from '../../sql/bind/select.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
@@ -47,7 +47,6 @@ type Build = (builder: SqlBuilder, select: Select, at: Position) => string[]
 const fullScans: ReadonlySet<PlanWay> = new Set(['seqscan', 'hashjoin', 'mergejoin'])
 /** Equal values of these types have equal text. */
 const canonicalTypes: readonly number[] = [int2Oid, int4Oid, int8Oid, textOid, varcharOid, uuidOid]
-const maxPlans = 100
 const plansBySession = new WeakMap<
   QueryContext & PreparedStatements,
   Map<string, { readonly plan: Plan; readonly settings: number }>
@@ -138,7 +137,7 @@ export class Adjacency {
       const known = plans.get(key)
       if (known?.settings === settings && canRun(session, known.plan)) return known.plan
       const plan = planBatch(session, this.#reader, build)
-      if (plans.size >= maxPlans) plans.clear()
+      if (plans.size >= knobs.maxAdjacencyPlans) plans.clear()
       plans.set(key, { plan, settings })
       return plan
     })

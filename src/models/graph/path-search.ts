@@ -1,5 +1,5 @@
 /** Breadth-first search, its bidirectional form, and Dijkstra's algorithm. All fetch edges a batch of vertices at a time. */
-import { type Step, YIELD } from '../../base/index.ts'
+import { knobs, type Step, YIELD } from '../../base/index.ts'
 
 export type Steps<T> = Generator<Step, T, void>
 
@@ -27,8 +27,6 @@ export interface PathStep<V, E> {
 interface Visit<V, E> extends PathStep<V, E> {
   readonly previous: Visit<V, E> | undefined
 }
-
-const batchVertices = 1024
 
 function origin<V, E>(vertex: V): Visit<V, E> {
   return { vertex, edge: undefined, cost: 0, previous: undefined }
@@ -62,8 +60,8 @@ export function* reach<V extends Reached>(
       cycle = Math.min(cycle, near.hops + 1 + far.hops)
   }
   for (let start = 0, hops = 0; hops < maxHops && start < found.length; hops++)
-    for (const end = found.length; start < end; start = Math.min(end, start + batchVertices))
-      yield* expand(found.slice(start, Math.min(end, start + batchVertices)), visit)
+    for (const end = found.length; start < end; start = Math.min(end, start + knobs.graphBatchVertices))
+      yield* expand(found.slice(start, Math.min(end, start + knobs.graphBatchVertices)), visit)
   return { others: found.slice(1), cycleHops: Number.isFinite(cycle) && cycle <= maxHops ? cycle : undefined }
 }
 
@@ -84,9 +82,9 @@ export function* fewestHops<V, E>(
     const [side, other] = ahead.frontier.length <= behind.frontier.length ? [ahead, behind] : [behind, ahead]
     const { frontier } = side
     side.frontier = []
-    for (let start = 0; start < frontier.length; start += batchVertices) {
+    for (let start = 0; start < frontier.length; start += knobs.graphBatchVertices) {
       let meeting: V | undefined
-      yield* side.expand(frontier.slice(start, start + batchVertices), (near, vertex, edge) => {
+      yield* side.expand(frontier.slice(start, start + knobs.graphBatchVertices), (near, vertex, edge) => {
         if (side.visits.has(vertex)) return
         side.visits.set(vertex, {
           vertex,
@@ -113,11 +111,11 @@ export function* leastWeight<V, E>(source: V, target: V, expand: Expand<V, E>): 
   const costs = new Map([[source, 0]])
   const fetched = new Map<V, { vertex: V; edge: E | undefined; weight: number }[]>()
   for (let popped = 1; heap.length > 0; popped++) {
-    if (popped % batchVertices === 0) yield YIELD
+    if (popped % knobs.graphBatchVertices === 0) yield YIELD
     if (heap[0].vertex === target) return stepsTo(heap[0])
     if (!fetched.has(heap[0].vertex)) {
       // The top of the heap holds the vertices that are likely to be settled next.
-      const top = new Set(heap.slice(0, batchVertices).map(({ vertex }) => vertex))
+      const top = new Set(heap.slice(0, knobs.graphBatchVertices).map(({ vertex }) => vertex))
       const batch = [...top].filter((vertex) => !fetched.has(vertex))
       for (const vertex of batch) fetched.set(vertex, [])
       yield* expand(batch, (near, vertex, edge, weight) => fetched.get(near)!.push({ vertex, edge, weight }))

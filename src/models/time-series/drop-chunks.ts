@@ -5,7 +5,7 @@
  *   2. if the table has secondary indexes, their entries are deleted in batches, and `unindexedBefore` follows
  *   3. each node discards the keys below `unindexedBefore`, like those of a dropped table
  */
-import { DbError, ROW, successor, WAIT } from '../../base/index.ts'
+import { DbError, knobs, ROW, successor, WAIT } from '../../base/index.ts'
 import type { Job, JobKind, JobSpec } from '../../jobs/index.ts'
 import { descriptorKey } from '../../sql/catalog/catalog-store.ts'
 import type { RelationDescriptor, TimeSeries } from '../../sql/catalog/descriptors.ts'
@@ -30,7 +30,6 @@ import { viewsOf } from './view-definition.ts'
 import { backlogOf, bucketsOf, recompute, timeOfKey } from './view-refresh.ts'
 
 export const dropChunksKind = 'drop chunks'
-const batchRows = 1024
 /** Statements queue behind the job's table lock, so it gives up early. */
 const lockTimeout = '2s'
 /** The time that the views of each other owner get in one step, and how far one of their buckets may hold back retention. */
@@ -251,7 +250,7 @@ function* deleteEntries(
     last = successor(key)
     return relay(session, x, writer.deleteEntries(x, key, row))
   }
-  yield* forEachRow(session, writer.options.access, visit, cursor, batchRows)
+  yield* forEachRow(session, writer.options.access, visit, cursor, knobs.dropChunkBatchRows)
   return last && { storage, next: keyText(last, 0, last.length) }
 }
 

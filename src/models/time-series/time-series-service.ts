@@ -3,7 +3,7 @@
  * dropped chunks. The leaseholder of a relation's first key starts its retention job and refreshes it if it is a view.
  */
 
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import { type Observation, PeriodicTask } from '../../io/index.ts'
 import type { JobKinds } from '../../jobs/index.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
@@ -25,7 +25,6 @@ import { dropChunks, dropChunksJob, dropChunksKind, hasHiddenEntries, nextWaterm
 import { isContinuousAggregate } from './view-definition.ts'
 import { backlogOf, positionName, recompute } from './view-refresh.ts'
 
-const tickMs = 1_000
 const retentionPeriodMicros = 60_000_000
 /** A task rests for this many times its duration, if that is longer than its period. */
 const restFactor = 4
@@ -69,7 +68,7 @@ export class TimeSeriesService implements DatabaseService {
     this.#database = database
     this.#sessions = new OwnSessions(database)
     this.jobKinds = { [dropChunksKind]: dropChunks(database) }
-    const period = (): number => (this.#inventory().tasks.size > 0 ? tickMs : Number.POSITIVE_INFINITY)
+    const period = (): number => (this.#inventory().tasks.size > 0 ? knobs.timeSeriesTickMs : Number.POSITIVE_INFINITY)
     this.#ticker = new PeriodicTask(database.io, 'time series maintenance', period, () => this.#tick())
     database.io.problems.watch(() => this.#problems())
   }
@@ -90,7 +89,7 @@ export class TimeSeriesService implements DatabaseService {
   start(): void {
     this.startFromCopy()
     this.#active = true
-    if (this.#inventory().shapes.size > 0) this.#ticker.start(tickMs)
+    if (this.#inventory().shapes.size > 0) this.#ticker.start(knobs.timeSeriesTickMs)
   }
 
   catalogChanged(before: Catalog, _database: number, changes: readonly Change[]): void {
@@ -99,7 +98,7 @@ export class TimeSeriesService implements DatabaseService {
       before.relation(oid)?.timeSeries !== undefined
     if (!changes.some(concerns)) return
     this.#cached = undefined
-    if (this.#active) this.#ticker.start(tickMs)
+    if (this.#active) this.#ticker.start(knobs.timeSeriesTickMs)
   }
 
   sharedChanged(): void {

@@ -5,7 +5,7 @@
  * A view's position in the feed is a protected timestamp. Without one, as after a restore, all buckets are recomputed.
  */
 
-import { DbError, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, type Timestamp } from '../../base/index.ts'
 import { readInt64 } from '../../encoding/index.ts'
 import { ParameterTypes } from '../../sql/bind/context.ts'
 import { conjuncts } from '../../sql/bind/scope.ts'
@@ -37,8 +37,6 @@ import { bucketOf, sourceOf } from './view-definition.ts'
 export type TimeRange = readonly [start: Micros, end: Micros]
 
 export const allTime: TimeRange = [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY]
-/** More ranges are recomputed as one, together with the buckets between them. */
-const maxRanges = 256
 const comparisons = {
   timestamptz: [
     { func: 1156, operator: 1325 },
@@ -131,7 +129,7 @@ function coalesced(buckets: ReadonlyMap<Micros, Micros>): TimeRange[] {
     if (last === undefined || last[1] < start) ranges.push([start, end])
     else last[1] = end
   }
-  return ranges.length > maxRanges ? [[ranges[0][0], ranges.at(-1)![1]]] : ranges
+  return ranges.length > knobs.maxRefreshRanges ? [[ranges[0][0], ranges.at(-1)![1]]] : ranges
 }
 
 /**

@@ -1,6 +1,6 @@
 /** The `expire rows` job, which deletes the expired rows of one table, and the timer that starts it. */
 
-import { ROW, successor, WAIT } from '../../base/index.ts'
+import { knobs, ROW, successor, WAIT } from '../../base/index.ts'
 import { PeriodicTask } from '../../io/index.ts'
 import type { Job, JobKinds } from '../../jobs/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
@@ -24,7 +24,6 @@ const kind = 'expire rows'
 const periodMs = 60_000
 /** A simulated cluster notices that it is blocked only after its last timer. */
 const maxTimerMs = 10_000
-const batchRows = 512
 const microsTo2000 = 946_684_800_000_000
 /** A round is followed by a rest of this many times its duration, if that is longer than the period. */
 const restFactor = 20
@@ -41,7 +40,7 @@ interface Batch {
   readonly checkpoint?: Checkpoint
 }
 
-/** Reads up to `batchRows` rows. Returns the expired ones' keys, and the last key unless the table has ended. */
+/** Reads up to `knobs.ttlBatchRows` rows. Returns the expired ones' keys, and the last key unless the table has ended. */
 function* scan(
   x: Execution,
   writer: ExpiringWriter,
@@ -65,7 +64,7 @@ function* scan(
       for (let i = 0; i < count; i++) {
         const { bytes, view } = slabs[slab[i]]
         if (isExpired(x, access.read(writer.column, bytes, view, valueStart[i]))) expired.push(keyAt(i))
-        if (++rows === batchRows) return [expired, keyAt(i)]
+        if (++rows === knobs.ttlBatchRows) return [expired, keyAt(i)]
       }
     }
   } finally {

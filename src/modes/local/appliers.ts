@@ -12,6 +12,7 @@
  *
  * Not here: what is published (local/publishing.ts), how one change is applied (apply-change.ts).
  */
+import { knobs } from '../../base/index.ts'
 import { type Observation, PeriodicTask } from '../../io/index.ts'
 import { applierSession } from '../../operations/apply/applier.ts'
 import type { Change } from '../../sql/catalog/catalog.ts'
@@ -23,11 +24,6 @@ import { TableChanges } from './apply-change.ts'
 import { applySource, entry, isBridged, positionKey, primaryColumns, put } from './bridge.ts'
 import { requireLocal } from './local-session.ts'
 import type { LocalTables, OpenTable } from './local-tables.ts'
-
-/** Events of one commit. */
-const pageEvents = 100
-/** How often an applier looks whether it leads, and tries again what failed. */
-const periodMs = 2_000
 
 export class Appliers {
   readonly #database: Database
@@ -92,7 +88,7 @@ class Bridge {
     this.#local = local
     this.#databaseOid = databaseOid
     this.#oid = oid
-    const period = (): number => (this.#table === undefined ? Number.POSITIVE_INFINITY : periodMs)
+    const period = (): number => (this.#table === undefined ? Number.POSITIVE_INFINITY : knobs.bridgePollMs)
     this.#task = new PeriodicTask(database.io, `bridge of table ${oid}`, period, () => this.#applyAll())
     this.wake()
   }
@@ -117,7 +113,7 @@ class Bridge {
 
   async #applyAll(): Promise<void> {
     try {
-      while (await this.#page(pageEvents));
+      while (await this.#page(knobs.bridgePageEvents));
       this.problem = undefined
     } catch (error) {
       if (!this.#task.stopped) this.#say(error)

@@ -11,7 +11,7 @@
  *
  * Not here: who writes entries (local-commit.ts).
  */
-import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, storageIds, type Timestamp } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { NewEvent } from '../../events/store/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
@@ -23,7 +23,6 @@ import { storageEnd, type TransactionStore } from '../../transaction/index.ts'
 import { stamped } from './change.ts'
 
 const keyBytes = 24
-const sweepMs = 5_000
 export const jsonType = 'application/json'
 
 export interface OutboxPlace {
@@ -88,7 +87,7 @@ export class Outbox {
     this.#events = events
     this.#io = io
     io.problems.watch(() => (this.#failure === undefined ? [] : [['outbox', 'local tables', this.#failure]]))
-    this.#sweeps = new PeriodicTask(io, 'event outbox sweep', sweepMs, () => this.#sweep())
+    this.#sweeps = new PeriodicTask(io, 'event outbox sweep', knobs.localOutboxSweepMs, () => this.#sweep())
   }
 
   start(): void {
@@ -159,7 +158,7 @@ export class Outbox {
     if (!cluster?.leads(storageEnd(storageIds.outbox - 1))) return
     const members = [cluster.nodeId, ...cluster.otherNodes().map(({ nodeId }) => nodeId)]
     for (const { entry, at, node } of await this.#read())
-      if (at < store.wallMicros() - sweepMs * 1000)
+      if (at < store.wallMicros() - knobs.localOutboxSweepMs * 1000)
         // A member that returns needs its entries to count on from, so only it deletes them.
         await this.#deliver(entry, at, node === cluster.nodeId || !members.includes(node))
   }

@@ -4,6 +4,7 @@
  * Not here: what the transaction itself has written (local-scan.ts), values of columns (row-json.ts).
  */
 
+import { knobs } from '../../base/index.ts'
 import { type RowAnswer, rowsViewName } from '../../events/local-tables/rows-view.ts'
 import type { StoredEvent } from '../../events/store/index.ts'
 import type { Views } from '../../events/store/views/index.ts'
@@ -18,17 +19,13 @@ export interface FoundRow {
 /** Undefined after the last page; a page may be empty. */
 export type RowPages = () => Promise<FoundRow[] | undefined>
 
-const pageRows = 1_000
-/** Of events that are read by their keys at once. */
-const pageBytes = 4 << 20
-
 /** Events up to a position. One that is erased is no row. */
 export function eventPages({ store }: OpenTable, bound: number | undefined): RowPages {
   const upTo = bound ?? store.position
   let after = 0
   return async () => {
     if (after >= upTo) return undefined
-    const { events, next } = await store.changes(after, pageRows)
+    const { events, next } = await store.changes(after, knobs.localPageRows)
     if (next === after) return undefined
     after = next
     return rowsOf(events, upTo)
@@ -40,7 +37,7 @@ export function eventsByKey({ store }: OpenTable, keys: readonly string[], bound
   let done = 0
   return async () => {
     if (done >= keys.length) return undefined
-    const events = await store.get(keys.slice(done, done + pageRows), pageBytes)
+    const events = await store.get(keys.slice(done, done + knobs.localPageRows), knobs.localPageBytes)
     done += events.length
     return rowsOf(events, upTo)
   }
@@ -75,8 +72,8 @@ function entryPages(
   let ended = false
   return async () => {
     if (ended) return undefined
-    const found = await views.entries(name, { behind, limit: pageRows, asOf })
-    if (found.length < pageRows) ended = true
+    const found = await views.entries(name, { behind, limit: knobs.localPageRows, asOf })
+    if (found.length < knobs.localPageRows) ended = true
     behind = found.at(-1)?.key
     return found.flatMap(({ key, value }) => rows(key, value))
   }

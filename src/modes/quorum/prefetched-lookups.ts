@@ -2,15 +2,12 @@
  * Batches the lookups that a join or a correlated subquery makes into a quorum table (execute/prefetch.ts). Dry runs
  * record their keys and partitions, one fetch reads them together, and the real runs find the rows here.
  */
+import { knobs } from '../../base/index.ts'
 import { keyName } from '../../replication/quorum/index.ts'
 import { type BatchedAccess, deferred } from '../../transaction/index.ts'
 import type { Row, RowReader, RowSpan } from './row-reader.ts'
 
-const maxBytes = 8 * 1024 * 1024
 const rowOverhead = 128
-/** A partition with more rows is read by its real run. */
-const partitionRows = 64
-const parallelPartitions = 64
 
 /** Belongs to one scan in one execution. */
 export class PrefetchedLookups {
@@ -50,14 +47,16 @@ export class PrefetchedLookups {
     const [keys, spans] = [new Map(this.#keys), [...this.#spans]]
     this.#keys.clear()
     this.#spans.clear()
-    if (this.#bytes > maxBytes / 2) {
+    if (this.#bytes > knobs.maxQuorumPrefetchBytes / 2) {
       this.#found.clear()
       this.#bytes = 0
     }
     const before = this.#bytes
     await this.#fetchKeys(keys)
     while (spans.length > 0)
-      await Promise.all(spans.splice(0, parallelPartitions).map(([name, span]) => this.#fetchSpan(name, span)))
+      await Promise.all(
+        spans.splice(0, knobs.quorumPrefetchConcurrency).map(([name, span]) => this.#fetchSpan(name, span)),
+      )
     return this.#bytes - before
   }
 
@@ -68,15 +67,15 @@ export class PrefetchedLookups {
         keys.delete(keyName(row.key))
         this.#keep(keyName(row.key), [row])
       }
-      complete = this.#bytes <= maxBytes
+      complete = this.#bytes <= knobs.maxQuorumPrefetchBytes
       if (!complete) break
     }
     for (const name of keys.keys()) this.#keep(name, complete ? [] : null)
   }
 
   async #fetchSpan(name: string, span: RowSpan): Promise<void> {
-    if (this.#bytes > maxBytes) return this.#keep(name, null)
-    const { value: page } = await this.#reader.bySpans([span], this.#reverse, partitionRows).next()
+    if (this.#bytes > knobs.maxQuorumPrefetchBytes) return this.#keep(name, null)
+    const { value: page } = await this.#reader.bySpans([span], this.#reverse, knobs.maxQuorumPrefetchRows).next()
     this.#keep(name, page?.last ? page.rows : null)
   }
 

@@ -3,6 +3,7 @@
  * here and the live rows are written again. A pass merges as many token ranges as fit in memory.
  */
 import { EntryReader, type RestoreStep, readSteps } from '../../backup/index.ts'
+import { knobs } from '../../base/index.ts'
 import {
   cellPart,
   counterValue,
@@ -30,7 +31,6 @@ import type { NodeAccess, TransactionAccess } from '../../sql/session/contexts.t
 import { quorumSession } from './quorum-session.ts'
 import { replicasOfTable } from './quorum-table.ts'
 
-const batchMutations = 1_000
 /** The heap that a merged record needs besides its bytes. */
 const recordOverhead = 256
 
@@ -111,7 +111,7 @@ function* liveRows(records: Records, storages: ReadonlyMap<number, number>, nowM
     batch.mutations.push(insertion(key, record.cells, record.expires && record.expires - nowMicros))
     if (record.parts.length > 0) batch.mutations.push(updateOf(key, record))
     batch.rows++
-    if (batch.mutations.length < batchMutations) continue
+    if (batch.mutations.length < knobs.quorumRestoreMutations) continue
     yield batch
     batch = { mutations: [], rows: 0 }
   }

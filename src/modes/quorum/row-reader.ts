@@ -2,7 +2,7 @@
  * Reads a statement's rows, a page at a time: reconciled across replicas, with the transaction's own writes applied, and
  * without the deleted and expired ones. Filters, LIMIT and aggregates come after that.
  */
-import { sameBytes } from '../../base/index.ts'
+import { knobs, sameBytes } from '../../base/index.ts'
 import {
   type Consistency,
   decodeRecord,
@@ -40,9 +40,6 @@ export interface RowSpan {
 /** `last` spares the scan a wait for the end. */
 export type Pages = AsyncGenerator<{ readonly rows: Row[]; readonly last: boolean }, undefined, void>
 
-const maxPageRows = 2048
-const keysPerRequest = 512
-
 export class RowReader {
   /** Counts the deleted and expired rows that were read. */
   tombstones = 0
@@ -69,7 +66,7 @@ export class RowReader {
     for (let at = 0; at < keys.length; ) {
       const wanted: Uint8Array[] = []
       let last: Uint8Array = noBytes
-      for (const key of keys.length === 1 ? keys : keys.slice(at, at + keysPerRequest)) {
+      for (const key of keys.length === 1 ? keys : keys.slice(at, at + knobs.quorumKeysPerRequest)) {
         const partition = partitionKeyOf(key)
         if (partition !== undefined && !sameBytes(partition, last)) wanted.push((last = partition))
         wanted.push(key)
@@ -88,12 +85,16 @@ export class RowReader {
   async *bySpans(spans: readonly RowSpan[], reverse: boolean, wanted: number): Pages {
     const { quorum, writes } = this.#session
     await quorum.loadRing(this.#table.replicas)
-    let limit = Math.min(maxPageRows, wanted)
+    let limit = Math.min(knobs.maxQuorumPageRows, wanted)
     for (const span of spans) {
       const own = writes.keysIn(span, this.#statement)
       if (reverse) own.reverse()
       let { partition } = span
-      for (let rest: RowSpan | undefined = span; rest !== undefined; limit = Math.min(maxPageRows, 4 * limit)) {
+      for (
+        let rest: RowSpan | undefined = span;
+        rest !== undefined;
+        limit = Math.min(knobs.maxQuorumPageRows, 4 * limit)
+      ) {
         const page = await quorum.node.reads.scan(
           { start: rest.start, end: rest.end, partition, reverse, limit },
           this.#level,
@@ -118,10 +119,14 @@ export class RowReader {
     const seen = new Set<string>()
     const isNew = (key: Uint8Array): boolean => seen.size < seen.add(keyName(key)).size
     await quorum.loadRing(replicas)
-    let limit = Math.min(maxPageRows, wanted)
+    let limit = Math.min(knobs.maxQuorumPageRows, wanted)
     try {
       for (const span of spans) {
-        for (let rest: RowSpan | undefined = span; rest !== undefined; limit = Math.min(maxPageRows, 4 * limit)) {
+        for (
+          let rest: RowSpan | undefined = span;
+          rest !== undefined;
+          limit = Math.min(knobs.maxQuorumPageRows, 4 * limit)
+        ) {
           const page = await quorum.node.reads.scan(
             { ...rest, partition: undefined, reverse: false, limit },
             this.#level,

@@ -2,7 +2,7 @@
  * The publisher that bridges and stream tables share. At commit it derives each row's net change from the write buffer,
  * so cascades, COPY and savepoints need no hooks. A sink puts the changes in an outbox, in the same transaction.
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { readFoundRow } from '../../sql/execute/large-values.ts'
@@ -11,8 +11,6 @@ import { rowSpan, type TableAccess } from '../../sql/execute/tables.ts'
 import type { Value } from '../../sql/types/type.ts'
 import type { Found } from '../../storage/index.ts'
 import { LockOwner, OwnWrites, type Transaction } from '../../transaction/index.ts'
-
-const windowRows = 1024
 
 export interface ChangeSink {
   readonly access: TableAccess
@@ -54,7 +52,7 @@ export class Publisher {
     const own = OwnWrites.open(tx.overlay, storage, rowSpan(sink.access.descriptor))
     for (let more = own !== undefined; more; ) {
       const keys: Uint8Array[] = []
-      while (more && keys.length < windowRows) {
+      while (more && keys.length < knobs.publishWindowRows) {
         const step = own!.current()
         more = step !== END
         this.blocker = own

@@ -1,5 +1,5 @@
 /** One transaction of stream replication: rows merged into any tables, and the progress that describes them. */
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import { type Applier, commit, drive } from '../../operations/apply/applier.ts'
 import {
   type Progress,
@@ -42,7 +42,6 @@ export class TableFailure extends DbError {
   }
 }
 
-const flushRows = 4096
 /** The time that one table may take of a batch which other owners wait for, and the addition for each row. */
 const [sharedLimitMs, rowLimitMs] = [3_000, 2]
 /** The first of these for an owner who has exceeded it, and how long that lasts. Its rows then merge outside shared batches. */
@@ -108,7 +107,7 @@ export class ApplyBatch {
   /** Queues a state. Returns a promise if the queue had to be written. Throws TableFailure. */
   add(merger: RowMerger, incoming: Incoming): Promise<void> | undefined {
     try {
-      if (merger.size < flushRows && merger.add(incoming)) return undefined
+      if (merger.size < knobs.streamFlushRows && merger.add(incoming)) return undefined
     } catch (error) {
       throw failureOf(merger.table.header.name, error)
     }

@@ -2,7 +2,7 @@
  * Checkpoint sync and anti-entropy. A peer sends the checksums of its key ranges, and the donor returns its rows for the
  * ranges that differ. Each request stands alone and has a bounded size, so the donor keeps no state.
  */
-import { DbError, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, type Timestamp } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import {
   absentRow,
@@ -27,7 +27,6 @@ import { type Range, type RangeRow, rangeChecksum, readRange } from './table-ran
 
 const ownRange = { rows: 256, bytes: 128 * 1024 }
 const donorRange = { rows: 2048, bytes: 512 * 1024 }
-const maxRanges = 32
 const requestMs = 10_000
 const quickMicros = 1_000_000
 
@@ -139,7 +138,8 @@ export async function pullTable(replica: Replica, options: PullOptions): Promise
       return incoming.length === 0 || options.aside ? 0 : mergeInto(batch, name, incoming, accepts)
     })
     options.onPage?.(incoming.length)
-    count = page.end === ranges[ranges.length - 1].end ? Math.min(maxRanges, 2 * count) : Math.ceil(count / 2)
+    count =
+      page.end === ranges[ranges.length - 1].end ? Math.min(knobs.maxCheckpointRanges, 2 * count) : Math.ceil(count / 2)
     after = page.end
   }
   if (accepts === undefined) await complete(replica, options, oid, first!)

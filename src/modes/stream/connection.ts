@@ -1,5 +1,5 @@
 /** A peer's work while it is connected to the broker: heartbeats, publishing, consuming and recovery. */
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import {
   type ChangeReader,
   decodeMessage,
@@ -26,7 +26,6 @@ import type { Replica } from './replica.ts'
 /** After its first heartbeat has come back, a peer listens this long for the others before it publishes. */
 const handshakeMs = 200
 const tickMs = 250
-const offsetSaveMs = 5_000
 
 export interface ConnectionHost {
   readonly name: string
@@ -166,7 +165,7 @@ export class Connection {
       if (batch === undefined) return
       for (let rest = await applier.apply(batch.deliveries); rest.length > 0; rest = await applier.apply(rest))
         await this.recovery.fillGap(rest[0])
-      if (clock.monotonicMicros() - savedMicros < offsetSaveMs * 1000) continue
+      if (clock.monotonicMicros() - savedMicros < knobs.streamOffsetSaveMs * 1000) continue
       savedMicros = clock.monotonicMicros()
       await replica.change(async ({ progress }) => void (progress.offset = batch.offset))
     }

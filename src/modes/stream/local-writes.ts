@@ -1,5 +1,5 @@
 /** Gives each row that a transaction wrote to a stream table its new version, and puts it in the outbox. */
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import {
   absentRow,
@@ -19,7 +19,6 @@ import { putOutboxEntry, type Transaction } from '../../transaction/index.ts'
 import type { ChangeSink, Publisher } from '../replicate/publisher.ts'
 import { type StreamTable, selectColumns, versionSpaces, withColumns } from './stream-table.ts'
 
-const entryBytes = 64 * 1024
 const maxRowBytes = 16 * 1024 * 1024
 const noVersions: readonly Version[] = []
 
@@ -107,7 +106,7 @@ export class LocalWrites implements ChangeSink {
     const stored = deleted || kept.length > 0 ? after : { ...after, siblings: [{ ...after.siblings[0], row: extra }] }
     table.putState(this.#tx, key, before, stored, 0)
     this.rows++
-    if (out.length >= entryBytes) this.flush()
+    if (out.length >= knobs.streamEntryBytes) this.flush()
   }
 
   flush(): void {

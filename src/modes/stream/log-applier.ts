@@ -2,7 +2,7 @@
  * Applies other peers' log messages. Rows and position commit together, so each source transaction applies atomically
  * and once. The parts of a large commit wait in an inbox until the last arrives.
  */
-import { DbError, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, type Timestamp } from '../../base/index.ts'
 import {
   classify,
   type Delivery,
@@ -19,10 +19,6 @@ import { latestValue, streamKey, streamSpaces, transact } from '../../transactio
 import { type ApplyBatch, TableFailure } from './apply-batch.ts'
 import type { Quarantine } from './quarantine.ts'
 import type { Replica } from './replica.ts'
-
-/** Small batches hold few locks, and commit as one log entry. */
-const batchBytes = 64 * 1024
-const maxHeaders = 1024
 
 /** A message whose checksum is right but whose content cannot be read. */
 class MalformedMessage extends DbError {}
@@ -95,7 +91,7 @@ export class LogApplier {
   async #attempt(batch: ApplyBatch, deliveries: readonly Delivery[], attempts: Attempts): Promise<number> {
     const { progress } = batch
     let count = 0
-    for (let bytes = 0; count < deliveries.length && bytes < batchBytes; count++) {
+    for (let bytes = 0; count < deliveries.length && bytes < knobs.streamApplyBytes; count++) {
       const { origin, message, offset } = (attempts.current = deliveries[count])
       const arrival = classify(progress.position(origin), message)
       // Staged parts are read from storage, so they must be committed first.
@@ -152,7 +148,7 @@ export class LogApplier {
   header(text: string): TableHeader {
     let header = this.#headers.get(text)
     if (header === undefined) {
-      if (this.#headers.size >= maxHeaders) this.#headers.clear()
+      if (this.#headers.size >= knobs.maxCachedStreamHeaders) this.#headers.clear()
       this.#headers.set(text, (header = parseHeader(text)))
     }
     return header

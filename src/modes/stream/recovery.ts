@@ -5,7 +5,7 @@
  *   checkpoint sync  any peer's table
  *   replay           the broker's retained messages, for a table that skipped them
  */
-import { DbError, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, type Timestamp } from '../../base/index.ts'
 import { ByteReader } from '../../encoding/index.ts'
 import {
   classify,
@@ -32,7 +32,6 @@ import type { Replica } from './replica.ts'
 
 /** A position that stays behind for this long while nothing else arrives is stalled; for five times as long, in any case. */
 const stallMs = 2_000
-const retryMs = 2_000
 
 export interface RecoveryStats {
   logSyncs: number
@@ -172,7 +171,7 @@ export class Recovery {
     const failure = await this.#syncTable(name, attempt, aside)
     const done = this.#holes(name).length + this.#unpulled(name).length === 0
     const restMicros = failure ? (aside ? 1 : 10) * (this.#now - started) : 0
-    attempt.nextMicros = done ? 0 : this.#now + Math.max(retryMs * 1000, restMicros)
+    attempt.nextMicros = done ? 0 : this.#now + Math.max(knobs.streamRecoveryRetryMs * 1000, restMicros)
     if (done) this.recoveredAt = this.#replica.database.io.clock.wallMicros()
     else if (failure !== undefined) await this.#pause(name, failure)
   }

@@ -2,7 +2,7 @@
  * One run of a peer's replication, on the node that holds the lease of its state. An error in storage ends the run, and
  * the next one resumes from the stored state. An error of the broker ends only the connection.
  */
-import { DbError, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, type Timestamp } from '../../base/index.ts'
 import { Backoff, type BrokerConnector } from '../../io/index.ts'
 import {
   dominates,
@@ -39,7 +39,6 @@ const defaultLogBytes = 1024 ** 3
 const defaultChecksumSeconds = 600
 /** A checksum follows this soon after a peer has joined, left or recovered. */
 const checksumSoonMs = 10_000
-const purgeMs = 5_000
 const [minBackoffMs, maxBackoffMs] = [100, 3_000]
 
 interface MembersRecord {
@@ -297,7 +296,7 @@ export class Replicator implements ConnectionHost {
         ? stability.advance(this.#acknowledged, this.registry.peers, replica.progress)
         : undefined
       if (stable !== undefined) await this.#coverDeparted(await purgeTombstones(replica, stable))
-      await scope.until(() => replica.outdated || replica.tables !== tables, purgeMs)
+      await scope.until(() => replica.outdated || replica.tables !== tables, knobs.streamPurgeMs)
     }
   }
 

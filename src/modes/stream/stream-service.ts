@@ -1,6 +1,6 @@
 /** A node's part in stream replication. It runs the replicator while it holds the lease, and routes operations to it. */
 
-import { DbError, type ErrorCode } from '../../base/index.ts'
+import { DbError, type ErrorCode, knobs } from '../../base/index.ts'
 import type { Observation } from '../../io/index.ts'
 import { Scope } from '../../replication/stream/index.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
@@ -20,7 +20,6 @@ const countTopic = 'stream-peers'
 const announceMs = 5_000
 const stateKey = streamKey(streamSpaces.logState)
 const leaseCheckMs = 250
-const restartMs = 500
 /** How long an operation waits for a replicator, and a shutdown for the broker. */
 const startupMs = 10_000
 const drainMs = 2_000
@@ -183,6 +182,6 @@ export class StreamService implements DatabaseService, SqlStreams {
     if (reason.code !== 'cannot_connect_now' && reason.message !== this.#failure)
       io.log.warn('stream-replication-stopped', { reason: reason.message })
     this.#failure = reason.message
-    await this.#scope.sleep(restartMs)
+    await this.#scope.sleep(knobs.streamRestartMs)
   }
 }

@@ -2,7 +2,7 @@
  * The applier that bridges, stream tables and subscriptions share. It writes other peers' rows with INSERT … ON CONFLICT DO UPDATE and
  * DELETE, many rows to a statement, so indexes, constraints and replica triggers work as for any write.
  */
-import { type Step, WAIT, YIELD } from '../../base/index.ts'
+import { knobs, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { ParameterTypes } from '../../sql/bind/context.ts'
 import { quoteIdentifier } from '../../sql/bind/type-name.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
@@ -33,7 +33,6 @@ export interface AbsentRow {
 
 /** Rows per statement. Few sizes keep the plans few. */
 const statementSizes = [256, 32, 4, 1]
-const maxParameters = 4096
 
 /** Returns a session in which only ENABLE REPLICA and ENABLE ALWAYS triggers fire. */
 export function applierSession(database: Database, databaseOid: number, role: number): WorkerContext {
@@ -202,7 +201,9 @@ export class Applier {
     text: (values: string) => string,
   ): Writing {
     for (let done = 0; done < rows.length; ) {
-      const size = statementSizes.find((n) => n <= rows.length - done && n * columns.length <= maxParameters)!
+      const size = statementSizes.find(
+        (n) => n <= rows.length - done && n * columns.length <= knobs.maxApplyParameters,
+      )!
       const types: number[] = []
       const values: Value[] = []
       for (const end = done + size; done < end; done++)

@@ -16,7 +16,7 @@ import {
   startDueBackups,
   stateKey,
 } from '../../backup/index.ts'
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import { PeriodicTask, redactLocation } from '../../io/index.ts'
 import type { JobKinds } from '../../jobs/index.ts'
 import { restoreKind } from '../../sql/methods/table-restorer.ts'
@@ -26,7 +26,6 @@ import type { DatabaseService } from '../../sql/session/modules.ts'
 import type { SqlDatabase } from '../../sql/session-api.ts'
 import { restoreJob } from './restore-job.ts'
 
-const schedulePollMs = 1_000
 /** How long a stopping cluster node waits for its last archive segment. */
 const lastSegmentMs = 3_000
 
@@ -44,7 +43,7 @@ export class BackupService implements DatabaseService {
   constructor(database: Database, { quorum, events, forkOf }: DatabaseOptions) {
     this.#database = database
     this.stores = { store: database.store, quorum, events: events && (() => events.databases()) }
-    this.#scheduler = new PeriodicTask(database.io, 'backup scheduler', schedulePollMs, async () =>
+    this.#scheduler = new PeriodicTask(database.io, 'backup scheduler', knobs.backupSchedulePollMs, async () =>
       forkOf ? undefined : this.#runSchedules(),
     )
     this.jobKinds = {

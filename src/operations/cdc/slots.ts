@@ -3,7 +3,7 @@
  * Use of a slot is known only to the node that serves it; the others ask. An unreachable node's use does not count.
  */
 
-import { DbError, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, type Timestamp } from '../../base/index.ts'
 import { sleep } from '../../io/index.ts'
 import type { CallContext, CatalogAccess } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
@@ -11,7 +11,6 @@ import type { DatabaseService } from '../../sql/session/modules.ts'
 import { changeSlot, protectionOf, readSlots, type SlotRecord } from './slot-records.ts'
 
 const usesTopic = 'replication slots'
-const dropPollMs = 100
 
 interface SlotUse {
   readonly name: string
@@ -131,7 +130,7 @@ export class ReplicationSlots implements DatabaseService {
         return await this.#remove(slot).finally(() => this.#uses.delete(name))
       } catch (error) {
         if (!wait || !(error instanceof DbError) || error.code !== 'object_in_use') throw error
-        await sleep(this.#database.io.tasks, dropPollMs)
+        await sleep(this.#database.io.tasks, knobs.slotDropPollMs)
         if (session.closed || session.owner.remote === undefined) throw error
       }
     }

@@ -1,5 +1,5 @@
 /** START_REPLICATION: streams a slot's changes and takes the consumer's feedback (PostgreSQL manual, "Streaming Replication Protocol"). */
-import { DbError, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, type Timestamp } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { QueryContext } from '../../sql/session/contexts.ts'
 import { microsTo2000 } from '../../sql/session/type-context.ts'
@@ -10,11 +10,7 @@ import type { PgoutputOptions } from './pgoutput-options.ts'
 import type { AcquiredSlot } from './slots.ts'
 import { explainTooOld } from './waits.ts'
 
-const pollMs = 1_000
 const keepaliveMicros = 10_000_000
-/** How often the position is stored while transactions flow, and while none do. */
-const saveMicros = 1_000_000
-const idleSaveMicros = 600_000_000
 const statusUpdateBytes = 34
 
 export class Walsender implements CopyStream {
@@ -80,7 +76,7 @@ export class Walsender implements CopyStream {
     await sink.flush()
     // The connection reads no feedback while its output is blocked.
     this.#heardMicros += clock.monotonicMicros() - began
-    const { resolved, changes } = await this.#output.next(pollMs)
+    const { resolved, changes } = await this.#output.next(knobs.walsenderPollMs)
     this.#sent = resolved
     const now = clock.monotonicMicros()
     const timeout = session.settings.number('wal_sender_timeout') * 1000 || Number.POSITIVE_INFINITY
@@ -92,7 +88,7 @@ export class Walsender implements CopyStream {
     if (advanced || sinceKeepalive > Math.min(keepaliveMicros, timeout / 4)) this.#keepalive(silence > timeout / 2)
     const { record, confirmed } = this.#slot
     const isBusy = this.#output.lastCommit > record.confirmed
-    const interval = Math.min(isBusy ? saveMicros : idleSaveMicros, record.retentionMs * 100)
+    const interval = Math.min(isBusy ? knobs.slotSaveMicros : knobs.idleSlotSaveMicros, record.retentionMs * 100)
     if (confirmed === record.confirmed || now - this.#savedMicros < interval) return
     this.#savedMicros = now
     await sink.flush()

@@ -2,7 +2,7 @@
  * Reads one database's row changes once for all live queries of a node, and routes each to the queries that it may affect.
  * A query with a condition `column = constant` is found by hashing, so a change costs nothing for the other queries.
  */
-import { asDbError, type DbError, type Timestamp } from '../../base/index.ts'
+import { asDbError, type DbError, knobs, type Timestamp } from '../../base/index.ts'
 import { sleep } from '../../io/timers.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
@@ -12,10 +12,8 @@ import type { Value } from '../../sql/types/type.ts'
 import { type RowBatch, type RowChange, RowChanges } from '../cdc/row-changes.ts'
 import { Pacer } from './pacer.ts'
 
-const waitMs = 5_000
 /** Under load, incremental updates take about this share of the time, and the pauses coalesce commits. */
 const timeShare = 0.12
-const maxPauseMs = 750
 /** The estimated cost of one round of the feed, which is not measured here. */
 const roundMicros = 100
 
@@ -93,7 +91,7 @@ export class ChangeRouter {
   /** @param session supplies types for decoding, and runs no statement */
   constructor(session: QueryContext) {
     this.#session = session
-    this.pacer = new Pacer(session.clock, timeShare, maxPauseMs)
+    this.pacer = new Pacer(session.clock, timeShare, knobs.maxLiveRoutingPauseMs)
   }
 
   /** Routes later changes to the watcher, which is invalidated for the earlier ones. Replaces its previous watches. */
@@ -161,7 +159,7 @@ export class ChangeRouter {
   async #follow(feed: RowChanges): Promise<void> {
     const { clock, tasks } = this.#session.database.io
     while (this.#feed === feed) {
-      const batch = await feed.next(waitMs)
+      const batch = await feed.next(knobs.liveFeedWaitMs)
       if (this.#feed !== feed) return
       const began = clock.monotonicMicros()
       const hasUnwatched = this.#route(batch, feed.catalog!)

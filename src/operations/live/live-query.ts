@@ -4,7 +4,7 @@
  * A view is loaded as any statement runs: with table locks, present privileges and a new snapshot. Changes above that
  * snapshot then advance it. Whatever an incremental view cannot do, the query itself does by running again.
  */
-import { DbError, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, type Timestamp } from '../../base/index.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { Plan } from '../../sql/plan/plan.ts'
 import type { QueryContext } from '../../sql/session/contexts.ts'
@@ -16,8 +16,6 @@ import type { ChangeRouter, Watch, Watcher } from './change-router.ts'
 import { incrementalView } from './incremental-view.ts'
 import { RerunView, type ResultRow, type ResultView } from './result-view.ts'
 
-/** A session's queries keep this much of unapplied changes. A query that would keep more is loaded again. */
-const maxQueuedBytes = 16 * 1024 * 1024
 const none: readonly never[] = []
 
 export interface QueryHost {
@@ -81,7 +79,7 @@ export class LiveQuery implements Watcher {
     if (change.timestamp <= this.position || change === this.#queue.at(-1)) return
     if (this.#view?.apply === undefined) return this.invalidate(change.timestamp)
     const bytes = bytesOf(change)
-    if (this.#host.queuedBytes + bytes > maxQueuedBytes) {
+    if (this.#host.queuedBytes + bytes > knobs.maxLiveQueuedBytes) {
       this.#take(change.timestamp)
       return this.invalidate(change.timestamp)
     }

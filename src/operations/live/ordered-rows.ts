@@ -3,13 +3,12 @@
  * only the first rows and some spare ones, so that most deletions need no new read (Yi et al., "Efficient Maintenance of
  * Materialized Top-k Views", 2003).
  */
+import { knobs } from '../../base/index.ts'
 import { type RowOrder, rowOrder } from '../../sql/execute/operators/sort-order.ts'
 import { orderedType } from '../../sql/plan/expressions/collation.ts'
 import type { Expr } from '../../sql/query.ts'
 import type { BoundQuery } from './bound-query.ts'
 import { type ResultRow, requireWithinLimits } from './result-view.ts'
-
-const minSpareRows = 32
 
 const isPresent = (row: ResultRow): boolean => !row.isRemoved
 
@@ -38,7 +37,9 @@ export class OrderedRows {
     this.#order = rowOrder(keys, [...keys.keys()])
     this.#offset = countOf(offset, 0)
     this.#end = this.#offset + count
-    this.capacity = keepsAll ? Number.POSITIVE_INFINITY : this.#end + Math.max(minSpareRows, Math.ceil(count / 4))
+    this.capacity = keepsAll
+      ? Number.POSITIVE_INFINITY
+      : this.#end + Math.max(knobs.minLiveSpareRows, Math.ceil(count / 4))
   }
 
   get kept(): readonly ResultRow[] {

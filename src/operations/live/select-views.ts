@@ -2,7 +2,7 @@
  * Incremental views of filters and joins, with ORDER BY and LIMIT. A row of the result is identified by the row keys of its
  * tables. A filter evaluates each changed row itself. A join runs again for the changed key only.
  */
-import { type Timestamp, YIELD } from '../../base/index.ts'
+import { knobs, type Timestamp, YIELD } from '../../base/index.ts'
 import { operatorCall } from '../../sql/bind/calls.ts'
 import { conjuncts, rowKey } from '../../sql/bind/scope.ts'
 import { conjunction } from '../../sql/bind/view-target.ts'
@@ -20,9 +20,6 @@ import { type BoundQuery, countOf, evaluateAll, targetOf } from './bound-query.t
 import { OrderedRows } from './ordered-rows.ts'
 import { ResultRow, type ResultView } from './result-view.ts'
 import { RowFilter } from './row-filter.ts'
-
-/** A join with more changed keys than this, and than a quarter of its rows, is loaded again. */
-const minProbes = 64
 
 /** The result rows that a table's row can affect are those whose `exprs` equal its `columns`. */
 export interface Link {
@@ -143,7 +140,8 @@ export class JoinView extends SelectView {
   *apply(changes: readonly RowChange[], at: Timestamp): Writing<boolean> {
     const { bound, ordered } = this
     const changed = this.#probes.map((probe) => changedValues(probe, changes))
-    if (changed.reduce((sum, { size }) => sum + size, 0) > Math.max(minProbes, ordered.kept.length / 4)) return false
+    if (changed.reduce((sum, { size }) => sum + size, 0) > Math.max(knobs.maxLiveJoinKeys, ordered.kept.length / 4))
+      return false
     for (const { id, links } of ordered.kept) if (links.some((key, i) => changed[i].has(key!))) ordered.remove(id)
     const tx = bound.session.database.store.beginAt(new LockOwner(0), at)
     let count = 0

@@ -2,7 +2,7 @@
  * The live queries of one session. They are evaluated in that session, with its role and settings, when the client asks for
  * results. A notification tells the idle client when to ask, so a slow client holds back only its own queries.
  */
-import { asDbError, DbError, type Timestamp } from '../../base/index.ts'
+import { asDbError, DbError, knobs, type Timestamp } from '../../base/index.ts'
 import type { Timer } from '../../io/index.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
@@ -14,9 +14,6 @@ import { Pacer } from './pacer.ts'
 
 export const maxQueriesPerRole = 10_000
 const maxBytesPerRole = 512 * 1024 * 1024
-/** One call for results ends after this much time or output. */
-const callMicros = 10_000
-const callBytes = 4 * 1024 * 1024
 /** A session reruns its queries for at most this share of the time. */
 const rerunShare = 0.5
 const maxRerunPauseMs = 10_000
@@ -133,7 +130,7 @@ export class Subscriber implements QueryHost {
     if (session.catalog !== this.#catalog)
       for (const { query } of this.#entries.values()) if (!query.isCurrent) this.#due.add(query)
     this.#catalog = session.catalog
-    const deadline = session.clock.monotonicMicros() + callMicros
+    const deadline = session.clock.monotonicMicros() + knobs.liveCallMicros
     let bytes = 0
     for (const query of [...this.#due]) {
       if (this.#pauseOf(query) > 0) continue
@@ -141,7 +138,7 @@ export class Subscriber implements QueryHost {
       const message = yield* this.#refresh(query)
       if (message !== undefined) messages.push(message)
       bytes += message?.json.length ?? 0
-      if (bytes > callBytes || session.clock.monotonicMicros() > deadline) break
+      if (bytes > knobs.liveCallBytes || session.clock.monotonicMicros() > deadline) break
     }
     this.#running = undefined
     this.#schedule()

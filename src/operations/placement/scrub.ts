@@ -5,7 +5,7 @@
  */
 
 import { crc32 } from 'node:zlib'
-import { DbError, END, nodeLocalSpaces, type Timestamp, WAIT } from '../../base/index.ts'
+import { DbError, END, knobs, nodeLocalSpaces, type Timestamp, WAIT } from '../../base/index.ts'
 import { type Observation, PeriodicTask, sleep } from '../../io/index.ts'
 import { isFinished, type Job, type JobKinds, type JobSpec } from '../../jobs/index.ts'
 import { coversSpan } from '../../replication/index.ts'
@@ -27,7 +27,6 @@ const checkMicros = 600e6
 const tickMs = 10_000
 const bytesPerSecond = 16 * 1024 * 1024
 const digestMs = 600_000
-const pollMs = 200
 /** Followers have applied everything at a timestamp this old. */
 const lagMicros = 1_000_000
 
@@ -107,7 +106,7 @@ export class Scrub implements DatabaseService {
       await job.awaitWindow()
       for (let polls = 0; (await this.#ask(node, { act: 'verify', job: job.record.id })) === false; polls++) {
         if (polls % 50 === 0) await job.save({ phase: 'verifying checksums' })
-        await job.pause(pollMs)
+        await job.pause(knobs.scrubPollMs)
       }
     }
     for (const storage of cluster ? this.#storages() : []) {

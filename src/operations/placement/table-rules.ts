@@ -1,5 +1,6 @@
 /** Derives the span rules of the placement controller from the catalogs, and places the storage of a rewrite. */
 
+import { knobs } from '../../base/index.ts'
 import { type SpanRule, SpanRules, storageKey } from '../../cluster/index.ts'
 import { sleep } from '../../io/index.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
@@ -14,7 +15,6 @@ import type { DatabaseService } from '../../sql/session/modules.ts'
 import { parametersOf, parentOf } from './parameters.ts'
 
 const pendingTopic = 'pending-span-rules'
-const pollMs = 100
 const maxWaitMs = 30_000
 
 export function tablePlacement(database: Database): DatabaseService | undefined {
@@ -67,8 +67,8 @@ export class TablePlacement implements DatabaseService {
     const own = (): readonly SpanRule[] => this.#pending.get(this.#cluster.nodeId) ?? []
     this.#announce([...own(), ...rules])
     session.transaction().onEnd(() => this.#announce(own().filter((rule) => !rules.includes(rule))))
-    for (let waited = 0; waited < maxWaitMs; waited += pollMs) {
-      yield* awaited(session, sleep(io.tasks, pollMs))
+    for (let waited = 0; waited < maxWaitMs; waited += knobs.placementPollMs) {
+      yield* awaited(session, sleep(io.tasks, knobs.placementPollMs))
       if (this.#arePlaced(rules)) return
     }
     session.notice(`the new storage of "${tables[0].name}" does not have its replicas and regions yet`, 'WARNING', {

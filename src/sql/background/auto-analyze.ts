@@ -5,7 +5,7 @@
  * Not here: what statistics are (commands/analyze.ts).
  */
 
-import type { Step } from '../../base/index.ts'
+import { knobs, type Step } from '../../base/index.ts'
 import { PeriodicTask } from '../../io/index.ts'
 import type { Job, JobKinds } from '../../jobs/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
@@ -19,7 +19,6 @@ import type { Database } from '../session/database/database.ts'
 import { SystemSettings } from '../session/settings/system-settings.ts'
 
 const kind = 'analyze'
-const periodMs = 15_000
 /** Rest between slices, several times as long as they are: clients' statements come first. */
 const restMs = 10
 
@@ -37,7 +36,7 @@ export class AutoAnalyze {
     this.#database = database
     this.#turns = new Turns(database.io)
     const options = { bestEffort: true, keepAlive: true }
-    this.#rounds = new PeriodicTask(database.io, 'automatic analyze', periodMs, () => this.#round(), options)
+    this.#rounds = new PeriodicTask(database.io, 'automatic analyze', knobs.autoAnalyzeMs, () => this.#round(), options)
   }
 
   start(): void {

@@ -5,7 +5,7 @@
  */
 
 import type { A_Expr, Node, SubLink as RawSubLink, RowExpr, TypeCast } from '@pgsql/types'
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import type { Expr, Query, RowCompare, SubLink } from '../query.ts'
 import { isTrueArray } from '../types/container/array.ts'
 import * as oid from '../types/oids.ts'
@@ -60,9 +60,6 @@ function startOf(node: any): number {
   return start
 }
 
-/** Operators that lean to the left this deep are bound, and kept, as a list. */
-const longChain = 500
-
 /** The operators of a chain from its first, when it is a long one: `a + b + c` is (a + b) + c. */
 function chainOf(node: A_Expr): A_Expr[] {
   const chain: A_Expr[] = []
@@ -75,9 +72,9 @@ function chainOf(node: A_Expr): A_Expr[] {
 
 function isLongChain(node: A_Expr): boolean {
   let depth = 0
-  for (let next: A_Expr | undefined = node; next?.kind === 'AEXPR_OP' && depth < longChain; depth++)
+  for (let next: A_Expr | undefined = node; next?.kind === 'AEXPR_OP' && depth < knobs.minOperatorChain; depth++)
     next = (next.lexpr as { A_Expr?: A_Expr } | undefined)?.A_Expr
-  return depth === longChain
+  return depth === knobs.minOperatorChain
 }
 
 function bindChain(scope: QueryScope, node: A_Expr): Expr {

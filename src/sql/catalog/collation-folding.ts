@@ -6,6 +6,7 @@
  * ICU confirms each folding, so texts that it distinguishes never become equal.
  */
 
+import { knobs } from '../../base/index.ts'
 import { SqlArray } from '../types/container/array.ts'
 import { citextOid } from '../types/oids.ts'
 import type { Type, TypeLookup, Value } from '../types/type.ts'
@@ -15,8 +16,6 @@ import { icuCompare } from './collations.ts'
 
 type Fold = (value: Value) => Value
 
-const maxCachedLetters = 50_000
-const maxCachedLocales = 100
 const letters = /\P{M}\p{M}*|\p{M}+/gu
 const printableAscii = /^[ -~]*$/
 /** Ideographs and Hangul syllables equal no lower code point. */
@@ -64,7 +63,7 @@ class Folder {
       const lowest = this.#lowestEqual(letter)
       folded = this.#decomposed(lowest) ?? lowest
     }
-    if (this.#folded.size < maxCachedLetters && letter.length <= 8) this.#folded.set(letter, folded)
+    if (this.#folded.size < knobs.maxFoldedLetters && letter.length <= 8) this.#folded.set(letter, folded)
     return folded
   }
 
@@ -119,7 +118,7 @@ function foldOf(types: TypeLookup, type: Type, locale: string): Fold | undefined
   // As in PostgreSQL, the equality of citext ignores collations.
   if (type.category !== 'S' || type.oid === citextOid) return undefined
   const folder = folders.get(locale) ?? new Folder(locale)
-  if (folders.size < maxCachedLocales) folders.set(locale, folder)
+  if (folders.size < knobs.maxFoldedLocales) folders.set(locale, folder)
   return (text) => folder.fold(text)
 }
 

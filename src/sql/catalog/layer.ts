@@ -8,6 +8,7 @@
  *
  * Not here: what the kinds are, look-ups across kinds (catalog.ts).
  */
+import { knobs } from '../../base/index.ts'
 import type { Descriptor } from './descriptors.ts'
 
 export type Identity = string | number
@@ -20,9 +21,6 @@ interface Base {
 }
 
 export type Test = (d: Descriptor) => boolean
-
-/** Changes kept beside the base before they are laid into it. */
-const mostChanges = 128
 
 /** What an object is found by: its name within its schema, where it has one. Extensions are no part of theirs. */
 export function nameOf(d: Descriptor): string {
@@ -114,7 +112,7 @@ export class Layer {
       if (d === undefined && !this.#base.map.has(id)) changed.delete(id)
       else changed.set(id, d)
     }
-    if (changed.size <= mostChanges) return new Layer(this.#base, changed)
+    if (changed.size <= knobs.maxCatalogLayerChanges) return new Layer(this.#base, changed)
     const map = new Map(this.#base.map)
     const names = this.#base.names && new Map(this.#base.names)
     for (const [id, d] of changed) {

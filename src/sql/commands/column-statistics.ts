@@ -1,6 +1,6 @@
 /** The distribution of one column, from its values in ANALYZE's sample. */
 
-import { type Step, YIELD } from '../../base/index.ts'
+import { knobs, type Step, YIELD } from '../../base/index.ts'
 import type { ColumnStatistics } from '../catalog/descriptors.ts'
 import { GradualSort } from '../execute/operators/incremental-sort.ts'
 import type { CatalogAccess, Waiting } from '../session/contexts.ts'
@@ -10,7 +10,6 @@ import { plainContext, type Type, type Value } from '../types/type.ts'
 
 const buckets = 100
 const mostCommon = 100
-const sliceValues = 1024
 /** A sample of texts up to this length is sorted in one step. */
 const shortText = 256
 const surrogate = /[\ud800-\udfff]/
@@ -57,9 +56,9 @@ function* groupValues(session: Waiting, values: readonly Value[], type: Type): S
   if (abbreviatesIntegers(type) && values.every((value) => typeof value === 'number' && !Number.isNaN(value)))
     return groupNumbers(values)
   const groups = new Map<unknown, Group>()
-  for (let from = 0; from < values.length; from += sliceValues) {
+  for (let from = 0; from < values.length; from += knobs.analyzeSliceValues) {
     if (session.sliceSpent) yield YIELD
-    addToGroups(groups, values.slice(from, from + sliceValues), type)
+    addToGroups(groups, values.slice(from, from + knobs.analyzeSliceValues), type)
   }
   if (!type.ordered) return [...groups.values()]
   if (type.compare === TextType.prototype.compare && type.key === TextType.prototype.key) {

@@ -1,7 +1,7 @@
 /** COPY FROM: splits the client's stream into records and converts them to rows. */
 
 import type { CopyStmt } from '@pgsql/types'
-import { DbError, END, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { DbError, END, knobs, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { Timer } from '../../io/index.ts'
 import { rowExclusive, rowShare } from '../../transaction/index.ts'
@@ -24,7 +24,7 @@ import { type Eval, Execution, suspended } from '../execute/execution.ts'
 import { oncePerRow, type RowEval } from '../execute/journal.ts'
 import { PartitionRouter } from '../execute/modify/partition-router.ts'
 import type { RowWriter } from '../execute/modify/row-writer.ts'
-import { forEachPrefetched, windowBytes, windowRows } from '../execute/prefetch.ts'
+import { forEachPrefetched } from '../execute/prefetch.ts'
 import { Progress } from '../execute/progress.ts'
 import { isDry, type SequenceValue, speculationOf } from '../execute/speculation.ts'
 import { checkedInput } from '../execute/user-calls.ts'
@@ -53,9 +53,6 @@ import {
 } from './format.ts'
 import { StrayLineEnd } from './line-ends.ts'
 import { type CellParser, cellParser } from './plain-cells.ts'
-
-/** Shorter records are read as soon as they are complete. */
-const longRecordBytes = 16 * 1024
 
 const passesAsciiOn: ReadonlySet<number> = new Set([textOid, varcharOid, bpcharOid])
 
@@ -298,7 +295,7 @@ export class CopyIn implements Portal {
   #wantMore(): Step {
     const { unread, line } = this.#binary ?? this.#reader!
     if (unread > maxRecordBytes) throw recordTooLong(`COPY ${this.#relation.name}, line ${line + 1}`)
-    if (unread > longRecordBytes) this.#wantedBytes = Math.min(unread, maxRecordBytes - unread)
+    if (unread > knobs.longCopyRecordBytes) this.#wantedBytes = Math.min(unread, maxRecordBytes - unread)
     return END
   }
 
@@ -334,7 +331,8 @@ export class CopyIn implements Portal {
         values = this.#unfinished ??= this.#inputSuspends ? this.#takeChecked() : this.#take()
         if (speculation !== undefined) {
           speculation.sequences = sequences
-          speculation.rowsAhead = (this.#binary ?? this.#reader!).unread > windowRows ? windowRows : 0
+          speculation.rowsAhead =
+            (this.#binary ?? this.#reader!).unread > knobs.prefetchWindowRows ? knobs.prefetchWindowRows : 0
         }
         kept = values !== undefined && this.#finishRow(values)
       } catch (error) {
@@ -371,7 +369,11 @@ export class CopyIn implements Portal {
     // A default that reads tables must see the rows before its own.
     const batches = x.tx.batch?.locksRemotely && x.tableCalls === 0
     if (!batches && this.#queue.length === 0) this.#running = this.#write(row)
-    else if (this.#queue.push(row) >= windowRows || (this.#queuedBytes += rowBytes(values)) > windowBytes || !batches)
+    else if (
+      this.#queue.push(row) >= knobs.prefetchWindowRows ||
+      (this.#queuedBytes += rowBytes(values)) > knobs.prefetchWindowBytes ||
+      !batches
+    )
       this.#writeQueue()
   }
 

@@ -1,7 +1,7 @@
 /** COPY's options and row formats: text, CSV, binary (PostgreSQL manual, COPY "File Formats"). */
 
 import { isAscii } from 'node:buffer'
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { liveColumn } from '../catalog/inheritance.ts'
@@ -283,9 +283,6 @@ export interface RecordReader {
   readonly ends: Int32Array
 }
 
-/** Cells are looked through byte by byte up to here. */
-const longCell = 16
-
 export class TextReader implements RecordReader {
   readonly #options: CopyOptions
   readonly #delimiter: number
@@ -349,7 +346,7 @@ export class TextReader implements RecordReader {
     let bits = 0
     let newline = -1
     for (let i = from; i < n; i++) {
-      if (i - from === longCell && this.#ascii) {
+      if (i - from === knobs.maxBytewiseCellBytes && this.#ascii) {
         // A call is quicker than a loop through the rest.
         if (newline < i) newline = b.indexOf(10, i)
         const next = b.indexOf(delimiter, i)

@@ -1,5 +1,5 @@
 /** Plans fragments, each in a session of its own, and keeps the plans of finished ones for the query's next execution. */
-import { TextCache } from '../../base/index.ts'
+import { knobs, TextCache } from '../../base/index.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import type { Fragment } from '../execute/distributed/fragment.ts'
 import { FragmentInputs } from '../plan/distributed/fragment-inputs.ts'
@@ -7,9 +7,6 @@ import { isReusable, makePlan, type Plan } from '../plan/plan.ts'
 import type { QueryContext, TransactionControl } from '../session/contexts.ts'
 import { type Database, superuser } from '../session/database/database.ts'
 import { ownSession } from '../session/database/internal-sessions.ts'
-
-const maxPlans = 64
-const maxCharacters = 4_000_000
 
 export class FragmentPlanner {
   readonly session: QueryContext & TransactionControl
@@ -51,7 +48,7 @@ export class FragmentPlanner {
 
 export class FragmentPlans {
   readonly #database: Database
-  readonly #idle = new TextCache<FragmentPlanner[]>(maxPlans, maxCharacters)
+  readonly #idle = new TextCache<FragmentPlanner[]>(knobs.maxFragmentPlans, knobs.maxFragmentPlanCharacters)
 
   constructor(database: Database) {
     this.#database = database

@@ -1,16 +1,13 @@
 /** Runs the plan fragments that gateways send to this node, until they are cancelled or no longer renewed. */
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import type { Timer } from '../../io/index.ts'
-import { Exchange, type ExchangeRequest, type Pulled, renewMs } from '../execute/distributed/exchange.ts'
+import { Exchange, type ExchangeRequest, type Pulled } from '../execute/distributed/exchange.ts'
 import type { Fragment } from '../execute/distributed/fragment.ts'
 import type { Database } from '../session/database/database.ts'
 import type { DatabaseService } from '../session/modules.ts'
 import { DelegatedFragment } from './delegated-fragment.ts'
 import { FragmentPlans } from './fragment-plans.ts'
 import { FragmentRun, type RunningFragment } from './fragment-run.ts'
-
-/** For each thread. A gateway whose fragment is refused runs the query by itself. */
-const maxFragments = 96
 
 export class FragmentService extends Exchange implements DatabaseService {
   readonly running = new Map<string, { readonly run: RunningFragment; expiry: Timer }>()
@@ -54,7 +51,7 @@ export class FragmentService extends Exchange implements DatabaseService {
   #start(id: string, fragment: Fragment): void {
     if (!this.#serving) throw this.#lost('it is starting or stopping')
     const { workers } = this.hosts
-    const limit = maxFragments * (workers?.count ?? 1)
+    const limit = knobs.maxFragmentsPerThread * (workers?.count ?? 1)
     if (this.running.size >= limit) throw this.#lost(`it runs ${limit} fragments already`)
     const runHere = (): FragmentRun => new FragmentRun(this.#database, id, fragment, this.#plans)
     const delegates = workers !== undefined && fragment.readsLocally
@@ -63,7 +60,7 @@ export class FragmentService extends Exchange implements DatabaseService {
   }
 
   #expiry(id: string): Timer {
-    return this.tasks.after(5 * renewMs, () => this.#drop(id, 'its gateway has gone silent'))
+    return this.tasks.after(5 * knobs.fragmentRenewMs, () => this.#drop(id, 'its gateway has gone silent'))
   }
 
   #renew(id: string): void {

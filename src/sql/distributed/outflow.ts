@@ -1,14 +1,11 @@
 /** The output of a running fragment: one buffer per consumer. The fragment pauses while any of them is full. */
+import { knobs } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { Tasks } from '../../io/index.ts'
-import { type Pulled, pollMs } from '../execute/distributed/exchange.ts'
+import type { Pulled } from '../execute/distributed/exchange.ts'
 import type { FragmentSummary } from '../execute/distributed/fragment.ts'
 import type { RowSerializer } from '../execute/spill.ts'
 import type { Value } from '../types/type.ts'
-
-/** Shared by a fragment's buckets. A pull waits until its bucket has a quarter of its part. */
-export const maxBufferedBytes = 512 * 1024
-const minBucketBytes = 64 * 1024
 
 class Bucket {
   readonly out = new ByteWriter(1024)
@@ -30,7 +27,7 @@ export class Outflow {
   constructor(tasks: Tasks, buckets: number) {
     this.#tasks = tasks
     this.#buckets = Array.from({ length: Math.max(1, buckets) }, () => new Bucket())
-    this.#limit = Math.max(minBucketBytes, maxBufferedBytes / this.#buckets.length)
+    this.#limit = Math.max(knobs.minFragmentBucketBytes, knobs.fragmentOutputBytes / this.#buckets.length)
   }
 
   get bufferedBytes(): number {
@@ -66,7 +63,7 @@ export class Outflow {
     const bucket = this.#buckets[number]
     if (this.#end === undefined && this.#failure === undefined && 4 * bucket.out.length < this.#limit) {
       await new Promise<void>((done) => {
-        const timer = this.#tasks.after(pollMs, () => bucket.wake?.())
+        const timer = this.#tasks.after(knobs.fragmentPollMs, () => bucket.wake?.())
         bucket.wake = () => {
           bucket.wake = undefined
           timer.cancel()

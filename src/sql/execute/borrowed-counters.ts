@@ -1,5 +1,5 @@
 /** A worker thread's access to the counters that the ordering thread lends (shared-counter.ts). */
-import { leaveWorkerNow } from '../../base/index.ts'
+import { knobs, leaveWorkerNow } from '../../base/index.ts'
 import type { Transaction } from '../../transaction/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { SharedCounter } from './shared-counter.ts'
@@ -11,8 +11,6 @@ export interface SequenceName {
   readonly database: number
   readonly oid: number
 }
-
-const maxCounters = 4096
 
 export class BorrowedCounters {
   readonly #source: CounterSource
@@ -42,7 +40,7 @@ export class BorrowedCounters {
       .catch(() => undefined)
       .then((buffer) => {
         this.#requested.delete(storage)
-        if (this.#counters.size >= maxCounters) this.#counters.clear()
+        if (this.#counters.size >= knobs.maxBorrowedCounters) this.#counters.clear()
         if (buffer !== undefined) this.#counters.set(storage, new SharedCounter(buffer))
       })
   }

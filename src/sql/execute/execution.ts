@@ -9,7 +9,7 @@
  * Not here: planning, the client's row format.
  */
 
-import { DbError, type Step, WAIT } from '../../base/index.ts'
+import { DbError, knobs, type Step, WAIT } from '../../base/index.ts'
 import type { Transaction } from '../../transaction/index.ts'
 import type { TypeContext, Value } from '../types/type.ts'
 import type { BatchSource } from './batch/row-batch.ts'
@@ -25,9 +25,6 @@ export type KeyLookup = (x: Execution) => Uint8Array | undefined
 
 /** Thrown by expressions whose sub-plan must wait; the driver catches it and calls the plan again. */
 export const suspended = Symbol('suspended')
-
-/** A slice of work between turns of the loop. Microseconds. */
-const sliceMicros = 5_000
 
 /** Who pays for what is kept: a statement, or a cursor beyond its own. */
 export class Account {
@@ -54,10 +51,6 @@ export class Account {
   }
 }
 
-export const usualPace = 1024
-/** How long the first rows take, nobody knows: a text may have megabytes. */
-const firstPace = 8
-
 export class Execution extends Account {
   readonly r: Value[]
   p: readonly Value[]
@@ -71,9 +64,9 @@ export class Execution extends Account {
   affected = 0
   deadline = 0
   /** Rows between two looks at the clock: a power of two, fewer where each row takes long. */
-  pace = firstPace
+  pace = knobs.firstRowsPerClockCheck
   /** What the pace grows to. */
-  #fullPace = usualPace
+  #fullPace = knobs.rowsPerClockCheck
   #rows = 0
   #shared: Map<object, any> | undefined
   /** What the trigger that runs the statement has under the names of REFERENCING. */
@@ -114,25 +107,25 @@ export class Execution extends Account {
   }
 
   startSlice(): void {
-    this.deadline = this.session.clock.monotonicMicros() + sliceMicros
+    this.deadline = this.session.clock.monotonicMicros() + knobs.executorSliceMicros
   }
 
   /** Microseconds of the monotonic clock. */
   get sliceStarted(): number {
-    return this.deadline - sliceMicros
+    return this.deadline - knobs.executorSliceMicros
   }
 
   /** For a part of an expression that goes on where it was: computing again what is before it may have used up the slice. */
   resumeSlice(): void {
     const now = this.session.clock.monotonicMicros()
-    this.deadline = now + Math.max(sliceMicros, now - this.sliceStarted)
+    this.deadline = now + Math.max(knobs.executorSliceMicros, now - this.sliceStarted)
   }
 
   /** True when the slice is used up; raises query_canceled. Called about every thousand rows, and sets the pace for that. */
   get spent(): boolean {
     if (this.session.cancelled !== undefined) throw this.session.cancelled
     const late = this.session.clock.monotonicMicros() - this.deadline
-    if (late > sliceMicros) this.pace = Math.max(1, this.pace >> 2)
+    if (late > knobs.executorSliceMicros) this.pace = Math.max(1, this.pace >> 2)
     else if (late <= 0 && this.pace < this.#fullPace) this.pace *= 2
     return late > 0
   }

@@ -5,14 +5,13 @@
  *
  * No suffix begins with 0xfe. An entry without the columns is complete too: a scan then fetches its row.
  */
+import { knobs } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import type { Type, Value } from '../types/type.ts'
 
 const mark = 0xfe
 const headerBytes = 3
 const nullLength = 0xffff
-/** Longer columns are left out of the entry. */
-const maxCellBytes = 2048
 
 export function hasIncluded(bytes: Uint8Array, valueStart: number): boolean {
   return bytes[valueStart] === mark
@@ -39,7 +38,7 @@ export function writeIncluded(
     out.u16(nullLength)
     if (value === null || value === undefined) continue
     types[column - 1].store(value, out)
-    if (out.length > maxCellBytes) {
+    if (out.length > knobs.maxIncludedBytes) {
       out.reset()
       return
     }

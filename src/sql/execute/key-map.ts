@@ -3,9 +3,7 @@
  * JavaScript to compute it, then visits each string of the bucket. Short ones are instead found by open addressing, with
  * the hash beside each entry.
  */
-
-/** Longer strings are hashed faster by the engine. */
-const maxHashedLength = 48
+import { knobs } from '../../base/index.ts'
 
 /** FNV-1a. */
 function hashOf(text: string): number {
@@ -15,7 +13,7 @@ function hashOf(text: string): number {
 }
 
 export function isShort(key: unknown): boolean {
-  return typeof key === 'string' && key.length <= maxHashedLength
+  return typeof key === 'string' && key.length <= knobs.maxHashedKeyLength
 }
 
 const noSlots = new Int32Array(0)
@@ -30,7 +28,7 @@ export class KeyMap<V> {
   #others: Map<unknown, V> | undefined
 
   get(key: unknown): V | undefined {
-    if (typeof key !== 'string' || key.length > maxHashedLength) return this.#others?.get(key)
+    if (typeof key !== 'string' || key.length > knobs.maxHashedKeyLength) return this.#others?.get(key)
     const entry = this.#slots === noSlots ? 0 : this.#slots[this.#slotOf(key, hashOf(key)) + 1]
     return entry === 0 ? undefined : (this.#entries[entry] as V)
   }
@@ -52,7 +50,7 @@ export class KeyMap<V> {
 
   /** Returns the key's former value. */
   set(key: unknown, value: V): V | undefined {
-    if (typeof key !== 'string' || key.length > maxHashedLength) {
+    if (typeof key !== 'string' || key.length > knobs.maxHashedKeyLength) {
       const former = (this.#others ??= new Map()).get(key)
       this.#others.set(key, value)
       return former

@@ -3,13 +3,12 @@
  * nested loops, lateral joins, recursive CTEs, correlated subqueries, row locks and writes batched. Remote work is prefetched
  * by dry runs (prefetch.ts), and local index lookups by their keys (lookup-groups.ts).
  */
-import { DbError, END, ROW, type Step } from '../../base/index.ts'
+import { DbError, END, knobs, ROW, type Step } from '../../base/index.ts'
 import type { Value } from '../types/type.ts'
 import { rowBytes } from '../types/value-bytes.ts'
 import { type Eval, type Execution, type NodeDescription, Operator, patiently } from './execution.ts'
 import { LookupGroups, type RepeatedPlans } from './lookup-groups.ts'
-import { type DryRun, Prefetcher, windowBytes, windowRows } from './prefetch.ts'
-import { groupKeys } from './scan/key-group.ts'
+import { type DryRun, Prefetcher } from './prefetch.ts'
 import { type Draws, speculationOf } from './speculation.ts'
 
 /** Expressions that may read tables for each row. The planner marks them in a cluster. */
@@ -17,10 +16,6 @@ export const readingExpressions = new WeakSet<Eval>()
 
 /** The correlated subqueries of expressions. */
 export const correlatedPlans = new WeakMap<Eval, RepeatedPlans>()
-
-/** Local rows that pass straight through before the first group, and after one that gained nothing. */
-const rowsBeforeGroups = 64
-const rowsAfterFutileGroup = 2048
 
 /** Returns the input, behind a Lookahead if some of the expressions read tables. */
 export function lookaheadFor(input: Operator, expressions: readonly Eval[]): Operator {
@@ -94,7 +89,7 @@ export class Lookahead extends Operator {
     this.#prefetcher = work.length > 0 && isRemote ? this.#newPrefetcher() : undefined
     // The first row of a statement that is run again keeps its values.
     if (kind === 'write') this.#draws[0] = x.draws
-    this.#ungrouped = rowsBeforeGroups + (Number.isFinite(this.rowGoal) ? this.rowGoal : 0)
+    this.#ungrouped = knobs.rowsBeforeKeyGroups + (Number.isFinite(this.rowGoal) ? this.rowGoal : 0)
     this.#windows = 0
     this.#ended = false
     this.#stopped = false
@@ -138,7 +133,10 @@ export class Lookahead extends Operator {
     }
     if (this.#at < 0) {
       const extra = this.#windows === 0 ? (this.#options.extraRows?.() ?? 0) : 0
-      const step = this.#fill(x, extra + Math.min(windowRows, Math.max(1, this.rowGoal) * 8 ** this.#windows))
+      const step = this.#fill(
+        x,
+        extra + Math.min(knobs.prefetchWindowRows, Math.max(1, this.rowGoal) * 8 ** this.#windows),
+      )
       if (step !== ROW) return step
       this.#at = 0
       this.#windows++
@@ -165,16 +163,16 @@ export class Lookahead extends Operator {
       const { repeated } = this.#options
       const groups = repeated && (this.#groups ??= new LookupGroups(repeated, this.#input.produced()))
       if (groups === undefined || groups.isEmpty) {
-        this.#ungrouped = rowsAfterFutileGroup
+        this.#ungrouped = knobs.rowsAfterFutileKeyGroup
         return this.#input.next(x)
       }
-      const step = this.#fill(x, groupKeys)
+      const step = this.#fill(x, knobs.keyGroupSize)
       if (step !== ROW) return step
       for (let row = 0; row < this.#count; row++) {
         this.#load(x, row)
         groups.add(x)
       }
-      if (!groups.prefetch(x)) this.#ungrouped = rowsAfterFutileGroup
+      if (!groups.prefetch(x)) this.#ungrouped = knobs.rowsAfterFutileKeyGroup
       this.#at = 0
     }
     this.#load(x, this.#at++)
@@ -198,7 +196,7 @@ export class Lookahead extends Operator {
       volatileCalls: x.volatileCalls,
       tableCalls: x.tableCalls,
     })
-    while (!this.#ended && this.#count < size && this.#bytes < windowBytes) {
+    while (!this.#ended && this.#count < size && this.#bytes < knobs.prefetchWindowBytes) {
       const step = this.#read(x)
       this.#ended = step === END
       if (this.#ended) break

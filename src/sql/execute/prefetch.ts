@@ -8,19 +8,12 @@
  *
  * Not here: buffering an operator's rows (lookahead.ts), side effects (speculation.ts).
  */
-import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { DbError, END, knobs, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { abandoned, type BatchedAccess, deferred, rerunStatement } from '../../transaction/index.ts'
 import { type Execution, type Operator, suspended } from './execution.ts'
 
 export type DryRun = Generator<Step, unknown, void>
 
-export const windowRows = 1024
-export const windowBytes = 4 * 1024 * 1024
-const maxPasses = 12
-/** Prefetching stops here, before it would push its own results out of the cache. */
-const maxPrefetchBytes = 8 * 1024 * 1024
-/** After this many items that needed no request, windows skip their dry runs until a request is made. */
-const quietItems = 512
 /** SQLSTATE classes of failures that do not depend on the row: connection, resources, cancel, system. */
 const failureClasses = /^(08|53|57|58|72|XX|55P03)/
 
@@ -91,14 +84,18 @@ export class Prefetcher {
     const { requests, bytes } = batch.traffic
     if (this.#options.locking && this.#locking === undefined) (this.#locking = batch).beginLocking(this.#quota)
     let items = Array.from({ length: this.#count - from }, (_, i) => from + i)
-    for (let pass = 0; items.length > 0 && pass < maxPasses && batch.traffic.bytes - bytes < maxPrefetchBytes; pass++) {
+    for (
+      let pass = 0;
+      items.length > 0 && pass < knobs.maxPrefetchPasses && batch.traffic.bytes - bytes < knobs.maxPrefetchBytes;
+      pass++
+    ) {
       const { stopped, assumed } = yield* this.#pass(x, batch, items)
       if (stopped.length + assumed.length === 0) break
       while (fetchWanted(x) === WAIT) yield WAIT
       items = batch.mispredicted ? stopped.concat(assumed).sort((a, b) => a - b) : stopped
     }
     const fetched = batch.traffic.requests > requests
-    this.#quiet = !fetched && this.#count - from >= quietItems
+    this.#quiet = !fetched && this.#count - from >= knobs.quietPrefetchItems
     this.#patience = from === 0 || (fetched && from - this.#lastFrom >= 4) ? 1 : 2 * this.#patience
     this.#misses = 0
     this.#lastFrom = from
@@ -175,7 +172,7 @@ export function* forEachPrefetched<T>(
 }
 
 /** A dry run of an operator, up to its row goal. */
-export function* drain(x: Execution, operator: Operator, most = windowRows): DryRun {
+export function* drain(x: Execution, operator: Operator, most = knobs.prefetchWindowRows): DryRun {
   operator.open(x)
   try {
     for (let rows = Math.min(most, operator.rowGoal); rows > 0; ) {

@@ -8,7 +8,7 @@
  *   key   u32 2 │ u32 storage id of the sequence        value   reserved value in text form │ ' ' │ t or f (was it handed out)
  */
 
-import { DbError, ROW, type Step, storageIds, WAIT } from '../../base/index.ts'
+import { DbError, knobs, ROW, type Step, storageIds, WAIT } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import {
   readForUpdate,
@@ -30,7 +30,6 @@ export const sequenceStorage = storageIds.sequences
 
 /** How many values a log record reserves. PostgreSQL's SEQ_LOG_VALS. */
 const step = 32n
-const rowIdStep = 10_000
 /** Values of a sequence that nodes have set aside are void: it was set anew. */
 const forgetTopic = 'sequence'
 
@@ -158,7 +157,7 @@ export class Sequences {
     const counter = (this.#clusterRowIds ??= new SharedCounter())
     if (!counter.isLow) return counter
     counter.recall()
-    counter.lendReserved(this.#cluster!.newRowId(rowIdStep) - 1, 1, rowIdStep)
+    counter.lendReserved(this.#cluster!.newRowId(knobs.rowIdBlock) - 1, 1, knobs.rowIdBlock)
     return counter
   }
 
@@ -278,8 +277,8 @@ export class Sequences {
   #reserveRowId(storage: number, id: number): void {
     const range = this.#rowIds.get(storage)!
     if (id <= range.limit) return
-    this.#write(storage, BigInt(id + rowIdStep), true)
-    range.limit = id + rowIdStep
+    this.#write(storage, BigInt(id + knobs.rowIdBlock), true)
+    range.limit = id + knobs.rowIdBlock
   }
 
   /** Forgets the state of a dropped sequence or table; whether there was any. */

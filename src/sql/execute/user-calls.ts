@@ -5,13 +5,11 @@
  *
  * Not here: what is run (plan/expressions/routine.ts, plpgsql/).
  */
-import { DbError, tooMuchForOneCall, YIELD } from '../../base/index.ts'
+import { DbError, knobs, tooMuchForOneCall, YIELD } from '../../base/index.ts'
 import type { Value } from '../types/type.ts'
 import { type Execution, suspended } from './execution.ts'
 import type { Call } from './session.ts'
 
-/** A call is not suspended before: an exception and a second evaluation would cost more than most calls. */
-const longMicros = 10_000
 const mostAtOneGoMicros = 1_000_000
 
 export class UserCalls {
@@ -34,7 +32,7 @@ export class UserCalls {
   overdue(x: Execution): boolean {
     if (this.depth === 0) return false
     const micros = x.session.clock.monotonicMicros() - this.#sinceMicros
-    if (this.pinned === 0) return micros >= longMicros
+    if (this.pinned === 0) return micros >= knobs.minSuspendedCallMicros
     if (micros > mostAtOneGoMicros) throw tooMuchForOneCall()
     return false
   }

@@ -3,7 +3,7 @@
  * The batch waits for a row lock only while it holds none, so it cannot deadlock a writer. Busy rows go to the next batch.
  */
 
-import { ROW, successor, WAIT } from '../../base/index.ts'
+import { knobs, ROW, successor, WAIT } from '../../base/index.ts'
 import { forShare, keyText, rowExclusive, textKey } from '../../transaction/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { relay, writerFor } from '../ddl/index/indexes.ts'
@@ -18,9 +18,6 @@ import { asOwner } from '../session/restricted.ts'
 import { lockTable } from '../session/transaction/table-locks.ts'
 import { backfillRow } from './backfill-row.ts'
 import type { Steps } from './job-session.ts'
-
-const batchRows = 512
-const batchBytes = 1 << 20
 
 export interface BackfillCheckpoint {
   /** The storage ids of the table and the index. A rewrite changes them, which restarts the backfill. */
@@ -109,7 +106,7 @@ function* readKeys(x: Execution, span: ReturnType<typeof rowSpan>, reverse: bool
       for (let i = 0; i < count; i++) {
         keys.push(new Uint8Array(slabs[slab[i]].bytes.subarray(keyStart[i], keyEnd[i])))
         bytes += valueEnd[i] - valueStart[i]
-        if (keys.length === batchRows || bytes >= batchBytes) return keys
+        if (keys.length === knobs.backfillBatchRows || bytes >= knobs.backfillBatchBytes) return keys
       }
     }
   } finally {

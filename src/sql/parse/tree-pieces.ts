@@ -12,7 +12,7 @@
  *
  * Not here: who parses where (parse-job.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 
 export interface TreePieces {
   readonly root: string
@@ -25,11 +25,6 @@ interface CutList {
   /** JSON arrays; together they are the list. */
   readonly pieces: readonly string[]
 }
-
-/** Shorter lists stay where they are. Elements. */
-const longList = 256
-/** A piece ends with the element that reaches this. Characters. */
-const pieceLength = 64 * 1024
 
 /** A tree takes about ten times this in memory. Characters. */
 const largestTree = 256 * 1024 * 1024
@@ -47,7 +42,7 @@ export function cutTree(tree: object, largest = largestTree): TreePieces {
       const child = node[key]
       if (typeof child !== 'object' || child === null) continue
       path.push(key)
-      if (Array.isArray(child) && child.length > longList) {
+      if (Array.isArray(child) && child.length > knobs.minSplitParseList) {
         const pieces: string[] = []
         lists.push({ path: [...path], pieces })
         cut(child as unknown as Record<number, unknown>)
@@ -79,7 +74,7 @@ function inPieces(list: readonly unknown[], into: string[]): number {
     parts.push(text)
     length += text.length
     total += text.length
-    if (length < pieceLength) continue
+    if (length < knobs.parsePieceLength) continue
     into.push(`[${parts.join(',')}]`)
     parts = []
     length = 0

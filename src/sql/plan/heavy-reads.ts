@@ -2,7 +2,7 @@
  * Heavy queries may run on several nodes or threads. In a cluster they start with a read barrier, which lets this node read its
  * own replicas as a standalone node does.
  */
-import { requireOrderingThread } from '../../base/index.ts'
+import { knobs, requireOrderingThread } from '../../base/index.ts'
 import type { Span } from '../../storage/index.ts'
 import type { BindContext } from '../bind/context.ts'
 import type { Catalog } from '../catalog/catalog.ts'
@@ -12,11 +12,6 @@ import { storageSpan } from '../execute/tables.ts'
 import { planEstimate } from './cost/plan-estimates.ts'
 import type { Planned } from './plan-query.ts'
 import type { PlanBuilder } from './scope.ts'
-
-/** A barrier takes up to two round trips. That pays from about 10,000 rows, or from a few round trips of lookups. */
-const heavyCost = 200
-/** A statement that is too light to be planned twice is reconsidered once its runs add up to so many heavy ones. */
-const repeatFactor = 4
 
 interface Made {
   readonly builder: PlanBuilder
@@ -60,7 +55,7 @@ export function planParallelRead(
   if (setUpFragment !== undefined || context.planning?.parallel === false) return plan(setUpFragment)
   // Weighing the parallel plans enumerates the joins several times, which one run over many tables must be worth.
   const made =
-    lightPlan(context, plan, heavyCost * 2 ** Math.min(6, Math.max(0, locks.length - 2))) ??
+    lightPlan(context, plan, knobs.heavyReadCost * 2 ** Math.min(6, Math.max(0, locks.length - 2))) ??
     plan((builder) => {
       builder.distributes = true
       builder.readsLocally ||= builder.clustered
@@ -73,16 +68,16 @@ export function planParallelRead(
   return made
 }
 
-/** @param maxFirstCost replaces `heavyCost` for the statement's first executions */
-function lightPlan(context: BindContext, plan: Planner, maxFirstCost = heavyCost): Made | undefined {
+/** @param maxFirstCost replaces `knobs.heavyReadCost` for the statement's first executions */
+function lightPlan(context: BindContext, plan: Planner, maxFirstCost = knobs.heavyReadCost): Made | undefined {
   const mode = context.planning?.distribution ?? 'off'
   if (mode !== 'auto' && mode !== 'off') return undefined
   const usual = plan()
   const { cost } = planEstimate(usual.planned.operator, usual.builder)
-  if (cost < heavyCost) return usual
+  if (cost < knobs.heavyReadCost) return usual
   const { observed } = usual.builder
   if (cost >= maxFirstCost || observed.isRepeated) return undefined
-  observed.reconsiderAfter((repeatFactor * maxFirstCost) / cost)
+  observed.reconsiderAfter((knobs.heavyReadRepeatFactor * maxFirstCost) / cost)
   return usual
 }
 

@@ -5,7 +5,7 @@
  *   required    `state = $1` implies a partial index's predicate; `LIKE $1` has a prefix; `$1 IS NULL OR …` is decided
  *   preferred   `id < $1` keeps about as many rows; LIMIT $1 and a list are about as long
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import { contains } from '../bind/function-call.ts'
 import { exprKey, forEachChild, mapChildren } from '../bind/scope.ts'
 import type { Execution } from '../execute/execution.ts'
@@ -24,10 +24,6 @@ export interface Assumption {
   readonly required: boolean
   holds(values: readonly Value[]): boolean
 }
-
-/** A plan is kept while a row count stays within this factor of its estimate. Smaller counts than `fewRows` are alike. */
-const tolerance = 8
-const fewRows = 10
 
 /** Returns the code of an expression over parameters. An error is left for the execution to raise. */
 export function overValues(scope: PlanScope, expr: Expr): OfValues<Value> {
@@ -87,8 +83,8 @@ export function decide(
 export function expectRows(scope: PlanScope, key: string, make: () => OfValues<number>): number | undefined {
   return assumed(scope, key, false, make, (planned, now) => {
     if (planned === undefined || now === undefined) return planned === now
-    const ratio = Math.max(fewRows, planned) / Math.max(fewRows, now)
-    return ratio < tolerance && ratio > 1 / tolerance
+    const ratio = Math.max(knobs.planRowFloor, planned) / Math.max(knobs.planRowFloor, now)
+    return ratio < knobs.planRowTolerance && ratio > 1 / knobs.planRowTolerance
   })
 }
 

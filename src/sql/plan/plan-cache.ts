@@ -1,9 +1,7 @@
 /** The plans of one statement. They differ in what they assume about its parameters (parameter-values.ts). */
+import { knobs } from '../../base/index.ts'
 import type { Value } from '../types/type.ts'
 import type { Plan } from './plan.ts'
-
-/** With this many plans, a statement gets another only if none returns the right rows. The oldest then goes. */
-export const maxPlans = 16
 
 export class PlanCache {
   #plans: Plan[] = []
@@ -25,11 +23,13 @@ export class PlanCache {
     if (!this.#plans.every(valid)) this.#plans = this.#plans.filter(valid)
     if (values === undefined) return this.any
     for (const plan of this.#plans) if (fits(plan, values, true)) return plan
-    return this.#plans.length < maxPlans ? undefined : this.#plans.find((plan) => fits(plan, values, false))
+    return this.#plans.length < knobs.maxPlansPerStatement
+      ? undefined
+      : this.#plans.find((plan) => fits(plan, values, false))
   }
 
   add(plan: Plan): void {
-    if (this.#plans.push(plan) > maxPlans) this.#plans.shift()
+    if (this.#plans.push(plan) > knobs.maxPlansPerStatement) this.#plans.shift()
   }
 }
 

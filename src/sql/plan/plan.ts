@@ -1,6 +1,6 @@
 /** A bound query made executable, with what tells whether it may be used again. */
 
-import { requireOrderingThread, thread } from '../../base/index.ts'
+import { knobs, requireOrderingThread, thread } from '../../base/index.ts'
 import type { Clock } from '../../io/index.ts'
 import { accessShare, rowExclusive, rowShare } from '../../transaction/index.ts'
 import type { BindContext } from '../bind/context.ts'
@@ -106,14 +106,12 @@ function isPlainlyStored(relation: RelationDescriptor | undefined): boolean {
   return supports(relation, 'rewrite') && relation!.streamName === undefined && relation!.persistence !== 't'
 }
 
-const distributedPlanMicros = 10_000_000
-
 /** Returns whether a plan may run again at this monotonic time. Call it when the plan is made, too. */
 export function isReusable({ builder }: Plan, clock: Clock): boolean {
   if (builder.reuse === 'never') return false
   if (!builder.isDistributed || builder.context.cluster === undefined) return true
   const now = clock.monotonicMicros()
-  builder.expiresMicros = Math.min(builder.expiresMicros, now + distributedPlanMicros)
+  builder.expiresMicros = Math.min(builder.expiresMicros, now + knobs.distributedPlanMicros)
   return now < builder.expiresMicros
 }
 

@@ -4,12 +4,13 @@
  * A view planned twice has two of these; the bound query they share is never changed.
  */
 
+import { knobs } from '../../base/index.ts'
 import { functionRow } from '../bind/calls.ts'
 import type { BindContext, PlanWay } from '../bind/context.ts'
 import { spend } from '../bind/effort.ts'
 import { exprKey, forEachChild, queryUsesLevel, rowKey } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
-import { type Eval, type Execution, type Operator, usualPace } from '../execute/execution.ts'
+import type { Eval, Execution, Operator } from '../execute/execution.ts'
 import type { RepeatedPlans } from '../execute/lookup-groups.ts'
 import type { TableAccess, Tables } from '../execute/tables.ts'
 import type { Entry, Expr, Query } from '../query.ts'
@@ -120,13 +121,13 @@ export class PlanBuilder {
   /** Each row of the plan may take long: the clock is looked at after so many, a power of two. */
   slowDown(rows: number): void {
     if (rows >= this.pace) return
-    if (this.pace === usualPace)
+    if (this.pace === knobs.rowsPerClockCheck)
       this.resets.push((x) => {
         x.slowDown(this.pace)
       })
     this.pace = rows
   }
-  pace = usualPace
+  pace = knobs.rowsPerClockCheck
 
   /** Describes plans that run once per outer row. */
   repeated(plans: readonly Operator[]): RepeatedPlans {

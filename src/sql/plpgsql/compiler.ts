@@ -5,7 +5,7 @@
  * The code has no effect but on variables. At any other statement, at an error, or when a nested loop runs for long, it
  * undoes the current call or iteration and hands it back. The interpreter alone raises errors, runs SQL and yields.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import { collationNamed } from '../catalog/collations.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import type { Block, Placed, Statement, Variable } from '../parse/plpgsql/parser.ts'
@@ -21,12 +21,7 @@ import type { Generated } from './region.ts'
 
 export type CountedLoop = Statement & { kind: 'for' | 'while' | 'query' | 'foreach' }
 
-/** Loops look at the clock once in this many iterations, a power of two, and stop after `sliceMicros`. */
-const iterationsPerCheck = 32
-const sliceMicros = 2000
 const handBack = 'break handBack;'
-/** Statements after these are left to the interpreter, which bounds the time that compiling takes. */
-const maxStatements = 500
 
 /** Thrown at a statement that only the interpreter runs. */
 const interpreted = Symbol('interpreted')
@@ -118,7 +113,7 @@ ${undo}`,
   /** The first look at the clock starts the slice. */
   #isLate(): string {
     const now = `${this.#out.value(this.#session.clock)}.monotonicMicros()`
-    return `(++iterations & ${iterationsPerCheck - 1}) === 0 && ${now} > (deadline ||= ${now} + ${sliceMicros})`
+    return `(++iterations & ${knobs.loopIterationsPerClockCheck - 1}) === 0 && ${now} > (deadline ||= ${now} + ${knobs.compiledLoopSliceMicros})`
   }
 
   #attempt(compile: () => string): string | undefined {
@@ -149,7 +144,7 @@ ${undo}`,
   }
 
   #statement(s: Statement): string {
-    if (++this.#statements > maxStatements) throw interpreted
+    if (++this.#statements > knobs.maxCompiledStatements) throw interpreted
     switch (s.kind) {
       case 'null':
         return ''

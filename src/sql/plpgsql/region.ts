@@ -1,4 +1,5 @@
 /** The generated code of a function or a loop (compiler.ts): when it is made, how long it holds, and when it is given up. */
+import { knobs } from '../../base/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Execution } from '../execute/execution.ts'
 import type { RoutineContext } from '../session/contexts.ts'
@@ -18,9 +19,6 @@ export interface Counter {
  * has run for long. Both return undefined to hand a call or an iteration back to the interpreter.
  */
 export type Generated = (x: Execution, counter?: Counter) => Value | undefined
-
-/** Code is given up if it hands back more than one in four calls or iterations, once it has handed back this many. */
-const minFailures = 16
 
 export class Region {
   #generated: Generated | undefined
@@ -64,7 +62,8 @@ export class Region {
     const result = session.procedures.evaluate(this.#generated!, variables, counter)
     if (counter !== undefined) this.#successes += (counter.next - first) / counter.step
     if (result !== undefined) this.#successes++
-    else if (++this.#failures >= minFailures && 3 * this.#failures > this.#successes) this.#generated = undefined
+    else if (++this.#failures >= knobs.minRoutineBailouts && 3 * this.#failures > this.#successes)
+      this.#generated = undefined
     return result
   }
 }

@@ -7,7 +7,7 @@
  * without end.
  * Not here: SQL functions (regexp.ts), syntax (regexp-translate.ts), the automaton (regexp-automaton.ts).
  */
-import { charge, DbError, progress, reserve, TextCache } from '../../base/index.ts'
+import { charge, DbError, knobs, progress, reserve, TextCache } from '../../base/index.ts'
 import { Automaton } from './regexp-automaton.ts'
 import { parseRegexp } from './regexp-parts.ts'
 import { applyFlags, type RegexpOptions, type Translated, translateRegexp } from './regexp-translate.ts'
@@ -19,11 +19,6 @@ export interface Match {
   readonly text: string
   readonly groups: readonly (string | undefined)[]
 }
-
-/** So many ways JavaScript's engine may try at worst. */
-const mostTries = 1e9
-/** Up to this length of a text the ways of nested quantifiers are few. */
-const shortText = 16
 
 const maxPatternLength = 1 << 20
 
@@ -64,7 +59,7 @@ export class Regexp {
     const { states, nested, stars, looks } = parseRegexp(source)
     this.states = states
     this.#looks = looks
-    this.#longest = nested ? shortText : mostTries ** (1 / (stars + 1))
+    this.#longest = nested ? knobs.maxNestedRegexpLength : knobs.maxRegexpBacktracking ** (1 / (stars + 1))
   }
 
   /** V8 compiles at the first search, separately for one-byte and two-byte texts, and only then finds an expression too large. */

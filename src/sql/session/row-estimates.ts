@@ -1,12 +1,10 @@
 /** Table sizes for the planner. */
 
+import { knobs } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { storageSpan } from '../execute/tables.ts'
 import { tablePlanners } from '../plan/table-planner.ts'
 import type { CallContext } from './contexts.ts'
-
-/** How long an estimate of a table's size is used again. */
-const sizeMicros = 1_000_000
 
 /** Returns a function that asks a table's method for its approximate row count. */
 export function rowEstimator(session: CallContext): (oid: number) => number | undefined {
@@ -15,7 +13,7 @@ export function rowEstimator(session: CallContext): (oid: number) => number | un
   const storedRows = (relation: RelationDescriptor): number | undefined => {
     const now = session.clock.monotonicMicros()
     const known = sizes.get(relation.storage)
-    if (known !== undefined && now - known.at < sizeMicros) return known.entries
+    if (known !== undefined && now - known.at < knobs.tableSizeCacheMicros) return known.entries
     // Storages come and go.
     if (sizes.size >= 1000) sizes.clear()
     const span = storageSpan(relation.storage)

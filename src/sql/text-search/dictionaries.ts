@@ -8,7 +8,7 @@
  * Not here: cutting texts into tokens (tokens.ts).
  */
 import { createRequire } from 'node:module'
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import pgTsConfig from '../catalog/data/pg_ts_config.json' with { type: 'json' }
 import pgTsConfigMap from '../catalog/data/pg_ts_config_map.json' with { type: 'json' }
 import pgTsDict from '../catalog/data/pg_ts_dict.json' with { type: 'json' }
@@ -34,8 +34,6 @@ const simple: Dictionary = lowerCase
 
 /** Longer words have no stem. */
 const longest = 1000
-/** Words whose lexemes are remembered, for each language. */
-const remembered = 20_000
 
 type Stemmer = (word: string) => string
 
@@ -78,7 +76,7 @@ function snowball(language: string): Dictionary {
     }
     const lower = lowerCase(word)
     const lexeme = stops.has(lower) ? undefined : lower.length > longest ? lower : stem(lower) || lower
-    if (known.size === remembered) known.clear()
+    if (known.size === knobs.maxCachedLexemes) known.clear()
     known.set(word, lexeme)
     return lexeme
   }

@@ -2,7 +2,7 @@
  * Deletes versions that no reader can see: excised spans, aborted generations, and versions superseded below the
  * retention threshold. It judges by the oldest open snapshot, and works one bounded batch at a time.
  */
-import { storageOfKey, successor, type Timestamp } from '../../base/index.ts'
+import { knobs, storageOfKey, successor, type Timestamp } from '../../base/index.ts'
 import type { Tasks } from '../../io/index.ts'
 import type { Span } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
@@ -11,11 +11,6 @@ import { StorageCounts, sampleKey } from './statistics.ts'
 import { hides, isVisible, type Tombstone, withoutUncommitted } from './store-state.ts'
 import { boundOf, generationOf, keyOf, kinds, spanOfStorage, timestampOf } from './version-keys.ts'
 import { batchLimits, type Snapshot, type VersionStore } from './version-store.ts'
-
-/** A storage is swept when this share of its versions is unswept, so a write costs at most four reads. */
-const sweepShare = 0.25
-/** Fewer deleted bytes are not worth a compaction or vacuum of the backend. */
-const shrinkBytes = 256 << 10
 
 interface Entry {
   readonly stored: Uint8Array
@@ -94,7 +89,7 @@ export class GarbageCollector {
       const last = this.#swept.get(storage)
       if (last?.collected === collected && last.revealed === this.#store.revealed) continue
       if (!this.thorough) {
-        if (unswept < entries * sweepShare) continue
+        if (unswept < entries * knobs.adapterSweepShare) continue
         if (!this.#due.has(storage)) this.#due.set(storage, newest)
         if (collected < this.#due.get(storage)!) continue
       }
@@ -171,7 +166,7 @@ export class GarbageCollector {
       if (garbage.length > 0) await this.#delete(garbage, committed)
       for (const entry of garbage) deletedBytes += entry.bytes
     }
-    if (deletedBytes >= shrinkBytes) await store.shrink(boundOf(span.start), end)
+    if (deletedBytes >= knobs.adapterShrinkBytes) await store.shrink(boundOf(span.start), end)
   }
 
   #delete(garbage: readonly Entry[], committed: boolean): Promise<void> {

@@ -1,5 +1,5 @@
 /** Reads a key-value store as sorted runs, which the LSM engine's cursors merge with memtables. */
-import { END, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { END, knobs, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import type { Tasks } from '../../io/index.ts'
 import type { Span } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
@@ -10,12 +10,7 @@ import { isVisible, type StoreState } from './store-state.ts'
 import { afterVersionsOf, boundOf, generationOf, keyOf, kinds, timestampOf } from './version-keys.ts'
 import { batchLimits, type VersionStore } from './version-store.ts'
 
-/** Runs start short, because most scans are, and grow by this factor. */
-const firstRun = 8
 const growth = 4
-const longestRun = 512
-/** Versions of one key that a scan steps over before it seeks instead. */
-const stepsBeforeSeek = 16
 
 const noRun = runOf([])
 
@@ -34,7 +29,7 @@ export class StoreFeed implements Feed {
   #end: Uint8Array = noRun.bytes
   #reverse = false
   #done = false
-  #wanted = firstRun
+  #wanted = knobs.adapterFirstRunEntries
   /** Work since the event loop last had a turn. */
   #steps = 0
   #bytes = 0
@@ -68,7 +63,7 @@ export class StoreFeed implements Feed {
     while (!this.#done) {
       if (this.#steps >= batchLimits.entries || this.#bytes >= batchLimits.bytes) return WAIT
       const versions = this.#at === undefined ? this.#readAll() : this.#readAt(this.#at)
-      this.#wanted = Math.min(longestRun, this.#wanted * growth)
+      this.#wanted = Math.min(knobs.adapterMaxRunEntries, this.#wanted * growth)
       if (versions.length === 0) continue
       this.run = runOf(this.#reverse ? versions.reverse() : versions)
       this.high = versions.length
@@ -88,7 +83,7 @@ export class StoreFeed implements Feed {
     this.#end = boundOf(end)
     this.#reverse = reverse
     this.#done = false
-    this.#wanted = firstRun
+    this.#wanted = knobs.adapterFirstRunEntries
     return this.again()
   }
 
@@ -130,14 +125,14 @@ export class StoreFeed implements Feed {
         steps = 0
       }
       this.#count(record)
-      if (++steps > stepsBeforeSeek) return false
+      if (++steps > knobs.adapterStepsBeforeSeek) return false
       const timestamp = timestampOf(stored)
       if ((reverse || best === undefined) && timestamp <= at && isVisible(this.#state, key, generationOf(stored)))
         best = { key, timestamp, record: Buffer.from(record) }
       return true
     })
     if (key === undefined) return versions
-    if (steps > stepsBeforeSeek && (reverse || best === undefined))
+    if (steps > knobs.adapterStepsBeforeSeek && (reverse || best === undefined))
       best = findVersion(this.#store, this.#state, key, at)
     if (best !== undefined) versions.push(best)
     if (reverse) this.#end = boundOf(key)

@@ -1,5 +1,5 @@
 /** Point reads, change checks and size estimates on a key-value store. */
-import { END, ROW, type Step, storageOfKey, type Timestamp, WAIT } from '../../base/index.ts'
+import { END, knobs, ROW, type Step, storageOfKey, type Timestamp, WAIT } from '../../base/index.ts'
 import type { Found, Span } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
 import { type Counts, decodeSample } from './statistics.ts'
@@ -53,9 +53,6 @@ export function storagesIn(store: VersionStore, span: Span): [number, Counts][] 
   return found
 }
 
-/** Interrupted change checks that are remembered. Abandoned ones are dropped beyond this. */
-const maxResumable = 256
-
 /** `Engine.changed` for the store. A long check returns WAIT, and the same call later resumes it. */
 export class ChangeChecker {
   readonly #store: VersionStore
@@ -88,7 +85,7 @@ export class ChangeChecker {
     })
     if (ended) return END
     if (steps < budget) return ROW
-    if (this.#resumable.size >= maxResumable) this.#resumable.clear()
+    if (this.#resumable.size >= knobs.adapterResumableChecks) this.#resumable.clear()
     this.#resumable.set(name, { from, revealed, budget })
     return WAIT
   }

@@ -1,14 +1,11 @@
 /** The volatile half of the MVCC layer: memtables with the log entries that the store lacks, and their log positions. */
-import { assert, END, ROW, type Step, type Timestamp } from '../../base/index.ts'
+import { assert, END, knobs, ROW, type Step, type Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
 import type { ApplyTask, Found, Span } from '../engine.ts'
 import type { Arenas } from '../lsm/arenas.ts'
 import { Memtable } from '../lsm/memtable.ts'
 import { lengthMask } from '../lsm/memtable-tree.ts'
 import { boundView, SearchKey } from '../lsm/order.ts'
-
-/** A memtable reserves the worst case for each entry of a slice. */
-const sliceEntries = 256
 
 export class WriteBuffer {
   /** The active memtable, then the frozen ones, newest first. */
@@ -123,7 +120,7 @@ export class WriteBuffer {
   #insert(reader: WriteSetReader, count: number): void {
     const ahead = reader.copy()
     for (const end = reader.left - count; reader.left > end; ) {
-      const least = Math.max(end, reader.left - sliceEntries)
+      const least = Math.max(end, reader.left - knobs.adapterSliceEntries)
       while (ahead.left > least && ahead.at - reader.at < this.#memtableBytes / 4) ahead.next()
       const entries = reader.left - ahead.left
       const bytes = ahead.at - reader.at

@@ -8,6 +8,7 @@
  * Not here: its place in a segment's life (segmented-commit-log.ts).
  */
 
+import { knobs } from '../../base/index.ts'
 import { putSafe } from '../../encoding/index.ts'
 import {
   alignRecord,
@@ -29,8 +30,6 @@ import { type SegmentCipher, sealedRecordsAt } from './sealed-groups.ts'
 import type { StreamState } from './stream-state.ts'
 
 const initialBytes = 128 * 1024
-/** A group that a rare large record has blown up is not used again. */
-const keptBytes = 4 * 1024 * 1024
 
 export class Group {
   bytes: Buffer = Buffer.allocUnsafeSlow(initialBytes)
@@ -52,7 +51,7 @@ export class Group {
 
   /** Whether it may be filled again. */
   get reusable(): boolean {
-    return this.bytes.length <= keptBytes
+    return this.bytes.length <= knobs.maxReusedGroupBytes
   }
 
   /** Appends an entry and returns its offset in the segment. */

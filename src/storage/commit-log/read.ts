@@ -4,7 +4,7 @@
  * Not here: which entries are live (stream-state.ts).
  */
 
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import { getSafe } from '../../encoding/index.ts'
 import type { LogRecord } from './commit-log.ts'
 import type { Group } from './group.ts'
@@ -12,8 +12,6 @@ import { alignRecord, entryHeaderBytes, entryKind, recordIsSound, viewOf, wordsO
 import { corruptLog } from './recovery.ts'
 import type { Segment, Segments } from './segments.ts'
 import type { StreamState } from './stream-state.ts'
-
-const chunkBytes = 256 * 1024
 
 export async function readEntries(
   segments: Segments,
@@ -59,16 +57,16 @@ export async function readEntries(
     const whole = available >= 8 ? alignRecord(view!.getUint32(offset - chunkStart + 4, true)) : entryHeaderBytes
     if (available < whole && segment.cipher !== undefined) {
       const last = to <= state.last && state.segmentOf(to) === number ? state.offsetOf(to) : segment.written
-      ;[chunk, chunkStart] = await readSealed(segment, offset, Math.min(last, offset + chunkBytes))
+      ;[chunk, chunkStart] = await readSealed(segment, offset, Math.min(last, offset + knobs.logReadBytes))
       view = viewOf(chunk)
       words = wordsOf(chunk)
       chunkSegment = number
       chunkEnd = chunkStart + chunk.length
     } else if (available < whole) {
       // The length in the record is not trusted before its checksum is: what is written bounds it.
-      const want = Math.min(Math.max(chunkBytes, available >= 8 ? whole : 0), segment.written - offset)
+      const want = Math.min(Math.max(knobs.logReadBytes, available >= 8 ? whole : 0), segment.written - offset)
       if (chunk === undefined || chunk.length < want) {
-        chunk = Buffer.allocUnsafeSlow(Math.max(chunkBytes, want))
+        chunk = Buffer.allocUnsafeSlow(Math.max(knobs.logReadBytes, want))
         view = viewOf(chunk)
         words = wordsOf(chunk)
       }

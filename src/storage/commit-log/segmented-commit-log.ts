@@ -11,7 +11,7 @@
  * Not here: bytes (layout.ts, group.ts), recovery (recovery.ts), files (segments.ts).
  */
 
-import { assert, DbError } from '../../base/index.ts'
+import { assert, DbError, knobs } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { Ballast, diskFull } from '../ballast.ts'
 import { logDirectory, openDataDirectory } from '../data-directory.ts'
@@ -48,16 +48,12 @@ export interface CommitLogOptions {
   readonly keys?: Keyring
 }
 
-/** A group that is larger is closed, so that its write does not delay the acknowledgement of what is in it. */
-const groupLimit = 4 * 1024 * 1024
 /** The largest payload of one record. */
 export const maxPayloadBytes = 256 * 1024 * 1024
 /** The end of the last segment that a full disk lets us have: for votes, and for the next starts. */
 const votesShare = 1 / 8
 /** Kept back for a full disk: one for the next segment, one for tables and small files. */
 const ballastSegments = 2
-/** What is left of a stream in the oldest segment is copied forward rather than waited for, up to this. */
-const copyForwardBytes = 64 * 1024
 
 /**
  * Opens or creates the log of a data directory. Errors: incompatible_format, data_corrupted (with file and offset),
@@ -417,7 +413,7 @@ class SegmentedCommitLog implements CommitLog {
     let group = this.#filling
     if (group !== undefined) {
       const fits = group.offset + group.length + bytes <= capacity
-      if (fits && (group.length + bytes <= groupLimit || group.records === 0)) return group
+      if (fits && (group.length + bytes <= knobs.maxCommitGroupBytes || group.records === 0)) return group
       this.#close()
     }
     if (this.#position + this.#recordsAt + bytes <= capacity) return this.#open()
@@ -573,7 +569,7 @@ class SegmentedCommitLog implements CommitLog {
     const oldest = this.#segments.used[0].number
     if (oldest === this.#segment) return
     const capacity = this.#segments.segmentBytes
-    let budget = Math.min(copyForwardBytes, capacity / 4)
+    let budget = Math.min(knobs.maxCopyForwardBytes, capacity / 4)
     for (const [stream, state] of [...this.#streams]) {
       if (state.live === 0 || state.segmentOf(state.first) > oldest) continue
       // A guess before reading: a stream with many entries has more than the budget anyway.

@@ -8,7 +8,7 @@
  * Not here: what is written into them, when the oldest is released.
  */
 
-import { assert, DbError } from '../../base/index.ts'
+import { assert, DbError, knobs } from '../../base/index.ts'
 import { type File, type Io, sleep } from '../../io/index.ts'
 import { type Ballast, diskFull } from '../ballast.ts'
 import { whenDescriptor } from '../descriptors.ts'
@@ -18,9 +18,6 @@ import { encodeSegmentHeader, segmentHeaderBytes, segmentName } from './layout.t
 import { SegmentCipher } from './sealed-groups.ts'
 
 const zeros = Buffer.alloc(1 << 20)
-/** Released files kept for recycling, where the disk has room; more than that are removed. */
-const keptSpares = 8
-const retryMs = 200
 const firstSegmentBytes = 1 << 20
 
 export interface Segment {
@@ -218,7 +215,7 @@ export class Segments {
 
   get #kept(): number {
     if (this.resealing) return 0
-    return this.#ballast.full ? 1 : keptSpares
+    return this.#ballast.full ? 1 : knobs.maxSpareSegments
   }
 
   /** Adds a file left by an earlier incarnation to the spares, or removes it. */
@@ -259,7 +256,7 @@ export class Segments {
         this.full = true
         this.#tellWatchers()
         if (this.givingUp) throw error
-        await sleep(this.#io.tasks, retryMs)
+        await sleep(this.#io.tasks, knobs.segmentRetryMs)
       }
     }
   }

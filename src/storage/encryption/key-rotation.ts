@@ -6,7 +6,7 @@
  * Each file is replaced atomically and KEYS lists the older keys until the end, so a restart resumes the work.
  */
 
-import { asDbError, DbError } from '../../base/index.ts'
+import { asDbError, DbError, knobs } from '../../base/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
 import { draftSuffix, readFile, replaceFile } from '../replace-file.ts'
 import type { Resealable, ResealProgress } from '../resealable.ts'
@@ -25,7 +25,6 @@ export interface EncryptionStatus {
   readonly error: string | undefined
 }
 
-const retryMs = 5_000
 /** Written through the keyring by the SQL layer. */
 const catalogCopy = 'CATALOG'
 
@@ -47,7 +46,7 @@ export class KeyRotation {
     this.keys = keys
     this.#source = source
     this.#parts = parts
-    const period = (): number => (keys.rotating ? retryMs : Number.POSITIVE_INFINITY)
+    const period = (): number => (keys.rotating ? knobs.keyRotationRetryMs : Number.POSITIVE_INFINITY)
     this.#task = new PeriodicTask(io, 'key rotation', period, () => this.#attempt())
     this.#task.runNow()
   }

@@ -1,7 +1,7 @@
 /** The data keys of an encrypted directory, and the encryption of its files and records. */
 
 import type { KeyObject } from 'node:crypto'
-import { Mutex } from '../../base/index.ts'
+import { knobs, Mutex } from '../../base/index.ts'
 import type { File, Io, OpenOptions } from '../../io/index.ts'
 import type { FileOpener } from '../replace-file.ts'
 import { decrypt, deriveKey, encrypt, keyBytes, nonceBytes, notAuthentic, tagBytes } from './cipher.ts'
@@ -11,7 +11,6 @@ import { keyIdOf, SealedFile, saltBytes, sealedHeader, sealedHeaderBytes, sealIm
 /** A sealed record is `key id │ nonce │ ciphertext │ tag`. */
 export const recordPrefixBytes = 4 + nonceBytes
 export const recordOverheadBytes = recordPrefixBytes + tagBytes
-const cachedRecordKeys = 64
 const noSalt = new Uint8Array(0)
 
 export class Keyring implements FileOpener {
@@ -160,7 +159,7 @@ export class Keyring implements FileOpener {
     const name = `${id} ${scope}`
     const dataKey = this.#keys.get(id)
     if (dataKey !== undefined && !this.#recordKeys.has(name)) {
-      if (this.#recordKeys.size >= cachedRecordKeys) this.#recordKeys.clear()
+      if (this.#recordKeys.size >= knobs.maxCachedRecordKeys) this.#recordKeys.clear()
       this.#recordKeys.set(name, deriveKey(dataKey, noSalt, scope))
     }
     return this.#recordKeys.get(name)

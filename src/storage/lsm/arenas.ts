@@ -7,10 +7,8 @@
  *
  * Not here: when an arena is free (memtable.ts, `retire`; compactor.ts).
  */
+import { knobs } from '../../base/index.ts'
 import type { Tasks, Timer } from '../../io/index.ts'
-
-/** About as long as idle workers live, which hold on to what they have seen. */
-const keptMs = 30_000
 
 export class Arenas {
   readonly #tasks: Tasks
@@ -40,7 +38,7 @@ export class Arenas {
     if (this.#closed) return
     if (arena.byteLength === this.#bytes && this.#free.length < this.#kept) this.#free.push(arena)
     this.#timer?.cancel()
-    this.#timer = this.#tasks.after(keptMs, () => {
+    this.#timer = this.#tasks.after(knobs.idleArenaMs, () => {
       this.#free.length = 0
     })
   }

@@ -1,9 +1,7 @@
 /** A storage engine's background work, such as flushes and compactions. It runs on demand, and retries while the disk is full. */
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
 import { lacksDescriptor } from '../descriptors.ts'
-
-const retryMs = 1000
 
 /**
  * @param step does one piece of work, and returns false if there was none
@@ -29,7 +27,7 @@ export function engineTask(
       throw error
     }
   }
-  const period = (): number => (isRetrying ? retryMs : Number.POSITIVE_INFINITY)
+  const period = (): number => (isRetrying ? knobs.storageRetryMs : Number.POSITIVE_INFINITY)
   const task = new PeriodicTask(io, name, period, run, { keepAlive: true })
   return task
 }

@@ -5,7 +5,7 @@
  * tables that merely enclose it are split around it, and it goes to a deep level. All other keys are handed back for the
  * memtable. So are the loaded ones if the disk fails, because a committed entry has to be applied.
  */
-import { DbError, maxTimestamp, ROW, storageOfKey, successor, type Timestamp, WAIT } from '../../base/index.ts'
+import { DbError, knobs, maxTimestamp, ROW, storageOfKey, successor, type Timestamp, WAIT } from '../../base/index.ts'
 import { copyOf, WriteSetBuilder } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import type { Engine, Span } from '../engine.ts'
@@ -22,7 +22,6 @@ import { levelCount } from './version.ts'
 
 /** The deepest level with the fast codec. */
 export const loadLevel = levelCount - 2
-const maxBuilding = 3
 
 export interface LoadHost {
   readonly io: Io
@@ -137,7 +136,7 @@ export class BulkLoad {
     if (this.#spans.at(-1) !== this.#span) this.#spans.push(this.#span!)
     const count = this.#building.push(this.#build(this.#batch!))
     this.#batch = undefined
-    if (count >= maxBuilding) await this.#building.shift()
+    if (count >= knobs.maxBuildingTables) await this.#building.shift()
   }
 
   #handBack({ arena, ends }: Batch): void {

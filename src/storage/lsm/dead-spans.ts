@@ -7,19 +7,11 @@
  *           × × × × × × × ● × × ×
  *   spans   [ since 5 )[ 9 ) [ 7  )      adjacent spans merge once their timestamps are old
  */
-import { END, ROW, type Timestamp } from '../../base/index.ts'
+import { END, knobs, ROW, type Timestamp } from '../../base/index.ts'
 import type { WriteSetReader } from '../../encoding/index.ts'
 import type { EngineCursor, Span } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
 import { type BoundView, compareAt, firstEndingAfter, SearchKey } from './order.ts'
-
-const maxSpans = 1024
-/** The most keys that one discovery reads in each direction. */
-const maxKeysRead = 32_768
-/** A span that is split this often between two scans is being refilled, and is dropped. */
-const maxSplits = 4096
-/** Adjacent spans merge at the latest when both are this old. An older snapshot steps over their versions. */
-const mergeMicros = 5_000_000
 
 /** Invariant: no key in [start, end) has a value at any timestamp from `since` on. */
 interface DeadSpan {
@@ -135,7 +127,7 @@ export class DeadSpans {
         last = Uint8Array.from(bytes.subarray(batch.keyStart[dead - 1], batch.keyEnd[dead - 1]))
       }
       read += dead
-      if (dead < batch.count || read >= maxKeysRead) break
+      if (dead < batch.count || read >= knobs.maxDeadSpanKeys) break
     }
     cursor.close()
     return { last, newest, isComplete: step === END }
@@ -148,7 +140,9 @@ export class DeadSpans {
       { ...span, end: ownBound(key) },
       { ...span, start: ownBound(key, 1) },
     ]
-    const kept = parts.filter(({ start, end, splits }) => splits < maxSplits && this.#store.isLarge(start, end))
+    const kept = parts.filter(
+      ({ start, end, splits }) => splits < knobs.maxDeadSpanSplits && this.#store.isLarge(start, end),
+    )
     this.#spans.splice(i, 1, ...kept)
     this.#evict()
   }
@@ -165,13 +159,13 @@ export class DeadSpans {
     while (i + 1 < spans.length && spans[i].end === spans[i + 1].start) {
       const [span, next] = [spans[i], spans[i + 1]]
       const since = Math.max(span.since, next.since)
-      if (now - since < Math.min(Math.abs(span.since - next.since), mergeMicros)) i++
+      if (now - since < Math.min(Math.abs(span.since - next.since), knobs.deadSpanMergeMicros)) i++
       else spans.splice(i, 2, { ...span, end: next.end, since, lastUse: Math.max(span.lastUse, next.lastUse) })
     }
   }
 
   #evict(): void {
-    if (this.#spans.length <= maxSpans) return
+    if (this.#spans.length <= knobs.maxDeadSpans) return
     const oldest = Math.min(...this.#spans.map(({ lastUse }) => lastUse))
     this.#spans = this.#spans.filter(({ lastUse }) => lastUse !== oldest)
   }

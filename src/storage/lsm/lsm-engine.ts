@@ -9,7 +9,7 @@
  * Not here: reading (lsm-reader.ts, merge-cursor.ts), tables on disk (table-set.ts), choosing compactions (compaction/).
  */
 
-import { assert, DbError, maxTimestamp, type Step, type Timestamp } from '../../base/index.ts'
+import { assert, DbError, knobs, maxTimestamp, type Step, type Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
 import type { Io, PeriodicTask } from '../../io/index.ts'
 import { ColdStore, ColdStoreError } from '../cold/cold-store.ts'
@@ -82,10 +82,7 @@ export async function openEngine(options: LsmOptions): Promise<LsmEngine> {
   return new LsmEngine(io, settings, set, cache)
 }
 
-const coldRetryMs = 5_000
 const resolved = Promise.resolve()
-/** Larger write sets go into memtables in slices of this many entries: room is taken for the worst case of each. */
-const sliceEntries = 4096
 /** Arenas of as many memtables as can be full or in flushing at once. */
 const memtablesKept = 6
 /** A table is about as large as what it is made from: without the tree, with a filter and an index. */
@@ -184,7 +181,7 @@ export class LsmEngine implements Engine {
   apply(writeSet: Uint8Array, stream: number, index: number): void {
     this.#checkNext(stream, index)
     const reader = new WriteSetReader(writeSet)
-    if (reader.count > sliceEntries) this.#applySlices(reader, reader.count)
+    if (reader.count > knobs.memtableSliceEntries) this.#applySlices(reader, reader.count)
     else this.#insert(reader, writeSet.length, writeSet.length, reader.count)
     this.#memtables[0].applied.set(stream, index)
     this.#applied.set(stream, index)
@@ -560,7 +557,7 @@ export class LsmEngine implements Engine {
     const end = reader.left - count
     while (reader.left > end) {
       const from = reader.at
-      const least = Math.max(end, reader.left - sliceEntries)
+      const least = Math.max(end, reader.left - knobs.memtableSliceEntries)
       while (ahead.left > least && ahead.at - from < most) ahead.next()
       const entries = reader.left - ahead.left
       this.#insert(reader, ahead.at - from, ahead.at, entries)
@@ -681,7 +678,7 @@ export class LsmEngine implements Engine {
       this.#io.log.warn('cold-store-unavailable', { during, error: error.message })
       this.#corruption = error
       this.#relieve()
-      this.#io.tasks.after(coldRetryMs, () => this.#compacting.runNow()).unref?.()
+      this.#io.tasks.after(knobs.coldRetryMs, () => this.#compacting.runNow()).unref?.()
       return
     }
     if (error instanceof DbError && error.code === 'data_corrupted') {

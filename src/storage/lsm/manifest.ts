@@ -5,7 +5,7 @@
  */
 
 import { crc32 } from 'node:zlib'
-import { assert, DbError, type Timestamp } from '../../base/index.ts'
+import { assert, DbError, knobs, type Timestamp } from '../../base/index.ts'
 import { ByteReader, ByteWriter, getSafe, putSafe } from '../../encoding/index.ts'
 import type { File, Io } from '../../io/index.ts'
 import { whenDescriptor } from '../descriptors.ts'
@@ -28,8 +28,6 @@ export interface Edit {
 }
 
 const recordHeader = 16
-/** A manifest that has grown beyond this is begun anew. Bytes. */
-const renewBytes = 1 << 20
 
 export const manifestName = (number: number): string => `MANIFEST-${String(number).padStart(10, '0')}`
 
@@ -73,7 +71,7 @@ export class Manifest {
   }
 
   get overgrown(): boolean {
-    return this.#length > renewBytes
+    return this.#length > knobs.maxManifestBytes
   }
 
   /** Writes and syncs an edit. On an error nothing counts as written; a failed sync ends the node. */

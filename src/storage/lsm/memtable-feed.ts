@@ -4,13 +4,12 @@
  *
  * Not here: point reads (memtable-tree.ts).
  */
-import { assert, END, ROW, type Step } from '../../base/index.ts'
+import { assert, END, knobs, ROW, type Step } from '../../base/index.ts'
 import type { Feed } from './feed.ts'
 import { fanout, lengthMask, type MemtableTree, slotsAt, wordsAt } from './memtable-tree.ts'
 import { smallArray } from './order.ts'
 import { deletionBit, noRun, Run, sameKeyBit } from './run.ts'
 
-const firstEntries = 12
 const resolved = Promise.resolve()
 
 export class MemtableFeed implements Feed {
@@ -64,7 +63,7 @@ export class MemtableFeed implements Feed {
   seek(key: DataView, keyStart: number, keyLength: number, at: number): Step {
     const { memtable } = this
     const leaf = memtable.seek(key, keyStart, keyLength, at)
-    return this.#from(leaf, memtable.slot, firstEntries)
+    return this.#from(leaf, memtable.slot, knobs.firstMemtableEntries)
   }
 
   seekBefore(key: DataView | undefined, keyStart: number, keyLength: number): Step {
@@ -74,7 +73,7 @@ export class MemtableFeed implements Feed {
       return this.#before(leaf, memtable.words[leaf])
     }
     const leaf = memtable.seek(key, keyStart, keyLength, Number.MAX_SAFE_INTEGER)
-    return this.#before(leaf, memtable.slot, firstEntries)
+    return this.#before(leaf, memtable.slot, knobs.firstMemtableEntries)
   }
 
   /** Makes the next move start from a version, after a read that a writer on another thread has torn. */
@@ -117,7 +116,7 @@ export class MemtableFeed implements Feed {
     const { run } = this
     const leaf = memtable.seek(memtable.view, run.start[0], run.keyLength(0), at)
     if (memtable.slot === words[leaf]) return this.#before(words[leaf + 2], 1)
-    return this.#before(leaf, memtable.slot + 1, firstEntries)
+    return this.#before(leaf, memtable.slot + 1, knobs.firstMemtableEntries)
   }
 
   again(): Step {

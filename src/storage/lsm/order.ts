@@ -3,6 +3,7 @@
  *
  * Not here: keys as values of their own (../key-order.ts).
  */
+import { knobs } from '../../base/index.ts'
 /** Negative, zero or positive as a's key sorts before, with or after b's. Both are known to agree up to `from`. */
 export function compareAt(
   a: DataView,
@@ -105,7 +106,6 @@ export function compareBounds(a: BoundView, b: BoundView): number {
 }
 
 const idleKeys: SearchKey[] = []
-const maxIdleKeys = 128
 
 /** Returns a copy of the key in a recycled object, whose `bytes` may be longer. Typed arrays are slow to allocate. */
 export function borrowKey(key: Uint8Array): SearchKey {
@@ -115,7 +115,7 @@ export function borrowKey(key: Uint8Array): SearchKey {
 }
 
 export function returnKey(key: SearchKey | undefined): void {
-  if (key !== undefined && idleKeys.length < maxIdleKeys) idleKeys.push(key)
+  if (key !== undefined && idleKeys.length < knobs.maxPooledKeys) idleKeys.push(key)
 }
 
 export function boundView(key: Uint8Array): BoundView {

@@ -2,13 +2,12 @@
  * Group prefetching (Chen et al., 2004) for point reads. One read is a chain of misses in the processor's caches: block, key
  * words, directory, entry. Taking each step for a group of keys in one short loop lets the processor overlap the misses.
  */
+import { knobs } from '../../base/index.ts'
 import { firstEndingAfter, SearchKey } from './order.ts'
 import type { Run } from './run.ts'
 import type { Version } from './version.ts'
 
 const groupKeys = 64
-/** Fewer blocks stay in the processor's caches. */
-const minBlocks = 32
 const maxTies = 4
 
 const wanted = Array.from({ length: groupKeys }, () => new SearchKey())
@@ -21,7 +20,7 @@ const sink = new Float64Array(groupKeys)
 export function prefetchEntries(version: Version, keys: readonly Uint8Array[], from: number, to: number): boolean {
   wanted[0].set(keys[from])
   const tables = version.runs.of(wanted[0].view.getUint32(0)).at(-1)
-  if (tables === undefined || tables[0].file.index.count < minBlocks) return false
+  if (tables === undefined || tables[0].file.index.count < knobs.minPrefetchedTableBlocks) return false
   let count = 0
   let previous: Run | undefined
   for (let i = from; i < to && count < groupKeys; i++) {

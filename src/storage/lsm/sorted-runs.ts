@@ -2,6 +2,7 @@
  * The sorted runs that a read consults, newest first: each table of level 0, then each level. A read within one storage id
  * gets only the runs that may hold it, so its cost does not grow with the flushes of other tables.
  */
+import { knobs } from '../../base/index.ts'
 import { storageIdBytes } from './key-counts.ts'
 import type { LevelTable } from './level-table.ts'
 import { type BoundView, compareBounds, firstEndingAfter, SearchKey } from './order.ts'
@@ -15,9 +16,6 @@ interface Selection {
   usesLeft: number
 }
 
-/** Keys with arbitrary prefixes must not get a selection each. */
-const maxSelections = 1024
-const provisionalUses = 256
 const lastStorage = 0xffff_ffff
 
 const [start, end] = [new SearchKey(), new SearchKey()]
@@ -44,7 +42,7 @@ export class SortedRuns {
     if (storage < 0 || storage === lastStorage || this.#all.length === 0) return this.#all
     const known = this.#selections.get(storage)
     if (known !== undefined && known.usesLeft-- > 0) return known.runs
-    if (known === undefined && this.#selections.size >= maxSelections) return this.#all
+    if (known === undefined && this.#selections.size >= knobs.maxRunSelections) return this.#all
     const selection = this.#select(storage)
     this.#selections.set(storage, selection)
     return selection.runs
@@ -60,7 +58,7 @@ export class SortedRuns {
       let last = first
       while (last < tables.length && compareBounds(tables[last].start, end) < 0) last++
       const holds = last - first === 1 ? tables[first].file.holds(start, end) : last > first
-      if (holds === undefined) usesLeft = provisionalUses
+      if (holds === undefined) usesLeft = knobs.provisionalSelectionUses
       if (holds !== false) runs.push(tables.slice(first, last))
     }
     return { runs, usesLeft }

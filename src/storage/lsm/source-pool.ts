@@ -2,7 +2,7 @@
  * Keeps the sources of closed cursors for the next ones. A nested loop, a correlated subquery or a foreign key check opens a
  * cursor for each row, and then moves the same iterators instead of building new ones.
  */
-import type { Timestamp } from '../../base/index.ts'
+import { knobs, type Timestamp } from '../../base/index.ts'
 import type { CursorOptions, Span } from '../engine.ts'
 import type { Feed } from './feed.ts'
 import { reaches } from './level-table.ts'
@@ -15,9 +15,6 @@ import { storageOfSpan } from './sorted-runs.ts'
 import { Source } from './source.ts'
 import { TableFeed } from './table-feed.ts'
 import type { Version } from './version.ts'
-
-/** Of each kind of source. */
-const maxIdle = 64
 
 export class SourcePool {
   readonly #ofTables: Source[] = []
@@ -69,7 +66,7 @@ export class SourcePool {
   recycle(source: Source): void {
     const feed = source.feed as TableFeed | MemtableFeed
     const idle = feed instanceof TableFeed ? this.#ofTables : this.#ofMemtables
-    if (idle.length >= maxIdle) return
+    if (idle.length >= knobs.maxPooledSources) return
     feed.detach()
     source.forgetRun()
     idle.push(source)

@@ -9,7 +9,7 @@
  *
  * Not here: choosing among sources (merge-cursor.ts).
  */
-import { END, maxTimestamp, ROW, type Step } from '../../base/index.ts'
+import { END, knobs, maxTimestamp, ROW, type Step } from '../../base/index.ts'
 import type { Slab } from '../engine.ts'
 import { batchCapacity, type SlabBatch } from '../entry-batch.ts'
 import type { Feed } from './feed.ts'
@@ -17,9 +17,6 @@ import { MergeKey } from './merge-key.ts'
 import type { BoundView } from './order.ts'
 import { deletionBit, keyLengthMask, type Run, sameKeyBit } from './run.ts'
 import type { SkipCounter } from './skip-counter.ts'
-
-/** After this many old versions of one key, a seek is likely to cost less than stepping over the rest. */
-const maxSequentialSkips = 8
 
 export class Source {
   readonly feed: Feed
@@ -177,7 +174,7 @@ export class Source {
       while (this.#taken && this.i < this.#high && (info[this.i] & sameKeyBit) !== 0) this.i++
       this.#skips.skipped += this.i - from
       if (this.i < this.#high) return ROW
-      const seeks = this.i - from >= maxSequentialSkips && !this.#last && this.feed.nextKey !== undefined
+      const seeks = this.i - from >= knobs.maxSequentialSkips && !this.#last && this.feed.nextKey !== undefined
       const step = seeks ? this.feed.nextKey!() : this.#next()
       if (step !== ROW) return this.#adoptForward(step)
       if (!this.#takeRun()) return this.#adoptForward(END)
@@ -306,8 +303,10 @@ export class Source {
     const { feed, run } = this
     const low = this.#low
     let older = 0
-    while (older < maxSequentialSkips && low + older < feed.high && (run.info[low + older] & sameKeyBit) !== 0) older++
-    if (older < maxSequentialSkips || feed.previousVersion === undefined) return this.#adoptReverse(feed.previous())
+    while (older < knobs.maxSequentialSkips && low + older < feed.high && (run.info[low + older] & sameKeyBit) !== 0)
+      older++
+    if (older < knobs.maxSequentialSkips || feed.previousVersion === undefined)
+      return this.#adoptReverse(feed.previous())
     return this.#adoptReverse(feed.previousVersion(run.timestamp[low] > this.#at ? maxTimestamp : this.#at))
   }
 

@@ -7,15 +7,12 @@
  *
  * Not here: caching (block-cache.ts), merging (source.ts).
  */
-import { END, ROW, type Step, WAIT } from '../../base/index.ts'
+import { END, knobs, ROW, type Step, WAIT } from '../../base/index.ts'
 import type { Feed } from './feed.ts'
 import type { LevelTable } from './level-table.ts'
 import { type BoundView, compareAt, firstEndingAfter } from './order.ts'
 import { noRun, type Run } from './run.ts'
 
-const longestReadahead = 32
-/** Rows take many times the memory of their columnar block, so a long scan caches only its first ones. */
-const maxCachedExpansions = 128
 const noTables: readonly LevelTable[] = []
 
 /** What to do with a block once it is in memory. */
@@ -171,7 +168,7 @@ export class TableFeed implements Feed {
   }
 
   expand(): Run {
-    const caches = this.#fillCache && this.#expansions++ < maxCachedExpansions
+    const caches = this.#fillCache && this.#expansions++ < knobs.maxCachedExpansions
     return this.#tables[this.#table].file.expanded(this.#block, this.run, caches)
   }
 
@@ -198,7 +195,7 @@ export class TableFeed implements Feed {
     const block = this.#block
     const first = this.#backwards ? Math.max(0, block - this.#readahead + 1) : block
     const count = this.#backwards ? block - first + 1 : this.#readahead
-    if (this.#readahead < longestReadahead) this.#readahead *= 2
+    if (this.#readahead < knobs.maxReadaheadBlocks) this.#readahead *= 2
     // Kept until it is taken, however small the cache.
     if (this.#fillCache) {
       this.#loaded = await table.file.load(first, count, block)

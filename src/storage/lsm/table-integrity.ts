@@ -1,11 +1,10 @@
 /** Checksum verification of SSTables, and the key spans of their damaged blocks. */
+import { knobs } from '../../base/index.ts'
 import type { Integrity, Span } from '../engine.ts'
 import { intersection } from '../spans.ts'
 import { excise } from './excise.ts'
 import type { LevelTable } from './level-table.ts'
 import type { TableSet } from './table-set.ts'
-
-const blocksPerRead = 32
 
 export class TableIntegrity implements Integrity {
   readonly #set: TableSet
@@ -30,9 +29,9 @@ export class TableIntegrity implements Integrity {
       file.references++
       await file.verifyMetadata().finally(() => file.release())
       if (file.needsRewrite) this.#changed([])
-      for (let first = 0; first < file.index.count && !file.dropped; first += blocksPerRead) {
+      for (let first = 0; first < file.index.count && !file.dropped; first += knobs.verifiedBlocksPerRead) {
         file.references++
-        const bytes = await file.verify(first, blocksPerRead).finally(() => file.release())
+        const bytes = await file.verify(first, knobs.verifiedBlocksPerRead).finally(() => file.release())
         await pace(bytes)
       }
     }

@@ -6,14 +6,13 @@
  *
  * After a crash the local file wins over a stub, and a sweep deletes the objects that no stub names.
  */
-import { asDbError, DbError, Mutex } from '../../base/index.ts'
+import { asDbError, DbError, knobs, Mutex } from '../../base/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
 import type { TierStats } from '../engine.ts'
 import type { ResealProgress } from '../resealable.ts'
 import type { TableFile } from './table-file.ts'
 import type { TableSet } from './table-set.ts'
 
-const intervalMs = 5_000
 /** Also catches an upload of an earlier incarnation that arrived late. */
 const sweepMicros = 3_600e6
 
@@ -30,7 +29,7 @@ export class TableMover {
   constructor(io: Io, set: TableSet) {
     this.#io = io
     this.#set = set
-    this.#moving = new PeriodicTask(io, 'move to the cold tier', intervalMs, () => this.moveCold(), {
+    this.#moving = new PeriodicTask(io, 'move to the cold tier', knobs.tierCheckMs, () => this.moveCold(), {
       bestEffort: true,
     })
     if (set.storage.cold?.readOnly === false) this.#moving.start()

@@ -7,7 +7,7 @@
  */
 
 import { dirname } from 'node:path'
-import { DbError, Mutex, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, Mutex, type Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { recordFeature } from '../data-directory.ts'
 import type { ColumnarShape } from '../engine.ts'
@@ -37,7 +37,6 @@ export interface SetChange {
   readonly positions?: ReadonlyMap<number, number>
 }
 
-const writeChunk = 1 << 20
 const none: ReadonlyMap<number, number> = new Map()
 
 export class TableSet {
@@ -153,8 +152,8 @@ export class TableSet {
     const file = await this.storage.files.open(path, { create: true })
     try {
       await file.truncate(0)
-      for (let at = 0; at < bytes.length; at += writeChunk) {
-        await file.write(bytes, at, Math.min(writeChunk, bytes.length - at), at)
+      for (let at = 0; at < bytes.length; at += knobs.tableWriteBytes) {
+        await file.write(bytes, at, Math.min(knobs.tableWriteBytes, bytes.length - at), at)
       }
       try {
         await file.sync()

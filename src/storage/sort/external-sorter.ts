@@ -6,7 +6,7 @@
  * Input that is already in order is not sorted, and forms one run.
  */
 
-import type { MemoryPool } from '../../base/index.ts'
+import { knobs, type MemoryPool } from '../../base/index.ts'
 import { copyBytes, copyWords } from '../../encoding/index.ts'
 import type { Tasks } from '../../io/index.ts'
 import type { Slab } from '../engine.ts'
@@ -24,12 +24,6 @@ export interface SortSpace {
 }
 
 const firstBufferBytes = 4096
-const maxBufferBytes = 32 << 20
-/** The size of the first buffers, and of all while the pool is exhausted. */
-const leanBufferBytes = 4 << 20
-/** A smaller buffer is sorted at once, on the event loop. */
-const minWorkerBytes = 128 * 1024
-const maxQueuedBytes = 32 << 20
 
 interface Sorted {
   readonly sorted: Uint8Array
@@ -89,7 +83,7 @@ export class ExternalSorter {
   #isFilling = true
   #closed = false
 
-  constructor(space: SortSpace, bufferBytes = Math.min(maxBufferBytes, space.memory.limit / 16)) {
+  constructor(space: SortSpace, bufferBytes = Math.min(knobs.maxSortBufferBytes, space.memory.limit / 16)) {
     this.#space = space
     this.#bufferBytes = Math.floor(bufferBytes)
   }
@@ -109,7 +103,9 @@ export class ExternalSorter {
   get backlog(): Promise<void> | undefined {
     const { length } = this.#queue
     if (length < 2) return undefined
-    return length * this.#buffer.length > Math.min(maxQueuedBytes, this.#bufferBytes) ? this.#queue[0] : undefined
+    return length * this.#buffer.length > Math.min(knobs.maxQueuedSortBytes, this.#bufferBytes)
+      ? this.#queue[0]
+      : undefined
   }
 
   /** Throws as `pending` does. @param tag a number that stays with the record */
@@ -174,7 +170,7 @@ export class ExternalSorter {
     this.#bufferAscends = true
     const filter = this.usesFilters && !ascends ? new Uint8Array(filterBytes(count)) : undefined
     if (ascends) this.#enqueue({ sorted: records }, true)
-    else if (records.length < minWorkerBytes)
+    else if (records.length < knobs.minWorkerSortBytes)
       this.#enqueue(
         sortJob({ records, count, sorted: new Uint8Array(records.length), filter }, () => {}),
         false,
@@ -212,8 +208,9 @@ export class ExternalSorter {
     if (this.#failure !== undefined) throw this.#failure.error
     this.#isFilling = true
     // The first buffers are small, so that workers sort them while the input is still being read.
-    const grownBytes = leanBufferBytes * 2 ** Math.floor(Math.log2(Math.max(1, this.bytes / leanBufferBytes / 4)))
-    const target = Math.min(this.#bufferBytes, this.#space.memory.isExhausted ? leanBufferBytes : grownBytes)
+    const grownBytes =
+      knobs.leanSortBufferBytes * 2 ** Math.floor(Math.log2(Math.max(1, this.bytes / knobs.leanSortBufferBytes / 4)))
+    const target = Math.min(this.#bufferBytes, this.#space.memory.isExhausted ? knobs.leanSortBufferBytes : grownBytes)
     const isFull = this.#length + size > target
     if (isFull) this.#endBuffer()
     const wanted = isFull ? target : Math.min(target, Math.max(firstBufferBytes, 4 * this.#length))

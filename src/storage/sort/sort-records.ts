@@ -5,6 +5,7 @@
  * sorted by the bytes in which they differ.
  */
 
+import { knobs } from '../../base/index.ts'
 import { copyWords } from '../../encoding/index.ts'
 import type { CpuJob, Pause } from '../../io/index.ts'
 import { addToFilter, hashKey } from '../lsm/hash.ts'
@@ -20,9 +21,6 @@ export interface SortBuffers {
   /** Receives a Bloom filter of the keys. */
   readonly filter: Uint8Array | undefined
 }
-
-/** Shorter ranges are sorted by insertion. */
-const minRadixRange = 24
 
 class RadixSort {
   readonly #view: DataView
@@ -62,7 +60,7 @@ class RadixSort {
   }
 
   #add(start: number, end: number, depth: number): void {
-    if (end - start >= minRadixRange) {
+    if (end - start >= knobs.minRadixRecords) {
       this.#ranges.push(start, end, depth)
       return
     }

@@ -4,7 +4,7 @@
  *   record   u16 key length │ u32 value length │ u32 tag │ key │ value
  */
 
-import { END, ROW, type Step, successor, WAIT } from '../../base/index.ts'
+import { END, knobs, ROW, type Step, successor, WAIT } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
 import type { Slab } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
@@ -13,7 +13,6 @@ import { compareAt, SearchKey } from '../lsm/order.ts'
 import { type SpillFile, slabOf } from './spill-file.ts'
 
 export const recordHeader = 10
-const blockBytes = 128 * 1024
 
 const sought = new SearchKey()
 
@@ -54,7 +53,7 @@ export class SortedRun {
     let last = 0
     for (let start = 0, end = 0; start < bytes.length; start = end) {
       let count = 0
-      for (; end < bytes.length && end - start < blockBytes; count++) end = recordEnd(view, (last = end))
+      for (; end < bytes.length && end - start < knobs.sortedRunBlockBytes; count++) end = recordEnd(view, (last = end))
       const slab = file === undefined ? slabOf(bytes.subarray(start, end)) : undefined
       this.blocks.push({ firstKey: keyAt(start), length: end - start, count, slab, position: position + start })
     }

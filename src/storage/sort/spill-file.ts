@@ -1,5 +1,5 @@
 /** A temporary file. A write set's blocks are written in the background and read through a FIFO cache; a sort keeps its own. */
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import type { File } from '../../io/index.ts'
 import type { Slab } from '../engine.ts'
 
@@ -17,8 +17,6 @@ interface Block {
   /** Set until the block is written, and while it is cached. */
   slab: Slab | undefined
 }
-
-const minCachedBlocks = 64
 
 /** The slab's bytes are never a Buffer, whose `slice` does not copy. */
 export function slabOf({ buffer, byteOffset, length }: Uint8Array): Slab {
@@ -78,7 +76,7 @@ export class SpillFile {
       await readAll(file, bytes, block.position)
       block.slab = slabOf(bytes)
       // A scan in key order reads from all runs at once.
-      if (this.#cached.push(block) > minCachedBlocks + 2 * this.#runs) this.#cached.shift()!.slab = undefined
+      if (this.#cached.push(block) > knobs.minCachedSpillBlocks + 2 * this.#runs) this.#cached.shift()!.slab = undefined
     })
     return undefined
   }

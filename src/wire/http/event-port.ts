@@ -13,6 +13,7 @@ import compress from '@fastify/compress'
 import cors from '@fastify/cors'
 import websocket from '@fastify/websocket'
 import type { FastifyInstance } from 'fastify'
+import { knobs } from '../../base/index.ts'
 import type { Log, Tasks } from '../../io/index.ts'
 import { tokenOf } from '../sync/bearer-token.ts'
 import { syncProtocol } from '../sync/peer-address.ts'
@@ -40,9 +41,6 @@ export interface EventPort {
   /** Throws read_only_sql_transaction on a standby. */
   requireWritable?(): void
 }
-
-/** Below this a compressed answer is no smaller on the wire. Bytes. */
-const compressFrom = 1024
 
 export async function eventPort(app: FastifyInstance, port: EventPort): Promise<void> {
   app.removeAllContentTypeParsers()
@@ -74,7 +72,7 @@ export async function eventPort(app: FastifyInstance, port: EventPort): Promise<
     if (changing) port.requireWritable?.()
   })
   await app.register(compress, {
-    threshold: compressFrom,
+    threshold: knobs.minCompressedBytes,
     encodings: ['zstd', 'br', 'gzip'],
     requestEncodings: ['gzip', 'br', 'zstd'],
     customTypes: (type) => type !== eventStream && /^text\/|json/.test(type),

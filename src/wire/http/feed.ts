@@ -10,13 +10,12 @@
  * Not here: pages (event-routes.ts).
  */
 
+import { knobs } from '../../base/index.ts'
 import type { EventStore } from '../../events/store/event-store.ts'
 import { type Tasks, waitAtMost } from '../../io/index.ts'
 import { formatCursor } from './cursor.ts'
 import { eventJson } from './event-json.ts'
 
-/** Few: each reader that is slow keeps a page or two of text. */
-const pageEvents = 100
 /** Proxies close connections over which nothing comes. */
 export const heartbeatMs = 15_000
 /** Sent at once: headers leave with the first bytes. The time is that before a browser connects again, in ms. */
@@ -69,7 +68,7 @@ export async function* serverSentEvents(
   yield streamBeginning
   while (!signal.aborted && store.identity.incarnation === identity.incarnation) {
     await turns.next()
-    const page = await store.changes(after, pageEvents)
+    const page = await store.changes(after, knobs.feedPageEvents)
     after = page.next
     if (page.events.length > 0) {
       const received = page.events.toSorted((a, b) => a.position - b.position)

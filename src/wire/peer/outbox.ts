@@ -10,7 +10,7 @@
  *
  * Not here: the socket (peer-connection.ts), frames (frame.ts).
  */
-import { microtask } from '../../base/index.ts'
+import { knobs, microtask } from '../../base/index.ts'
 import { channelLiveness } from '../../cluster/index.ts'
 import {
   headerBytes,
@@ -27,8 +27,6 @@ import {
 
 /** Payload bytes that may wait; above it messages are dropped and requests refused. */
 export const maxQueuedBytes = maxPayloadBytes
-/** Of either small frames or pieces per write. */
-const batchBytes = 128 * 1024
 
 /** Where a request stands; shared with whoever waits for the answer. */
 export interface Departure {
@@ -204,8 +202,8 @@ export class Outbox {
     while (!this.#blocked && !this.#closed && this.#urgent.size + this.#small.size + this.#flows.length > 0) {
       const room =
         this.#urgentBytes +
-        Math.min(this.#smallBytes, batchBytes) +
-        (this.#flows.length > 0 ? batchBytes + maxFrameBytes : 0)
+        Math.min(this.#smallBytes, knobs.peerWriteBytes) +
+        (this.#flows.length > 0 ? knobs.peerWriteBytes + maxFrameBytes : 0)
       const buffer = Buffer.allocUnsafe(room)
       let at = 0
       while (this.#urgent.size > 0) at = this.#putUrgent(buffer, at)
@@ -223,7 +221,7 @@ export class Outbox {
   }
 
   #putSmall(buffer: Buffer, at: number): number {
-    const end = at + batchBytes
+    const end = at + knobs.peerWriteBytes
     while (this.#small.size > 0) {
       const size = headerBytes + this.#small.peek().payload.length
       if (at + size > Math.min(end, buffer.length)) break
@@ -241,7 +239,7 @@ export class Outbox {
   }
 
   #putPieces(buffer: Buffer, at: number): number {
-    const end = at + batchBytes
+    const end = at + knobs.peerWriteBytes
     let waiting = 0
     while (at < end && this.#flows.length > waiting && buffer.length - at >= maxFrameBytes) {
       const flow = this.#flows.shift()!

@@ -8,6 +8,7 @@
  *
  * Not here: incoming connections (acceptor.ts decides, `adopt` takes them).
  */
+import { knobs } from '../../base/index.ts'
 import { type NodeId, RemoteFailure } from '../../cluster/index.ts'
 import { Backoff, type Io, type Timer } from '../../io/index.ts'
 import { type DialOptions, dial } from './dial.ts'
@@ -18,8 +19,6 @@ import { maxQueuedBytes } from './outbox.ts'
 import { type ConnectionOwner, PeerConnection } from './peer-connection.ts'
 import { type Pending, PendingRequests } from './pending.ts'
 
-const firstPauseMs = 50
-const longestPauseMs = 2000
 /** Requests to one peer at a time. */
 const maxPending = 65_536
 
@@ -51,7 +50,11 @@ export class PeerLink {
   /** Number of the dial under way; 0 for none. */
   #dialling = 0
   #retry: Timer | undefined
-  readonly #backoff = new Backoff(firstPauseMs, longestPauseMs, (ms) => (ms + this.#context.io.random.below(ms)) / 2)
+  readonly #backoff = new Backoff(
+    knobs.firstReconnectMs,
+    knobs.maxReconnectMs,
+    (ms) => (ms + this.#context.io.random.below(ms)) / 2,
+  )
   #duplicates = 0
   #failure = 'its address is unknown'
   #waiting: Waiting[] = []

@@ -1,5 +1,5 @@
 /** The subscriber's side of a logical replication connection: simple queries, COPY TO and COPY BOTH. */
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { Io, Socket } from '../../io/index.ts'
 import { waitAtMost } from '../../io/timers.ts'
@@ -9,11 +9,7 @@ import { type Host, isConnectionString, parseConnectionString, type RemoteAddres
 import { Authenticator, openSocket, startupMessage } from './remote-socket.ts'
 
 const postgresPort = 5432
-/** Reading from the socket pauses above this many unread bytes. */
-const readAheadBytes = 1 << 20
 const maxMessageBytes = 1 << 30
-/** Visiting more than this in one call would hold the event loop. */
-const visitBytes = 256 * 1024
 
 /** Settings under which values have one text form that loses nothing, and no policy hides a row. */
 export const canonicalSettings = `set datestyle = iso; set intervalstyle = postgres; set timezone = 'UTC';
@@ -81,7 +77,7 @@ class PublisherClient implements PublisherConnection {
     })
     socket.onData((chunk) => {
       this.#frames.feed(chunk)
-      if (this.#frames.unread > readAheadBytes) socket.pause()
+      if (this.#frames.unread > knobs.publisherReadAheadBytes) socket.pause()
       this.#wake?.()
     })
   }
@@ -130,7 +126,7 @@ class PublisherClient implements PublisherConnection {
   async readCopy(visit: (buffer: Buffer, start: number, end: number) => void): Promise<boolean> {
     const body = this.#body
     let visited = 0
-    while (this.#copying && visited < visitBytes) {
+    while (this.#copying && visited < knobs.publisherSliceBytes) {
       if (!this.#next()) {
         if (visited > 0) break
         await this.#input()

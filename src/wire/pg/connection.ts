@@ -10,14 +10,14 @@
  *
  * Not here: what messages mean to SQL (conversation.ts), how many connections there may be (pg-server.ts).
  */
-import { asDbError, DbError, END, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { asDbError, DbError, END, knobs, type Step, WAIT, YIELD } from '../../base/index.ts'
 import type { Io, SecureSocket, Socket, TlsServerOptions } from '../../io/index.ts'
 import { firstCertificate, parseVerifier, ScramServer, serverEndPoint } from '../../security/index.ts'
 import type { SqlDatabase, SqlSession } from '../../sql/session-api.ts'
 import { SaslExchange } from './authentication.ts'
 import { Conversation } from './conversation.ts'
 import { FrameReader } from './frames.ts'
-import { flushBytes, Outbox } from './outbox.ts'
+import { Outbox } from './outbox.ts'
 import type { SharedPort } from './pg-server.ts'
 import { applicationProtocol, localAddress } from './protocol.ts'
 import type { Rounds } from './rounds.ts'
@@ -47,12 +47,8 @@ export interface ConnectionContext {
 
 type Phase = 'first' | 'upgrading' | 'cancelling' | 'authenticating' | 'session' | 'closed'
 
-/** Input kept while a statement runs before the socket is paused; bytes. */
-const keptBytes = 1024 * 1024
 /** How long a client may take to read the last words and to close. */
 const lastWordsMs = 30_000
-/** Messages of one pass after which other connections get their turn. */
-const turnMessages = 512
 /** The first byte of a TLS handshake; in clear it would be that of a first message of 369 MB. */
 const clientHello = 0x16
 
@@ -149,7 +145,7 @@ export class Connection {
     else if (!this.#busy) {
       this.#asking = true
       this.#context.rounds.answer(this)
-    } else if (this.#frames.unread > keptBytes && !this.#paused) {
+    } else if (this.#frames.unread > knobs.maxBufferedInputBytes && !this.#paused) {
       this.#paused = true
       this.#socket.pause()
     }
@@ -186,8 +182,8 @@ export class Connection {
         else {
           step = conversation.handle(this.#frames)
           if (step !== END) return step
-          if (++handled >= turnMessages || this.#outbox.blocked) return YIELD
-          if (this.#outbox.writer.length >= flushBytes) this.#outbox.flush()
+          if (++handled >= knobs.messagesPerTurn || this.#outbox.blocked) return YIELD
+          if (this.#outbox.writer.length >= knobs.outputFlushBytes) this.#outbox.flush()
         }
       }
       if (this.#conversation === undefined) this.#outbox.flush()

@@ -16,7 +16,7 @@
  *
  * Not here: the socket, startup and authentication (connection.ts), what a statement does (the session).
  */
-import { asDbError, type DbError, END, DbError as Failure, ROW, type Step, WAIT } from '../../base/index.ts'
+import { asDbError, type DbError, END, DbError as Failure, knobs, ROW, type Step, WAIT } from '../../base/index.ts'
 import type { Log } from '../../io/index.ts'
 import {
   type CopyStream,
@@ -33,7 +33,7 @@ import {
 import type { Value } from '../../sql/types/type.ts'
 import { BodyReader } from './body.ts'
 import type { FrameReader } from './frames.ts'
-import { flushBytes, type Outbox } from './outbox.ts'
+import type { Outbox } from './outbox.ts'
 import { readFormats, readParameters } from './parameters.ts'
 import { noFormats, PortalFormats } from './portal-formats.ts'
 import { backend, frontend } from './protocol.ts'
@@ -675,7 +675,7 @@ export class Conversation implements RowSink, SessionEvents {
     this.#rowStart = outbox.writer.length
     this.#shape!.write(registers, outbox.writer, this.#session.types)
     this.#rowStart = -1
-    return outbox.writer.length < flushBytes || outbox.flush()
+    return outbox.writer.length < knobs.outputFlushBytes || outbox.flush()
   }
 
   copyOut(bytes: Uint8Array): boolean {
@@ -683,7 +683,7 @@ export class Conversation implements RowSink, SessionEvents {
     const at = messages.begin(outbox.writer, backend.copyData)
     outbox.writer.raw(bytes)
     messages.end(outbox.writer, at)
-    return outbox.writer.length < flushBytes || outbox.flush()
+    return outbox.writer.length < knobs.outputFlushBytes || outbox.flush()
   }
 
   // SessionEvents

@@ -9,11 +9,10 @@
  *
  * Not here: what the bytes of a message mean.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import { startupMessageBytes } from './protocol.ts'
 
 const none = Buffer.alloc(0)
-const reusableBytes = 64 * 1024
 /** No client sends a message this long, so such a length is fatal instead of being skipped. */
 const implausibleBytes = 1 << 30
 
@@ -153,7 +152,7 @@ export class FrameReader {
   #room(needed: number): void {
     this.#needed = needed
     const old = this.#partial
-    const fits = old.length >= needed && (old.length <= reusableBytes || this.#filled > 0)
+    const fits = old.length >= needed && (old.length <= knobs.maxReusedInputBytes || this.#filled > 0)
     if (fits) return
     this.#partial = Buffer.allocUnsafeSlow(Math.max(needed, 256))
     old.copy(this.#partial, 0, 0, this.#filled)

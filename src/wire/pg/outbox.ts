@@ -11,16 +11,14 @@
  *
  * Not here: who produces, and how it stops while `blocked`.
  */
+import { knobs } from '../../base/index.ts'
 import { ByteWriter, copyBytes } from '../../encoding/index.ts'
 import type { Socket } from '../../io/index.ts'
 
-/** Output above this is flushed without waiting for the chunk's end; bytes. */
-export const flushBytes = 64 * 1024
 /** Fits the greeting and short results, which is all that most connections send. */
 const startBytes = 1024
 /** The buffer that follows long output. */
 const nextBytes = 16 * 1024
-const copiedBytes = 8 * 1024
 
 export class Outbox {
   readonly writer = new ByteWriter(startBytes)
@@ -68,7 +66,7 @@ export class Outbox {
   flush(): boolean {
     const writer = this.writer
     const end = writer.length
-    if (end - this.#held >= flushBytes) this.#held = -1
+    if (end - this.#held >= knobs.outputFlushBytes) this.#held = -1
     const length = this.#held < 0 ? end : this.#held
     if (length === 0) return !this.#blocked
     if (this.#closed) {
@@ -77,7 +75,7 @@ export class Outbox {
       return true
     }
     let bytes: Buffer
-    if (length <= copiedBytes) {
+    if (length <= knobs.maxCopiedOutputBytes) {
       bytes = Buffer.allocUnsafe(length)
       copyBytes(writer.buffer, 0, length, bytes, 0)
       if (length < end) writer.buffer.copyWithin(0, length, end)

@@ -11,7 +11,7 @@
  * Not here: the messages (events/store).
  */
 
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import { type SyncReport, type SyncStore, syncWith } from '../../events/store/index.ts'
 import type { LiveSocket } from '../../io/browser/index.ts'
 import type { Random } from '../../io/index.ts'
@@ -40,8 +40,6 @@ export interface LivePorts extends SyncPorts {
   readonly random: Random
 }
 
-const firstDelayMs = 250
-const longestDelayMs = 30_000
 /** An idle connection syncs this often, as a ping: browsers cannot send ping frames. */
 const pingMs = 20_000
 const changed = 'changed'
@@ -57,7 +55,7 @@ export async function stayInTouch(
 ): Promise<void> {
   const { http, webSocket } = peerAddress(url)
   const protocols = token === undefined ? [syncProtocol] : [syncProtocol, tokenProtocol(token)]
-  const backoff = new Backoff(firstDelayMs, longestDelayMs, equalJitter(ports.random))
+  const backoff = new Backoff(knobs.firstSyncReconnectMs, knobs.maxSyncReconnectMs, equalJitter(ports.random))
   while (!signal.aborted) {
     onStatus({ state: 'connecting' })
     const meeting = new Meeting(store, ports, webSocket, protocols, signal, (status) => {

@@ -1,9 +1,9 @@
 /** Distributed queries under node loss, cancellation, slow clients, skew, privileges and concurrent writes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { knobs } from '../../../src/base/index.ts'
 import type { Queryable } from '../../../src/client/index.ts'
 import type { FragmentRun } from '../../../src/sql/distributed/fragment-run.ts'
-import { maxBufferedBytes } from '../../../src/sql/distributed/outflow.ts'
 import { DiskSpill } from '../../../src/sql/session/database/spill-files.ts'
 import { fragmentsOn, runningFragments, splitCluster } from './cluster.ts'
 
@@ -88,10 +88,11 @@ test('a slow client holds the fragments back, and a node that is lost then cause
     [...fragmentsOn(cluster, node).values()].map(({ run }) => (run as FragmentRun).outflow.bufferedBytes),
   )
   assert.ok(
-    buffered.some((bytes) => bytes >= maxBufferedBytes) && buffered.every((bytes) => bytes < maxBufferedBytes + 200),
+    buffered.some((bytes) => bytes >= knobs.fragmentOutputBytes) &&
+      buffered.every((bytes) => bytes < knobs.fragmentOutputBytes + 200),
     String(buffered),
   )
-  await cluster.crash(waiting[buffered.findIndex((bytes) => bytes >= maxBufferedBytes)])
+  await cluster.crash(waiting[buffered.findIndex((bytes) => bytes >= knobs.fragmentOutputBytes)])
   await assert.rejects(tx.query('move all in c'), { code: 'connection_failure', message: /part of the query on node/ })
 })
 

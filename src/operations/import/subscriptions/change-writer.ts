@@ -4,7 +4,7 @@
  * Changes of one shape share a statement, so a cluster locks and reads them in one request. Each table keeps its order of
  * changes. The order between tables matters only to replica triggers, and is kept where there are any.
  */
-import { DbError, END, type Step, WAIT } from '../../../base/index.ts'
+import { DbError, END, knobs, type Step, WAIT } from '../../../base/index.ts'
 import type { Catalog } from '../../../sql/catalog/catalog.ts'
 import type { Column, RelationDescriptor } from '../../../sql/catalog/descriptors.ts'
 import { leavesOf } from '../../../sql/catalog/partitions.ts'
@@ -21,7 +21,6 @@ import type { RemoteTable, RowMessage, Tuple } from './replication-stream.ts'
 
 /** Rows per statement. Few sizes keep the plans few. */
 const statementSizes = [128, 16, 4, 1]
-const maxParameters = 4096
 const noRows = { row: () => true, copyOut: () => true }
 const nothing = new Uint8Array(0)
 
@@ -212,7 +211,7 @@ export class ChangeWriter {
     const rows = [...run.rows.values()]
     for (let done = 0; done < rows.length; ) {
       const fits = (n: number): boolean =>
-        n <= rows.length - done && n * columns.length <= maxParameters && columns.length > 0
+        n <= rows.length - done && n * columns.length <= knobs.maxApplyParameters && columns.length > 0
       const size = statementSizes.find(fits) ?? 1
       const batch = rows.slice(done, (done += size))
       const values = batch.flatMap((row) =>

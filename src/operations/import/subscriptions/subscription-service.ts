@@ -1,5 +1,5 @@
 /** The job that runs a subscription. It retries after every error, as PostgreSQL does, until the subscription is dropped. */
-import { DbError } from '../../../base/index.ts'
+import { DbError, knobs } from '../../../base/index.ts'
 import { redactCredentials } from '../../../io/index.ts'
 import { waitAtMost } from '../../../io/timers.ts'
 import type { Job, JobKinds } from '../../../jobs/index.ts'
@@ -17,9 +17,6 @@ import {
   type Subscription,
 } from './subscription-records.ts'
 import { SubscriptionWorker } from './subscription-worker.ts'
-
-/** How soon the job notices ALTER SUBSCRIPTION. */
-const pollMs = 500
 
 export function isHeld({ position, applyUntil }: Subscription): boolean {
   return applyUntil !== undefined && position !== undefined && parseLsn(position) >= parseLsn(applyUntil)
@@ -69,7 +66,7 @@ export class SubscriptionService implements DatabaseService {
       }
       if (!isWaiting) await job.save({ phase: 'waiting' })
       isWaiting = true
-      await job.pause(pollMs)
+      await job.pause(knobs.subscriptionPollMs)
     }
   }
 
@@ -89,7 +86,7 @@ export class SubscriptionService implements DatabaseService {
       running = worker.run().then(() => true)
       const { rows: before = 0 } = job.record
       let saved = { phase: '', rows: 0, micros: 0 }
-      while (!(await waitAtMost(tasks, pollMs, running))) {
+      while (!(await waitAtMost(tasks, knobs.subscriptionPollMs, running))) {
         const current = await this.#read(job)
         if (current?.version !== subscription.version || !this.#database.knows(subscription.database)) return
         const rows = before + worker.copiedRows + current.changes - subscription.changes

@@ -4,7 +4,7 @@
  * Every local transaction advances the stored position together with its rows, after checking that the position is still
  * the one it started from. So each commit applies once, even if two nodes run the job for a moment.
  */
-import { DbError } from '../../../base/index.ts'
+import { DbError, knobs } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { repeat, waitAtMost } from '../../../io/timers.ts'
 import type { Writing } from '../../../sql/execute/modify/row-writer.ts'
@@ -43,11 +43,8 @@ import {
   type SubscriptionRecord,
 } from './subscription-records.ts'
 
-const statusMs = 500
 /** The publisher answers each status update, so this much silence means that it is unreachable. */
 const silenceMs = 60_000
-/** A local transaction takes further commits of the publisher until it has this many changes. */
-const groupChanges = 5_000
 
 export class SubscriptionWorker {
   /** For the job's record. */
@@ -174,7 +171,7 @@ export class SubscriptionWorker {
     this.phase = 'streaming'
     const confirm = (): void =>
       publisher.send(statusUpdate(parseLsn(this.#position!), clock.wallMicros() - microsTo2000))
-    const timer = repeat(tasks, statusMs, confirm)
+    const timer = repeat(tasks, knobs.subscriptionStatusMs, confirm)
     try {
       confirm()
       await this.#applyStream(publisher, applyUntil === undefined ? undefined : parseLsn(applyUntil))
@@ -213,7 +210,7 @@ export class SubscriptionWorker {
           open = undefined
           received = message.end
           lastCommitMicros = message.micros
-          if (this.#changes >= groupChanges) await save()
+          if (this.#changes >= knobs.subscriptionGroupChanges) await save()
         } else if (message.type === 'keepalive') {
           if (open === undefined && message.end > received) received = message.end
         } else if (message.type === 'truncate') {
@@ -232,7 +229,9 @@ export class SubscriptionWorker {
       }
       // The publisher's own background writes move the position, so an idle subscription saves it sparingly.
       const isDue =
-        isFirst || (formatLsn(received) !== this.#position && clock.monotonicMicros() - savedMicros >= statusMs * 500)
+        isFirst ||
+        (formatLsn(received) !== this.#position &&
+          clock.monotonicMicros() - savedMicros >= knobs.subscriptionStatusMs * 500)
       if (open !== undefined) await this.#flush()
       else if (this.#changes > 0 || isDue) await save()
     }

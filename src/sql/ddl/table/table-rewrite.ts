@@ -3,11 +3,11 @@
  *
  * Not here: how rows move to a new storage (indexes.ts).
  */
-import { assert, DbError, type Step } from '../../../base/index.ts'
+import { assert, DbError, knobs, type Step } from '../../../base/index.ts'
 import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { checkParent } from '../../execute/constraints/foreign-keys.ts'
 import { type Eval, Execution } from '../../execute/execution.ts'
-import { forEachPrefetched, windowRows } from '../../execute/prefetch.ts'
+import { forEachPrefetched } from '../../execute/prefetch.ts'
 import { compile } from '../../plan/expressions/compile.ts'
 import { retarget, standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
@@ -111,6 +111,8 @@ export function* checkRows(session: DdlContext, table: RelationDescriptor, c: Co
       x,
       forEachPrefetched(x, rows.splice(0), (values) => checkParent(x, table, c, values)),
     )
-  yield* forEachRow(session, access, (_key, values) => (rows.push(values) < windowRows ? undefined : check()))
+  yield* forEachRow(session, access, (_key, values) =>
+    rows.push(values) < knobs.prefetchWindowRows ? undefined : check(),
+  )
   yield* check()
 }

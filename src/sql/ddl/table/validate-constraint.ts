@@ -3,7 +3,7 @@
  * violation proves it. The scan locks no rows and adds nothing to the read set.
  */
 
-import { ROW, type Step } from '../../../base/index.ts'
+import { knobs, ROW, type Step } from '../../../base/index.ts'
 import {
   accessExclusive,
   accessShare,
@@ -18,7 +18,7 @@ import { parentViolation } from '../../execute/constraints/foreign-keys.ts'
 import { Execution } from '../../execute/execution.ts'
 import { LargeValueReader, readFoundRow } from '../../execute/large-values.ts'
 import { latest } from '../../execute/modify/row-locks.ts'
-import { forEachPrefetched, windowRows } from '../../execute/prefetch.ts'
+import { forEachPrefetched } from '../../execute/prefetch.ts'
 import { isDry } from '../../execute/speculation.ts'
 import { rowSpan } from '../../execute/tables.ts'
 import type { DdlContext } from '../../session/contexts.ts'
@@ -83,7 +83,7 @@ function* scanSnapshot(
   const rows: Parameters<typeof check>[0][] = []
   const flush = (): Steps => relay(session, x, forEachPrefetched(x, rows.splice(0), check))
   const visit = (key: Uint8Array, values: Value[]): Steps | undefined =>
-    (test && test(values) !== false) || rows.push({ key, values }) < windowRows ? undefined : flush()
+    (test && test(values) !== false) || rows.push({ key, values }) < knobs.prefetchWindowRows ? undefined : flush()
   const largeValues = new LargeValueReader(tx, session, access, 'snapshot', undefined, false)
   yield* forEachRow(session, access, visit, tx.cursor(rowSpan(table)), undefined, undefined, largeValues)
   yield* flush()

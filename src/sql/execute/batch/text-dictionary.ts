@@ -4,10 +4,8 @@
  *
  *   bytes   [ text 0 │ text 1 │ … ]      ends[n]: where text n ends       slots: hash → number, −1: free
  */
+import { knobs } from '../../../base/index.ts'
 import { decodeUtf8 } from '../../types/string/code-points.ts'
-
-const maxStrings = 4096
-const maxStringBytes = 128
 
 export class TextDictionary {
   /** Once set, a new text gets the number -1. */
@@ -31,7 +29,8 @@ export class TextDictionary {
     if (number === undefined) {
       const bytes = Buffer.from(text)
       number = this.number(bytes, 0, bytes.length)
-      if (this.#strings.size < maxStrings && bytes.length <= maxStringBytes) this.#strings.set(text, number)
+      if (this.#strings.size < knobs.maxDictionaryStrings && bytes.length <= knobs.maxDictionaryStringBytes)
+        this.#strings.set(text, number)
     }
     return number
   }

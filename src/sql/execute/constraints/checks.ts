@@ -4,13 +4,13 @@
  *
  * Not here: checks deferred to the commit (session/transaction/deferred-checks.ts).
  */
-import { ROW, type Step, YIELD } from '../../../base/index.ts'
+import { knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import type { Deferrable } from '../../catalog/descriptors.ts'
 import { isReadable } from '../../types/container/record.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
-import { Prefetcher, windowRows } from '../prefetch.ts'
+import { Prefetcher } from '../prefetch.ts'
 import { isDry } from '../speculation.ts'
 import { RowSerializer } from '../spill.ts'
 
@@ -36,7 +36,6 @@ export interface RowCheck {
 /** Later checks are packed, and run in order within each block of one constraint or trigger. */
 const maxUnpacked = 65_536
 const blockBytes = 256 * 1024
-const checksPerWindow = 8 * windowRows
 
 /** Queues a check for the end of the statement, or of the transaction while its constraint is deferred. */
 export function queueCheck(x: Execution, row: RowCheck): void {
@@ -102,7 +101,9 @@ function* runQueue(x: Execution, queue: (Check | undefined)[]): Checking {
       if (x.spent) yield YIELD
       if (prefetcher !== undefined && check.prefetches) {
         if (item === window.length) {
-          window = queue.slice(i, i + checksPerWindow).filter((one): one is Check => one!.prefetches === true)
+          window = queue
+            .slice(i, i + 8 * knobs.prefetchWindowRows)
+            .filter((one): one is Check => one!.prefetches === true)
           item = 0
           prefetcher.start(window.length)
         }

@@ -5,7 +5,7 @@
  * Checks run when the statement ends, or at commit when deferred. They read newest versions, own writes included.
  */
 
-import { DbError, ROW, sameBytes, WAIT } from '../../../base/index.ts'
+import { DbError, knobs, ROW, sameBytes, WAIT } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { forKeyShare, forNoKeyUpdate, forUpdate, keyText, rowExclusive, rowShare } from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
@@ -18,7 +18,7 @@ import { readFoundRow } from '../large-values.ts'
 import { PartitionRouter } from '../modify/partition-router.ts'
 import { concurrent, latest, latestEntry, lock, newest } from '../modify/row-locks.ts'
 import type { RowWriter, Writing } from '../modify/row-writer.ts'
-import { forEachPrefetched, windowRows } from '../prefetch.ts'
+import { forEachPrefetched } from '../prefetch.ts'
 import { ChildScan } from '../scan/child-scan.ts'
 import { isDry, requireRealRun } from '../speculation.ts'
 import type { TableAccess } from '../tables.ts'
@@ -391,7 +391,7 @@ function* eachChild(
     known = vanished.size
     scan = new ChildScan(x, table, constraint.columns, wanted)
     try {
-      for (let keys: Uint8Array[]; (keys = yield* scan.take(refuses ? 1 : windowRows)).length > 0; ) {
+      for (let keys: Uint8Array[]; (keys = yield* scan.take(refuses ? 1 : knobs.prefetchWindowRows)).length > 0; ) {
         // Another parent row with the key may have come in its place.
         if (action === 'a' && (yield* parentStillThere(x, parent, constraint, oldKey))) return
         yield* forEachPrefetched(x, keys, visit)

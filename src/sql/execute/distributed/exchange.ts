@@ -10,11 +10,7 @@ import type { Tasks } from '../../../io/index.ts'
 import type { FragmentHosts } from '../../ports/cluster.ts'
 import type { Fragment, FragmentSummary, StreamAddress } from './fragment.ts'
 
-/** A pull returns after this long even without rows, so that a silent node is known to be lost. */
-export const pollMs = 1_000
 const requestMs = 5_000
-/** The gateway renews its fragments at this interval. A node drops one that was not renewed for five of them. */
-export const renewMs = 2_000
 
 export type ExchangeRequest =
   | { readonly kind: 'start'; readonly id: string; readonly fragment: Fragment }

@@ -4,14 +4,14 @@
  * It holds the output back until the fragments end or 4 MiB have arrived. A failure until then makes this node run the query
  * by itself. A later one is an error, so a result is never partial.
  */
-import { DbError, ROW, type Step } from '../../../base/index.ts'
+import { DbError, knobs, ROW, type Step } from '../../../base/index.ts'
 import { repeat, type Timer } from '../../../io/index.ts'
 import type { Type } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { sharedSnapshot } from '../read-barrier.ts'
 import { requireRealRun } from '../speculation.ts'
 import { RowSerializer } from '../spill.ts'
-import { Exchange, renewMs } from './exchange.ts'
+import { Exchange } from './exchange.ts'
 import type { Fragment, FragmentSummary } from './fragment.ts'
 import { Inflow } from './inflow.ts'
 
@@ -118,7 +118,7 @@ export class Gather extends Operator {
     const run: Run = { exchange, tasks: stages.flat(), inflow, started, delivering: false }
     this.#run = run
     this.#state = 'distributed'
-    run.renewal = repeat(run.exchange.tasks, renewMs, () => this.#tell(run, 'renew'))
+    run.renewal = repeat(run.exchange.tasks, knobs.fragmentRenewMs, () => this.#tell(run, 'renew'))
   }
 
   #recover(x: Execution, { inflow, delivering }: Run): void {

@@ -1,11 +1,9 @@
 /** Merges the output streams of fragments, in order of arrival. It stops pulling while too much is unread: the back-pressure. */
-import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import type { Execution } from '../execution.ts'
 import type { RowSerializer } from '../spill.ts'
 import type { Exchange } from './exchange.ts'
 import type { FragmentSummary, StreamAddress } from './fragment.ts'
-
-export const maxUnreadBytes = 4 * 1024 * 1024
 
 export class Inflow {
   /** The first failure, and the node whose stream had it. */
@@ -51,7 +49,7 @@ export class Inflow {
 
   async #follow(source: StreamAddress): Promise<FragmentSummary | undefined> {
     while (!this.#closed) {
-      if (this.#unread >= maxUnreadBytes) {
+      if (this.#unread >= knobs.maxUnreadFragmentBytes) {
         await this.#changed.promise
         continue
       }
@@ -68,7 +66,7 @@ export class Inflow {
 
   /** Whether all streams have ended, or nothing more is pulled until rows are read. */
   get saturated(): boolean {
-    return this.#open === 0 || this.#unread >= maxUnreadBytes
+    return this.#open === 0 || this.#unread >= knobs.maxUnreadFragmentBytes
   }
 
   /** Puts the next row into the registers. Throws the error of a failed stream. */

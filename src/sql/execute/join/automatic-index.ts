@@ -10,7 +10,7 @@
  *
  * Not here: which conditions are keys, and when the index pays (plan/paths/automatic-path.ts).
  */
-import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { type Condition, Filter, union } from '../operators/basic.ts'
 import { requireRealRun } from '../speculation.ts'
@@ -35,9 +35,6 @@ export interface AutomaticIndexOptions {
   /** Register for the table: `searched` after the first opening, `tooLarge` when it was given up. */
   readonly kept: number
 }
-
-/** What a table may hold, in work_mem: more than what could go to disk instead, as each opening reads all rows without it. */
-const share = 8
 
 const searched = 'searched'
 const tooLarge = 'too large'
@@ -122,7 +119,7 @@ export class AutomaticIndex extends Operator {
       const bytes = table.add(key, x.r)
       this.#bytes += bytes
       x.grow(bytes)
-      if (this.#bytes > x.session.workMemory * share) {
+      if (this.#bytes > x.session.workMemory * knobs.automaticIndexMemoryFactor) {
         x.shrink(this.#bytes)
         x.r[kept] = tooLarge
         break

@@ -14,14 +14,12 @@
  * Not here: what a key is (Type.key), how much a table may hold (hash-join.ts).
  */
 
+import { knobs } from '../../../base/index.ts'
 import type { Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import { isShort, KeyMap } from '../key-map.ts'
 
 const none = -1
-
-/** A direct index takes up to so many numbers a row: as much as slots would. */
-const sparsest = 8
 
 export class JoinTable {
   /** Registers of a row. */
@@ -83,7 +81,7 @@ export class JoinTable {
     if (first === 'oldest') this.#others.update((newest) => this.#turned(newest))
     const count = this.#integerCount
     const range = Math.max(this.#highest - this.#lowest + 1, 0)
-    if (range <= sparsest * count) this.#direct = new Int32Array(range)
+    if (range <= knobs.maxDirectJoinSparseness * count) this.#direct = new Int32Array(range)
     else {
       this.#shift = Math.clz32(2 * count - 1)
       this.#slots = new Int32Array(2 * 2 ** (32 - this.#shift))

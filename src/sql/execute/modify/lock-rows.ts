@@ -5,23 +5,18 @@
  * PostgreSQL. A join, or a row whose primary key changed, restarts the statement. Higher levels raise 40001.
  */
 
-import { DbError, END, ROW, type Step, WAIT } from '../../../base/index.ts'
+import { DbError, END, knobs, ROW, type Step, WAIT } from '../../../base/index.ts'
 import { OutOfLine } from '../../../encoding/index.ts'
 import { forKeyShare, rerunStatement } from '../../../transaction/index.ts'
 import { type Eval, type Execution, type NodeDescription, Operator, patiently } from '../execution.ts'
 import { foundHasLargeValues, LargeValueReader } from '../large-values.ts'
 import { Lookahead } from '../lookahead.ts'
-import { windowRows } from '../prefetch.ts'
 import type { RowDecoder } from '../scan/decoder.ts'
 import { requireRealRun } from '../speculation.ts'
 import type { TableAccess } from '../tables.ts'
 import { movedAt } from './moved-rows.ts'
 import { concurrent, latest, newest } from './row-locks.ts'
 import type { Writing } from './row-writer.ts'
-
-/** SKIP LOCKED offers this many candidates beyond its row goal in one request, plus twice those that it skipped lately. */
-const spareCandidates = 32
-const maxCandidates = 15_000
 
 /** How a locked row is looked at again. */
 export interface Recheck {
@@ -120,8 +115,9 @@ export class LockRows extends Operator {
 
   constructor(input: Operator, locks: readonly RowLock[], clustered: boolean) {
     super()
-    const quota = (): number => locks.length * Math.min(windowRows, Math.max(1, this.rowGoal - this.#returned))
-    const extraRows = (): number => Math.min(maxCandidates, 2 * this.#skippedBefore)
+    const quota = (): number =>
+      locks.length * Math.min(knobs.prefetchWindowRows, Math.max(1, this.rowGoal - this.#returned))
+    const extraRows = (): number => Math.min(knobs.maxExtraLockCandidates, 2 * this.#skippedBefore)
     this.input = clustered
       ? new Lookahead(input, { kind: 'lock', quota, extraRows, work: [(x) => this.#lock(x)] })
       : input
@@ -135,7 +131,7 @@ export class LockRows extends Operator {
   }
   override expect(rows: number): void {
     this.rowGoal = rows
-    this.input.expect(rows + (this.locks.some((l) => l.policy === 'skip') ? spareCandidates : 0))
+    this.input.expect(rows + (this.locks.some((l) => l.policy === 'skip') ? knobs.spareLockCandidates : 0))
   }
   require(needed: ReadonlySet<number>): void {
     this.input.require(new Set([...needed, ...this.locks.map((l) => l.key)]))

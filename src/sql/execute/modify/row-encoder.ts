@@ -1,5 +1,5 @@
 /** Writes the tuples of one table, and the values that they keep out of line (../large-values.ts reads them). */
-import { assert, ROW } from '../../../base/index.ts'
+import { assert, knobs, ROW } from '../../../base/index.ts'
 import {
   ByteWriter,
   columnStart,
@@ -16,9 +16,6 @@ import { isDry } from '../speculation.ts'
 import type { TableAccess } from '../tables.ts'
 import { latest } from './row-locks.ts'
 import type { Writing } from './row-writer.ts'
-
-/** A longer value is stored out of line. */
-export const maxInlineBytes = 8 * 1024
 
 /** The format that a table method's rows have. Those that leave the cluster keep format 1. */
 export type RowFormat = 1 | 2
@@ -60,7 +57,7 @@ export class RowEncoder {
     this.bytes = row.buffer
     this.length = row.length
     if (this.#moved.size > 0) this.#moved.clear()
-    if (row.length <= maxInlineBytes && kept === undefined) return
+    if (row.length <= knobs.maxInlineValueBytes && kept === undefined) return
     const replacements = new Map<number, OutOfLine>()
     // Rows that a method orders or drops by a column of its own are read by that method alone.
     const moves = usesFormat2 && descriptor.relkind === 'r' && tableLayout === undefined && keyLength + 3 <= maxKeyBytes
@@ -69,7 +66,7 @@ export class RowEncoder {
       const start = columnStart(current, row.buffer, 0, current.offsets[position])
       const end = columnStart(current, row.buffer, 0, current.offsets[position] + 1)
       if (kept?.has(number)) replacements.set(position, kept.get(number)!)
-      else if (moves && end - start > maxInlineBytes) {
+      else if (moves && end - start > knobs.maxInlineValueBytes) {
         replacements.set(position, new OutOfLine(number, end - start))
         this.#moved.set(number, row.buffer.subarray(start, end))
       }

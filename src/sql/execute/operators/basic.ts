@@ -1,10 +1,10 @@
 /** The simple operators: one row, filter, projection, set-returning targets, limit, materialized rows, values, append. */
-import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { DbError, END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { type Eval, type Execution, type NodeDescription, Operator, patiently } from '../execution.ts'
 import { allOf } from '../journal.ts'
 import { lookaheadFor } from '../lookahead.ts'
-import { Concatenation, Prefetcher, windowRows } from '../prefetch.ts'
+import { Concatenation, Prefetcher } from '../prefetch.ts'
 import { KeptRows } from './row-store.ts'
 
 /** One empty row: a query without FROM. */
@@ -525,9 +525,9 @@ export class ValuesScan extends Operator {
       locking: false,
       dryRun: (y, cell) => patiently(y, this.row(this.#window + Math.floor(cell / width))[cell % width]),
     })
-    if (this.#window < 0 || this.#at >= this.#window + windowRows) {
+    if (this.#window < 0 || this.#at >= this.#window + knobs.prefetchWindowRows) {
       this.#window = this.#at
-      this.#prefetcher.start(width * Math.min(windowRows, this.count - this.#at))
+      this.#prefetcher.start(width * Math.min(knobs.prefetchWindowRows, this.count - this.#at))
     }
     return this.#prefetcher.before(x, width * (this.#at - this.#window))
   }

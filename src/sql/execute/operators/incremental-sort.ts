@@ -5,18 +5,10 @@
  * Not here: what the rows are (sort.ts), runs on disk.
  */
 
-import { END, type Step, YIELD } from '../../../base/index.ts'
+import { END, knobs, type Step, YIELD } from '../../../base/index.ts'
 import type { Value } from '../../types/type.ts'
 import { type KeyAbbreviation, packKeys, presort, type Slice } from './sort-keys.ts'
 
-/** Rows between two looks at the clock. */
-const look = 1024
-/** Up to this many rows, the vectors cost more than they save. */
-const fewRows = 16
-/** From this many rows on, a radix sort comes first. */
-const manyRows = 2048
-/** The places by which an insertion sort may move the rows between two looks. */
-const maxMoves = 4 * look
 const abbreviated: readonly KeyAbbreviation[] = [{ abbreviate: (key) => key, isInteger: false }]
 const noKeys = new Float64Array(0)
 
@@ -61,9 +53,9 @@ export class KeySort {
     const count = this.order.length
     if (!(this.#preparing ??= this.#prepare(slice)).next().done) return YIELD
     while (this.#run < count) {
-      this.#merge(Math.min(count, this.#out + look))
+      this.#merge(Math.min(count, this.#out + knobs.sortRowsPerClockCheck))
       if (this.#out === count) this.#startPass()
-      if (count > look && slice.spent) return YIELD
+      if (count > knobs.sortRowsPerClockCheck && slice.spent) return YIELD
     }
     this.#keys = this.#nextKeys = noKeys
     return END
@@ -73,11 +65,11 @@ export class KeySort {
     const { order } = this
     for (let row = 0; row < order.length; row++) order[row] = row
     yield* packKeys(this.#keys, this.#nextKeys, this.#abbreviations, this.#cell, slice)
-    if (order.length < manyRows) return
+    if (order.length < knobs.minRadixSortRows) return
     const sorted = yield* presort({ keys: this.#keys, order }, { keys: this.#nextKeys, order: this.#nextOrder }, slice)
     if (sorted.order !== order) this.#swap()
-    for (let from = 0; from < order.length; from += look) {
-      if (!this.#insert(from, Math.min(order.length, from + look))) return
+    for (let from = 0; from < order.length; from += knobs.sortRowsPerClockCheck) {
+      if (!this.#insert(from, Math.min(order.length, from + knobs.sortRowsPerClockCheck))) return
       if (slice.spent) yield
     }
     this.#run = order.length
@@ -92,7 +84,7 @@ export class KeySort {
       const key = keys[i]
       if (keys[i - 1] < key) continue
       const row = order[i]
-      const least = Math.max(0, i - maxMoves)
+      const least = Math.max(0, i - knobs.maxInsertionSortMoves)
       let at = i
       for (; at > least && (keys[at - 1] === key ? this.#compare(order[at - 1], row) > 0 : keys[at - 1] > key); at--) {
         keys[at] = keys[at - 1]
@@ -101,7 +93,7 @@ export class KeySort {
       keys[at] = key
       order[at] = row
       moves += i - at
-      if (moves >= maxMoves) return false
+      if (moves >= knobs.maxInsertionSortMoves) return false
     }
     return true
   }
@@ -166,7 +158,7 @@ export class GradualSort<T> {
   constructor(rows: T[], order: (a: T, b: T) => number, abbreviate?: (row: T) => number) {
     this.rows = rows
     this.#order = order
-    if (rows.length <= fewRows) return
+    if (rows.length <= knobs.maxPlainSortRows) return
     const key = abbreviate === undefined ? () => 0 : (i: number) => abbreviate(rows[i])
     this.#sort = new KeySort(rows.length, key, (a, b) => order(rows[a], rows[b]))
   }
@@ -181,7 +173,8 @@ export class GradualSort<T> {
     if (sort.step(slice) === YIELD) return YIELD
     const sorted = this.#sorted
     while (sorted.length < this.rows.length)
-      if (sorted.push(this.rows[sort.order[sorted.length]]) % (8 * look) === 0 && slice.spent) return YIELD
+      if (sorted.push(this.rows[sort.order[sorted.length]]) % (8 * knobs.sortRowsPerClockCheck) === 0 && slice.spent)
+        return YIELD
     this.rows = sorted
     return END
   }

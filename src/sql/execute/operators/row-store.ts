@@ -8,7 +8,7 @@
  *
  * Not here: what is done with the rows (window.ts, join.ts, basic.ts, sources.ts).
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import type { File } from '../../../io/index.ts'
 import type { Type, Value } from '../../types/type.ts'
@@ -31,7 +31,6 @@ interface Block {
   used: number
 }
 
-const blockBytes = 32 * 1024
 /** One row's work touches fewer blocks than this at a time. */
 const leastBlocks = 8
 
@@ -166,11 +165,11 @@ export class KeptRows {
 
   async #write(rows: readonly Value[][], serializer: RowSerializer, spill: SpillSpace): Promise<void> {
     this.#file ??= await spill.create()
-    const out = new ByteWriter(blockBytes * 2)
+    const out = new ByteWriter(knobs.rowStoreBlockBytes * 2)
     let first = this.#written
     for (let i = 0; i < rows.length; i++) {
       serializer.write(rows[i], out)
-      if (out.length < blockBytes && i < rows.length - 1) continue
+      if (out.length < knobs.rowStoreBlockBytes && i < rows.length - 1) continue
       const block = { first, count: this.#written + i + 1 - first, position: this.#fileBytes, bytes: out.length }
       await this.#file.write(out.buffer, 0, out.length, this.#fileBytes)
       if (this.#closed) return

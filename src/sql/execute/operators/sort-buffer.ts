@@ -1,6 +1,6 @@
 /** The rows that a sort holds in memory. They lie side by side in chunks, so a row needs no allocation of its own. */
 
-import { END, type Step, YIELD } from '../../../base/index.ts'
+import { END, knobs, type Step, YIELD } from '../../../base/index.ts'
 import type { Value } from '../../types/type.ts'
 import { rowBytes } from '../../types/value-bytes.ts'
 import { KeySort } from './incremental-sort.ts'
@@ -18,9 +18,6 @@ export interface SortLayout {
 
 const chunkBits = 10
 const chunkMask = (1 << chunkBits) - 1
-/** Up to this many rows, the vectors of a `KeySort` cost more than they save. */
-const fewRows = 16
-const stagedRows = 32
 
 export class SortBuffer {
   count = 0
@@ -54,7 +51,7 @@ export class SortBuffer {
   sort(slice: { readonly spent: boolean }): Step {
     if (this.#order !== undefined) return END
     const compare = (a: number, b: number): number => this.#compare(a, b)
-    if (this.count <= fewRows) {
+    if (this.count <= knobs.maxPlainSortRows) {
       const order: number[] = []
       for (let row = 0; row < this.count; row++) order.push(row)
       this.#order = order.sort(compare)
@@ -81,7 +78,7 @@ export class SortBuffer {
     const { width } = this.#layout
     const order = this.#order!
     const staged = this.#staged
-    const to = Math.min(this.count, from + stagedRows)
+    const to = Math.min(this.count, from + knobs.stagedSortRows)
     for (let n = from, at = 0; n < to; n++) {
       const chunk = this.#chunks[order[n] >>> chunkBits]
       const start = (order[n] & chunkMask) * width

@@ -1,12 +1,9 @@
 /** Reads a sort's input into one reused row, from batches if the input has them. */
-import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Value } from '../../types/type.ts'
 import type { RowBatch } from '../batch/row-batch.ts'
 import type { Execution, Operator } from '../execution.ts'
 import type { SortLayout } from './sort-buffer.ts'
-
-/** A batch with more stored bytes is decoded row by row, so that the statement can yield in between. */
-const maxGatheredBytes = 1 << 20
 
 export class SortInput {
   /** The current row. */
@@ -92,7 +89,8 @@ export class SortInput {
     this.#next = 0
     this.#end = batch.count
     this.count += batch.count
-    const gathers = batch.storedBytes() <= maxGatheredBytes && registers.every((register) => batch.has(register))
+    const gathers =
+      batch.storedBytes() <= knobs.maxGatheredSortBytes && registers.every((register) => batch.has(register))
     this.#gathered = !gathers ? 'none' : isBounded ? 'first key' : 'all'
     for (let i = 0; gathers && i < registers.length; i++)
       if (!isBounded || i === this.#layout.positions[0]) batch.gather(registers[i], this.#vectors[i])

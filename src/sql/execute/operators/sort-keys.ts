@@ -1,4 +1,5 @@
 /** Passes over the abbreviated keys of a sort that spare its merge most comparisons. They yield when the slice is used up. */
+import { knobs } from '../../../base/index.ts'
 import type { Abbreviate } from '../../types/abbreviation.ts'
 import type { Value } from '../../types/type.ts'
 
@@ -12,9 +13,6 @@ export interface KeyAbbreviation {
   /** See `abbreviatesIntegers`. */
   readonly isInteger: boolean
 }
-
-/** Rows between two looks at the clock. */
-const look = 4096
 
 interface Extent {
   least: number
@@ -31,7 +29,7 @@ function abbreviateRows(
   extent: Extent,
 ): void {
   let { least, most, isExact } = extent
-  for (let row = from, end = Math.min(out.length, from + look); row < end; row++) {
+  for (let row = from, end = Math.min(out.length, from + knobs.sortKeysPerClockCheck); row < end; row++) {
     const value = cell(row)
     const key = (out[row] = abbreviate(value))
     if (value !== null && !Number.isSafeInteger(key)) isExact = false
@@ -56,7 +54,7 @@ export function* packKeys(
   for (const [k, key] of keys.entries()) {
     const extent = { least: Number.POSITIVE_INFINITY, most: Number.NEGATIVE_INFINITY, isExact: key.isInteger }
     const cellOf = (row: number): Value => cell(row, k)
-    for (let from = 0; from < packed.length; from += look) {
+    for (let from = 0; from < packed.length; from += knobs.sortKeysPerClockCheck) {
       abbreviateRows(scratch, from, key, cellOf, extent)
       if (slice.spent) yield
     }
@@ -105,7 +103,7 @@ export function* presort(rows: KeyedRows, spare: KeyedRows, slice: Slice): Gener
     const digit = { least, scale, last, inverse: 1 / unit }
     const starts = new Int32Array(digits + 1)
     countDigits(from.keys, digit, starts)
-    for (let at = 0; at < from.keys.length; at += 16 * look) {
+    for (let at = 0; at < from.keys.length; at += 16 * knobs.sortKeysPerClockCheck) {
       if (slice.spent) yield
       distribute(from, to, at, digit, starts)
     }
@@ -145,7 +143,7 @@ function countDigits(keys: Float64Array, digit: Digit, starts: Int32Array): void
 
 function distribute(from: KeyedRows, to: KeyedRows, start: number, digit: Digit, starts: Int32Array): void {
   const { keys, order } = from
-  for (let i = start, end = Math.min(keys.length, start + 16 * look); i < end; i++) {
+  for (let i = start, end = Math.min(keys.length, start + 16 * knobs.sortKeysPerClockCheck); i < end; i++) {
     const at = starts[digitOf(keys[i], digit)]++
     to.keys[at] = keys[i]
     to.order[at] = order[i]

@@ -1,5 +1,5 @@
 /** The part of a sort that exceeds its memory: runs of serialized rows, merged while they are read. */
-import { MemoryPool, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { knobs, MemoryPool, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { ExternalSorter, RunMerge } from '../../../storage/index.ts'
 import type { Value } from '../../types/type.ts'
@@ -7,8 +7,6 @@ import type { Execution } from '../execution.ts'
 import type { RowSerializer } from '../spill.ts'
 import type { SortBuffer } from './sort-buffer.ts'
 import type { RowOrder } from './sort-order.ts'
-
-const bufferBytes = 1 << 20
 
 export class SortRuns {
   readonly #sorter: ExternalSorter
@@ -24,7 +22,7 @@ export class SortRuns {
   constructor({ tx: { store }, session }: Execution, serializer: RowSerializer, order: RowOrder) {
     // The rows have exceeded work_mem, so none stays in memory.
     const memory = new MemoryPool(0)
-    this.#sorter = new ExternalSorter({ io: store.io, spill: session.spill, memory }, bufferBytes)
+    this.#sorter = new ExternalSorter({ io: store.io, spill: session.spill, memory }, knobs.spilledSortBufferBytes)
     this.#serializer = serializer
     this.#order = order
   }

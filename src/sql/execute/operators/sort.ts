@@ -3,7 +3,7 @@
  * budget in sorted runs on disk that are merged while they are read.
  */
 
-import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { RowSerializer } from '../spill.ts'
@@ -12,9 +12,6 @@ import { SortBuffer, type SortLayout } from './sort-buffer.ts'
 import { SortInput } from './sort-input.ts'
 import { abbreviationsOf, cellOrder, type RowOrder, rowOrder, type SortKey } from './sort-order.ts'
 import { SortRuns } from './sort-runs.ts'
-
-/** Bytes that rows beyond a limit may take before they are dropped: embeddings are large. */
-const mostSlack = 1 << 20
 
 export interface SortReport {
   readonly method: string
@@ -148,7 +145,8 @@ export class Sort extends Operator {
     const rows = this.#rows!
     x.grow(rows.add(row))
     const { count, bytes } = rows
-    this.#overfull = count >= 2 * this.#bound + this.#spareRows || (count >= 2 * this.#bound && bytes >= mostSlack)
+    this.#overfull =
+      count >= 2 * this.#bound + this.#spareRows || (count >= 2 * this.#bound && bytes >= knobs.topSortSlackBytes)
     this.#spilling = bytes > x.session.workMemory && this.#bound === Number.POSITIVE_INFINITY && this.#canSpill(x)
   }
   /** Sorts the rows in memory. They then become a run, or the output if the input has ended. */

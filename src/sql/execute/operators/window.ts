@@ -9,7 +9,7 @@
  *
  * Not here: frames' bounds (window-frame.ts), where rows are kept (row-store.ts).
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import type { AggregateCode, CallSite, WindowCode, WindowPartition } from '../../functions/function.ts'
 import { boolOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
@@ -38,8 +38,6 @@ export interface WindowOptions extends FrameOptions {
 
 /** Thrown where the slice is over. */
 const turn = Symbol('turn')
-/** Rows between two looks at the clock. */
-const look = 1024
 
 export class WindowOperator extends Operator {
   readonly input: Operator
@@ -168,7 +166,7 @@ export class WindowOperator extends Operator {
       this.#keep(x, row)
       const rows = this.#rows!
       if (rows.overflows(x)) return this.#wait(x, rows)
-      if (rows.count % look === 0 && x.spent) return YIELD
+      if (rows.count % knobs.windowRowsPerClockCheck === 0 && x.spent) return YIELD
     }
   }
   #take(x: Execution): Value[] {

@@ -1,11 +1,9 @@
 /** A cursor over a table's rows that puts their out-of-line values back into them, a bounded amount at a time. */
-import { assert, ROW, type Step, WAIT } from '../../../base/index.ts'
+import { assert, knobs, ROW, type Step, WAIT } from '../../../base/index.ts'
 import { copyOf, hasOutOfLine } from '../../../encoding/index.ts'
 import type { EngineCursor, EntryBatch, Slab } from '../../../storage/index.ts'
 import { MergedBatch } from '../../../transaction/index.ts'
 import type { LargeValueReader, Waiter } from '../large-values.ts'
-
-const maxBatchBytes = 1 << 20
 
 export function anyOutOfLine({ count, slabs, slab, valueStart }: EntryBatch): boolean {
   for (let i = 0; i < count; i++) if (hasOutOfLine(slabs[slab[i]].bytes, valueStart[i])) return true
@@ -78,7 +76,7 @@ export class AssemblingCursor implements EngineCursor {
       }
       chosen.push(i)
     }
-    this.#batchBytes = Math.min(maxBatchBytes, Math.max(32 * 1024, 4 * this.#batchBytes))
+    this.#batchBytes = Math.min(knobs.maxAssembledBatchBytes, Math.max(32 * 1024, 4 * this.#batchBytes))
     this.batch.reset()
     for (const i of chosen) {
       const from = slabs[slab[i]]

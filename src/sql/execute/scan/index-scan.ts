@@ -3,7 +3,7 @@
  * by it, unless entries hold all that is asked for (entry-reader.ts). The primary key's entries are the rows themselves, so that ranges of it come in batches of rows.
  */
 
-import { compareBytes, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { compareBytes, END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter, copyOf, hasOutOfLine } from '../../../encoding/index.ts'
 import { type EngineCursor, type EntryBatch, prefixEnd } from '../../../storage/index.ts'
 import { type BatchedAccess, rowsEnd } from '../../../transaction/index.ts'
@@ -11,11 +11,11 @@ import { rowKey } from '../../bind/scope.ts'
 import type { Value } from '../../types/type.ts'
 import type { Eval, Execution, KeyLookup, NodeDescription } from '../execution.ts'
 import { suffixStart } from '../included-columns.ts'
-import { fetchWanted, windowRows } from '../prefetch.ts'
+import { fetchWanted } from '../prefetch.ts'
 import type { IndexAccess, KeyCodec } from '../tables.ts'
 import { AssemblingCursor, anyOutOfLine } from './assembling-cursor.ts'
 import { EntryReader } from './entry-reader.ts'
-import { groupKeys, prefetchGroup } from './key-group.ts'
+import { prefetchGroup } from './key-group.ts'
 import { rowKeyOf } from './key-scan.ts'
 import { RowWindow } from './row-window.ts'
 import { BatchedScan, type ScanOptions } from './scan.ts'
@@ -53,9 +53,6 @@ interface KeySpan {
 /** Among `equals`: the column IS NULL, where a value that is NULL equals nothing. */
 export const nullKey = Symbol('null')
 
-const minMisses = 16
-const firstWindowRows = 16_384
-const maxWindowRows = 131_072
 const noSpans: readonly KeySpan[] = []
 
 export class IndexScan extends BatchedScan {
@@ -178,7 +175,7 @@ export class IndexScan extends BatchedScan {
   }
 
   #nextSpans(): KeySpan[] {
-    const length = Math.min(this.#spans.length - this.#span, windowRows, 8 * (this.rowGoal + this.#span))
+    const length = Math.min(this.#spans.length - this.#span, knobs.prefetchWindowRows, 8 * (this.rowGoal + this.#span))
     return Array.from({ length }, (_, i) => this.#spanAt(this.#span + i))
   }
 
@@ -207,7 +204,7 @@ export class IndexScan extends BatchedScan {
 
   /** Wants the rows of the batch's remaining entries, and of the later spans whose entries are at hand. */
   #wantLaterRows(x: Execution, remote: BatchedAccess): void {
-    let left = windowRows
+    let left = knobs.prefetchWindowRows
     const want = ({ slabs, slab, valueStart, valueEnd, count }: EntryBatch, from: number): void => {
       for (let i = from; i < count; i++, left--)
         remote.wantRead(this.#rowKeyOf(slabs[slab[i]].bytes, valueStart[i], valueEnd[i]))
@@ -273,7 +270,7 @@ export class IndexScan extends BatchedScan {
       if (fetched !== ROW) return fetched
       if (window.at === window.count) {
         window.clear()
-        this.#windowRows = Math.min(maxWindowRows, 4 * this.#windowRows)
+        this.#windowRows = Math.min(knobs.maxSortedFetchRows, 4 * this.#windowRows)
         continue
       }
       if (x.tick()) return YIELD
@@ -295,10 +292,16 @@ export class IndexScan extends BatchedScan {
     const blocksRead = tx.store.engine.reads?.blocksRead ?? 0
     const misses = blocksRead - this.#blocksRead
     this.#blocksRead = blocksRead
-    if (misses < minMisses || this.#limit < 1024 || this.#remote !== undefined || this.#reader !== null) return
-    if (this.rowGoal < 2 * firstWindowRows) return
+    if (
+      misses < knobs.minSortedFetchMisses ||
+      this.#limit < 1024 ||
+      this.#remote !== undefined ||
+      this.#reader !== null
+    )
+      return
+    if (this.rowGoal < 2 * knobs.firstSortedFetchRows) return
     this.#window = new RowWindow(this.options.access.descriptor.storage)
-    this.#windowRows = firstWindowRows
+    this.#windowRows = knobs.firstSortedFetchRows
   }
 
   #nextEntry(x: Execution): Step {
@@ -335,7 +338,7 @@ export class IndexScan extends BatchedScan {
   #startGroup(x: Execution, first: number): void {
     const { slabs, slab, valueStart, valueEnd, count } = this.batch
     this.#groupStart = first
-    this.#groupEnd = Math.min(count, first + groupKeys)
+    this.#groupEnd = Math.min(count, first + knobs.keyGroupSize)
     for (let i = first; i < this.#groupEnd; i++)
       this.#group[i - first] = this.#rowKeyOf(slabs[slab[i]].bytes, valueStart[i], valueEnd[i])
     prefetchGroup(x, this.#group, 0, this.#groupEnd - first)

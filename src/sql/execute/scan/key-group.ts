@@ -1,12 +1,9 @@
 /** Tells the engine about the next row keys of a scan a group at a time, so that their cache misses overlap. */
+import { knobs } from '../../../base/index.ts'
 import type { Execution } from '../execution.ts'
-
-export const groupKeys = 32
-/** A smaller group costs more than it saves. */
-const minKeys = 6
 
 /** Returns false if the engine had nothing to gain. */
 export function prefetchGroup({ tx }: Execution, keys: readonly Uint8Array[], from: number, count: number): boolean {
-  if (count - from < minKeys || tx.batch?.remote) return false
-  return tx.store.engine.prefetch?.(keys, from, Math.min(count, from + groupKeys)) ?? false
+  if (count - from < knobs.minKeyGroupSize || tx.batch?.remote) return false
+  return tx.store.engine.prefetch?.(keys, from, Math.min(count, from + knobs.keyGroupSize)) ?? false
 }

@@ -7,15 +7,12 @@
  *
  * An input that is still unfinished then is ignored. The result is a superset, so the caller rechecks each row.
  */
-import { END, ROW, type Step } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step } from '../../../base/index.ts'
 import type { Execution, NodeDescription, Operator } from '../execution.ts'
 import { KeyScan, RowKeys } from './key-scan.ts'
 
-const keysPerTurn = 64
 /** Reading this many keys costs about as much as fetching one row. */
 export const keysPerFetch = 8
-/** Bounds memory. If every input has more keys, the first one is used alone. */
-const maxKeys = 1 << 18
 const keyOverheadBytes = 16
 
 interface Input {
@@ -61,7 +58,7 @@ export class KeyIntersection extends KeyScan {
     this.close(x)
     for (const scan of this.#scans) scan.open(x)
     this.#inputs = this.#scans.map((scan) => ({ scan, keys: new RowKeys(), ended: false }))
-    this.#goal = keysPerTurn
+    this.#goal = knobs.intersectionKeysPerTurn
     this.#at = 0
   }
 
@@ -86,7 +83,11 @@ export class KeyIntersection extends KeyScan {
 
   /** Returns END when reading is over. */
   #readInputs(x: Execution): Step {
-    for (; this.#smallest === undefined && this.#goal <= maxKeys; this.#goal += keysPerTurn)
+    for (
+      ;
+      this.#smallest === undefined && this.#goal <= knobs.maxIntersectionKeys;
+      this.#goal += knobs.intersectionKeysPerTurn
+    )
       for (const input of this.#inputs) {
         const step = this.#read(x, input, this.#goal)
         if (step !== ROW) return step
@@ -95,7 +96,7 @@ export class KeyIntersection extends KeyScan {
         break
       }
     if (this.#smallest === undefined) return END
-    const budget = Math.min(maxKeys, this.#smallest.keys.count * keysPerFetch)
+    const budget = Math.min(knobs.maxIntersectionKeys, this.#smallest.keys.count * keysPerFetch)
     for (const input of this.#inputs) {
       const step = this.#read(x, input, budget)
       if (step !== ROW) return step

@@ -1,10 +1,9 @@
 /** Fetches the rows of a key scan and filters them. Rows on other nodes are requested a window at a time. */
 
-import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import type { Execution, NodeDescription, Operator } from '../execution.ts'
-import { windowRows } from '../prefetch.ts'
 import type { RowDecoder } from './decoder.ts'
-import { groupKeys, prefetchGroup } from './key-group.ts'
+import { prefetchGroup } from './key-group.ts'
 import { type KeyScan, rowKeyOf } from './key-scan.ts'
 import { type ScanOptions, TableScan } from './scan.ts'
 
@@ -27,8 +26,6 @@ export interface ExactSearch {
   /** The registers that the other conditions read. */
   readonly uses: ReadonlySet<number>
 }
-
-const leastWindow = 16
 
 export class KeyedScan extends FetchingScan {
   readonly #source: KeyScan
@@ -86,7 +83,7 @@ export class KeyedScan extends FetchingScan {
       if (filled !== ROW) return filled
       if (this.#at === window.length) {
         if (this.#ended) return END
-        this.#size = Math.min(windowRows, 4 * this.#size)
+        this.#size = Math.min(knobs.prefetchWindowRows, 4 * this.#size)
         this.#startWindow()
         continue
       }
@@ -94,7 +91,7 @@ export class KeyedScan extends FetchingScan {
       const { batch } = x.tx
       if (batch?.remote && batch.wantRead(window[this.#at]))
         for (let i = this.#at + 1; i < window.length; i++) batch.wantRead(window[i])
-      if (this.#at % groupKeys === 0) prefetchGroup(x, window, this.#at, window.length)
+      if (this.#at % knobs.keyGroupSize === 0) prefetchGroup(x, window, this.#at, window.length)
       const step = this.fetchRow(x, window[this.#at], -1, this.#exact?.isExact() ? this.#exactDecoder : undefined)
       if (step !== WAIT) this.#at++
       if (step !== END) return step
@@ -102,7 +99,10 @@ export class KeyedScan extends FetchingScan {
   }
 
   #fill(x: Execution): Step {
-    this.#size ||= Math.min(windowRows, Math.max(leastWindow, x.tx.batch?.remote ? this.rowGoal : 0))
+    this.#size ||= Math.min(
+      knobs.prefetchWindowRows,
+      Math.max(knobs.minKeyedScanWindow, x.tx.batch?.remote ? this.rowGoal : 0),
+    )
     const source = this.#source
     const { storage } = this.options.access.descriptor
     while (!this.#ended && this.#window.length < this.#size) {

@@ -7,7 +7,7 @@
  * Not here: scans of key ranges (index-scan.ts).
  */
 
-import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { DbError, END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { copyOf, OutOfLine } from '../../../encoding/index.ts'
 import type { ColumnBlock, EngineCursor, EntryBatch, Slab, Span } from '../../../storage/index.ts'
 import { batchCapacity, gathered } from '../../../transaction/index.ts'
@@ -183,7 +183,6 @@ export abstract class TableScan extends Operator {
   }
 }
 
-const minTouchedRows = 64
 const touched = new Uint8Array(batchCapacity)
 
 /** Reads a byte of each row in one short loop, so that the cache misses overlap. The search for out-of-line values does too. */
@@ -245,7 +244,7 @@ export abstract class BatchedScan extends TableScan {
     if (this.#rest === 0) {
       const step = this.fill(x)
       if (step !== ROW) return step
-      if (this.count >= minTouchedRows && !this.needsLargeValues) touchRows(this.batch)
+      if (this.count >= knobs.minTouchedRows && !this.needsLargeValues) touchRows(this.batch)
       this.#rest = this.count
       this.count = 0
     } else if (x.spent) return YIELD

@@ -4,7 +4,7 @@
  *
  *   (DE, 1) ─► (DE, 7) (DE, 8) (DE, 9) ─► (FR, 2) ─► (FR, 7) …        second column between 7 and 8
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter, copyOf } from '../../../encoding/index.ts'
 import { type EngineCursor, prefixEnd } from '../../../storage/index.ts'
 import type { Value } from '../../types/type.ts'
@@ -53,10 +53,6 @@ function isBelow(bytes: Uint8Array, start: number, end: number, key: Uint8Array)
   for (let i = 0; i < length; i++) if (bytes[start + i] !== key[i]) return bytes[start + i] < key[i]
   return end - start < key.length
 }
-
-/** Entries in the batch after a seek, on this node and from another. */
-const localBatch = 8
-const remoteBatch = 128
 
 export class SkipScan extends KeyScan {
   readonly #index: IndexAccess
@@ -125,7 +121,7 @@ export class SkipScan extends KeyScan {
 
   #read(x: Execution): Step {
     if (x.spent) return YIELD
-    const first = x.tx.batch?.remote ? remoteBatch : localBatch
+    const first = x.tx.batch?.remote ? knobs.remoteSkipScanEntries : knobs.localSkipScanEntries
     if (this.#cursor === undefined) {
       this.#skipping = this.#bind(x)
       if (this.#skipping === undefined) return END

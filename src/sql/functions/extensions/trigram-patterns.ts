@@ -9,6 +9,7 @@
  * Not here: matching. Whatever is found by trigrams is tested again.
  */
 
+import { knobs } from '../../../base/index.ts'
 import { compileRegexp } from '../../regexp/regexp-match.ts'
 import { lowerCase } from '../../types/string/letter-case.ts'
 import type { TypeContext } from '../../types/type.ts'
@@ -19,8 +20,6 @@ export type Wanted = readonly (readonly number[])[] | undefined
 
 /** Stands for any text; no text has it. */
 const gap = '\0'
-/** More texts that a pattern stands for are taken for a gap. */
-const maxForms = 16
 
 function wantedBy(forms: readonly string[]): Wanted {
   const wanted = forms.map(trigramsWithin)
@@ -123,14 +122,14 @@ class Forms {
       this.#at++
       out.push(...this.#branch())
     }
-    return out.length > maxForms ? [gap] : out
+    return out.length > knobs.maxTrigramForms ? [gap] : out
   }
 
   #branch(): readonly string[] {
     let forms: readonly string[] = ['']
     while (this.#at < this.#text.length && !'|)'.includes(this.#text[this.#at])) {
       const next = this.#repeated(this.#atom())
-      const all = forms.length * next.length > maxForms ? [gap] : next
+      const all = forms.length * next.length > knobs.maxTrigramForms ? [gap] : next
       forms = forms.flatMap((form) => all.map((more) => form + more))
     }
     return forms

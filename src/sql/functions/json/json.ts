@@ -4,7 +4,7 @@
  * Not here: changes (jsonb-change.ts), sets (json-sets.ts), records (json-record.ts), building (json-output.ts).
  */
 
-import { charge, DbError, Effort } from '../../../base/index.ts'
+import { charge, DbError, Effort, knobs } from '../../../base/index.ts'
 import type { SqlArray } from '../../types/container/array.ts'
 import {
   compareJsonb,
@@ -144,9 +144,6 @@ function containsJsonb(a: Jsonb, b: Jsonb): boolean {
   return containsInner(a, b, Effort.current())
 }
 
-/** So many items are looked for one by one sooner than by a set. */
-const few = 8
-
 function containsInner(a: Jsonb, b: Jsonb, effort: Effort): boolean {
   if (b instanceof JsonObject) {
     if (!(a instanceof JsonObject) || a.size < b.size) return false
@@ -159,7 +156,10 @@ function containsInner(a: Jsonb, b: Jsonb, effort: Effort): boolean {
   if (Array.isArray(b)) {
     if (!Array.isArray(a)) return false
     effort.spend(a.length)
-    const scalars = b.length > few ? new Set(a.filter((item) => !isContainer(item)).map(jsonbKey)) : undefined
+    const scalars =
+      b.length > knobs.maxLinearContainmentItems
+        ? new Set(a.filter((item) => !isContainer(item)).map(jsonbKey))
+        : undefined
     return b.every((item) => {
       if (scalars !== undefined && !isContainer(item)) return scalars.has(jsonbKey(item))
       effort.spend(a.length)

@@ -3,6 +3,7 @@
 import { createRequire } from 'node:module'
 import type * as GeographicLib from 'geographiclib-geodesic'
 import type * as S2 from 's2js'
+import { knobs } from '../../../base/index.ts'
 import { loadUmdBundle } from '../../../io/node/umd-bundle.ts'
 import { limited } from '../../regexp/time-limit.ts'
 import type { Jsts } from './jsts-types.ts'
@@ -26,13 +27,10 @@ export function geodesic(): typeof GeographicLib.Geodesic {
   return ellipsoidal
 }
 
-/** Below this the work is short, and the watchdog thread would cost more than the call. */
-const fewPairs = 4096
-
 /**
  * The libraries block the event loop and count no steps, so large calls get a time limit.
  * @param pairs the pairs of edges that the call may compare
  */
 export function timeLimited<T>(pairs: number, run: () => T): T {
-  return pairs < fewPairs ? run() : limited(run)
+  return pairs < knobs.minWatchedGeometryPairs ? run() : limited(run)
 }

@@ -1,9 +1,8 @@
 /** Builds a long text from short pieces under the effort budget. A chain of `+=` would keep an object for each piece. */
-import { maxStringLength, reserve, stringTooLong } from '../../../base/index.ts'
+import { knobs, maxStringLength, reserve, stringTooLong } from '../../../base/index.ts'
 
 /** The memory of a short string in an array. */
 export const pieceBytes = 32
-const piecesPerChunk = 4096
 
 export class TextBuilder {
   #text = ''
@@ -12,7 +11,7 @@ export class TextBuilder {
   /** Throws out_of_memory and query_canceled. */
   add(piece: string): void {
     reserve(2 * piece.length + 1)
-    if (this.#pieces.push(piece) === piecesPerChunk) this.#text += this.#pieces.splice(0).join('')
+    if (this.#pieces.push(piece) === knobs.textPiecesPerChunk) this.#text += this.#pieces.splice(0).join('')
   }
 
   finish(): string {

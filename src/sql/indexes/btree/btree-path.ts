@@ -1,5 +1,6 @@
 /** Range scans of an ordered index or of the primary key. */
 
+import { knobs } from '../../../base/index.ts'
 import { IndexUse, isAdaptiveIndexName } from '../../../monitoring/index-use.ts'
 import { conjuncts } from '../../bind/scope.ts'
 import { CollationBound } from '../../catalog/collation-keys.ts'
@@ -47,8 +48,6 @@ import { CollatedScan } from './collated-scan.ts'
 const fetchCost = 0.03
 /** The processor's caches hold about this many rows. Each tenfold of it adds the cost of a cached lookup again. */
 const cachedRows = 10_000
-/** Entries that a scan in ICU order is expected to sort in memory at once, at most. */
-const maxSortedGroup = 10_000
 
 /** What conditions say of an index: its first columns are equal to something, or NULL, and the next one is in a range. */
 interface Search {
@@ -117,7 +116,7 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
   const collated =
     direction === undefined ? -1 : columns.findIndex((column, i) => i >= equals.length && isCollated(column))
   const group = collated < 0 ? 0 : total / distinctKeys(request, columns.slice(0, collated + 1))
-  const ordered = group > maxSortedGroup ? undefined : direction
+  const ordered = group > knobs.maxCollatedGroupEntries ? undefined : direction
   const sortsGroups = collated >= 0 && ordered !== undefined
   const tests = testsOf(search)
   if (tests.length === 0 && ordered === undefined && predicate === undefined) return undefined

@@ -1,4 +1,5 @@
 /** Skip scans of a B-tree: conditions bound a later column, and the columns before it have few values. */
+import { knobs } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { prefixEnd } from '../../../storage/index.ts'
 import type { Execution } from '../../execute/execution.ts'
@@ -12,15 +13,12 @@ import { type Bound, boundsOf, boundText, compileBound, equal } from '../../plan
 import { distinctKeys, keyedPath } from '../../plan/paths/keyed-path.ts'
 import { leadingEqualities } from '../../plan/paths/range-window.ts'
 
-/** With fewer rows under each leading value, reading them all is as fast as seeking. */
-const minRowsPerValue = 32
-
 export function skipPath(index: IndexAccess, request: IndexRequest): Path | undefined {
   const { rel, access, conditions, total } = request
   const { columns } = index.info
   if (
     columns.length < 2 ||
-    total < 2 * minRowsPerValue ||
+    total < 2 * knobs.minSkipScanRowsPerValue ||
     (access.tableLayout !== undefined && index.codec === access.key)
   )
     return undefined
@@ -34,7 +32,7 @@ export function skipPath(index: IndexAccess, request: IndexRequest): Path | unde
     request,
     skipped.map((i) => columns[i]),
   )
-  if (values * minRowsPerValue > total) return undefined
+  if (values * knobs.minSkipScanRowsPerValue > total) return undefined
   const bounds = boundsAt(column)
   const exact = bounds.find((b) => b.strategy === equal)
   const ends = [exact ?? bounds.find((b) => b.strategy > equal), exact ?? bounds.find((b) => b.strategy < equal)]

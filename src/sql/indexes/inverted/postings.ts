@@ -5,7 +5,7 @@
  *   rare     4              208
  *   common   1 2 3 4 5 … ─► 208 209 …
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import type { EngineCursor, Span } from '../../../storage/index.ts'
 import { keyText } from '../../../transaction/index.ts'
 import type { Execution } from '../../execute/execution.ts'
@@ -71,7 +71,6 @@ export abstract class Postings implements Suffix {
 
 /** Entries in a batch. A list that is read densely, or from another node, gets longer batches. */
 const minBatch = 2
-export const maxBatch = 1024
 
 export class TokenPostings extends Postings {
   reads = 0
@@ -120,7 +119,9 @@ export class TokenPostings extends Postings {
       const isDense = 8 * this.#hits > this.#count && this.#hits > 1
       if (this.reads > 0)
         this.#limit =
-          isDense || x.tx.batch?.remote ? Math.min(maxBatch, 4 * this.#limit) : Math.max(minBatch, this.#limit >> 2)
+          isDense || x.tx.batch?.remote
+            ? Math.min(knobs.maxPostingBatch, 4 * this.#limit)
+            : Math.max(minBatch, this.#limit >> 2)
       if (target.end > target.start && !this.#endsJustBefore(target)) this.#cursor.seek(this.#keyOf(target))
       this.#isReading = true
     }
@@ -243,7 +244,6 @@ export class Union extends Combination {
 
 /** Requests to other nodes that a list may take beyond twice those of the shortest. Fetching the rows is then cheaper. */
 const spareRequests = 4
-const trialRounds = 24
 
 export class Intersection extends Combination {
   readonly #excluded: readonly Postings[]
@@ -270,7 +270,7 @@ export class Intersection extends Combination {
     if (order(target, candidate) > 0) candidate.set(target)
     search: for (;;) {
       if (this.#onDrop !== undefined && x.tx.batch?.remote) this.#dropLongest(x)
-      else if (this.#rejections !== undefined && ++this.#rounds > trialRounds)
+      else if (this.#rejections !== undefined && ++this.#rounds > knobs.postingTrialRounds)
         this.#dropUnselective(x, this.#rejections)
       for (let i = 0; i < lists.length; i++) {
         const step = lists[i].advance(x, candidate)

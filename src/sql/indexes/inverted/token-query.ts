@@ -1,4 +1,5 @@
 /** Boolean queries over the tokens of an inverted index, and their derivation from a tsquery. */
+import { knobs } from '../../../base/index.ts'
 import type { QueryNode } from '../../types/string/tsquery.ts'
 import { entryToken, isWholeToken } from './tokens.ts'
 
@@ -14,11 +15,6 @@ export interface TokenSearch {
   readonly isExact: boolean
 }
 
-/** Each token of a union costs a cursor, and a comparison for every row. A longer search reads the whole index. */
-const maxAlternatives = 1000
-/** Further tokens that must all be there leave out few rows. */
-const maxRequired = 16
-
 export const noRows: TokenSearch = { query: { kind: 'any', parts: [] }, isExact: true }
 
 /** Every row whose value is not NULL has the empty token. */
@@ -31,7 +27,7 @@ export function withToken(token: string, column: number, kind: 'token' | 'prefix
 }
 
 export function anyOf(parts: readonly TokenSearch[], column: number): TokenSearch {
-  if (parts.length > maxAlternatives) return everyRow(column)
+  if (parts.length > knobs.maxTokenAlternatives) return everyRow(column)
   if (parts.length === 1) return parts[0]
   return {
     query: { kind: 'any', parts: parts.map((part) => part.query) },
@@ -47,8 +43,10 @@ export function allOf(
 ): TokenSearch {
   // A prefix is read to its end, however rare the other tokens are.
   const seekable = required.filter(({ query }) => query.kind !== 'prefix')
-  const parts = (seekable.length > 0 ? seekable : required).slice(0, maxRequired)
-  const without = excluded.filter(({ query, isExact }) => isExact && query.kind !== 'prefix').slice(0, maxRequired)
+  const parts = (seekable.length > 0 ? seekable : required).slice(0, knobs.maxRequiredTokens)
+  const without = excluded
+    .filter(({ query, isExact }) => isExact && query.kind !== 'prefix')
+    .slice(0, knobs.maxRequiredTokens)
   const isExact =
     parts.length === required.length && without.length === excluded.length && parts.every((part) => part.isExact)
   const queries = (parts.length > 0 ? parts : [everyRow(column)]).map((part) => part.query)

@@ -1,12 +1,12 @@
 /** The keys of the rows that a search finds in an inverted index, in key order. */
-import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { prefixEnd, type Span } from '../../../storage/index.ts'
 import type { Execution, NodeDescription } from '../../execute/execution.ts'
 import { fetchWanted } from '../../execute/prefetch.ts'
 import { KeyScan, keyScanDescription } from '../../execute/scan/key-scan.ts'
 import type { IndexAccess } from '../../execute/tables.ts'
-import { Intersection, KeptSuffix, maxBatch, type Postings, PrefixPostings, TokenPostings, Union } from './postings.ts'
+import { Intersection, KeptSuffix, type Postings, PrefixPostings, TokenPostings, Union } from './postings.ts'
 import type { TokenQuery, TokenSearch } from './token-query.ts'
 
 export class TokenScan extends KeyScan {
@@ -50,7 +50,7 @@ export class TokenScan extends KeyScan {
     const { query, isExact } = this.#search(x)
     const spans: Span[] = []
     this.isExact = isExact
-    this.#firstBatch = Math.min(maxBatch, Math.max(16, x.tx.batch?.remote ? this.rowGoal : 0))
+    this.#firstBatch = Math.min(knobs.maxPostingBatch, Math.max(16, x.tx.batch?.remote ? this.rowGoal : 0))
     this.#postings = this.#postingsOf(query, spans, () => (this.isExact = false))
     const { batch } = x.tx
     if (!batch?.remote || spans.length < 2) return END

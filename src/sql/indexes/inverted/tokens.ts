@@ -14,6 +14,7 @@
  *
  * Not here: which conditions are searches (inverted-path.ts).
  */
+import { knobs } from '../../../base/index.ts'
 import type { IndexColumn } from '../../catalog/descriptors.ts'
 import { trigramsOf } from '../../functions/extensions/trigrams.ts'
 import type { Hstore } from '../../types/extensions/hstore.ts'
@@ -105,12 +106,9 @@ export function tokensOf(type: Type, opclass: number, element: Type | undefined)
 export function entryTokens(tokens: Iterable<string>, column: number): string[] {
   const all = ['']
   for (const token of tokens) all.push(token.length > longest ? token.slice(0, longest) : token)
-  const distinct = all.length <= fewTokens && !hasRepeats(all) ? all : [...new Set(all)]
+  const distinct = all.length <= knobs.maxPairwiseTokens && !hasRepeats(all) ? all : [...new Set(all)]
   return column === 0 ? distinct : distinct.map((t) => entryToken(t, column))
 }
-
-/** So many tokens are compared with each other sooner than a set is built. */
-const fewTokens = 12
 
 function hasRepeats(tokens: readonly string[]): boolean {
   for (let i = 1; i < tokens.length; i++) for (let j = 0; j < i; j++) if (tokens[i] === tokens[j]) return true
@@ -127,11 +125,8 @@ export function isWholeToken(token: string): boolean {
   return token !== '' && token.length < longest - 1 && !token.includes('\0')
 }
 
-/** How many tokens that must all be there are looked up: more leave out few rows. */
-export const mostTokens = 4
-
 /** The tokens that fewest rows may have: values rather than keys, long ones rather than short ones. */
 export function rarest(tokens: readonly string[]): string[] {
   const weight = (t: string) => (t.startsWith('k:') ? 0 : longest + 1) + t.length
-  return [...tokens].sort((a, b) => weight(b) - weight(a)).slice(0, mostTokens)
+  return [...tokens].sort((a, b) => weight(b) - weight(a)).slice(0, knobs.maxLookupTokens)
 }

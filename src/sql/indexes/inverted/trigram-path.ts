@@ -5,6 +5,7 @@
  *   name ILIKE '%middle%'     rows under each of mid, idd and ddl, tested again
  */
 
+import { knobs } from '../../../base/index.ts'
 import type { Execution } from '../../execute/execution.ts'
 import type { IndexAccess } from '../../execute/tables.ts'
 import {
@@ -24,7 +25,7 @@ import type { TypeContext } from '../../types/type.ts'
 import { tokenPath } from './inverted-path.ts'
 import { SearchOrScan } from './search-or-scan.ts'
 import { allOf, anyOf, everyRow, lossy, type TokenSearch, withToken } from './token-query.ts'
-import { mostTokens, trigramToken } from './tokens.ts'
+import { trigramToken } from './tokens.ts'
 
 interface Search {
   /** The argument that the column may be. */
@@ -70,13 +71,13 @@ export function trigramPath(index: IndexAccess, request: IndexRequest, column: n
   const searchOf = (wanted: Wanted): TokenSearch => {
     const alternatives = wanted?.map((trigrams) =>
       allOf(
-        rarestOf(trigrams, mostTokens).map((t) => withToken(trigramToken(t), column)),
+        rarestOf(trigrams, knobs.maxLookupTokens).map((t) => withToken(trigramToken(t), column)),
         column,
       ),
     )
     return alternatives === undefined ? everyRow(column) : lossy(anyOf(alternatives, column))
   }
-  const path = tokenPath(index, request, c, mostTokens, () => {
+  const path = tokenPath(index, request, c, knobs.maxLookupTokens, () => {
     const wanted = compileWanted()
     return (x) => searchOf(wanted(x))
   })

@@ -5,7 +5,7 @@
  * takes, the rest is split into quarters, which skips the stretches of the Z-order curve that leave the box. So dense and
  * sparse data need no statistics. A probe finds the next level that has entries.
  */
-import { compareBytes, END, ROW, type Step, WAIT } from '../../../base/index.ts'
+import { compareBytes, END, knobs, ROW, type Step, WAIT } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import type { EngineCursor, EntryBatch, Span } from '../../../storage/index.ts'
 import type { Execution } from '../../execute/execution.ts'
@@ -55,10 +55,6 @@ export interface CellIndex {
   /** The column's type allows only points, so the other levels are empty. */
   readonly pointsOnly: boolean
 }
-
-const probeEntries = 8
-/** The probes of further levels that go into the same request. */
-const probesAhead = 6
 
 export class CellReader {
   /** The row keys of the matching entries. The caller clears it. */
@@ -130,10 +126,15 @@ export class CellReader {
 
   /** Adds a region to the transaction's next request. Returns false if it needs none. */
   want({ tx: { batch } }: Execution, region: Region, limit: number): boolean {
-    if (!batch?.remote || !batch.wantScan(region.span, false, isProbe(region) ? probeEntries : limit)) return false
+    if (!batch?.remote || !batch.wantScan(region.span, false, isProbe(region) ? knobs.spatialLevelEntries : limit))
+      return false
     if (isProbe(region))
-      for (let level = region.level + 1; level < Math.min(unplacedLevel, region.level + probesAhead); level++)
-        batch.wantScan(this.#levels(level, unplacedLevel), false, probeEntries)
+      for (
+        let level = region.level + 1;
+        level < Math.min(unplacedLevel, region.level + knobs.spatialLevelsAhead);
+        level++
+      )
+        batch.wantScan(this.#levels(level, unplacedLevel), false, knobs.spatialLevelEntries)
     return true
   }
 
@@ -144,7 +145,7 @@ export class CellReader {
       this.#entriesRead = 0
     }
     const cursor = this.#cursor
-    const most = isProbe(region) ? probeEntries : limit
+    const most = isProbe(region) ? knobs.spatialLevelEntries : limit
     for (;;) {
       const step = cursor.next(most - this.#entriesRead)
       if (step === WAIT) {

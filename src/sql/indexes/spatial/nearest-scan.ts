@@ -5,9 +5,8 @@
  * distance. A row is returned when nothing in the queue can be nearer. The search starts with a window around the value;
  * when the queue reaches that window's radius, a larger window adds the entries outside it.
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import type { Eval, Execution, NodeDescription } from '../../execute/execution.ts'
-import { windowRows } from '../../execute/prefetch.ts'
 import { rowKeyOf } from '../../execute/scan/key-scan.ts'
 import { FetchingScan } from '../../execute/scan/keyed-scan.ts'
 import type { ScanOptions } from '../../execute/scan/scan.ts'
@@ -45,9 +44,6 @@ const infiniteRank = 1e308
 const rankOf = (distance: number | null): number =>
   distance === null ? 1.2e308 : Number.isNaN(distance) ? 1.1e308 : Math.min(distance, infiniteRank)
 
-const localEntries = 64
-const remoteEntries = 512
-const regionsPerRequest = 64
 const entryBytes = 96
 
 export class NearestScan extends FetchingScan {
@@ -144,9 +140,9 @@ export class NearestScan extends FetchingScan {
       return END
     }
     if (x.spent) return YIELD
-    const limit = x.tx.batch?.remote ? remoteEntries : localEntries
+    const limit = x.tx.batch?.remote ? knobs.remoteNearestEntries : knobs.localNearestEntries
     if (reader.want(x, region, limit))
-      for (const later of this.#upcoming((item) => item.region !== undefined, regionsPerRequest))
+      for (const later of this.#upcoming((item) => item.region !== undefined, knobs.nearestRegionsPerRequest))
         reader.want(x, later.region!, limit)
     const step = reader.read(x, region, limit)
     const added = reader.keys.count * entryBytes - this.#memory
@@ -161,7 +157,7 @@ export class NearestScan extends FetchingScan {
       const key = this.#keyOf(item)
       const { batch } = x.tx
       if (batch?.remote && batch.wantRead(key)) {
-        const count = Math.min(windowRows, this.rowGoal + 4 * this.#fetched)
+        const count = Math.min(knobs.prefetchWindowRows, this.rowGoal + 4 * this.#fetched)
         for (const later of this.#upcoming(({ entry }) => entry >= 0, count)) batch.wantRead(this.#keyOf(later))
       }
       const step = this.fetchRow(x, key)

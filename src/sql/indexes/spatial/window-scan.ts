@@ -1,7 +1,6 @@
 /** The row keys whose bounding boxes overlap a search window: overlap, containment and radius queries. */
-import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Execution, NodeDescription } from '../../execute/execution.ts'
-import { windowRows } from '../../execute/prefetch.ts'
 import { KeyScan, keyScanDescription } from '../../execute/scan/key-scan.ts'
 import type { IndexAccess } from '../../execute/tables.ts'
 import { spheroidDeviation } from '../../functions/spatial/spherical.ts'
@@ -20,9 +19,6 @@ export interface SearchWindow {
   vicinity(x: Execution): Vicinity | null
   readonly text: string
 }
-
-const localEntries = 256
-const regionsPerRequest = 32
 
 export class WindowScan extends KeyScan {
   readonly #index: IndexAccess
@@ -70,10 +66,10 @@ export class WindowScan extends KeyScan {
       if (x.spent) return YIELD
       reader.keys.clear()
       this.#at = 0
-      const limit = x.tx.batch?.remote ? windowRows : localEntries
+      const limit = x.tx.batch?.remote ? knobs.prefetchWindowRows : knobs.localSpatialEntries
       const [region] = this.#regions
       if (reader.want(x, region, limit))
-        for (const later of this.#regions.slice(1, regionsPerRequest)) reader.want(x, later, limit)
+        for (const later of this.#regions.slice(1, knobs.spatialRegionsPerRequest)) reader.want(x, later, limit)
       const step = reader.read(x, region, limit)
       if (step !== ROW) return step
       this.#regions.shift()

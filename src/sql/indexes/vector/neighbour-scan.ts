@@ -9,13 +9,12 @@
  *
  * Under SERIALIZABLE the table is read instead: upkeep would change what the transaction relies on.
  */
-import { END, ROW, requireOrderingThread, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { END, knobs, ROW, requireOrderingThread, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { type EngineCursor, prefixSpan } from '../../../storage/index.ts'
 import { keyText } from '../../../transaction/index.ts'
 import type { Eval, Execution, NodeDescription, Operator } from '../../execute/execution.ts'
 import { limitOf } from '../../execute/operators/basic.ts'
-import { windowRows } from '../../execute/prefetch.ts'
 import { FetchingScan } from '../../execute/scan/keyed-scan.ts'
 import type { ScanOptions } from '../../execute/scan/scan.ts'
 import type { IndexAccess } from '../../execute/tables.ts'
@@ -187,16 +186,16 @@ export class NeighbourScan extends FetchingScan {
 
   /** A remote cell is fetched together with the next nearest ones. */
   #wantCells({ tx: { batch } }: Execution, cell: OpenCell): void {
-    if (!batch?.remote || !batch.wantScan(prefixSpan(cell.key), false, windowRows)) return
+    if (!batch?.remote || !batch.wantScan(prefixSpan(cell.key), false, knobs.prefetchWindowRows)) return
     const count = Math.ceil((8 * (this.#effort - this.#seen)) / fullCell)
     for (const { key } of this.#open.toSorted((a, b) => a.remoteness - b.remoteness).slice(0, count))
-      batch.wantScan(prefixSpan(key), false, windowRows)
+      batch.wantScan(prefixSpan(key), false, knobs.prefetchWindowRows)
   }
 
   /** A remote row is fetched together with the next candidates; more of them while the filter rejects rows. */
   #wantRows({ tx: { batch } }: Execution, key: Uint8Array): void {
     if (!batch?.remote || !batch.wantRead(key)) return
-    const count = Math.min(windowRows, this.#wanted + 8 * this.#at)
+    const count = Math.min(knobs.prefetchWindowRows, this.#wanted + 8 * this.#at)
     for (const entry of this.#order!.subarray(this.#at, this.#at + count))
       batch.wantRead(this.#keyOf(this.options.access.descriptor.storage, entry))
   }

@@ -7,6 +7,7 @@
  * Not here: the code that is made (execute/batch/batch-code.ts).
  */
 
+import { knobs } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
 import { formOf } from '../../execute/batch/batch-code.ts'
 import {
@@ -41,7 +42,6 @@ import { Decimals } from './batch-decimals.ts'
 import { groupingKey } from './gapfill-plan.ts'
 
 const floats = new Set([700, 701])
-const maxComparedTexts = 8
 
 /** The registers that a batch has. */
 interface Columns {
@@ -356,7 +356,7 @@ function among(
     arg.kind === 'column' &&
     arg.form === 'text' &&
     right.items.length > 0 &&
-    right.items.length <= maxComparedTexts
+    right.items.length <= knobs.maxBatchComparedTexts
   ) {
     const args = right.items.map((item): BatchExpr => {
       const other = input(inputs, compile(scope, item).eval, 'text', false)

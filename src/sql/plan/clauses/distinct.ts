@@ -5,6 +5,7 @@
  * Not here: DISTINCT ON, whose order says which row stays (plan-query.ts).
  */
 
+import { knobs } from '../../../base/index.ts'
 import { exprKey, sameExpr } from '../../bind/scope.ts'
 import type { Operator } from '../../execute/execution.ts'
 import { type DistinctColumn, HashDistinct, Unique } from '../../execute/operators/aggregate.ts'
@@ -12,9 +13,6 @@ import { Sort } from '../../execute/operators/sort.ts'
 import type { Query } from '../../query.ts'
 import { columnOf, distinctCount } from '../cost/estimate.ts'
 import type { PlanBuilder, PlanScope } from '../scope.ts'
-
-/** A column is nearly unique from this many distinct values per row on. */
-const nearlyUnique = 0.9
 
 /** @param columns all that rows are told apart by; without any, all rows are equal. */
 export function distinctRows(builder: PlanBuilder, input: Operator, columns: readonly DistinctColumn[]): Operator {
@@ -48,7 +46,7 @@ export function sortsBeforeDistinct(scope: PlanScope): boolean {
   return query.orderBy.some(({ expr }) => {
     if (expr.kind !== 'var' || expr.up > 0) return false
     const column = columnOf(scope, expr)
-    return column?.statistics !== undefined && distinctCount(scope, expr) >= nearlyUnique * column.rows
+    return column?.statistics !== undefined && distinctCount(scope, expr) >= knobs.nearlyUniqueShare * column.rows
   })
 }
 

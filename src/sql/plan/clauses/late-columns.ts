@@ -3,6 +3,7 @@
  * neither decoded nor carried: rows pass with their keys, and those that remain are read again.
  */
 
+import { knobs } from '../../../base/index.ts'
 import { forEachChild, rowKey } from '../../bind/scope.ts'
 import { replicationOf } from '../../catalog/table-traits.ts'
 import type { Operator } from '../../execute/execution.ts'
@@ -12,12 +13,6 @@ import type { Entry, Expr, Var } from '../../query.ts'
 import { addColumns } from '../modify/carried-columns.ts'
 import type { PlanScope } from '../scope.ts'
 import { columnsRead } from '../unread-columns.ts'
-
-/** Reading a row again costs as much as decoding and carrying about this many. */
-const rowsPerFetch = 10
-const minRows = 200
-/** Fewer bytes of variable length are cheaper to carry than a row's key. */
-const minBytes = 24
 
 /**
  * Call before the sort is planned. Returns the step to add before the targets, if it pays.
@@ -31,7 +26,12 @@ export function planLateColumns(
 ): ((above: Operator) => Operator) | undefined {
   const { query, builder } = scope
   const isLocal = !builder.clustered || (builder.readsLocally && !builder.distributes)
-  if (!isLocal || rows < Math.max(minRows, rowsPerFetch * kept) || query.marks.length > 0 || query.keyed !== undefined)
+  if (
+    !isLocal ||
+    rows < Math.max(knobs.minLateColumnRows, knobs.lateColumnRowsPerFetch * kept) ||
+    query.marks.length > 0 ||
+    query.keyed !== undefined
+  )
     return undefined
   const readBelow = columnsRead({ ...query, targets: [] })
   const inPolicies = new Set<number>()
@@ -53,8 +53,13 @@ export function planLateColumns(
     const late = targetColumns(scope, entry).filter(({ column }) => !isEarly(column))
     const statistics = builder.context.names.catalog.statistics(access.descriptor.oid)
     const widthOf = ({ column }: Var): number =>
-      access.types[column - 1].storage === 'bytes' ? (statistics?.columns[column]?.averageWidth ?? minBytes) : 0
-    if (access.tableLayout !== undefined || late.reduce((bytes, column) => bytes + widthOf(column), 0) < minBytes)
+      access.types[column - 1].storage === 'bytes'
+        ? (statistics?.columns[column]?.averageWidth ?? knobs.minLateColumnBytes)
+        : 0
+    if (
+      access.tableLayout !== undefined ||
+      late.reduce((bytes, column) => bytes + widthOf(column), 0) < knobs.minLateColumnBytes
+    )
       return []
     for (const scan of scans)
       scan.lateColumns = [...new Set(late.map(({ column }) => access.descriptor.columns[column - 1].name))].join(', ')

@@ -3,6 +3,7 @@
  * some and from customary guesses (PostgreSQL's) where there are none.
  */
 
+import { knobs } from '../../../base/index.ts'
 import { contains } from '../../bind/function-call.ts'
 import { exprKey, forEachChild, mapVars } from '../../bind/scope.ts'
 import type { ColumnStatistics } from '../../catalog/descriptors.ts'
@@ -244,8 +245,6 @@ function ofCall(scope: PlanScope, e: Func): number {
   }
 }
 
-/** In a smaller table, evaluating a condition on the sample costs about as much as a poor plan. */
-export const minSampledRows = 1000
 /** A column is skewed if a value is this many times as common, or as rare, as the average. */
 const skew = 4
 
@@ -258,7 +257,7 @@ function sampled(scope: PlanScope, e: Expr, guess: number): number | undefined {
   })
   const [only] = columns.values()
   const column = columns.size === 1 ? columnOf(scope, only) : undefined
-  if (column?.statistics === undefined || column.rows < minSampledRows) return undefined
+  if (column?.statistics === undefined || column.rows < knobs.minSampledRows) return undefined
   // An estimate must not reveal what an arbitrary function returns for hidden rows.
   if (scope.builder.context.names.catalog.relation(column.relation)?.rowSecurity === true) return undefined
   if (contains(e, 'param') || !isFixed(scope, overParameter)) return undefined
@@ -300,7 +299,7 @@ function equality(scope: PlanScope, left: Expr, right: Expr | undefined): number
   const isSkewed = [...s.commonFrequencies, ...(distinct > s.commonValues.length ? [rare] : [])].some(
     (f) => f * distinct > skew || f * distinct < 1 / skew,
   )
-  if (!isSkewed || column.rows < minSampledRows || !contains(right, 'param') || !isFixed(scope, right))
+  if (!isSkewed || column.rows < knobs.minSampledRows || !contains(right, 'param') || !isFixed(scope, right))
     return 1 / distinct
   const rows = expectRows(scope, `${column.relation}.${column.column} = ${exprKey(right)}`, () => {
     const [given, frequencyOf] = [overValues(scope, right), frequencies()]

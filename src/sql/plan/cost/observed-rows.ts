@@ -8,20 +8,10 @@
  * A plan that was made for a small table is also invalidated when the table grows, without waiting for ANALYZE.
  */
 
+import { knobs } from '../../../base/index.ts'
 import type { RowObserver } from '../../execute/join/join.ts'
 import { isDry } from '../../execute/speculation.ts'
 import type { Entry, Query } from '../../query.ts'
-
-const errorFactor = 10
-/** Below this, a wrong estimate costs less than planning again. */
-const minRows = 1000
-/** Bounds the planning work that feedback causes for one statement. */
-const maxCorrections = 8
-/** Automatic ANALYZE follows the growth of larger tables soon enough. */
-const smallTableRows = 10_000
-const growthFactor = 4
-/** Table sizes are compared once in so many uses of a plan. */
-const usesPerSizeCheck = 16
 
 type RowEstimator = (oid: number) => number | undefined
 
@@ -79,7 +69,7 @@ export class ObservedRows {
 
   /** Call it before each reuse of the plan. */
   isOutdated(): boolean {
-    if (this.#smallTables !== undefined && ++this.#usesSinceCheck === usesPerSizeCheck) {
+    if (this.#smallTables !== undefined && ++this.#usesSinceCheck === knobs.planUsesPerSizeCheck) {
       this.#usesSinceCheck = 0
       for (const hasGrown of this.#smallTables.values()) this.#outdated ||= hasGrown()
     }
@@ -89,8 +79,11 @@ export class ObservedRows {
   /** Returns a table's estimated size, on which the plan depends from now on. */
   tableRows(oid: number, estimator: RowEstimator): number | undefined {
     const rows = estimator(oid)
-    if (rows !== undefined && rows < smallTableRows)
-      (this.#smallTables ??= new Map()).set(oid, () => (estimator(oid) ?? 0) > growthFactor * Math.max(rows, 20))
+    if (rows !== undefined && rows < knobs.maxWatchedTableRows)
+      (this.#smallTables ??= new Map()).set(
+        oid,
+        () => (estimator(oid) ?? 0) > knobs.replanGrowthFactor * Math.max(rows, 20),
+      )
     return rows
   }
 
@@ -117,9 +110,9 @@ export class ObservedRows {
       kind ??= input.describe().name
       x.session.noteEstimate(kind, estimate, actual)
       const [low, high] = estimate < actual ? [estimate, actual] : [actual, estimate]
-      if (high < minRows || high < errorFactor * Math.max(1, low)) return
+      if (high < knobs.minFeedbackRows || high < knobs.feedbackErrorFactor * Math.max(1, low)) return
       const history = this.#history
-      if (history.corrections >= maxCorrections || actual <= (history.rows.get(signature) ?? -1)) return
+      if (history.corrections >= knobs.maxFeedbackCorrections || actual <= (history.rows.get(signature) ?? -1)) return
       history.rows.set(signature, Math.max(1, actual))
       if (!this.#outdated) history.corrections++
       this.#outdated = true

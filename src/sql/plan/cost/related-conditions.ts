@@ -5,13 +5,14 @@
  *   t.a = u.a AND t.b = u.b          a join on all columns of a unique key of t, which matches one row of t
  */
 
+import { knobs } from '../../../base/index.ts'
 import { contains } from '../../bind/function-call.ts'
 import { exprKey } from '../../bind/scope.ts'
 import { operatorByOid } from '../../functions/registry.ts'
 import type { Expr, Func } from '../../query.ts'
 import { type Condition, type Rel, relsOf } from '../joins/rel.ts'
 import { expectRows } from '../parameter-values.ts'
-import { type ColumnRef, columnOf, minSampledRows, rangeFraction, rangeGuess, selectivity } from './estimate.ts'
+import { type ColumnRef, columnOf, rangeFraction, rangeGuess, selectivity } from './estimate.ts'
 
 /** PostgreSQL's guess for a range whose ends are unknown. */
 const boundedGuess = 0.005
@@ -92,7 +93,7 @@ function range({ column }: Comparison, same: readonly Comparison[]): Group | und
 
 /** Returns the fraction of rows in a range with parameters among its ends, if their values are known. */
 function rangeByValues(column: ColumnRef, ends: readonly Comparison[]): number | undefined {
-  if (column.rows < minSampledRows || column.statistics === undefined) return undefined
+  if (column.rows < knobs.minSampledRows || column.statistics === undefined) return undefined
   if (!ends.some(({ condition }) => contains(condition.expr, 'param'))) return undefined
   const present = 1 - column.statistics.nullFraction
   const key = `${column.relation} ${ends.map(({ condition }) => exprKey(condition.expr))}`

@@ -1,4 +1,5 @@
 /** Divides a table among the nodes that hold its replicas, and finds the rows of other tables that join each share. */
+import { knobs } from '../../../base/index.ts'
 import { prefixEnd, type Span } from '../../../storage/index.ts'
 import type { BindContext } from '../../bind/context.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
@@ -16,9 +17,6 @@ export interface Share {
 }
 
 const weightOf = (part: ReplicatedSpan): number => part.bytes || 1
-
-/** With this many partitions for each thread, whole ones make even shares. */
-const partsPerThread = 8
 
 /**
  * Gives each partition to one of its live replicas, so that the bytes are even. Undefined if a partition has none.
@@ -51,7 +49,7 @@ function byThread(
   isHeld: (part: ReplicatedSpan) => boolean,
 ): ReplicatedSpan[][] {
   const threads = Array.from({ length: workers.count }, () => ({ spans: [] as ReplicatedSpan[], bytes: 0 }))
-  const splits = parts.length < partsPerThread * workers.count
+  const splits = parts.length < knobs.wholePartitionsPerThread * workers.count
   const pieces = parts.flatMap((part) =>
     (splits && isHeld(part) ? workers.hosts.replicasOver(part) : [part]).map((piece, _, all) => ({
       ...piece,

@@ -1,5 +1,5 @@
 /** Decides whether a SELECT runs on several nodes, and plans the Gather that takes the place of its FROM and WHERE. */
-import { DbError } from '../../../base/index.ts'
+import { DbError, knobs } from '../../../base/index.ts'
 import { exprKey, queryUsesLevel } from '../../bind/scope.ts'
 import type { Fragment, FragmentInput } from '../../execute/distributed/fragment.ts'
 import { type Dispatch, Gather, type Task } from '../../execute/distributed/gather.ts'
@@ -13,10 +13,8 @@ import { type PlanScope, refersOut } from '../scope.ts'
 import { divide } from './assignment.ts'
 import { type Binder, digestOf, type Portable, portable, tablesOf } from './portable.ts'
 import { type SplitQuery, splitsOf } from './split-query.ts'
-import { minDriverRows, Strategies, type Strategy, sliceInputs } from './strategies.ts'
+import { Strategies, type Strategy, sliceInputs } from './strategies.ts'
 
-/** A query over fewer rows is over before its fragments have started. */
-const minRows = 20_000
 /** Estimates are rough and other nodes have work of their own, so distribution must promise a clear gain. */
 const maxCostRatio = { Node: 0.7, Worker: 0.85 }
 /** A subquery that would take more of each fragment's time is better distributed by itself. */
@@ -74,14 +72,14 @@ function choose(scope: PlanScope): Choice | undefined {
   const mode = builder.context.planning?.distribution ?? 'off'
   if (!builder.distributes || mode === 'off' || query.marks.length > 0 || query.from.length === 0) return undefined
   if (refersOut(scope.parent, (level) => queryUsesLevel(query, level))) return undefined
-  const isLarge = ({ oid }: { oid: number }): boolean => relationRows(scope, oid) >= minRows
+  const isLarge = ({ oid }: { oid: number }): boolean => relationRows(scope, oid) >= knobs.minDistributedRows
   if (mode === 'auto' && !tablesOf(query, builder.context.names.catalog).some(isLarge)) return undefined
   for (const split of splitsOf(scope)) {
     const sent = portable(scope, split.query)
     if (sent === undefined) continue
     const { strategies, localCost, repeatedCost } = new Strategies(scope, split, sent.tables).all()
     const isEven = ({ driver, cost }: Strategy): boolean =>
-      mode !== 'auto' || (driver.rows >= minDriverRows && repeatedCost < maxRepeatedShare * cost)
+      mode !== 'auto' || (driver.rows >= knobs.minDriverRows && repeatedCost < maxRepeatedShare * cost)
     const all = strategies.filter(isEven).sort((a, b) => a.cost - b.cost)
     const strategy = all.find(({ producers }) => mode === (producers.length > 0 ? 'shuffle' : 'broadcast')) ?? all[0]
     const pays =

@@ -6,6 +6,7 @@
  *   broadcast    each node reads any other table whole, from its own replica or from the leaseholders
  *   shuffle      the driving table and one other are redistributed by the hash of their join key
  */
+import { knobs } from '../../../base/index.ts'
 import { conjuncts } from '../../bind/scope.ts'
 import { emptyQuery } from '../../bind/select.ts'
 import { conjunction } from '../../bind/view-target.ts'
@@ -44,8 +45,6 @@ const shippedByteCost = 0.0003
 const pullBytes = 512 * 1024
 /** The barrier on the worker, the start, and the first pull. */
 const startRounds = 3
-/** A smaller table cannot be divided evenly. */
-export const minDriverRows = 5_000
 
 export interface Table {
   readonly rel: Rel
@@ -125,7 +124,7 @@ export class Strategies {
     const first = outermostTable(local.operator)
     const drivers = this.#tables
       .filter(isDivisible)
-      .filter(({ descriptor, rows }, i) => i === 0 || (descriptor.oid === first && rows >= minDriverRows))
+      .filter(({ descriptor, rows }, i) => i === 0 || (descriptor.oid === first && rows >= knobs.minDriverRows))
     // Shares have disjoint groups, though each is estimated to have them all.
     if (this.#split.kind === 'Aggregate' && this.#split.query.limit === undefined) this.#maxRows = local.rows
     const strategies = drivers.flatMap((driver) => this.#drivenBy(driver))

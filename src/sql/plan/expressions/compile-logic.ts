@@ -1,3 +1,4 @@
+import { knobs } from '../../../base/index.ts'
 import type { Case, Expr } from '../../query.ts'
 import type { Value } from '../../types/type.ts'
 import type { PlanScope } from '../scope.ts'
@@ -5,9 +6,6 @@ import { foldingOf } from './collation.ts'
 import { type Build, literal, type Node } from './compile.ts'
 import { isFixed, withCaseValue } from './constant-folding.ts'
 import { emitBoolean } from './generate.ts'
-
-/** Longer lists of arguments or branches stay closures. */
-const maxEmitted = 50
 
 export function buildNot(arg: Node): Node {
   const a = arg.eval
@@ -33,14 +31,17 @@ export function buildCoalesce(args: readonly Node[]): Node {
       }
       return null
     },
-    emit: args.length > maxEmitted ? undefined : (out) => `(${args.map((arg) => out.of(arg)).join(' ?? ')})`,
+    emit:
+      args.length > knobs.maxGeneratedBranches
+        ? undefined
+        : (out) => `(${args.map((arg) => out.of(arg)).join(' ?? ')})`,
   }
 }
 
 export function buildBoolean(kind: 'and' | 'or', args: readonly Node[]): Node {
   const evals = args.map((a) => a.eval)
   const decisive = kind === 'or'
-  const emit = args.length > maxEmitted ? undefined : emitBoolean(decisive, args)
+  const emit = args.length > knobs.maxGeneratedBranches ? undefined : emitBoolean(decisive, args)
   if (evals.length === 2) {
     const [a, b] = evals
     return {
@@ -120,7 +121,7 @@ export function buildCase(scope: PlanScope, expr: Case, sub: Build): Node {
     return `(${start}${chosen.join('')}${out.of(last)})`
   }
   return {
-    emit: known || whens.length > maxEmitted ? undefined : emit,
+    emit: known || whens.length > knobs.maxGeneratedBranches ? undefined : emit,
     eval: (x) => {
       if (operand !== undefined) x.r[register] = operand(x)
       // Nothing equals NULL: where the planner knows it, it drops the tests.

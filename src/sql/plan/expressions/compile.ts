@@ -7,7 +7,7 @@
  * Not here: sub-queries (sublink.ts) and calls of user functions (routine.ts).
  */
 
-import { DbError, WAIT } from '../../../base/index.ts'
+import { DbError, knobs, WAIT } from '../../../base/index.ts'
 import { functionRow, operatorCall } from '../../bind/calls.ts'
 import { errorAt } from '../../bind/context.ts'
 import { inputSuspends } from '../../bind/domain-calls.ts'
@@ -44,9 +44,6 @@ import { jsonItem } from './json-item.ts'
 import { compileRoutine } from './routine.ts'
 import { isSteady, oncePerExecution } from './steady.ts'
 import { compileSublink } from './sublink.ts'
-
-/** A plan with a larger folded constant is not cached, because no limit counts the memory of cached plans. */
-const maxCachedBytes = 256 * 1024
 
 export interface Compiled {
   readonly eval: Eval
@@ -159,7 +156,7 @@ function build(scope: PlanScope, expr: Expr, c: Collector): Node {
   // All it is made of is known: so is the result, unless it raises, which is left to the time it runs.
   try {
     const value = node.eval({ types: scope.builder.context.types, r: [] as Value[] } as Execution)
-    if (valueBytes(value) > maxCachedBytes) scope.builder.reuse = 'never'
+    if (valueBytes(value) > knobs.maxCachedConstantBytes) scope.builder.reuse = 'never'
     return literal(value)
   } catch (error) {
     if (error instanceof DbError) return node
@@ -311,15 +308,13 @@ export function typeOf(scope: PlanScope, oid: number, collation?: number): Type 
   return scope.builder.context.types.types.type(oid, collation)
 }
 
-/** Shorter texts are parsed again sooner than remembered. Characters. */
-const worthKeeping = 16
 const parsed = new WeakMap<Const, { value: Value; type: Type }>()
 
 /** The value of a literal; a long one is parsed once per literal node. */
 export function constantValue(scope: PlanScope, expr: Const): Value {
   if (expr.text === undefined) return null
   const type = typeOf(scope, expr.type)
-  const keep = expr.text.length >= worthKeeping
+  const keep = expr.text.length >= knobs.minCachedLiteralLength
   const known = keep ? parsed.get(expr) : undefined
   if (known !== undefined && known.type === type) return known.value
   let value: Value
@@ -597,7 +592,8 @@ function buildAnyAll(scope: PlanScope, expr: Expr & { kind: 'anyall' }, sub: Bui
       const { items } = array
       if (items.length === 0) return !decisive
       const v = l(x)
-      const found = search !== undefined && v !== null && items.length >= longList ? search(array, v) : undefined
+      const found =
+        search !== undefined && v !== null && items.length >= knobs.minSearchedListItems ? search(array, v) : undefined
       if (found !== undefined) return found
       let unknown = false
       for (let i = 0; i < items.length; i++) {
@@ -613,8 +609,6 @@ function buildAnyAll(scope: PlanScope, expr: Expr & { kind: 'anyall' }, sub: Bui
     },
   }
 }
-
-const longList = 8
 
 /** `= ANY` of a list that comes again and again, a constant or a parameter, by a set; undefined for one that is new. */
 function setSearch(

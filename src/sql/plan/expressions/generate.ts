@@ -5,14 +5,9 @@
  *
  *   a + 1 > $1      (t0 = (t2 = r[3], t2 === null ? null : k1(t2, k0, types)), t1 = p[0], t0 === null || …)
  */
-import { TextCache } from '../../../base/index.ts'
+import { knobs, TextCache } from '../../../base/index.ts'
 import type { Eval } from '../../execute/execution.ts'
 import type { Node } from './compile.ts'
-
-/** V8 does not optimize much larger functions. Further nodes are called as closures. */
-const maxNodes = 400
-/** Smaller expressions gain less than the call through the counter costs. */
-const minOperations = 3
 
 const factories = new TextCache<(...values: unknown[]) => unknown>(2000, 2_000_000)
 
@@ -35,7 +30,9 @@ export class Source {
   of(node: Node): string {
     if (node.constant !== undefined) return node.constant.value === null ? 'null' : this.value(node.constant.value)
     if (node.register !== undefined) return `r[${node.register}]`
-    return node.emit === undefined || ++this.#nodes > maxNodes ? `${this.value(node.eval)}(x)` : node.emit(this)
+    return node.emit === undefined || ++this.#nodes > knobs.maxGeneratedNodes
+      ? `${this.value(node.eval)}(x)`
+      : node.emit(this)
   }
 
   /** Functions with the same text share their optimized code. */
@@ -59,7 +56,8 @@ ${body}
 
 /** Returns the node's closure, which generated code replaces after `evaluations` calls. */
 export function tiered(node: Node, operations: number, evaluations: number | undefined): Eval {
-  if (node.emit === undefined || operations < minOperations || evaluations === undefined) return node.eval
+  if (node.emit === undefined || operations < knobs.minGeneratedOperations || evaluations === undefined)
+    return node.eval
   let left = evaluations
   let run: Eval = (x) => {
     if (left-- > 0) return node.eval(x)

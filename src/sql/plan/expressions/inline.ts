@@ -1,4 +1,5 @@
 /** Inlining: a call of a SQL function whose body is one expression is compiled as that expression. */
+import { knobs } from '../../../base/index.ts'
 import type { FunctionDescriptor } from '../../catalog/descriptors.ts'
 import type { Expr, Func } from '../../query.ts'
 import { firstUserOid } from '../../types/oids.ts'
@@ -6,9 +7,6 @@ import { PlanScope } from '../scope.ts'
 import { icuCollationOf } from './collation.ts'
 import { type Node, sameCatalog } from './compile.ts'
 import { bodyExpression } from './routine.ts'
-
-/** Each level may double the size of the expression. */
-const maxDepth = 6
 
 /** @param functions those whose bodies the call stands in */
 export function inlinable(
@@ -18,7 +16,7 @@ export function inlinable(
 ): { f: FunctionDescriptor; expr: Expr } | undefined {
   const { builder } = scope
   const f = call.func < firstUserOid ? undefined : builder.context.names.catalog.function(call.func)
-  if (f === undefined || !builder.runsWhole || functions.includes(f.oid) || functions.length >= maxDepth)
+  if (f === undefined || !builder.runsWhole || functions.includes(f.oid) || functions.length >= knobs.maxInlineDepth)
     return undefined
   // The body's parameters would be taken for the caller's, and get their collations.
   const isCollated = call.args.some((_, i) => builder.context.parameters.collationOf?.(i + 1) !== undefined)

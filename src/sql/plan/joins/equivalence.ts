@@ -4,6 +4,7 @@
  *
  * Every pair of a class has a condition. A join tests one per class, because its inputs have equated their own members.
  */
+import { knobs } from '../../../base/index.ts'
 import { mapChildren } from '../../bind/scope.ts'
 import { familiesOf, operatorByOid } from '../../functions/registry.ts'
 import type { Entry, Expr, Func } from '../../query.ts'
@@ -12,9 +13,6 @@ import { isFixed } from '../expressions/constant-folding.ts'
 import { bare, equal } from '../paths/key-bounds.ts'
 import { PlanScope } from '../scope.ts'
 import { type Condition, condition, getRel, type Rel, subset } from './rel.ts'
-
-/** A class of n members has n² pairs. Larger classes keep only the conditions that were written. */
-const maxMembers = 8
 
 interface Member {
   /** Identifies the column, whichever scope names it. */
@@ -38,7 +36,8 @@ export function withImpliedEqualities(conditions: readonly Condition[]): readonl
   for (const written of classesOf(equalities)) {
     const members = [...new Map(written.flatMap((e) => e.sides).map((m) => [m.id, m])).values()]
     // Two columns of one relation keep their own conditions: an index may need both.
-    if (members.length > maxMembers || new Set(members.map((m) => m.rel)).size < members.length) continue
+    if (members.length > knobs.maxEquivalenceMembers || new Set(members.map((m) => m.rel)).size < members.length)
+      continue
     const constants = constantFilters(members, conditions)
     filters.push(...(constants ?? []))
     // With a constant on every member, the join removes no further rows.

@@ -3,7 +3,7 @@
  * where that cannot change the result.
  */
 
-import { DbError } from '../../../base/index.ts'
+import { DbError, knobs } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
 import { spend } from '../../bind/effort.ts'
 import {
@@ -64,11 +64,6 @@ import { pushDown } from './push-down.ts'
 import { type Condition, condition, containsSublink, queryRels, Rel, relsOf, setRel, subset } from './rel.ts'
 import { extractSemiJoins, type SemiJoin } from './semi-join.ts'
 import { systemPaths } from './system-paths.ts'
-
-/** Lists of more rows are long. */
-const manyRows = 1000
-/** An outer join is planned in full for so many sets of conditions. */
-const manyAskings = 32
 
 export interface Problem {
   readonly items: Item[]
@@ -494,7 +489,8 @@ function valuesPaths(rel: Rel, entry: Entry & { kind: 'values' }): Item['paths']
           return c.eval
         })
       // Long lists are of constants, mostly: compiled when they are reached, they stop nobody else.
-      const later = entry.rows.length > manyRows && entry.rows.every((row) => row.every((e) => e.kind === 'const'))
+      const later =
+        entry.rows.length > knobs.largeFromItemRows && entry.rows.every((row) => row.every((e) => e.kind === 'const'))
       const rows: (readonly Eval[])[] = later ? [] : entry.rows.map(compiled)
       return new LateRegisters(
         (registers) =>
@@ -649,7 +645,7 @@ function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable
           )
         : []
     // Each join around this one asks with its condition and without: in time only one of those is handed further down.
-    const spared = ++asked > manyAskings ? preserved.filter((c) => !subset(c.rels, leftRels)).slice(1) : []
+    const spared = ++asked > knobs.maxOuterJoinPlans ? preserved.filter((c) => !subset(c.rels, leftRels)).slice(1) : []
     const early = preserved.filter((c) => !spared.includes(c))
     const late = conditions.filter((c) => !early.includes(c) && subset(c.rels, new Set([...rels, ...available])))
     const ofLeft = [...leftProblem.conditions, ...early]
@@ -672,7 +668,7 @@ function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable
       // The smaller side is the one to hash.
       if (
         type === 'left' &&
-        right.rows > Math.max(manyRows, 4 * left.rows) &&
+        right.rows > Math.max(knobs.largeFromItemRows, 4 * left.rows) &&
         hashKeys(joining, rightRels, leftRels).keys.length > 0
       )
         ways.push(...joinWays('right', right, left, rightRels, leftRels, joining, rows))

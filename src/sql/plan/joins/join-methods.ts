@@ -1,5 +1,6 @@
 /** The ways to join two inputs, with their costs: hash join, merge join, and nested loops with or without lookups. */
 
+import { knobs } from '../../../base/index.ts'
 import { addJoinFilter } from '../../execute/batch/runtime-filter.ts'
 import type { Execution, Operator } from '../../execute/execution.ts'
 import { AdaptiveLoop } from '../../execute/join/adaptive-loop.ts'
@@ -23,11 +24,6 @@ import { type Condition, type EquiKey, equiKey, type Rel } from './rel.ts'
 /** The cost of putting a row into a hash table. */
 export const buildCost = 0.018
 const batchProbeCost = 0.001
-/** A loop never switches before so many left rows, nor before it has seen this multiple of its estimate. */
-const minSwitchRows = 256
-const switchFactor = 4
-/** A runtime filter looks each key up twice, which pays only if it keeps less than this share of the rows. */
-const runtimeFilterShare = 0.5
 
 export interface HashKeys {
   readonly keys: readonly EquiKey[]
@@ -76,7 +72,7 @@ export function joinWays(
           operator.expectedRight = right.rows
           // A join that probes the scan's own batches drops rows as early as a filter would.
           const isAtScan = operator.batches?.scan === operator.left
-          if (!isAtScan && rows < left.rows * runtimeFilterShare) addJoinFilter(operator)
+          if (!isAtScan && rows < left.rows * knobs.runtimeFilterShare) addJoinFilter(operator)
           return operator
         }
         return type === 'inner' ? withReadsAbove(rest, join) : join(rest)
@@ -169,7 +165,7 @@ function switchThreshold({ builder, left, inner, whole, keys }: Lookup): number 
   const given = builder.context.planning?.adaptiveJoinRows ?? -1
   if (given >= 0) return given
   const breakEven = (whole.cost + whole.rows * buildCost) / inner.cost
-  return Math.ceil(Math.max(minSwitchRows, switchFactor * left.rows, breakEven))
+  return Math.ceil(Math.max(knobs.minJoinSwitchRows, knobs.joinSwitchFactor * left.rows, breakEven))
 }
 
 function mergeWay(

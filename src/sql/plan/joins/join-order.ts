@@ -4,6 +4,7 @@
  * may look its rows up by index.
  */
 
+import { knobs } from '../../../base/index.ts'
 import { spend } from '../../bind/effort.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { signatureOf } from '../cost/observed-rows.ts'
@@ -12,8 +13,6 @@ import type { PlanBuilder } from '../scope.ts'
 import { onePerClass } from './equivalence.ts'
 import { builderOf, hashKeys, joinWays, lookupJoin } from './join-methods.ts'
 import { type Condition, type Rel, relsOf, subset } from './rel.ts'
-
-const exhaustiveUpTo = 9
 
 /** Something to be joined: a relation, or an outer join already planned. */
 export interface Item {
@@ -78,7 +77,7 @@ export function joinInOrder(
       outer,
     )
   if (order.keys.length === 0) {
-    const starts = [...items.keys()].filter((i) => subset(items[i].needs, outer)).slice(0, exhaustiveUpTo)
+    const starts = [...items.keys()].filter((i) => subset(items[i].needs, outer)).slice(0, knobs.maxExhaustiveJoinItems)
     const plans = starts.map((i) => startingWith(i, cheapest(items[i].paths(outer, own[i]))))
     return plans.sort((a, b) => a.cost - b.cost)[0]
   }
@@ -91,7 +90,7 @@ export function joinInOrder(
 function joinGroup(items: readonly Item[], conditions: readonly Condition[], outer: ReadonlySet<Rel>): Joined {
   if (items.length === 1) return single(items[0], ownConditions(items, conditions, outer)[0], outer)
   const edges = edgesBetween(items, conditions)
-  const best = items.length <= exhaustiveUpTo ? exhaustive(items, edges, conditions, outer) : undefined
+  const best = items.length <= knobs.maxExhaustiveJoinItems ? exhaustive(items, edges, conditions, outer) : undefined
   if (best !== undefined) return best
   const own = ownConditions(items, conditions, outer)
   const alone = items.map((item, i) => (subset(item.needs, outer) ? single(item, own[i], outer) : undefined))
@@ -238,12 +237,6 @@ function bits(mask: number): number {
 }
 
 /**
- * How many joins are weighed for one plan. Of hundreds of relations each step looks at the first so many that conditions
- * connect, in the order in which they are written: the loop stands still meanwhile.
- */
-const weighed = 6000
-
-/**
  * Starts with the smallest relation and adds whichever costs least; joins without a condition come last.
  *
  * @param alone how each item is read by itself; without that it is looked up
@@ -267,7 +260,7 @@ function greedy(
   left.delete(first)
   const rels = new Set(current.rels)
   const available = new Set([...rels, ...outer])
-  const most = Math.max(4, Math.floor(weighed / items.length))
+  const most = Math.max(4, Math.floor(knobs.greedyJoinCandidates / items.length))
   /** How each item is best looked up; found anew when there are more conditions to do that by. */
   const lookups: { readonly by: number; readonly path: Path }[] = []
   while (left.size > 0) {

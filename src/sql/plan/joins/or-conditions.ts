@@ -4,6 +4,7 @@
  *   (A AND B) OR (A AND C)              becomes   A AND (B OR C)
  *   (t.x AND u.y) OR (t.z AND u.w)      implies   t.x OR t.z   and   u.y OR u.w
  */
+import { knobs } from '../../../base/index.ts'
 import { conjuncts, exprKey } from '../../bind/scope.ts'
 import { conjunction } from '../../bind/view-target.ts'
 import type { Expr } from '../../query.ts'
@@ -11,18 +12,13 @@ import { selectivity } from '../cost/estimate.ts'
 import type { PlanScope } from '../scope.ts'
 import { type Condition, condition, containsSublink, relsOf } from './rel.ts'
 
-/** Longer lists come from programs that spell out IN, and have nothing in common. */
-const maxArms = 100
-/** A derived filter that keeps more than this is not worth testing twice. */
-const usefulSelectivity = 0.9
-
 /** Returns the conjuncts of a condition, with those that all arms of an OR share factored out. */
 export function factoredConjuncts(scope: PlanScope, expr: Expr | undefined): Expr[] {
   return conjuncts(expr).flatMap((e) => (e.kind === 'or' ? factorOut(scope, e) : [e]))
 }
 
 function factorOut(scope: PlanScope, or: Expr & { kind: 'or' | 'and' }): Expr[] {
-  if (or.args.length > maxArms || !or.args.some((arm) => arm.kind === 'and')) return [or]
+  if (or.args.length > knobs.maxFactoredOrArms || !or.args.some((arm) => arm.kind === 'and')) return [or]
   const arms = or.args.map((arm) => conjuncts(arm))
   const keys = arms.map((arm) => new Set(arm.map(exprKey)))
   const shared = arms[0].filter(
@@ -39,7 +35,8 @@ function factorOut(scope: PlanScope, or: Expr & { kind: 'or' | 'and' }): Expr[] 
 /** Returns the condition, after the filters on single relations that follow from it. */
 export function withDerivedFilters(c: Condition): Condition[] {
   const { scope, expr } = c
-  if (expr.kind !== 'or' || c.rels.size < 2 || c.volatile || c.hasSublink || expr.args.length > maxArms) return [c]
+  if (expr.kind !== 'or' || c.rels.size < 2 || c.volatile || c.hasSublink || expr.args.length > knobs.maxFactoredOrArms)
+    return [c]
   const derived = [...c.rels].flatMap((rel) => {
     const isOwn = (e: Expr): boolean => {
       const rels = relsOf(scope, e)
@@ -48,7 +45,7 @@ export function withDerivedFilters(c: Condition): Condition[] {
     const arms = expr.args.map((arm) => conjunction(conjuncts(arm).filter(isOwn)))
     if (!arms.every((arm) => arm !== undefined)) return []
     const filter = condition(scope, { ...expr, args: arms })
-    return selectivity(filter) <= usefulSelectivity ? [filter] : []
+    return selectivity(filter) <= knobs.maxDerivedFilterSelectivity ? [filter] : []
   })
   if (derived.length === 0) return [c]
   // The filters remove no row that the condition keeps, so the join's estimate must not shrink.

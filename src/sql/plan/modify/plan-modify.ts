@@ -1,6 +1,6 @@
 /** INSERT, UPDATE and DELETE: the rows to write as a plan, and the writer of the target table. */
 
-import { DbError, storageOfKey } from '../../../base/index.ts'
+import { DbError, knobs, storageOfKey } from '../../../base/index.ts'
 import { coerce } from '../../bind/coerce.ts'
 import { relationEntry } from '../../bind/from.ts'
 import { defaultOf } from '../../bind/modify.ts'
@@ -186,9 +186,6 @@ export function compileDefault(scope: PlanScope, access: TableAccess, column: nu
   return compile(scope, converted(scope, defaultOf(scope.builder.context, c), c.type, c.typmod)).eval
 }
 
-/** An INSERT that expects so many rows tries to do without a lock for each. */
-const bulkRows = 1000
-
 function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Planned {
   const from = planFrom(scope)
   const { targets, hasSrf } = scope.query
@@ -232,7 +229,7 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
       uses,
       values: given,
       conflict: conflict === undefined ? undefined : conflictIn(scope, table, conflict),
-      bulk: from.rows >= bulkRows && writer.appendable && table === access,
+      bulk: from.rows >= knobs.minBulkInsertRows && writer.appendable && table === access,
       hasGeneratedKey: hasGeneratedKey && writer.options.triggers === undefined,
     })
   }

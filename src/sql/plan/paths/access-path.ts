@@ -3,6 +3,7 @@
  * from relations already joined (the inner side of a nested loop).
  */
 
+import { knobs } from '../../../base/index.ts'
 import { exprKey } from '../../bind/scope.ts'
 import type { KeyPart } from '../../catalog/partitions.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
@@ -36,8 +37,6 @@ export const rowCost = 0.01
 export const lookupCost = 0.06
 /** The part of `rowCost` that a scan in batches pays only for the rows that it returns. */
 export const decodeCost = 0.0075
-/** A smaller table gains little from batches. */
-const minBatchedRows = 10_000
 
 export function cheapest(paths: readonly Path[]): Path {
   let best = paths[0]
@@ -165,7 +164,7 @@ export function scanCost(
   rows: number,
 ): { cost: number; batched: boolean } {
   const batched =
-    read >= Math.max(minBatchedRows, rel.scope.builder.batchRows) &&
+    read >= Math.max(knobs.minBatchedRows, rel.scope.builder.batchRows) &&
     conditions.every((c) => !c.hasSublink && !c.volatile && c.rels.size <= 1 && !readsAround(c.scope, c.expr))
   const tested = read * (batched ? rowCost - decodeCost : rowCost) * (1 + 0.25 * conditions.length)
   return { cost: tested + (batched ? rows * decodeCost : 0), batched }

@@ -4,6 +4,7 @@
  *   is_due(at, $1)       implies   at <= $1
  *   normal(email) = $1   implies   lower(email) = $1
  */
+import { knobs } from '../../../base/index.ts'
 import { conjuncts, mapChildren, repeated } from '../../bind/scope.ts'
 import type { Expr } from '../../query.ts'
 import { firstUserOid } from '../../types/oids.ts'
@@ -11,9 +12,6 @@ import { inlinable } from '../expressions/inline.ts'
 import { type Condition, condition } from '../joins/rel.ts'
 import type { PlanScope } from '../scope.ts'
 import { strictOperands } from './key-bounds.ts'
-
-/** Each level of functions may multiply them. */
-const maxConditions = 16
 
 const known = new WeakMap<Condition, readonly Condition[]>()
 
@@ -35,14 +33,14 @@ function impliedBy({ scope, expr }: Condition): Condition[] {
     const body = bodyOf(scope, e, functions)
     if (body !== undefined && e.kind === 'func')
       return conjuncts(body)
-        .slice(0, maxConditions >> functions.length)
+        .slice(0, knobs.maxInlinedConditions >> functions.length)
         .flatMap((part) => expand(part, [...functions, e.func]))
     // A strict function may be NULL where its body is not, but then so is a strict operator on it.
     const operands = e.kind === 'func' ? strictOperands(scope, e) : []
     return [mapChildren(e, (arg) => (operands.includes(arg) && bodyOf(scope, arg, functions)) || arg)]
   }
   return expand(expr, [])
-    .slice(0, maxConditions)
+    .slice(0, knobs.maxInlinedConditions)
     .filter((e) => e !== expr)
     .map((e) => condition(scope, e))
     .filter((c) => !c.volatile)

@@ -7,6 +7,7 @@
  *
  * Not here: which of the two is taken (problem-path.ts).
  */
+import { knobs } from '../../../base/index.ts'
 import { conjuncts, raise, usesLevel } from '../../bind/scope.ts'
 import { conjunction } from '../../bind/view-target.ts'
 import { operatorByOid } from '../../functions/registry.ts'
@@ -20,9 +21,6 @@ import { hasVolatile } from '../expressions/volatility.ts'
 import { type Condition, condition, relsOf } from '../joins/rel.ts'
 import { isJoinable } from '../joins/semi-join.ts'
 import type { PlanScope } from '../scope.ts'
-
-/** A list is in memory, whatever `work_mem` says. */
-const mostItems = 10_000
 
 /** Undefined for other conditions, and where it would not pay. */
 export function listLookup(scope: PlanScope, link: Expr): Condition | undefined {
@@ -64,7 +62,10 @@ function lookup(scope: PlanScope, left: Expr, operator: number, query: Query): C
   const type = typeOf(scope, query.targets.find((t) => !t.junk)!.expr.type)
   if (type.array === 0 || isTrueArray(type) || hasVolatile(scope, query)) return undefined
   const right: Expr = { kind: 'sublink', link: 'array', query, type: type.array, typmod: -1 }
-  if (relsOf(scope, right).size > 0 || querySize(scope, query).rows > Math.min(mostItems, column.rows / 10))
+  if (
+    relsOf(scope, right).size > 0 ||
+    querySize(scope, query).rows > Math.min(knobs.maxLookupListItems, column.rows / 10)
+  )
     return undefined
   return condition(scope, {
     kind: 'anyall',

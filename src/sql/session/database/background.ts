@@ -1,5 +1,5 @@
 /** Work of the node's own, in slices with rests between them: clients' statements come first. */
-import { type Step, WAIT } from '../../../base/index.ts'
+import { knobs, type Step, WAIT } from '../../../base/index.ts'
 import { type Io, sleep } from '../../../io/index.ts'
 import type { WorkerContext } from '../contexts.ts'
 import { asOwner } from '../restricted.ts'
@@ -45,8 +45,6 @@ export async function inBackground<T>(
   }
 }
 
-const turnMs = 5_000
-
 /** Runs the work of many objects one at a time. Work that outlasts its turn goes on beside the others, so it stalls none. */
 export class Turns {
   readonly #io: Io
@@ -61,7 +59,7 @@ export class Turns {
     if (this.#running.has(oid)) return
     const running = work().finally(() => this.#running.delete(oid))
     this.#running.set(oid, running)
-    await within(this.#io, turnMs, running)
+    await within(this.#io, knobs.backgroundTurnMs, running)
   }
 
   async join(): Promise<void> {

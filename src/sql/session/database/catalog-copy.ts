@@ -6,7 +6,7 @@
  */
 
 import { crc32 } from 'node:zlib'
-import { DbError } from '../../../base/index.ts'
+import { DbError, knobs } from '../../../base/index.ts'
 import { type Io, PeriodicTask, readText } from '../../../io/index.ts'
 import type { Keyring } from '../../../storage/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
@@ -14,13 +14,8 @@ import type { CatalogEntry } from '../../catalog/catalog-store.ts'
 import { tableTraits } from '../../catalog/table-traits.ts'
 
 const fileName = 'CATALOG'
-/** Changes within this time share one write. */
-const delayMs = 20
-/** After a write the next one waits for this multiple of its duration, up to `retryMs`. */
+/** After a write the next one waits for this multiple of its duration, up to `knobs.catalogCopyRetryMs`. */
 const restFactor = 10
-const retryMs = 5_000
-/** The event loop runs between chunks of this many characters. */
-const chunkLength = 256 * 1024
 
 export class CatalogCopy {
   readonly #io: Io
@@ -31,7 +26,7 @@ export class CatalogCopy {
   /** Whether the file exists or is about to. */
   #wanted = false
   #dirty = false
-  #restMs = delayMs
+  #restMs = knobs.catalogCopyDelayMs
   readonly #task: PeriodicTask
   #saving: Promise<void> | undefined
 
@@ -110,12 +105,15 @@ export class CatalogCopy {
         this.#wanted = this.#dirty
       }
       await disk.syncDirectory(this.#directory)
-      this.#restMs = Math.min(retryMs, Math.max(delayMs, (restFactor * (clock.monotonicMicros() - began)) / 1000))
+      this.#restMs = Math.min(
+        knobs.catalogCopyRetryMs,
+        Math.max(knobs.catalogCopyDelayMs, (restFactor * (clock.monotonicMicros() - began)) / 1000),
+      )
     } catch (error) {
       if (!(error instanceof DbError)) throw error
       log.warn('catalog-copy-not-written', { path: this.#path, reason: error.message })
       this.#dirty = true
-      this.#restMs = retryMs
+      this.#restMs = knobs.catalogCopyRetryMs
     }
   }
 
@@ -134,7 +132,8 @@ export class CatalogCopy {
       await file.truncate(0)
       for (let next = 0; next < entries.length; ) {
         let chunk = ''
-        while (next < entries.length && chunk.length < chunkLength) chunk += `${JSON.stringify(entries[next++])}\n`
+        while (next < entries.length && chunk.length < knobs.catalogCopyChunkLength)
+          chunk += `${JSON.stringify(entries[next++])}\n`
         await append(chunk)
       }
       await append(String(checksum))

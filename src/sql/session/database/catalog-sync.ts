@@ -11,7 +11,7 @@
  */
 
 import { crc32 } from 'node:zlib'
-import { DbError, type Timestamp } from '../../../base/index.ts'
+import { DbError, knobs, type Timestamp } from '../../../base/index.ts'
 import { PeriodicTask } from '../../../io/index.ts'
 import { storageEnd } from '../../../transaction/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
@@ -32,7 +32,6 @@ import type { Database } from './database.ts'
 import { within } from './within.ts'
 
 const topic = 'catalog'
-const renewMs = 1_000
 /** Asks a node whether it lacks the lease too, and has the same version of a table. */
 const outageTopic = 'catalog outage'
 /** A renewal that takes longer suggests that the catalog has no majority. */
@@ -81,7 +80,9 @@ export class CatalogSync {
     this.#database = database
     this.#cluster = cluster
     // Statements that need the lease report a failed renewal.
-    this.#renewals = new PeriodicTask(database.io, 'catalog lease', renewMs, () => this.renew().catch(ignoreDbError))
+    this.#renewals = new PeriodicTask(database.io, 'catalog lease', knobs.catalogRenewMs, () =>
+      this.renew().catch(ignoreDbError),
+    )
     cluster.onBroadcast(topic, (message: Message) => this.#receive(message))
     cluster.onBroadcast(
       outageTopic,
@@ -149,7 +150,7 @@ export class CatalogSync {
     }
     const doubts = this.#doubts
     // The region leader adds a delay, which only a lease that still holds can afford.
-    const relayed = this.isCurrent(-renewMs) ? this.#cluster.leaseIfUnchanged(this.#readAt) : undefined
+    const relayed = this.isCurrent(-knobs.catalogRenewMs) ? this.#cluster.leaseIfUnchanged(this.#readAt) : undefined
     const until = (relayed && (await relayed)) ?? (await this.#leaseAndRefresh())
     if (doubts === this.#doubts) this.#leasedUntil = until
     this.onLease()

@@ -2,7 +2,7 @@
  * The SQL side of a node: catalogs of all databases, sessions, notifications.
  */
 
-import { DbError, END, requireOrderingThread, type Timestamp } from '../../../base/index.ts'
+import { DbError, END, knobs, requireOrderingThread, type Timestamp } from '../../../base/index.ts'
 import { processesPerSlot, slotOfNode, slotOfProcess } from '../../../cluster/process-ids.ts'
 import type { Io } from '../../../io/index.ts'
 import { JobRunner } from '../../../jobs/index.ts'
@@ -87,10 +87,6 @@ interface NodeOptions {
 
 /** Object ids of users' objects start here, as in PostgreSQL. */
 const firstOid = 16384
-/** How many object ids are set aside at a time. */
-const oidStep = 200
-/** How long dropped storages wait for others to be given back with. */
-const reclaimMs = 5_000
 /** How long they stay at least, so that other nodes' change feed subscribers get past the drop. */
 const graceMicros = 2_000_000
 /** How long a starting node waits for the catalog before it uses its copy. */
@@ -516,7 +512,7 @@ export class Database implements SqlDatabase {
   newOid(): number {
     if (this.cluster !== undefined) return this.cluster.newObjectId()
     if (this.#nextOid >= this.#oidLimit) {
-      const limit = this.#nextOid + oidStep
+      const limit = this.#nextOid + knobs.oidBlock
       // The commit of any object with one of these ids comes later in the log.
       void this.#standalone!.put(sequenceKey(oidCounter), Buffer.from(`${limit} t`))
       this.#oidLimit = limit
@@ -538,7 +534,7 @@ export class Database implements SqlDatabase {
       this.#dead.set(storage, { at: this.store.clock.last, micros: this.io.clock.monotonicMicros() })
     }
     if (this.#reclaiming !== undefined || this.#dead.size === 0 || this.#closed) return
-    this.#reclaiming = this.io.tasks.after(reclaimMs, () => {
+    this.#reclaiming = this.io.tasks.after(knobs.reclaimDelayMs, () => {
       this.#discardDead().catch((error) => {
         if (!this.#closed && !this.io.dead) this.io.fatal('could not reclaim the space of dropped tables', error)
       })

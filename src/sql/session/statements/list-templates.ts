@@ -1,5 +1,5 @@
 /** A session's cache of bound templates of statements with long lists (lists.ts), and the values that they run with. */
-import { DbError, TextCache } from '../../../base/index.ts'
+import { DbError, knobs, TextCache } from '../../../base/index.ts'
 import { contains } from '../../bind/function-call.ts'
 import { parse } from '../../parse/parser.ts'
 import { arrayOf } from '../../types/container/array.ts'
@@ -8,13 +8,10 @@ import type { Type, TypeContext, Value } from '../../types/type.ts'
 import { findLists, type Lists, liftLists } from './lists.ts'
 import { isQuery, type PreparedStatement, type StatementCache } from './statements.ts'
 
-const maxTemplates = 200
-const maxCharacters = 100_000
-
 export class ListTemplates {
   readonly #cache: StatementCache
   readonly #types: () => TypeContext
-  readonly #templates = new TextCache<PreparedStatement>(maxTemplates, maxCharacters)
+  readonly #templates = new TextCache<PreparedStatement>(knobs.maxListTemplates, knobs.maxListTemplateCharacters)
   /** The template that each statement was prepared with. */
   readonly #used = new WeakMap<Lists, PreparedStatement>()
   /** A text is looked at before it is parsed, and again when it is prepared. */

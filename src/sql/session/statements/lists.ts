@@ -8,6 +8,7 @@
  * step fails, the statement is bound as it stands, which also raises its errors.
  */
 
+import { knobs } from '../../../base/index.ts'
 import { contains } from '../../bind/function-call.ts'
 import { mapChildren } from '../../bind/scope.ts'
 import { emptyQuery } from '../../bind/select.ts'
@@ -16,11 +17,6 @@ import type { ArrayExpr, Entry, Expr, Query } from '../../query.ts'
 import { recordOid } from '../../types/oids.ts'
 import type { Type, TypeLookup } from '../../types/type.ts'
 import { isWord, liftable } from './literals.ts'
-
-/** Shorter lists have few lengths, and the planner uses their single values. */
-const minItems = 16
-/** A statement that turns out not to fit its template is parsed on the event loop. */
-const maxCharacters = 1024 * 1024
 
 export interface List {
   /** Values in an item. */
@@ -146,13 +142,18 @@ function listAt(text: string, start: number, isRow: boolean, hasParameters: bool
     if (between === undefined) break
     end = readItem(text, end + between.length, pattern, values)
   }
-  if (end < 0 || values.length < minItems * pattern.values.length) return undefined
+  if (end < 0 || values.length < knobs.minTemplateListItems * pattern.values.length) return undefined
   return isRow || matchAt(listEnd, text, end) ? { pattern, values, end } : undefined
 }
 
 /** Returns undefined unless the text has long lists, and its parameters are $1, $2, … in this order. */
 export function findLists(text: string): Lists | undefined {
-  if (text.length < 3 * minItems || text.length > maxCharacters || !/\b(in|values)\s*\(/i.test(text)) return undefined
+  if (
+    text.length < 3 * knobs.minTemplateListItems ||
+    text.length > knobs.maxTemplateTextLength ||
+    !/\b(in|values)\s*\(/i.test(text)
+  )
+    return undefined
   const hasParameters = /\$1\b/.test(text)
   const lists: List[] = []
   const parameters: number[] = []
@@ -175,7 +176,7 @@ export function findLists(text: string): Lists | undefined {
     }
     const keyword = isWord(text.charCodeAt(at)) ? matchAt(listStart, text, at) : undefined
     // Nested lists would be read again for each level.
-    if (keyword !== undefined && ++attempts > minItems) return undefined
+    if (keyword !== undefined && ++attempts > knobs.minTemplateListItems) return undefined
     const found = keyword && listAt(text, at + keyword.length, /^v/i.test(keyword), hasParameters)
     if (found) {
       const { pattern, values } = found

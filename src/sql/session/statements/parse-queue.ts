@@ -9,7 +9,7 @@
  *
  * Not here: the job (parse/parse-job.ts).
  */
-import { DbError, END, type Step, WAIT } from '../../../base/index.ts'
+import { DbError, END, knobs, type Step, WAIT } from '../../../base/index.ts'
 import type { Tasks, Timer } from '../../../io/index.ts'
 import { withEscapes } from '../../parse/backslashes.ts'
 import { parseJob, statementsOf } from '../../parse/parse-job.ts'
@@ -17,9 +17,6 @@ import { parse as parseText, type RawStatement } from '../../parse/parser.ts'
 import { tooManyTerms } from '../../parse/tree-pieces.ts'
 import { shortText } from '../../session-api.ts'
 import type { CallContext, StatementLifecycle } from '../contexts.ts'
-
-/** Texts above this many characters are parsed by a worker. */
-const longText = 64 * 1024
 
 /** A text on its way through the worker. */
 class Parse {
@@ -137,7 +134,7 @@ export class Reading {
   advance(text: string): Step {
     if (text.length <= shortText) return END
     if (this.#parse?.text !== text && this.#knows(text)) return END
-    if (text.length <= longText && this.#parse?.text !== text && this.#parsedHere(text)) return END
+    if (text.length <= knobs.minWorkerParseLength && this.#parse?.text !== text && this.#parsedHere(text)) return END
     const session = this.#session
     if (this.#parse?.text !== text) this.#begin(text)
     const parse = this.#parse!

@@ -1,6 +1,6 @@
 /** Times the statements of clients: latency histograms, statistics by fingerprint, and the hand-over to the slow-query log. */
 
-import { DbError, END, type Step, TextCache } from '../../../base/index.ts'
+import { DbError, END, knobs, type Step, TextCache } from '../../../base/index.ts'
 import { EstimateErrors } from '../../../monitoring/estimate-errors.ts'
 import { Histogram } from '../../../monitoring/histogram.ts'
 import { fingerprint } from '../../../monitoring/statement-masking.ts'
@@ -13,7 +13,6 @@ import type { CallContext, StatementLifecycle } from '../contexts.ts'
 import { countCall, type StatementCounts, StatementStatistics } from './statement-statistics.ts'
 
 export const maxFingerprints = 1000
-const maxCachedLength = 4096
 
 export interface SlowExecution {
   readonly session: CallContext & StatementLifecycle
@@ -55,7 +54,7 @@ export class StatementMonitor implements DiagnosticCounters {
     const masked = known?.text ?? fingerprint(text)
     const statement = { id: known?.id ?? hashCode.hashtextextended(masked, 0), text: masked }
     const counts = this.statistics.entry(role, databaseOid, statement, maxFingerprints)
-    if (text.length <= maxCachedLength) this.#byText.set(text, counts)
+    if (text.length <= knobs.maxFingerprintCacheLength) this.#byText.set(text, counts)
     return counts
   }
 }

@@ -6,7 +6,7 @@
  * one become parameters of the plan, those of the next are found by a small lexer (literals.ts).
  */
 
-import { DbError, leaveWorker, requireOrderingThread, TextCache } from '../../../base/index.ts'
+import { DbError, knobs, leaveWorker, requireOrderingThread, TextCache } from '../../../base/index.ts'
 import { bindCallNode } from '../../bind/call-statement.ts'
 import { type BindContext, ParameterTypes, planWays } from '../../bind/context.ts'
 import { bindModifyNode } from '../../bind/modify.ts'
@@ -92,9 +92,6 @@ export class PreparedStatement implements Prepared {
   }
 }
 
-const mostTexts = 500
-/** A parse and a plan take a hundred bytes for a character of their text, about. */
-const mostCharacters = 250_000
 const planSettings = new Set([
   'search_path',
   'TimeZone',
@@ -119,18 +116,18 @@ const hasPeers = ({ streamName }: RelationDescriptor): boolean => streamName !==
 export class StatementCache {
   readonly #session: CommandContext
   /** By text of a script: its parse. */
-  readonly #parsed = new TextCache<RawStatement[]>(mostTexts, mostCharacters)
+  readonly #parsed = new TextCache<RawStatement[]>(knobs.maxCachedStatements, knobs.maxCachedStatementCharacters)
   /** By statement text. */
-  readonly #statements = new TextCache<PreparedStatement>(mostTexts, mostCharacters)
+  readonly #statements = new TextCache<PreparedStatement>(knobs.maxCachedStatements, knobs.maxCachedStatementCharacters)
   /** By text with literals cut out. */
-  readonly #normalized = new TextCache<PreparedStatement>(mostTexts, mostCharacters)
+  readonly #normalized = new TextCache<PreparedStatement>(knobs.maxCachedStatements, knobs.maxCachedStatementCharacters)
   /** Unnamed statements of the extended protocol, by text and the parameter types that the client gave. */
-  readonly #unnamed = new TextCache<PreparedStatement>(mostTexts, mostCharacters)
+  readonly #unnamed = new TextCache<PreparedStatement>(knobs.maxCachedStatements, knobs.maxCachedStatementCharacters)
   readonly #templates = new ListTemplates(this, () => this.#session.types)
   settingsVersion = 0
   /** The newest that was given. */
   #versions = 0
-  readonly #laid = new TextCache<number>(mostTexts, mostCharacters)
+  readonly #laid = new TextCache<number>(knobs.maxCachedStatements, knobs.maxCachedStatementCharacters)
 
   constructor(session: CommandContext) {
     this.#session = session
@@ -318,7 +315,7 @@ export class StatementCache {
     if (listed !== undefined) return listed
     const statement = this.prepare(text, known === undefined ? read() : { node: known.node! }, given)
     const isExact = key !== text || given.length <= statement.parameterTypes.length
-    if (unnamed && statement.query !== undefined && isExact && text.length < mostCharacters / 4)
+    if (unnamed && statement.query !== undefined && isExact && text.length < knobs.maxCachedStatementCharacters / 4)
       this.#unnamed.set(key, statement)
     return statement
   }

@@ -8,7 +8,7 @@
  * Names are IANA names in any case, or what POSIX specifies ("<+02>-02", "EST5EDT4,M3.2.0,M11.1.0": posix-zone.ts).
  * Not here: abbreviations in input (abbreviations.ts), the setting (the session's).
  */
-import { DbError, TextCache } from '../../../base/index.ts'
+import { DbError, knobs, TextCache } from '../../../base/index.ts'
 import zoneFile from '../../catalog/data/pg_timezone_names.json' with { type: 'json' }
 import { civilOf, type Micros, unixEpochDays, unixEpochSeconds } from './calendar.ts'
 import { changesIn, type PosixZone, parsePosixZone } from './posix-zone.ts'
@@ -118,8 +118,6 @@ class RuledZone extends ChangingZone implements Zone {
 /** Rules of the last decades repeat, so a table to 2100 serves; later instants ask Temporal. */
 const tableEnd = 4_102_444_800
 const tableStart = -5_000_000_000
-/** A table costs about as much as so many single answers: a list of all zones makes none. */
-const askedForTable = 200
 
 class NamedZone extends ChangingZone implements Zone {
   readonly name: string
@@ -154,7 +152,7 @@ class NamedZone extends ChangingZone implements Zone {
   }
 
   offsetAt(unixSeconds: number): number {
-    if (this.#starts === undefined && Math.abs(unixSeconds) < tableEnd && this.#asked++ < askedForTable)
+    if (this.#starts === undefined && Math.abs(unixSeconds) < tableEnd && this.#asked++ < knobs.zoneLookupsBeforeTable)
       return zonedAt(unixSeconds, this.name).offsetNanoseconds / 1e9
     const starts = this.#starts ?? this.#load()
     if (unixSeconds > tableEnd && this.#offsets.length > 1) {

@@ -6,7 +6,7 @@
  *
  * The offsets follow the members, so a value is written in one pass. The tag gives their width.
  */
-import { reserve, withEffort } from '../../../base/index.ts'
+import { knobs, reserve, withEffort } from '../../../base/index.ts'
 import { type ByteWriter, copyBytes } from '../../../encoding/index.ts'
 import { formatNumeric, Numeric, parseNumeric } from '../number/numeric.ts'
 import { decodeUtf8 } from '../string/code-points.ts'
@@ -26,7 +26,6 @@ const objectTag = 12
 
 /** The memory of a decoded member, and the member count above which it is charged to the statement. */
 const memberBytes = 64
-const manyMembers = 4096
 
 function offsetAt(bytes: Uint8Array, at: number, shift: number): number {
   if (shift === 0) return bytes[at]
@@ -55,7 +54,7 @@ function members<T>(
   decode: (bytes: Uint8Array, start: number, end: number) => T,
 ): T[] {
   const count = memberCount(bytes, start, end)
-  if (count > manyMembers) withEffort(() => reserve(count * memberBytes))
+  if (count > knobs.maxUnmeteredJsonbMembers) withEffort(() => reserve(count * memberBytes))
   const out: T[] = []
   for (let i = first; i < count; i += step)
     out.push(decode(bytes, memberStart(bytes, start, end, count, i), memberStart(bytes, start, end, count, i + 1)))

@@ -4,6 +4,7 @@
  *
  * The encoding is lossless for any bytes: entries that do not have the expected shape stay a row block.
  */
+import { knobs } from '../../../base/index.ts'
 import { ByteWriter, type ColumnKind, columnWidths, RowLayout } from '../../../encoding/index.ts'
 import type { ColumnarShape } from '../../engine.ts'
 import { deletionBit, keyLengthMask, type Run, sameKeyBit } from '../run.ts'
@@ -11,8 +12,6 @@ import { encodeDictionary, type Strings, withLength } from './dictionary-codec.t
 import { columnKinds, encodings, keyTailAt, keyTimeAt, readFixed, tailParts } from './fixed-values.ts'
 import { encodeNumbers, maxColumnarEntries } from './number-codec.ts'
 
-/** Below this, the headers of the streams outweigh what they save. */
-const minEntries = 16
 /** A row id, or up to two integer key columns. */
 const maxIntegerTail = 14
 
@@ -29,7 +28,7 @@ const ends = new Int32Array(maxColumnarEntries)
 /** Returns a view that the next call overwrites, or undefined if the entries stay a row block. */
 export function encodeColumnar(run: Run, shape: ColumnarShape): Uint8Array | undefined {
   const { count, view, bytes, start } = run
-  if (count < minEntries || count > maxColumnarEntries || !hasTimeKeys(run)) return undefined
+  if (count < knobs.minColumnarEntries || count > maxColumnarEntries || !hasTimeKeys(run)) return undefined
   const live = findTuples(run)
   const id = live <= 0 ? -1 : view.getUint16(tuples[0])
   if (shape[id] === undefined) return undefined

@@ -8,6 +8,7 @@
  *
  * Not here: merging a slice (merge.ts).
  */
+import { knobs } from '../../../base/index.ts'
 import { compareKeys } from '../../key-order.ts'
 import type { LevelTable } from '../level-table.ts'
 import { boundView } from '../order.ts'
@@ -19,12 +20,10 @@ export interface Slice {
   readonly end: Uint8Array
 }
 
-const manyTables = 64
-
 export function cutSlices(tables: readonly LevelTable[], targetBytes: number): Slice[] {
   const blocks: { key: Uint8Array; bytes: number }[] = []
   // A merge of whole sorted runs sorts groups of blocks: sorting every block would hold the event loop for too long.
-  const groupBytes = tables.length > manyTables ? targetBytes / 16 : 0
+  const groupBytes = tables.length > knobs.maxUngroupedTables ? targetBytes / 16 : 0
   for (const { meta, file } of tables) {
     const { index } = file
     let group: (typeof blocks)[number] | undefined

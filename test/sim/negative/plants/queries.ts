@@ -58,7 +58,7 @@ export const queryPlants: readonly Plant[] = [
     edits: [
       {
         file: 'sql/execute/distributed/inflow.ts',
-        find: 'if (this.#unread >= maxUnreadBytes) {',
+        find: 'if (this.#unread >= knobs.maxUnreadFragmentBytes) {',
         replace: 'if (false) {',
       },
     ],
@@ -117,7 +117,7 @@ export const queryPlants: readonly Plant[] = [
       { file: 'sql/execute/batch/runtime-filter.ts', find: "join.type !== 'right'))", replace: 'false))' },
       {
         file: 'sql/plan/joins/join-methods.ts',
-        find: '!isAtScan && rows < left.rows * runtimeFilterShare',
+        find: '!isAtScan && rows < left.rows * knobs.runtimeFilterShare',
         replace: 'true',
       },
     ],

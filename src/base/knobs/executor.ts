@@ -1,0 +1,133 @@
+/** The knobs and probes of the executor. */
+import { threshold } from './knob.ts'
+
+export const executorKnobs = {
+  /** The executor's time slice between turns of the event loop. */
+  executorSliceMicros: threshold(5_000, 50, 500),
+  /** Rows between two checks of the time slice. */
+  rowsPerClockCheck: threshold(1024, 2, 16),
+  /** The same at the start of a statement, when the cost of a row is unknown. */
+  firstRowsPerClockCheck: threshold(8, 1),
+  /** A shorter routine call is not suspended: the replay would cost more than the call. */
+  minSuspendedCallMicros: threshold(10_000, 0),
+  /** Sequence counters that a worker thread caches. */
+  maxBorrowedCounters: threshold(4096, 1),
+  /** Row ids that are reserved at once. */
+  rowIdBlock: threshold(10_000, 16),
+  /** Rows whose remote reads are requested together. */
+  prefetchWindowRows: threshold(1024, 2, 1, 7),
+  /** Size at which such a window ends early. */
+  prefetchWindowBytes: threshold(4 * 1024 * 1024, 64),
+  /** Dry runs of one window. */
+  maxPrefetchPasses: threshold(12, 1, 2),
+  /** Prefetching stops here, before it would push its own results out of the cache. */
+  maxPrefetchBytes: threshold(8 * 1024 * 1024, 64),
+  /** After this many items that needed no request, windows skip their dry runs until a request is made. */
+  quietPrefetchItems: threshold(512, 1),
+  /** Local rows that pass through before lookups are grouped. */
+  rowsBeforeKeyGroups: threshold(64, 0),
+  /** The same after a group that gained nothing. */
+  rowsAfterFutileKeyGroup: threshold(2048, 1),
+  /** V8 hashes longer strings faster than a key map does. */
+  maxHashedKeyLength: threshold(48, 2),
+  /** Block size of a spilled row store. */
+  rowStoreBlockBytes: threshold(32 * 1024, 64),
+  /** Rows that a window operator buffers between two checks of the time slice. */
+  windowRowsPerClockCheck: threshold(1024, 1),
+  /** Rows that a sort merges between two checks of the time slice. */
+  sortRowsPerClockCheck: threshold(1024, 2),
+  /** Up to this many rows, key vectors cost a sort more than they save. */
+  maxPlainSortRows: threshold(16, 1, 1e9),
+  /** From this many rows on, a radix sort comes first. */
+  minRadixSortRows: threshold(2048, 2, 1e9),
+  /** Moves between two clock checks after which an insertion sort gives way to a merge sort. */
+  maxInsertionSortMoves: threshold(4096, 4),
+  /** Sorted rows that are gathered at once. */
+  stagedSortRows: threshold(32, 2),
+  /** Buffer of a sort that has exceeded work_mem. */
+  spilledSortBufferBytes: threshold(1 << 20, 4096),
+  /** Sort keys that are packed between two checks of the time slice. */
+  sortKeysPerClockCheck: threshold(4096, 2),
+  /** Bytes that rows beyond a limit may take before they are dropped: embeddings are large. */
+  topSortSlackBytes: threshold(1 << 20, 0),
+  /** A batch with more stored bytes is decoded row by row, so that the statement can yield in between. */
+  maxGatheredSortBytes: threshold(1 << 20, 64),
+  /** Size of a batch of rows with their large values. */
+  maxAssembledBatchBytes: threshold(1 << 20, 64),
+  /** Keys that an index intersection reads from each input in turn. */
+  intersectionKeysPerTurn: threshold(64, 1),
+  /** Bounds memory. If every input has more keys, the first one is used alone. */
+  maxIntersectionKeys: threshold(1 << 18, 4, 128),
+  /** Lookups whose memory accesses overlap. */
+  keyGroupSize: threshold(32, 2),
+  /** A smaller group costs more than it saves. */
+  minKeyGroupSize: threshold(6, 1),
+  /** Cache misses before an index scan fetches its rows in key order. */
+  minSortedFetchMisses: threshold(16, 0),
+  /** The first window of such a scan. */
+  firstSortedFetchRows: threshold(16_384, 2),
+  /** Its largest window. */
+  maxSortedFetchRows: threshold(131_072, 8),
+  /** The first window of a scan by row keys. */
+  minKeyedScanWindow: threshold(16, 1),
+  /** Entries that a skip scan reads after a seek. */
+  localSkipScanEntries: threshold(8, 1),
+  /** The same from another node. */
+  remoteSkipScanEntries: threshold(128, 1),
+  /** Batches from this size are loaded into the CPU cache before they are decoded. */
+  minTouchedRows: threshold(64, 1),
+  /** SKIP LOCKED offers this many candidates beyond its row goal in one request, plus twice those that it skipped lately. */
+  spareLockCandidates: threshold(32, 0),
+  /** Bounds the candidates that are added for skipped rows. */
+  maxExtraLockCandidates: threshold(15_000, 1),
+  /** A longer value is stored out of line. */
+  maxInlineValueBytes: threshold(8 * 1024, 32, 200),
+  /** Longer INCLUDE columns are left out of an index entry. */
+  maxIncludedBytes: threshold(2048, 16),
+  /** Strings that a batch's text dictionary caches. */
+  maxDictionaryStrings: threshold(4096, 2),
+  /** The longest of them. */
+  maxDictionaryStringBytes: threshold(128, 2),
+  /** A hash join indexes integer keys directly if their range is at most this multiple of their count. */
+  maxDirectJoinSparseness: threshold(8, 1, 0),
+  /** Memory of an automatic index, in multiples of work_mem. */
+  automaticIndexMemoryFactor: threshold(8, 0.0001),
+  /** Unread rows at which a consumer stops pulling from fragments. */
+  maxUnreadFragmentBytes: threshold(4 * 1024 * 1024, 256),
+  /** A pull returns after this long even without rows, so that a silent node is known to be lost. */
+  fragmentPollMs: threshold(1_000, 50),
+  /** The gateway renews its fragments at this interval. A node drops one that was not renewed for five of them. */
+  fragmentRenewMs: threshold(2_000, 1_000),
+  /** A gateway whose fragment is refused runs the query by itself. */
+  maxFragmentsPerThread: threshold(96, 4),
+  /** Shared by a fragment's buckets. A pull waits until its bucket has a quarter of its part. */
+  fragmentOutputBytes: threshold(512 * 1024, 256),
+  /** The smallest part of one bucket. */
+  minFragmentBucketBytes: threshold(64 * 1024, 64),
+  /** Entries of a node's cache of fragment plans. */
+  maxFragmentPlans: threshold(64, 2),
+  /** The total length of their texts. */
+  maxFragmentPlanCharacters: threshold(4_000_000, 10_000),
+  /** Entries that a spatial window scan reads at once. */
+  localSpatialEntries: threshold(256, 2),
+  /** Regions that it requests together. */
+  spatialRegionsPerRequest: threshold(32, 2),
+  /** Entries that a nearest-neighbour scan of a spatial index reads at once. */
+  localNearestEntries: threshold(64, 2),
+  /** The same from another node. */
+  remoteNearestEntries: threshold(512, 2),
+  /** Regions that it requests together. */
+  nearestRegionsPerRequest: threshold(64, 2),
+  /** Entries that are read to find the next level of a spatial index. */
+  spatialLevelEntries: threshold(8, 2),
+  /** Further levels in the same request. */
+  spatialLevelsAhead: threshold(6, 1),
+  /** More tokens are deduplicated with a set. */
+  maxPairwiseTokens: threshold(12, 1),
+  /** Postings that are read at once. */
+  maxPostingBatch: threshold(1024, 2),
+  /** Rounds before an intersection reorders its posting lists. */
+  postingTrialRounds: threshold(24, 1),
+}
+
+export const executorProbes = [] as const

@@ -1,0 +1,103 @@
+/** The knobs and probes of the planner. */
+import { threshold } from './knob.ts'
+
+export const plannerKnobs = {
+  /** Longer lists of arguments or branches stay closures. */
+  maxGeneratedBranches: threshold(50, 1),
+  /** V8 does not optimize much larger functions. Further nodes are called as closures. */
+  maxGeneratedNodes: threshold(400, 6, 1),
+  /** Smaller expressions gain less than the call through the counter costs. */
+  minGeneratedOperations: threshold(3, 0),
+  /** A plan with a larger folded constant is not cached, because no limit counts the memory of cached plans. */
+  maxCachedConstantBytes: threshold(256 * 1024, 64),
+  /** Shorter literals are parsed again instead of cached. */
+  minCachedLiteralLength: threshold(16, 0),
+  /** `= ANY` indexes an array of at least this many items. */
+  minSearchedListItems: threshold(8, 1, 1e9),
+  /** Nesting of inlined SQL functions. Each level may double the size of the expression. */
+  maxInlineDepth: threshold(6, 1),
+  /** Cost from which a read barrier pays for its two round trips: about 10,000 rows. */
+  heavyReadCost: threshold(200, 0.01, 5),
+  /** A statement that is too light to be planned twice is reconsidered once its runs add up to so many heavy ones. */
+  heavyReadRepeatFactor: threshold(4, 1),
+  /** A cached plan is kept while a row count stays within this factor of its estimate. */
+  planRowTolerance: threshold(8, 1.1, 1e9),
+  /** Smaller row counts are alike to a cached plan. */
+  planRowFloor: threshold(10, 1),
+  /** A smaller table gains little from batches. */
+  minBatchedRows: threshold(10_000, 0),
+  /** Estimated rows of a subquery that becomes an in-memory list of index keys. */
+  maxLookupListItems: threshold(10_000, 2),
+  /** Index conditions that are derived from the bodies of SQL functions. */
+  maxInlinedConditions: threshold(16, 2),
+  /** With this many plans, a statement gets another only if none returns the right rows. The oldest then goes. */
+  maxPlansPerStatement: threshold(16, 1, 2),
+  /** With this many partitions for each thread, whole ones make even shares. */
+  wholePartitionsPerThread: threshold(8, 1),
+  /** A query over fewer rows is over before its fragments have started. */
+  minDistributedRows: threshold(20_000, 0),
+  /** A smaller table cannot be divided evenly among fragments. */
+  minDriverRows: threshold(5_000, 0),
+  /** Items of a text list that a batch filter compares one by one. */
+  maxBatchComparedTexts: threshold(8, 1),
+  /** A column is nearly unique from this many distinct values per row on. */
+  nearlyUniqueShare: threshold(0.9, 0),
+  /** Late materialization: reading a row again costs as much as carrying this many through a sort. */
+  lateColumnRowsPerFetch: threshold(10, 0),
+  /** Smaller sorts carry all their columns. */
+  minLateColumnRows: threshold(200, 0),
+  /** Fewer bytes of variable length are cheaper to carry than a row's key. */
+  minLateColumnBytes: threshold(24, 1),
+  /** An INSERT that expects this many rows tries to avoid row locks. */
+  minBulkInsertRows: threshold(1000, 2, 0),
+  /** Lifetime of a plan that depends on the placement of partitions. */
+  distributedPlanMicros: threshold(10_000_000, 1_000),
+  /** Outer rows before a nested loop may switch to a hash join. */
+  minJoinSwitchRows: threshold(256, 1),
+  /** Multiple of the estimated outer rows before that switch. */
+  joinSwitchFactor: threshold(4, 0),
+  /** A runtime filter looks each key up twice, which pays only if it keeps less than this share of the rows. */
+  runtimeFilterShare: threshold(0.5, 1e9, 0),
+  /** From this size, constant VALUES are evaluated lazily and an outer join may swap its sides. */
+  largeFromItemRows: threshold(1000, 1),
+  /** An outer join is planned in full for so many sets of conditions. */
+  maxOuterJoinPlans: threshold(32, 1),
+  /** Larger joins are ordered greedily. */
+  maxExhaustiveJoinItems: threshold(9, 1, 3),
+  /** Candidates that a greedy join search costs, over all its steps. */
+  greedyJoinCandidates: threshold(6000, 1),
+  /** Longer disjunctions are not searched for common conditions. */
+  maxFactoredOrArms: threshold(100, 2),
+  /** A derived filter that keeps more than this is not worth testing twice. */
+  maxDerivedFilterSelectivity: threshold(0.9, 1, 0),
+  /** A class of n members has n² pairs. Larger classes keep only the conditions that were written. */
+  maxEquivalenceMembers: threshold(8, 2),
+  /** In a smaller table, evaluating a condition on the sample costs about as much as a poor plan. */
+  minSampledRows: threshold(1000, 1),
+  /** A row count that misses its estimate by this factor makes the statement plan again. */
+  feedbackErrorFactor: threshold(10, 2),
+  /** Below this, a wrong estimate costs less than planning again. */
+  minFeedbackRows: threshold(1000, 1),
+  /** Bounds the planning work that feedback causes for one statement. */
+  maxFeedbackCorrections: threshold(8, 1),
+  /** A plan watches the growth of smaller tables. Automatic ANALYZE follows the others soon enough. */
+  maxWatchedTableRows: threshold(10_000, 100),
+  /** Growth of a watched table that outdates a plan. */
+  replanGrowthFactor: threshold(4, 1),
+  /** Table sizes are compared once in so many uses of a plan. */
+  planUsesPerSizeCheck: threshold(16, 1),
+  /** With fewer rows under each leading value, reading them all is as fast as seeking. */
+  minSkipScanRowsPerValue: threshold(32, 1),
+  /** Entries that a scan in ICU order is expected to sort in memory at once, at most. */
+  maxCollatedGroupEntries: threshold(10_000, 2),
+  /** Required tokens of one value that an inverted index looks up. */
+  maxLookupTokens: threshold(4, 1),
+  /** Each token of a union costs a cursor, and a comparison for every row. A longer search reads the whole index. */
+  maxTokenAlternatives: threshold(1000, 2),
+  /** Tokens of a conjunction that an inverted index intersects. A recheck covers the rest. */
+  maxRequiredTokens: threshold(16, 1),
+  /** Alternatives of a pattern from which trigrams are extracted. */
+  maxTrigramForms: threshold(16, 1),
+}
+
+export const plannerProbes = [] as const

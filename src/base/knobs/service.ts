@@ -1,0 +1,163 @@
+/** The knobs and probes of the layers above SQL: protocols, operations, replication modes, data models, backups and jobs. */
+import { threshold } from './knob.ts'
+
+export const serviceKnobs = {
+  /** Output to a client that is sent before the statement ends. */
+  outputFlushBytes: threshold(64 * 1024, 256),
+  /** Shorter output is copied, so that its buffer can be reused. */
+  maxCopiedOutputBytes: threshold(8 * 1024, 16),
+  /** Input that is buffered during a statement before the socket pauses. */
+  maxBufferedInputBytes: threshold(1024 * 1024, 4096),
+  /** Messages of one pass after which other connections get their turn. */
+  messagesPerTurn: threshold(512, 1, 3),
+  /** A larger input buffer is not reused. */
+  maxReusedInputBytes: threshold(64 * 1024, 16),
+  /** Reading from the socket pauses above this many unread bytes. */
+  publisherReadAheadBytes: threshold(1 << 20, 4096),
+  /** Replication data that is decoded without yielding. */
+  publisherSliceBytes: threshold(256 * 1024, 64),
+  /** Events in a page of an HTTP feed. A slow reader holds up to two pages. */
+  feedPageEvents: threshold(100, 2),
+  /** Shorter HTTP responses are not compressed. */
+  minCompressedBytes: threshold(1024, 16),
+  /** Small frames, or pieces of large ones, in one write to another node. */
+  peerWriteBytes: threshold(128 * 1024, 4096),
+  /** The first delay before reconnecting to a node. */
+  firstReconnectMs: threshold(50, 5),
+  /** The longest such delay. */
+  maxReconnectMs: threshold(2000, 200),
+  /** The first delay before a live sync reconnects. */
+  firstSyncReconnectMs: threshold(250, 20),
+  /** The longest such delay. */
+  maxSyncReconnectMs: threshold(30_000, 1_000),
+  /** Parameters of a statement that applies replicated rows. Invariant: the widest row fits. */
+  maxApplyParameters: threshold(4096, 1600),
+  /** A local transaction takes further commits of the publisher until it has this many changes. */
+  subscriptionGroupChanges: threshold(5_000, 2),
+  /** Interval between status updates to a publisher. */
+  subscriptionStatusMs: threshold(500, 50),
+  /** Interval between checks of the subscriptions. */
+  subscriptionPollMs: threshold(500, 100),
+  /** Interval between checks that a table's placement has taken effect. */
+  placementPollMs: threshold(100, 10),
+  /** Interval between polls for a replica's digest. */
+  scrubPollMs: threshold(200, 20),
+  /** Interval between checks of the backup schedules. */
+  backupSchedulePollMs: threshold(1_000, 200),
+  /** Rows that a live query keeps beyond its LIMIT. */
+  minLiveSpareRows: threshold(32, 1),
+  /** A session's queries keep this much of unapplied changes. A query that would keep more is loaded again. */
+  maxLiveQueuedBytes: threshold(16 * 1024 * 1024, 512),
+  /** Time after which one call for live results returns. */
+  liveCallMicros: threshold(10_000, 1_000),
+  /** Output after which it returns. */
+  liveCallBytes: threshold(4 * 1024 * 1024, 64),
+  /** A join with more changed keys than this, and than a quarter of its rows, is loaded again. */
+  maxLiveJoinKeys: threshold(64, 1),
+  /** Duration of a long poll of the change feed for live queries. */
+  liveFeedWaitMs: threshold(5_000, 200),
+  /** The longest pause between two rounds of routing changes. */
+  maxLiveRoutingPauseMs: threshold(750, 10),
+  /** Duration of a walsender's long poll of the change feed. */
+  walsenderPollMs: threshold(1_000, 100),
+  /** Interval between writes of a busy replication slot's position. */
+  slotSaveMicros: threshold(1_000_000, 10_000),
+  /** The same for an idle slot. */
+  idleSlotSaveMicros: threshold(600_000_000, 1_000_000),
+  /** Interval between attempts to drop an active slot. */
+  slotDropPollMs: threshold(100, 10),
+  /** Mutations that a restore writes at once. */
+  quorumRestoreMutations: threshold(1_000, 2),
+  /** Prefetched rows that a lookup in a quorum table holds. */
+  maxQuorumPrefetchBytes: threshold(8 * 1024 * 1024, 1024),
+  /** A partition key with more rows is not prefetched. */
+  maxQuorumPrefetchRows: threshold(64, 2),
+  /** Partition keys that are prefetched concurrently. */
+  quorumPrefetchConcurrency: threshold(64, 1),
+  /** Rows in a page of a quorum scan. */
+  maxQuorumPageRows: threshold(2048, 3),
+  /** Keys in one quorum read. */
+  quorumKeysPerRequest: threshold(512, 2),
+  /** Changed rows that a commit reads at once to publish them. */
+  publishWindowRows: threshold(1024, 2),
+  /** Events that a bridge applies in one commit. */
+  bridgePageEvents: threshold(100, 2),
+  /** Interval between checks of the bridges. */
+  bridgePollMs: threshold(2_000, 200),
+  /** Interval between sweeps for undelivered events. */
+  localOutboxSweepMs: threshold(5_000, 1_000),
+  /** Rows that a scan of a local table reads at once. */
+  localPageRows: threshold(1_000, 2),
+  /** Size at which a read by keys ends early. */
+  localPageBytes: threshold(4 << 20, 128),
+  /** Rows that a stream applier merges before it writes them. */
+  streamFlushRows: threshold(4096, 2),
+  /** Size at which a transaction starts another outbox entry. */
+  streamEntryBytes: threshold(64 * 1024, 128),
+  /** Key ranges in one request for a stream peer's checkpoint. */
+  maxCheckpointRanges: threshold(32, 1),
+  /** Stream messages that are applied in one transaction. Small batches hold few locks. */
+  streamApplyBytes: threshold(64 * 1024, 128),
+  /** Decoded table headers that an applier caches. */
+  maxCachedStreamHeaders: threshold(1024, 1),
+  /** Interval between purges of a stream's log and tombstones. */
+  streamPurgeMs: threshold(5_000, 500),
+  /** Interval between writes of the broker offset. */
+  streamOffsetSaveMs: threshold(5_000, 250),
+  /** Delay before a failed replicator restarts. */
+  streamRestartMs: threshold(500, 100),
+  /** Delay after a failed recovery from a stream peer. */
+  streamRecoveryRetryMs: threshold(2_000, 200),
+  /** Vertices that a path search expands at once. */
+  graphBatchVertices: threshold(1024, 2),
+  /** Edge lookups whose plans are cached. */
+  maxAdjacencyPlans: threshold(100, 1),
+  /** A continuous view recomputes more ranges as one, with the buckets between them. */
+  maxRefreshRanges: threshold(256, 1),
+  /** Rows of a dropped chunk that are deleted at once. */
+  dropChunkBatchRows: threshold(1024, 2),
+  /** Interval between checks of continuous views and retention. */
+  timeSeriesTickMs: threshold(1_000, 200),
+  /** Rows that one transaction checks for expiry. */
+  ttlBatchRows: threshold(512, 3),
+  /** Compiled JSON schemas that are cached. */
+  maxCachedJsonSchemas: threshold(64, 1),
+  /** A standby replays a larger commit in parts. */
+  replayPartBytes: threshold(512 * 1024, 256),
+  /** Bounds the time for which one group commit blocks readers. */
+  maxReplayedCommitsInFlight: threshold(1_000, 1),
+  /** A transaction of the cluster ends at the next commit of the primary once it has this many bytes. */
+  clusterReplayBytes: threshold(1024 * 1024, 256),
+  /** Interval between a standby's polls of the archive. */
+  standbyPollMs: threshold(200, 50),
+  /** Parts that are transferred concurrently. Each has megabytes. */
+  backupPartsInFlight: threshold(4, 1),
+  /** Manifests that are read concurrently. */
+  backupManifestsInFlight: threshold(32, 1),
+  /** Interval at which a backup checks whether the previous one has ended. */
+  backupQueuePollMs: threshold(500, 50),
+  /** Interval between a backup's progress reports. */
+  backupReportMicros: threshold(1_000_000, 50_000),
+  /** Interval between rounds of the archiver. */
+  archiveRoundMs: threshold(500, 100),
+  /** Interval between advances of its protected timestamp. */
+  archiveProtectMicros: threshold(5_000_000, 500_000),
+  /** A backup's time slice. */
+  backupSliceMicros: threshold(2_000, 200),
+  /** Events that a backup reads, or a restore writes, at once. */
+  backupPageEvents: threshold(1_000, 2),
+  /** Size at which such a page ends early. */
+  backupEventPageBytes: threshold(1024 * 1024, 128),
+  /** Rows of a quorum table that a backup reads, or a restore writes, at once. */
+  backupQuorumPageRows: threshold(1_000, 3),
+  /** Size of a backup's parts. */
+  backupPartBytes: threshold(4 * 1024 * 1024, 4096),
+  /** Interval between renewals of a job's lease. */
+  jobHeartbeatMs: threshold(3_000, 500),
+  /** Delay after a job's transient failure. */
+  jobRetryMs: threshold(200, 20),
+  /** Interval at which a waiting job checks the maintenance window. */
+  jobWindowPollMs: threshold(1_000, 100),
+}
+
+export const serviceProbes = [] as const

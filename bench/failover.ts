@@ -7,8 +7,9 @@
  * Every row has a number of its own. What was acknowledged has to be there at the end, what was refused must not.
  */
 import { mkdtempSync } from 'node:fs'
-import { connect, ProcessCluster, signal, until } from '../test/cluster/process-cluster.ts'
+import { connect, ProcessCluster, signal } from '../test/cluster/process-cluster.ts'
 import { type Outcome, Writers } from '../test/cluster/writers.ts'
+import { until } from '../test/wait.ts'
 import { Options } from './report.ts'
 
 const options = new Options(process.argv.slice(2))

@@ -10,7 +10,8 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import type pg from 'pg'
 import type { NodeProcess } from '../test/cluster/node-process.ts'
-import { connect, ProcessCluster, until } from '../test/cluster/process-cluster.ts'
+import { connect, ProcessCluster } from '../test/cluster/process-cluster.ts'
+import { until } from '../test/wait.ts'
 import type { Options, Report } from './report.ts'
 
 const rowBytes = 100

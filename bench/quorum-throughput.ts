@@ -6,7 +6,8 @@
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { connect, ProcessCluster, until } from '../test/cluster/process-cluster.ts'
+import { connect, ProcessCluster } from '../test/cluster/process-cluster.ts'
+import { until } from '../test/wait.ts'
 import { cassandraVersion, missingForCassandra, startCassandra } from './cassandra.ts'
 import type { Options, Report } from './report.ts'
 

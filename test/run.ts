@@ -1,17 +1,17 @@
 /**
  * Runs groups of test files (runner/groups.ts) and prints a line for each finished file. Tests that need absent software
- * are skipped by name. Every result and the tests' output are in .tmp/tests.log.
+ * are skipped by name. Every result and the tests' output are in .tmp/tests.log, and durations are added to .tmp/durations.tsv.
  *
  *   node test/run.ts            the default groups
  *   node test/run.ts unit       the named groups, or files, which share one process
  *   node test/run.ts changed    the tests nearest to the uncommitted changes, or to those since the commit $BASE
  *   node test/run.ts threads    the suites to repeat with THREADS=2
  *
- * After $START_WITHIN seconds no further batch starts, and the files left out are named.
+ * After $START_WITHIN seconds no further batch starts, and the files left out fail the run.
  */
-import { createWriteStream, mkdirSync } from 'node:fs'
+import { appendFileSync, createWriteStream, mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { batchesOf, defaultGroups, filesOf, onThreads } from './runner/groups.ts'
+import { batchesOf, defaultGroups, filesOf, onThreads, startsServers } from './runner/groups.ts'
 import { testsForChanges } from './runner/nearest.ts'
 import { allowedSkips, Report } from './runner/report.ts'
 import { runBatches } from './runner/runner.ts'
@@ -24,7 +24,7 @@ const batches = [
     .filter((word) => !isFile(word))
     .flatMap((group) =>
       group === 'changed'
-        ? batchesOf(testsForChanges(root, process.env.BASE ?? 'HEAD'))
+        ? batchesOf(testsForChanges(root))
         : group === 'threads'
           ? batchesOf(onThreads, 'slow')
           : batchesOf(filesOf(root, group), group),
@@ -39,11 +39,14 @@ mkdirSync(join(root, '.tmp'), { recursive: true })
 const report = new Report(count, console.log, process.env.PGURL === undefined ? allowedSkips() : undefined)
 const log = createWriteStream(join(root, '.tmp', 'tests.log'))
 const startWithin = Number(process.env.START_WITHIN ?? Infinity)
-await runBatches(batches, {
+const options = {
   cwd: root,
   report,
-  log: (text) => log.write(text),
+  log: (text: string) => log.write(text),
   lanes: Number(process.env.LANES ?? 2),
   isLate: () => performance.now() > startWithin * 1000,
-})
+}
+for (const phase of Map.groupBy(batches, ([file]) => startsServers(file)).values()) await runBatches(phase, options)
+const durations = [...report.durations].map(([file, seconds]) => `${seconds.toFixed(1)}\t${file}\n`)
+appendFileSync(join(root, '.tmp', 'durations.tsv'), durations.join(''))
 process.exitCode = report.end() ? 0 : 1

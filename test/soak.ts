@@ -59,7 +59,7 @@ for (; performance.now() < duration * 1000; started++) {
     cwd: root,
     stdio: 'inherit',
     timeout: 1_800_000,
-    env: { ...process.env, ...suite.env, NODE_NO_WARNINGS: '1' },
+    env: { ...process.env, ...suite.env, TEST_SCALE: 'release', NODE_NO_WARNINGS: '1' },
   })
   if (run.status !== 0) failed++
 }

@@ -14,7 +14,7 @@ import { nodeIo } from '../../src/io/node/index.ts'
 import type { OpenedClusterDatabase } from '../../src/node/database.ts'
 import { checkConfig, type RunningNode, startNode } from '../../src/node/index.ts'
 import { firstKey, type Host } from '../../src/replication/index.ts'
-import { until } from '../../test/cluster/process-cluster.ts'
+import { until } from '../../test/wait.ts'
 import { psql } from '../systems.ts'
 import type { Usage } from './gateway-process.ts'
 

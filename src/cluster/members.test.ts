@@ -5,12 +5,13 @@
  */
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
+import { scaled } from '../../test/scale.ts'
 import { SimRandom, SimWorld } from '../testing/index.ts'
 import { decodeGossip, encodeGossip } from './gossip-message.ts'
 import { isPresent, type Member } from './member.ts'
 import { defaultGossip, type Effects, type MemberEvent, Members } from './members.ts'
 
-const count = Number(process.env.SEEDS ?? 6)
+const count = Number(process.env.SEEDS ?? scaled(1, 6))
 const seeds = process.env.SEED ? [process.env.SEED] : Array.from({ length: count }, (_, i) => String(i + 1))
 
 function record(nodeId: number, incarnation = 1, protocol = 1): Member {

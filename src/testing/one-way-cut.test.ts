@@ -1,9 +1,10 @@
 /** A leader that cannot be heard, or hears nobody, is replaced, and gateways do not go on asking it. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { scaled } from '../../test/scale.ts'
 import { simCluster } from './index.ts'
 
-const seeds = 10
+const seeds = scaled(2, 10)
 
 for (const deaf of [false, true]) {
   test(`a leader that ${deaf ? 'hears nobody' : 'nobody hears'}: written again within seconds`, async (t) => {

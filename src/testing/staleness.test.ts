@@ -1,6 +1,7 @@
 /** Reads in the past at replicas that do not lead: how old, how consistent, and that they go on without a leader. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { scaled } from '../../test/scale.ts'
 import { DbError } from '../base/index.ts'
 import { type SimCluster, simCluster } from './index.ts'
 
@@ -205,7 +206,7 @@ async function bank(seed: number): Promise<void> {
   assert.ok(read > 50, `${read} reads`)
 }
 
-for (const seed of [1, 2, 3])
+for (const seed of scaled([1], [1, 2, 3]))
   test(`what is read in the past is whole, never too old and never goes backwards, seed ${seed}`, () => bank(seed))
 
 test('a row-security policy with a subquery reads the present rows', async () => {

@@ -1,14 +1,15 @@
-/** `npm run test:apps`. APPS=quick or APPS=flyway,gitea chooses some. */
+/** `npm run test:apps`. APPS=flyway,gitea chooses some. Without it the slow ones run only in a release run. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { rowsAt } from '../recovery/postgres-source.ts'
+import { scaled } from '../scale.ts'
 import { applications } from './applications.ts'
 import { watchedCluster } from './watched-cluster.ts'
 
-const chosen = process.env.APPS?.split(',')
+const chosen = process.env.APPS?.split(',') ?? scaled(['quick'], undefined)
 const cluster = await watchedCluster()
 after(() => cluster.close())
 const admin = cluster.url('lattice')

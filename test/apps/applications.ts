@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict'
 import { appendFileSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { freePort, until } from '../cluster/process-cluster.ts'
+import { freePort } from '../cluster/process-cluster.ts'
 import { rowsAt } from '../recovery/postgres-source.ts'
+import { until } from '../wait.ts'
 import { fromConda, has, installed, python, type Running, run, start } from './programs.ts'
 
 /** An empty database that an unprivileged role of the same name owns. */
@@ -52,13 +53,17 @@ async function post(url: string, body: object, headers: Record<string, string> =
   return response.json()
 }
 
+export function installPostgraphile(): Promise<string> {
+  return installed('postgraphile', (into) =>
+    run(['npm', 'install', '--ignore-scripts', '--no-audit', '--no-fund', '--prefix', into, 'postgraphile@4']),
+  )
+}
+
 const postgraphile: Application = {
   quick: true,
   missing: () => false,
   async use({ url }) {
-    const home = await installed('postgraphile', (into) =>
-      run(['npm', 'install', '--ignore-scripts', '--no-audit', '--no-fund', '--prefix', into, 'postgraphile@4']),
-    )
+    const home = await installPostgraphile()
     await rowsAt(url, shop)
     const port = await freePort()
     using server = start([
@@ -84,26 +89,30 @@ const postgraphile: Application = {
   },
 }
 
+export function installFlyway(): Promise<string> {
+  return installed('flyway', (into) => {
+    const artifacts = ['org.flywaydb:flyway-database-postgresql:13.0.0', 'org.postgresql:postgresql:42.7.7'].map(
+      (one) => one.split(':'),
+    )
+    const dependencies = artifacts.map(
+      ([g, a, v]) =>
+        `<dependency><groupId>${g}</groupId><artifactId>${a}</artifactId><version>${v}</version></dependency>`,
+    )
+    const project =
+      '<modelVersion>4.0.0</modelVersion><groupId>local</groupId><artifactId>flyway</artifactId><version>1</version>'
+    writeFileSync(
+      join(into, 'pom.xml'),
+      `<project>${project}<dependencies>${dependencies.join('')}</dependencies></project>`,
+    )
+    return run(['mvn', '-q', '-B', 'dependency:copy-dependencies', '-DoutputDirectory=lib'], { cwd: into })
+  })
+}
+
 const flyway: Application = {
   quick: true,
   missing: () => !has('mvn', '--version') && 'maven',
   async use({ url, name, port, directory }) {
-    const home = await installed('flyway', (into) => {
-      const artifacts = ['org.flywaydb:flyway-database-postgresql:13.0.0', 'org.postgresql:postgresql:42.7.7'].map(
-        (one) => one.split(':'),
-      )
-      const dependencies = artifacts.map(
-        ([g, a, v]) =>
-          `<dependency><groupId>${g}</groupId><artifactId>${a}</artifactId><version>${v}</version></dependency>`,
-      )
-      const project =
-        '<modelVersion>4.0.0</modelVersion><groupId>local</groupId><artifactId>flyway</artifactId><version>1</version>'
-      writeFileSync(
-        join(into, 'pom.xml'),
-        `<project>${project}<dependencies>${dependencies.join('')}</dependencies></project>`,
-      )
-      return run(['mvn', '-q', '-B', 'dependency:copy-dependencies', '-DoutputDirectory=lib'], { cwd: into })
-    })
+    const home = await installFlyway()
     writeFileSync(join(directory, 'V1__shop.sql'), shop)
     writeFileSync(
       join(directory, 'V2__more.sql'),

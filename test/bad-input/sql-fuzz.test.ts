@@ -11,10 +11,11 @@ import { DbError, END, WAIT } from '../../src/base/index.ts'
 import { nodeIo } from '../../src/io/node/index.ts'
 import { openDatabase } from '../../src/node/index.ts'
 import type { RowSink, SqlDatabase, SqlSession } from '../../src/sql/session-api.ts'
+import { scaled } from '../scale.ts'
 import { loadStatements } from './sql-corpus.ts'
 
 const seed = Number(process.env.SEED ?? 20_261_120)
-const statements = Number(process.env.STATEMENTS ?? 8000)
+const statements = Number(process.env.STATEMENTS ?? scaled(4000, 8000))
 const root = resolve(import.meta.dirname, '../..')
 /** The most times that a statement may yield or wait after its timeout. */
 const stepsAfterTimeout = 20

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connect as connectNats } from '@nats-io/transport-node'
 import { managerOf } from '../../src/io/node/brokers/nats.ts'
-import { until } from '../cluster/process-cluster.ts'
+import { until } from '../wait.ts'
 import { conformanceSuite, roundTrip, securitySuite } from './server-suite.ts'
 
 conformanceSuite('nats', ({ server, connect }) => {

@@ -9,8 +9,9 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { type Client, open } from '../../src/client/index.ts'
 import { type NodeProcess, startNode } from '../cluster/node-process.ts'
-import { until } from '../cluster/process-cluster.ts'
+import { sampled } from '../scale.ts'
 import { rowsOf } from '../sql/quorum/rows.ts'
+import { until } from '../wait.ts'
 import { missingBroker, startBroker } from './servers/index.ts'
 
 const patienceMs = 120_000
@@ -60,7 +61,7 @@ async function repairedRows(peer: Peer, retries = 3): Promise<string[]> {
   }
 }
 
-for (const kind of ['http', 'nats', 'rabbitmq', 'kafka'] as const)
+for (const kind of sampled(['http', 'nats', 'rabbitmq', 'kafka'] as const, 4, 1))
   test(`${kind}: three peers converge through kills and a purge`, { skip: missingBroker(kind) }, async (t) => {
     const directory = mkdtempSync(join(tmpdir(), 'lattice-streams-'))
     const broker = await startBroker(kind, join(directory, 'broker'), { maxMessageBytes: 100_000 })

@@ -17,16 +17,18 @@ import { promisify } from 'node:util'
 import { DbError } from '../../src/base/index.ts'
 import { type Client, open } from '../../src/client/index.ts'
 import { SimRandom } from '../../src/testing/sim-random.ts'
+import { scaled } from '../scale.ts'
 import { describe } from '../sim/history.ts'
 import { NodeDied } from '../sim/swarm/sim-nodes.ts'
 import { makeWorkload } from '../sim/workloads/index.ts'
 import { Bench } from '../sim/workloads/workload.ts'
+import { until } from '../wait.ts'
 import { BreakableLinks } from './breakable-links.ts'
 import { launcher, statusOf } from './node-process.ts'
-import { ProcessCluster, signal, until } from './process-cluster.ts'
+import { ProcessCluster, signal } from './process-cluster.ts'
 
-const faultCount = Number(process.env.FAULTS ?? 6)
-const count = Number(process.env.NODES ?? 5)
+const faultCount = Number(process.env.FAULTS ?? scaled(3, 6))
+const count = Number(process.env.NODES ?? scaled(3, 5))
 const joins = Number(process.env.JOINS ?? 0)
 const seed = process.env.SEED ?? '1'
 const clients = 10

@@ -7,7 +7,8 @@ import { existsSync, globSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { connect, ProcessCluster, until } from './process-cluster.ts'
+import { until } from '../wait.ts'
+import { connect, ProcessCluster } from './process-cluster.ts'
 import { Writers } from './writers.ts'
 
 const [library] = globSync('/usr/lib/*/faketime/libfaketimeMT.so.1')

@@ -8,7 +8,8 @@ import { createServer, connect as dial, type Server, type Socket } from 'node:ne
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { connect, ProcessCluster, until } from './process-cluster.ts'
+import { until } from '../wait.ts'
+import { connect, ProcessCluster } from './process-cluster.ts'
 import { Writers } from './writers.ts'
 
 const oneWayMs = 50

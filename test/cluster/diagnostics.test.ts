@@ -10,7 +10,8 @@ import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
-import { connect, ProcessCluster, signal, until } from './process-cluster.ts'
+import { until } from '../wait.ts'
+import { connect, ProcessCluster, signal } from './process-cluster.ts'
 
 const root = join(import.meta.dirname, '../..')
 const rules = join(root, 'monitoring/prometheus-rules.yml')

@@ -12,11 +12,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type pg from 'pg'
-import { connect, ProcessCluster, signal, until } from './process-cluster.ts'
+import { scaled } from '../scale.ts'
+import { until } from '../wait.ts'
+import { connect, ProcessCluster, signal } from './process-cluster.ts'
 import { Writers } from './writers.ts'
 
-const kills = Number(process.env.KILLS ?? 3)
-const stalls = Number(process.env.STALLS ?? 2)
+const kills = Number(process.env.KILLS ?? scaled(1, 3))
+const stalls = Number(process.env.STALLS ?? scaled(1, 2))
 const clusters: ProcessCluster[] = []
 
 after(async () => {

@@ -11,8 +11,9 @@ import { mkdirSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { until } from '../wait.ts'
 import { statusOf } from './node-process.ts'
-import { connect, ProcessCluster, until } from './process-cluster.ts'
+import { connect, ProcessCluster } from './process-cluster.ts'
 import { Writers } from './writers.ts'
 
 const cuts = Number(process.env.CUTS ?? 0)

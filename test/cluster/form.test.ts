@@ -7,8 +7,9 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { after, test } from 'node:test'
 import { open } from '../../src/client/index.ts'
+import { until } from '../wait.ts'
 import { startNode, statusOf } from './node-process.ts'
-import { connect, freePort, ProcessCluster, until } from './process-cluster.ts'
+import { connect, freePort, ProcessCluster } from './process-cluster.ts'
 
 const launcher = resolve(import.meta.dirname, '../../bin/lattice')
 const clusters: ProcessCluster[] = []

@@ -14,9 +14,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import pg from 'pg'
+import { scaled } from '../scale.ts'
 import { type NodeProcess, startNode, statusOf } from './node-process.ts'
 
-const kills = Number(process.env.KILLS ?? 3)
+const kills = Number(process.env.KILLS ?? scaled(1, 3))
 const seed = Number(process.env.SEED ?? 1)
 const directory = mkdtempSync(join(tmpdir(), 'lattice-kill-'))
 const pgbench = spawnSync('pgbench', ['--version']).status === 0

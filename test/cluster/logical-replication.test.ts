@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import pg from 'pg'
-import { connect, freePort, ProcessCluster, until } from './process-cluster.ts'
+import { until } from '../wait.ts'
+import { connect, freePort, ProcessCluster } from './process-cluster.ts'
 
 const bin = '/usr/lib/postgresql/15/bin'
 const schema = `create type mood as enum ('sad', 'ok');

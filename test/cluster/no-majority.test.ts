@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { type Client, open } from '../../src/client/index.ts'
-import { ProcessCluster, until } from './process-cluster.ts'
+import { until } from '../wait.ts'
+import { ProcessCluster } from './process-cluster.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'lattice-no-majority-'))
 const cluster = new ProcessCluster(directory)

@@ -8,6 +8,7 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import pg from 'pg'
 import { freePort as reservePort } from '../../src/cli/server/free-port.ts'
+import { until } from '../wait.ts'
 import { type NodeProcess, startNode, statusOf } from './node-process.ts'
 
 export interface NodeOptions {
@@ -145,23 +146,6 @@ export async function connect(node: NodeProcess): Promise<pg.Client> {
   client.on('error', () => {}) // the loss of an idle connection: whoever uses it notices
   await client.connect()
   return client
-}
-
-/** Asks again and again; an error counts as no. Raises when the time is over. */
-export async function until(what: string, ms: number, holds: () => Promise<boolean>): Promise<void> {
-  const end = performance.now() + ms
-  let last: unknown
-  // A long wait polls less often, which leaves the cores to the nodes.
-  for (let pauseMs = 20; performance.now() < end; pauseMs = Math.min(250, pauseMs * 1.2)) {
-    try {
-      if (await holds()) return
-      last = undefined
-    } catch (error) {
-      last = error
-    }
-    await new Promise((done) => setTimeout(done, pauseMs))
-  }
-  throw new Error(`waited ${ms} ms in vain for ${what}`, { cause: last })
 }
 
 /** A loopback port that no other test takes while this process lives. */

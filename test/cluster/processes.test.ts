@@ -9,6 +9,7 @@ import { join, resolve } from 'node:path'
 import { after, test } from 'node:test'
 import pg from 'pg'
 import { runCert } from '../../src/cli/admin/cert-command.ts'
+import { until } from '../wait.ts'
 
 const launcher = resolve(import.meta.dirname, '../../bin/lattice')
 const directory = mkdtempSync(join(tmpdir(), 'lattice-processes-'))
@@ -58,8 +59,8 @@ async function clientsOf(httpPort: number) {
 }
 
 /** Polls until the query's first value is true. */
-async function until(client: pg.Client, text: string) {
-  while (Object.values((await rows(client, text))[0])[0] !== true) await client.query('select pg_sleep(0.1)')
+async function untilTrue(client: pg.Client, text: string) {
+  await until(text, 120_000, async () => Object.values((await rows(client, text))[0])[0] === true)
 }
 
 const sleeping = "select count(*) = 1 from pg_stat_activity where state = 'active' and query like 'select pg_sleep(%'"
@@ -105,7 +106,7 @@ test('two stores share the port, the socket, TLS and the free space', options, a
   assert.equal((await host.logged('connection-refused')).client, address)
   await refusal
 
-  await until(clients[0], 'select count(*) = 2 from lattice_nodes where free_bytes > 0')
+  await untilTrue(clients[0], 'select count(*) = 2 from lattice_nodes where free_bytes > 0')
   const nodes = await rows(clients[0], 'select sql_address, free_bytes::float8 from lattice_nodes')
   assert.deepEqual(new Set(nodes.map((node) => node.sql_address)), new Set([`127.0.0.1:${port}`]))
   const { bavail, bsize } = statfsSync(directory)
@@ -116,7 +117,7 @@ test('a cancel request reaches its session through the other store, and needs th
   const [client, observer] = await sessionPair(port)
   const { processID, secretKey } = client as any
   const statement = client.query('select pg_sleep(600)').catch((error) => error.code)
-  await until(observer, sleeping)
+  await untilTrue(observer, sleeping)
   for (let i = 0; i < 2; i++) await cancel(port, processID, secretKey ^ 1)
   assert.deepEqual(Object.values((await rows(observer, sleeping))[0]), [true])
   await cancel(port, processID, secretKey)
@@ -144,7 +145,7 @@ test('SIGTERM lets statements finish on partitions of another store, and exits w
   if ((await accepted()) > before) await session(port)
   const [client, observer] = await sessionPair(port)
   const statement = client.query('select pg_sleep(2); insert into t values (101)')
-  await until(observer, sleeping)
+  await untilTrue(observer, sleeping)
   host.child.kill('SIGTERM')
   await statement
   assert.equal(await host.ended, 0, host.log())
@@ -175,10 +176,10 @@ test('a restart adds a store, passwords apply, and no store outlives a killed su
   await assert.rejects(session(port, { password: 'wrong' }), { code: '28P01' })
   const client = await session(port, { password: 'secret' })
   assert.deepEqual(await rows(client, 'select count(*)::int from t'), [{ count: 101 }])
-  await until(client, "select count(*) = 3 from lattice_nodes where state = 'write'")
+  await untilTrue(client, "select count(*) = 3 from lattice_nodes where state = 'write'")
   // One host holds one copy, and its stores share the partitions.
   await client.query('create table h (a int primary key) with (shards = 3)')
-  await until(client, 'select count(distinct replicas) > 1 from lattice_partitions where cardinality(replicas) = 1')
+  await untilTrue(client, 'select count(distinct replicas) > 1 from lattice_partitions where cardinality(replicas) = 1')
   assert.deepEqual(await rows(client, 'select count(*)::int from t'), [{ count: 101 }])
   host.child.kill('SIGKILL')
   await host.ended

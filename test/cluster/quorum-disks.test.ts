@@ -10,8 +10,9 @@ import { promisify } from 'node:util'
 import { EventStore } from '../../src/client/events/index.ts'
 import { open } from '../../src/client/index.ts'
 import { rowsOf } from '../sql/quorum/rows.ts'
+import { until } from '../wait.ts'
 import { startNode, statusOf } from './node-process.ts'
-import { ProcessCluster, until } from './process-cluster.ts'
+import { ProcessCluster } from './process-cluster.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'lattice-quorum-disks-'))
 const cluster = new ProcessCluster(directory)

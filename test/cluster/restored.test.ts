@@ -4,7 +4,8 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { connect, ProcessCluster, until } from './process-cluster.ts'
+import { until } from '../wait.ts'
+import { connect, ProcessCluster } from './process-cluster.ts'
 import { Writers } from './writers.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'lattice-restored-'))

@@ -11,11 +11,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type pg from 'pg'
+import { scaled } from '../scale.ts'
+import { until } from '../wait.ts'
 import { statusOf } from './node-process.ts'
-import { connect, ProcessCluster, until } from './process-cluster.ts'
+import { connect, ProcessCluster } from './process-cluster.ts'
 
-const cuts = Number(process.env.CUTS ?? 5)
-const restarts = Number(process.env.RESTARTS ?? 2)
+const cuts = Number(process.env.CUTS ?? scaled(2, 5))
+const restarts = Number(process.env.RESTARTS ?? scaled(1, 2))
 const accounts = 200
 
 const directory = mkdtempSync(join(tmpdir(), 'lattice-split-'))

@@ -1,18 +1,17 @@
 /**
  * The select files of SQLite's suite, over the wire, with the plan cache and without: a share of their queries drawn by
- * a seed, and all of them with LATTICE_LONG=1. The files lie beside the checkout (or where LATTICE_TEST_DATA says);
- * without them the suite is skipped.
+ * a seed, and all of them with LATTICE_LONG=1. "Sample data" in CONTRIBUTING.md says where to get the files.
  */
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { startTestServer, type TestServer } from '../clients/server.ts'
+import { missingSample, sampleData } from '../sample-data.ts'
+import { scaled } from '../scale.ts'
 import { runFile } from './sqllogictest.ts'
 
-const data = process.env.LATTICE_TEST_DATA ?? resolve(import.meta.dirname, '../../../shared/data')
-const directory = join(data, 'sqllogictest')
-const skip = existsSync(directory) ? false : `sample data: no files in ${directory}`
+const directory = join(sampleData, 'sqllogictest')
+const skip = missingSample('sqllogictest')
 const long = process.env.LATTICE_LONG !== undefined
 const seed = Number(process.env.SEED ?? 1)
 
@@ -26,7 +25,7 @@ after(async () => {
 
 for (const cache of [true, false]) {
   for (const name of ['select1', 'select2', 'select3', 'select4', 'select5']) {
-    const of = long ? 1 : name === 'select4' ? 6 : 3
+    const of = long ? 1 : name === 'select4' ? scaled(24, 6) : scaled(8, 3)
     test(`${name}, plan cache ${cache ? 'on' : 'off'}`, { skip }, async (t) => {
       const share = { part: seed % of, of }
       t.diagnostic(`queries ${share.part}/${of}; replay with SEED=${seed}`)

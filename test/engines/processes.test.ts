@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { open } from '../../src/client/index.ts'
 import { startNode, statusOf } from '../cluster/node-process.ts'
+import { sampled, scaled } from '../scale.ts'
 import { chosenAdapters } from './bindings.ts'
 import { newDirectory } from './open-engine.ts'
 
@@ -16,7 +17,7 @@ const reused = [
 ]
 
 for (const engine of chosenAdapters) {
-  for (const [file, pattern] of reused) {
+  for (const [file, pattern] of sampled(reused, chosenAdapters.length, chosenAdapters.indexOf(engine))) {
     test(`${engine}: ${pattern}`, (t) => {
       const args = [
         '--test',
@@ -46,7 +47,7 @@ for (const engine of chosenAdapters) {
         rows,
         Array.from({ length: acknowledged }, (_, batch) => ({ batch, count: 10_000 })),
       )
-      if (round === 3) return
+      if (round === scaled(1, 3)) return
       const insert = 'insert into t select $1::int, n, md5(n::text) from generate_series(1, 10000) n'
       await db.query(insert, [acknowledged++])
       await db.query('checkpoint')

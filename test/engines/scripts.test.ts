@@ -5,12 +5,13 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { openDatabase } from '../../src/node/index.ts'
 import { PgServer } from '../../src/wire/index.ts'
+import { sampled } from '../scale.ts'
 import { answersTo, scripts } from '../sql/scripts/run-script.ts'
 import { chosenAdapters } from './bindings.ts'
 import { io, newDirectory } from './open-engine.ts'
 
 for (const engine of chosenAdapters) {
-  for (const name of scripts) {
+  for (const name of sampled(scripts, 12, chosenAdapters.indexOf(engine))) {
     test(`${engine}: ${name}`, async (t) => {
       const { database, opened, close } = await openDatabase({ io, directory: newDirectory(), engine })
       const server = await PgServer.start({ io, database, host: '127.0.0.1', port: 0 })

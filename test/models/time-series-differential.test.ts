@@ -3,9 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Transaction } from '../../src/client/index.ts'
 import { SimRandom, simCluster } from '../../src/testing/index.ts'
+import { scaled } from '../scale.ts'
 import { completed, engineOf, lines, storedEntries } from './time-series-support.ts'
 
-const seeds = process.env.LATTICE_SEED === undefined ? ['1', '2', '3', '4'] : [process.env.LATTICE_SEED]
+const seeds = process.env.LATTICE_SEED === undefined ? scaled(['1'], ['1', '2', '3', '4']) : [process.env.LATTICE_SEED]
 const steps = 70
 const at = (minute: number | string) => `(timestamptz '1999-12-31 20:00Z' + (${minute}) * interval '1 minute')`
 const hourly = `select time_bucket('1 hour', ts) as hour, host, count(*) as n, sum(big) as total, max(value) as peak

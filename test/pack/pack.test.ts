@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { version } from '../../src/base/index.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
+import { scaled } from '../scale.ts'
 import { startDemo } from './demo.ts'
 import { freshClone, install, Project, pinned, root, runtime, tools } from './installed.ts'
 import * as programs from './programs.ts'
@@ -16,7 +17,7 @@ import * as programs from './programs.ts'
 const scratch = mkdtempSync(join(tmpdir(), 'lattice-pack-'))
 const floor = runtime('node-22-floor')
 const old = runtime('node-20')
-const supported = [floor, runtime('node-24'), pinned]
+const supported = scaled([floor], [floor, runtime('node-24'), pinned])
 const readme = readFileSync(join(root, 'README.md'), 'utf8')
 const snippets = [...readme.matchAll(/^```(\w*)\n([\s\S]*?)^```/gm)].map(([, language, text]) => ({ language, text }))
 const needsPsql = { skip: spawnSync('psql', ['--version']).error && 'psql, pgbench: not installed' }

@@ -7,6 +7,7 @@ import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { sampled } from '../scale.ts'
 import { install, Project, pinned, root, runtime, tools } from './installed.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'lattice-runners-'))
@@ -74,7 +75,7 @@ before(async () => {
 after(() => rmSync(scratch, { recursive: true }))
 
 for (const [runner, command] of Object.entries(commands)) {
-  for (const node of versions) {
+  for (const node of sampled(versions, versions.length)) {
     test(`${runner} on ${node.name}`, { skip: node.skip }, async () => {
       const { status, stdout, stderr } = await here.attempt(command, node)
       assert.equal(status, 0, stdout + stderr)

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { covers } from '../../src/replication/index.ts'
 import { type SimCluster, simCluster } from '../../src/testing/index.ts'
+import { scaled } from '../scale.ts'
 import { eventually } from './scenario.ts'
 
 async function splitTable(seed: number) {
@@ -32,7 +33,7 @@ async function check(cluster: SimCluster): Promise<number> {
   return (await cluster.partitionsOf('t')).length
 }
 
-for (const victims of [[1], [3], [1, 2, 3]])
+for (const victims of scaled([[1, 2, 3]], [[1], [3], [1, 2, 3]]))
   test(`a power cut on nodes ${victims} at any moment of a merge`, async () => {
     const outcomes = new Set<number>()
     for (let micros = 0; micros <= 36_000; micros += 3_000) {

@@ -1,5 +1,6 @@
 /** Workloads and observations that the pool's tests and `npm run bench:scale` share. */
 import type { SimCluster } from '../../src/testing/index.ts'
+import { holdsWithin, steps } from '../wait.ts'
 
 export interface PartitionRow {
   partition_id: string
@@ -18,10 +19,8 @@ export async function partitionsOf(cluster: SimCluster, table?: string, node = c
 
 /** As `cluster.until`, for slow conditions: it looks once per simulated second. */
 export async function eventually(cluster: SimCluster, seconds: number, holds: () => unknown): Promise<number> {
-  for (let second = 0; second <= seconds; second++) {
-    if (await holds()) return second
-    await cluster.advance('1s')
-  }
+  const clock = steps(1000, () => cluster.advance('1s'))
+  if (await holdsWithin(seconds * 1000, holds, clock)) return clock.nowMs() / 1000
   const log = cluster.log
     .slice(-25)
     .map(({ at, node, event, fields }) => `${at} ${node} ${event} ${JSON.stringify(fields)}`)

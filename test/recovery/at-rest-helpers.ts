@@ -4,7 +4,6 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import pg from 'pg'
 import { nodeIo } from '../../src/io/node/index.ts'
 import { checkConfig, startNode } from '../../src/node/index.ts'
@@ -35,11 +34,6 @@ export function filesIn(...directories: string[]): Map<string, Buffer> {
 
 export const holdingMarker = (...directories: string[]): string[] =>
   [...filesIn(...directories)].filter(([, bytes]) => bytes.includes(marker)).map(([path]) => path)
-
-export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  for (const deadline = Date.now() + 120_000; !(await holds()); await sleep(50))
-    assert.ok(Date.now() < deadline, `timed out waiting until ${what}`)
-}
 
 export async function start(settings: Record<string, unknown>, ssl?: pg.ClientConfig['ssl']) {
   const events: string[] = []

@@ -9,7 +9,8 @@ import { type Client, open } from '../../src/client/index.ts'
 import { nodeIo } from '../../src/io/node/index.ts'
 import { restoreDirectory } from '../../src/node/recovery/restore.ts'
 import { SimRandom } from '../../src/testing/sim-random.ts'
-import { ProcessCluster, until } from '../cluster/process-cluster.ts'
+import { ProcessCluster } from '../cluster/process-cluster.ts'
+import { until } from '../wait.ts'
 
 const seed = process.env.SEED ?? '1'
 const accounts = 2_000

@@ -1,50 +1,26 @@
 /** Embedded Debezium, from Maven, killed inside a large commit. */
 import assert from 'node:assert/strict'
-import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
 import { open } from '../../src/client/index.ts'
 import { startMember } from '../clients/server.ts'
+import { debeziumClassPath, debeziumVersions } from './debezium.ts'
 
 const skip =
   ['javac', 'mvn'].some((tool) => spawnSync(tool, ['-version']).status !== 0) && 'debezium needs Java and Maven'
 const rows = 5000
 
-function classPath(version: string): string {
-  const directory = join(import.meta.dirname, '../../.tmp/debezium', version)
-  if (!existsSync(join(directory, 'complete'))) {
-    const dependencies = [
-      ['io.debezium', 'debezium-embedded', `${version}.Final`],
-      ['io.debezium', 'debezium-connector-postgres', `${version}.Final`],
-      ['org.slf4j', 'slf4j-simple', '1.7.36'],
-    ].map((names) => `<dependency>${coordinates(names)}</dependency>`)
-    const pom = `<modelVersion>4.0.0</modelVersion>${coordinates(['local', 'peer', '1'])}<dependencies>${dependencies.join('')}</dependencies>`
-    mkdirSync(directory, { recursive: true })
-    writeFileSync(join(directory, 'pom.xml'), `<project>${pom}</project>`)
-    execFileSync(
-      'mvn',
-      ['-q', '-B', 'dependency:copy-dependencies', '-DincludeScope=runtime', '-DoutputDirectory=lib'],
-      { cwd: directory },
-    )
-    writeFileSync(join(directory, 'complete'), '')
-  }
-  return join(directory, 'lib/*')
-}
-
-function coordinates([group, artifact, version]: string[]): string {
-  return `<groupId>${group}</groupId><artifactId>${artifact}</artifactId><version>${version}</version>`
-}
-
-for (const version of ['3.4.3', '3.7.1'])
+for (const version of debeziumVersions)
   test(`Debezium ${version} receives every row of a commit that it was killed in`, {
     skip,
     timeout: 900_000,
   }, async (t) => {
-    const libraries = classPath(version)
+    const libraries = debeziumClassPath(version)
     const directory = mkdtempSync(join(tmpdir(), 'lattice-debezium-'))
     const server = await startMember()
     const db = await open(server.url)

@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import { EventStore } from '../../src/client/events/index.ts'
 import { open } from '../../src/client/open/open.ts'
 import { decodeSegmentHeader, groupChecksum } from '../../src/storage/commit-log/layout.ts'
+import { until } from '../wait.ts'
 import {
   countRows,
   filesIn,
@@ -16,11 +17,11 @@ import {
   newPath,
   start,
   type TestNode,
-  until,
 } from './at-rest-helpers.ts'
 
 const state = `select lattice_encryption_status() ->> 'state'`
-const settled = (node: TestNode) => until('all is encrypted', async () => (await node.value(state)) === 'encrypted')
+const settled = (node: TestNode) =>
+  until('all is encrypted', 120_000, async () => (await node.value(state)) === 'encrypted')
 const kinds = (paths: string[]) =>
   [...new Set(paths.map((path) => path.split('/').at(-2)!.replace(/-\d+$/, '')))].sort()
 
@@ -66,12 +67,17 @@ for (const encrypted of [false, true])
     )
     await until(
       'the ring has three nodes',
+      120_000,
       async () => (await first.value(`select count(*)::int from lattice_ring where replicas = 3`)) === 3,
     )
-    await until('the catalog is copied', () => existsSync(`${settings[0].data}/CATALOG`))
+    await until('the catalog is copied', 120_000, () => existsSync(`${settings[0].data}/CATALOG`))
     await third.stop()
     await first.sql(`insert into q values (1, '${marker}')`)
-    await until('there is a hint', async () => (await first.value('select count(*)::int from lattice_hints')) !== 0)
+    await until(
+      'there is a hint',
+      120_000,
+      async () => (await first.value('select count(*)::int from lattice_hints')) !== 0,
+    )
     if (encrypted) {
       await first.sql('select lattice_rotate_data_key()')
       await settled(first)
@@ -92,7 +98,7 @@ test('an existing directory is encrypted with its spare segments and cold object
   await plain.sql(`create table filler as select repeat('${marker}', 900) from generate_series(1, 100)`)
   for (let i = 0; i < 20; i++) await plain.sql('insert into filler select * from filler limit 100')
   await plain.engine.flush()
-  await until('a segment is recycled', async () => {
+  await until('a segment is recycled', 120_000, async () => {
     await plain.sql(`update t set v = v where k = 'last'`)
     return [...filesIn(`${data}/log`).keys()].some((path) => path.includes('spare-'))
   })

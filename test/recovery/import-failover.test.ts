@@ -5,7 +5,8 @@ import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { ProcessCluster, until } from '../cluster/process-cluster.ts'
+import { ProcessCluster } from '../cluster/process-cluster.ts'
+import { until } from '../wait.ts'
 import { needsPostgres, postgresBin, rowsAt, startSource } from './postgres-source.ts'
 
 test('an import under load survives the loss of its node and a crash of the source', needsPostgres, async (t) => {

@@ -8,8 +8,9 @@ import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { open } from '../../src/client/index.ts'
 import { statusOf } from '../cluster/node-process.ts'
-import { ProcessCluster, until } from '../cluster/process-cluster.ts'
+import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { readDirectory } from '../formats/archive.ts'
+import { until } from '../wait.ts'
 import { runRunbook } from './runbook.ts'
 
 const launcher = resolve(import.meta.dirname, '../../bin/lattice')

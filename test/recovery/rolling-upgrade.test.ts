@@ -7,8 +7,9 @@ import { join, resolve } from 'node:path'
 import { test } from 'node:test'
 import { previousRelease, version } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
-import { ProcessCluster, until } from '../cluster/process-cluster.ts'
+import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { Writers } from '../cluster/writers.ts'
+import { until } from '../wait.ts'
 import { runRunbook } from './runbook.ts'
 
 const previousCommit = previousRelease.commit

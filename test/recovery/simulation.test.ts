@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
+import { scaled } from '../scale.ts'
 import { backupPlants } from '../sim/backup/plants.ts'
 import { runBackupSeed } from '../sim/backup/run.ts'
 
@@ -11,7 +12,7 @@ test('restores equal the history under faults (npm run sim -- --workload backup 
   assert.deepEqual((await runBackupSeed({ seed: '1', seconds: 15 })).violations, [])
 })
 
-for (const { name } of backupPlants)
+for (const { name } of scaled([], backupPlants))
   test(`the simulation finds the planted bug ${name}`, async () => {
     await promisify(execFile)(process.execPath, [join(import.meta.dirname, '../sim/backup/plants.ts'), name])
   })

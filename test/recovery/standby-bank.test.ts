@@ -8,7 +8,8 @@ import { runPromote } from '../../src/cli/admin/promote-command.ts'
 import { type Client, open } from '../../src/client/index.ts'
 import { SimRandom } from '../../src/testing/sim-random.ts'
 import { startNode } from '../cluster/node-process.ts'
-import { ProcessCluster, until } from '../cluster/process-cluster.ts'
+import { ProcessCluster } from '../cluster/process-cluster.ts'
+import { until } from '../wait.ts'
 
 const seed = process.env.SEED ?? '1'
 const accounts = 200

@@ -7,7 +7,8 @@ import { test } from 'node:test'
 import { runPromote } from '../../src/cli/admin/promote-command.ts'
 import { type Client, open } from '../../src/client/index.ts'
 import { startNode } from '../cluster/node-process.ts'
-import { ProcessCluster, until } from '../cluster/process-cluster.ts'
+import { ProcessCluster } from '../cluster/process-cluster.ts'
+import { until } from '../wait.ts'
 
 const state = `select sum(balance)::int as total, md5(string_agg(a::text, ',' order by id)) as digest,
   (select count(*)::int from transfer) as transfers, (select count(*)::int from visit) as visits from account a`

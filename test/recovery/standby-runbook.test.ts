@@ -10,7 +10,8 @@ import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { open } from '../../src/client/index.ts'
 import { startNode } from '../cluster/node-process.ts'
-import { freePort, until } from '../cluster/process-cluster.ts'
+import { freePort } from '../cluster/process-cluster.ts'
+import { until } from '../wait.ts'
 import { runbookSteps } from './runbook.ts'
 
 test('the commands of the standby runbook work', async (t) => {

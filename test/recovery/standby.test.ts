@@ -9,6 +9,7 @@ import { PrometheusMetrics } from '../../src/node/metrics/metrics.ts'
 import { registerStandbyMetrics } from '../../src/node/metrics/standby-metrics.ts'
 import type { Database } from '../../src/sql/session/database/database.ts'
 import { simCluster } from '../../src/testing/index.ts'
+import { scaled } from '../scale.ts'
 import { standbyPlants } from '../sim/standby/plants.ts'
 import { runStandbySeed } from '../sim/standby/run.ts'
 import { archive, StandbySite, startArchiver } from '../sim/standby/site.ts'
@@ -165,7 +166,7 @@ test('standby reads are consistent under faults (npm run sim -- --workload stand
   assert.deepEqual((await runStandbySeed({ seed: '1', seconds: 6 })).violations, [])
 })
 
-for (const { name } of standbyPlants)
+for (const { name } of scaled([], standbyPlants))
   test(`the simulation finds the planted bug ${name}`, async () => {
     await promisify(execFile)(process.execPath, [join(import.meta.dirname, '../sim/standby/plants.ts'), name])
   })

@@ -8,7 +8,7 @@ import pg from 'pg'
 import { type DatabaseImportOptions, runDatabaseImport } from '../../src/cli/import/database-command.ts'
 import { nodeIo } from '../../src/io/node/index.ts'
 import { checkConfig, startNode } from '../../src/node/index.ts'
-import { until } from '../cluster/process-cluster.ts'
+import { until } from '../wait.ts'
 import { needsPostgres, postgresBin, rowsAt, startSource } from './postgres-source.ts'
 
 describe('moving from PostgreSQL', needsPostgres, async () => {

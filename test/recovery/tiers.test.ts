@@ -6,7 +6,8 @@ import { open } from '../../src/client/open/open.ts'
 import { listObjects, openObjectStore } from '../../src/io/index.ts'
 import { nodeIo } from '../../src/io/node/index.ts'
 import { inspectStorage } from '../../src/storage/index.ts'
-import { countRows, filesIn, fill, marker, newKey, newPath, start, until } from './at-rest-helpers.ts'
+import { until } from '../wait.ts'
+import { countRows, filesIn, fill, marker, newKey, newPath, start } from './at-rest-helpers.ts'
 import { withoutSeaweedFs as skip, startSeaweedFs } from './seaweedfs.ts'
 
 const io = nodeIo({ logLevel: 'silent' })
@@ -53,7 +54,7 @@ test('without its cold store a node starts, writes and compacts later; only cold
   const settings = { data, cold: { location, afterSeconds: 0 } }
   const first = await start(settings)
   await fill(first)
-  await until('the table moves by itself', () => first.engine.stats().tiers!.coldTables === 1)
+  await until('the table moves by itself', 120_000, () => first.engine.stats().tiers!.coldTables === 1)
   await first.stop()
   await assert.rejects(start({ data }), /has SSTables in a cold store, and none is configured/)
   renameSync(location, `${location}-away`)
@@ -115,6 +116,7 @@ test('the compression of a table covers its indexes and partitions on every node
   for (const { engine } of nodes) {
     await until(
       'the node has all replicas',
+      120_000,
       () => engine.estimate({ start: new Uint8Array(0), end: undefined }).entries > 3000,
     )
     await engine.flush()

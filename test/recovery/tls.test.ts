@@ -9,7 +9,8 @@ import { type ConnectionOptions, connect } from 'node:tls'
 import { nodeIo } from '../../src/io/node/index.ts'
 import { type Credentials, issueAuthority, issueCertificate } from '../../src/security/index.ts'
 import { startNode } from '../cluster/node-process.ts'
-import { newPath, start, until } from './at-rest-helpers.ts'
+import { until } from '../wait.ts'
+import { newPath, start } from './at-rest-helpers.ts'
 
 const io = nodeIo({ logLevel: 'silent' })
 const authority = await issueAuthority('test', 1, io)
@@ -95,7 +96,7 @@ test('certificates reload, and a bad one keeps the old', async () => {
   await node.reloadCertificates()
   assert.ok((await offered()).includes(serialOf(second)), 'the peer port keeps a certificate that its peers trust')
   install(third)
-  await until('the changed files are noticed', () => serves(third))
+  await until('the changed files are noticed', 120_000, () => serves(third))
   assert.equal(await value('select 1'), 1)
   const joined = await start({
     data: newPath('data'),
@@ -112,9 +113,9 @@ test('SIGHUP reloads certificates instead of ending the node', async (t) => {
   writeFileSync(config, JSON.stringify({ tls: files }))
   const node = await startNode(newPath('data'), { args: ['--config', config] })
   t.after(() => node.end())
-  await until('the node serves', () => node.log().includes('"ready"'))
+  await until('the node serves', 120_000, () => node.log().includes('"ready"'))
   install(await issue())
   process.kill(node.pid, 'SIGHUP')
-  await until('the certificate is reloaded', () => node.log().includes('certificate-reloaded'))
+  await until('the certificate is reloaded', 120_000, () => node.log().includes('certificate-reloaded'))
   assert.equal(await node.end('SIGTERM'), 0)
 })

@@ -103,10 +103,16 @@ const alone = [
 /** A helper module is evaluated once in a process, so the hooks that it declares would serve only the first test file. */
 const helpersWithHooks = /\/(at-rest-helpers|held-workers\.fixture|open-engine)\.ts'/
 
+const textOf = (file: string): string => readFileSync(resolve(import.meta.dirname, '../..', file), 'utf8')
+
 function runsAlone(file: string): boolean {
-  return (
-    alone.includes(file) || helpersWithHooks.test(readFileSync(resolve(import.meta.dirname, '../..', file), 'utf8'))
-  )
+  return alone.includes(file) || helpersWithHooks.test(textOf(file))
+}
+
+/** Whether the file starts server processes. Their timeouts run in real time, so they never share the cores with simulations. */
+export function startsServers(file: string): boolean {
+  const launchers = /\/(node-process|process-cluster|runbook|seaweedfs|postgres-source|debezium)\.ts'/
+  return /^test\/(apps|brokers|browser|cluster|pack|sdk)\//.test(file) || launchers.test(textOf(file))
 }
 
 interface Group {
@@ -153,9 +159,10 @@ export function filesOf(root: string, group: string): string[] {
 /** Splits the files into batches of about equal length. The same files give the same batches, so a run can be repeated. */
 export function batchesOf(files: readonly string[], group?: string): string[][] {
   const shared = files.filter((file) => !runsAlone(file))
-  const count = Math.ceil(shared.length / (group === undefined ? Math.max(1, shared.length) : groups[group].batch))
-  const batches = Array.from({ length: count }, (_, i) =>
-    shared.slice(Math.floor((i * shared.length) / count), Math.floor(((i + 1) * shared.length) / count)),
-  )
+  const batches = [...Map.groupBy(shared, startsServers).values()].flatMap((alike) => {
+    const count = group === undefined ? 1 : Math.ceil(alike.length / groups[group].batch)
+    const bound = (i: number): number => Math.floor((i * alike.length) / count)
+    return Array.from({ length: count }, (_, i) => alike.slice(bound(i), bound(i + 1)))
+  })
   return [...batches, ...files.filter(runsAlone).map((file) => [file])]
 }

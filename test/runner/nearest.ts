@@ -30,19 +30,24 @@ export function nearestTests(file: string, importers: Importers): string[] {
     .slice(0, testsPerFile)
 }
 
-/** @param base the commit to compare the working tree with */
-export function testsForChanges(root: string, base: string): string[] {
-  const git = (...args: string[]): string[] =>
-    execFileSync('git', args, { cwd: root, encoding: 'utf8' })
-      .split('\n')
-      .filter((file) => file.endsWith('.ts') && existsSync(join(root, file)))
-  const untracked = git('ls-files', '--others', '--exclude-standard')
+function listFiles(root: string, ...gitArguments: string[]): string[] {
+  return execFileSync('git', gitArguments, { cwd: root, encoding: 'utf8' })
+    .split('\n')
+    .filter((file) => file.endsWith('.ts') && existsSync(join(root, file)))
+}
+
+/** Returns the TypeScript files of the working tree that differ from the commit $BASE, by default HEAD. */
+export function changedFiles(root: string): string[] {
+  const untracked = listFiles(root, 'ls-files', '--others', '--exclude-standard')
+  return [...listFiles(root, 'diff', '--name-only', process.env.BASE ?? 'HEAD'), ...untracked]
+}
+
+export function testsForChanges(root: string): string[] {
   const importers = new Map<string, string[]>()
-  for (const file of [...git('ls-files'), ...untracked])
+  for (const file of listFiles(root, 'ls-files', '--cached', '--others', '--exclude-standard'))
     for (const [, path] of readFileSync(join(root, file), 'utf8').matchAll(/(?:from |import\()'(\.[^']*)'/g)) {
       const imported = join(dirname(file), path)
       importers.set(imported, [...(importers.get(imported) ?? []), file])
     }
-  const changed = [...git('diff', '--name-only', base), ...untracked]
-  return [...new Set(changed.flatMap((file) => nearestTests(file, importers)))]
+  return [...new Set(changedFiles(root).flatMap((file) => nearestTests(file, importers)))]
 }

@@ -9,6 +9,8 @@ export function allowedSkips(): string[] {
 }
 
 export class Report {
+  /** Seconds by file. */
+  readonly durations = new Map<string, number>()
   readonly #files: number
   readonly #print: (line: string) => void
   readonly #allowed: readonly string[] | undefined
@@ -40,6 +42,7 @@ export class Report {
   }
 
   finished(file: string, passed: boolean, milliseconds: number): void {
+    this.durations.set(file, milliseconds / 1000)
     const count = String(++this.#finished).padStart(String(this.#files).length)
     const seconds = (milliseconds / 1000).toFixed(1).padStart(6)
     this.#print(`[${count}/${this.#files}] ${passed ? 'ok  ' : 'FAIL'} ${seconds} s  ${file}`)
@@ -50,11 +53,11 @@ export class Report {
     this.#late.push(...files)
   }
 
-  /** Prints the summary. Returns true if nothing failed. */
+  /** Prints the summary. Returns true if nothing failed and nothing was left out. */
   end(): boolean {
     for (const failure of this.#failures) this.#print(failure)
     if (this.#late.length > 0) this.#print(`Not run, for lack of time: ${this.#late.join(' ')}`)
     this.#print(`${this.#passed} passed, ${this.#failures.length} failed, ${this.#skipped} skipped`)
-    return this.#failures.length === 0
+    return this.#failures.length === 0 && this.#late.length === 0
   }
 }

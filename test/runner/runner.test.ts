@@ -4,7 +4,7 @@ import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { batchesOf, defaultGroups, filesOf, groupNames } from './groups.ts'
+import { batchesOf, defaultGroups, filesOf, groupNames, startsServers } from './groups.ts'
 
 const root = join(import.meta.dirname, '../..')
 
@@ -65,8 +65,10 @@ test('a skip fails the run unless it is listed', () => {
   assert.deepEqual([statusOf('chromium is not installed'), statusOf('too slow'), statusOf(true)], [0, 1, 1])
 })
 
-test('files that are left out for lack of time are named', () => {
-  assert.match(runFiles({ 'one.mjs': `test('passes', () => {})` }, true).stdout, /lack of time: one\.mjs\n0 passed/)
+test('files that are left out for lack of time are named, and fail the run', () => {
+  const { stdout, status } = runFiles({ 'one.mjs': `test('passes', () => {})` }, true)
+  assert.match(stdout, /lack of time: one\.mjs\n0 passed/)
+  assert.equal(status, 1)
 })
 
 test('every test file is in one batch of one group', () => {
@@ -75,10 +77,16 @@ test('every test file is in one batch of one group', () => {
   assert.deepEqual(batched.sort(), all.sort())
 })
 
+test('no batch mixes simulations with tests of real servers', () => {
+  assert.deepEqual(['test/recovery/bank.test.ts', 'test/recovery/simulation.test.ts'].map(startsServers), [true, false])
+  for (const group of groupNames)
+    for (const batch of batchesOf(filesOf(root, group), group)) assert.equal(new Set(batch.map(startsServers)).size, 1)
+})
+
 test('CI runs every group, whatever the date', () => {
   const script = readFileSync(join(root, '.ci/run'), 'utf8')
   const named = [...script.matchAll(/test\/run\.ts ([a-z ]+)/g)].flatMap(([, groups]) => groups.trim().split(' '))
-  assert.deepEqual([...defaultGroups, ...named].sort(), [...groupNames].sort())
-  assert.match(script, /^npm test$/m)
+  assert.deepEqual([...defaultGroups, ...named].sort(), [...groupNames, 'threads'].sort())
+  assert.match(script, /^step default npm test$/m)
   assert.doesNotMatch(script, /\bdate\b|RANDOM/)
 })

@@ -2,6 +2,7 @@
 import { execFile, spawnSync } from 'node:child_process'
 import { delimiter, join, resolve } from 'node:path'
 import { promisify } from 'node:util'
+import { scaled } from '../scale.ts'
 
 export const root = resolve(import.meta.dirname, '../..')
 const out = join(root, '.tmp/sdk')
@@ -10,12 +11,19 @@ export interface Language {
   readonly name: string
   /** Commands that succeed if the toolchain is installed. */
   readonly probes: readonly (readonly string[])[]
+  /** Commands that fetch its dependencies ahead of the steps. */
+  readonly downloads: readonly (readonly string[])[]
   /** Run in the SDK's folder. */
   readonly steps: readonly (readonly string[])[]
   command(program: 'transfer' | 'scenario', url: string): string[]
 }
 
 const python = join(out, 'python/bin/python')
+const pythonPackage = [
+  ['python3', '-m', 'venv', join(out, 'python')],
+  // pip builds the wheel and installs it, so the programs run against the package.
+  [python, '-m', 'pip', 'install', '--quiet', '--no-compile', '.[binary,dev]'],
+]
 const target = ['--target-dir', join(out, 'rust')]
 const jars = ['latticedb-0.1.0.jar', 'dependency/*'].map((path) => join(root, 'sdk/java/target', path)).join(delimiter)
 const source = (language: string, program: string, file: string) =>
@@ -25,6 +33,7 @@ const source = (language: string, program: string, file: string) =>
 export const typescript: Language = {
   name: 'typescript',
   probes: [],
+  downloads: [],
   steps: [],
   command: (program, url) => [process.execPath, source('typescript', program, `${program}.ts`), url],
 }
@@ -36,18 +45,26 @@ export const languages: readonly Language[] = [
       ['cargo', 'clippy', '--version'],
       ['cargo', 'fmt', '--version'],
     ],
+    downloads: [['cargo', 'fetch']],
     steps: [
       ['cargo', 'fmt', '--check'],
       ['cargo', 'build', '--examples', ...target],
       ['cargo', 'test', '--lib', ...target],
-      ['cargo', 'clippy', '--all-targets', ...target, '--', '-D', 'warnings'],
-      ['cargo', 'package', '--allow-dirty', ...target],
+      // Each of these compiles the dependencies again.
+      ...scaled(
+        [],
+        [
+          ['cargo', 'clippy', '--all-targets', ...target, '--', '-D', 'warnings'],
+          ['cargo', 'package', '--allow-dirty', ...target],
+        ],
+      ),
     ],
     command: (program, url) => [join(out, 'rust/debug/examples', program), url],
   },
   {
     name: 'go',
     probes: [['go', 'version']],
+    downloads: [['go', 'mod', 'download']],
     steps: [
       ['sh', '-c', '! gofmt -l . | grep .'],
       ['go', 'build', '-buildvcs=false', '-o', `${out}/go/`, './...'],
@@ -59,10 +76,9 @@ export const languages: readonly Language[] = [
   {
     name: 'python',
     probes: [['python3', '-c', 'import ensurepip, sys; assert sys.version_info >= (3, 11)']],
+    downloads: pythonPackage,
     steps: [
-      ['python3', '-m', 'venv', join(out, 'python')],
-      // pip builds the wheel and installs it, so the programs run against the package.
-      [python, '-m', 'pip', 'install', '--quiet', '--no-compile', '.[binary,dev]'],
+      ...pythonPackage,
       [python, '-m', 'ruff', 'check'],
       [python, '-m', 'ruff', 'format', '--check'],
       [python, '-m', 'mypy'],
@@ -75,6 +91,7 @@ export const languages: readonly Language[] = [
       ['mvn', '--version'],
       ['javac', '--release', '17', '--version'],
     ],
+    downloads: [['mvn', '--quiet', '--batch-mode', 'dependency:resolve', 'dependency:resolve-plugins']],
     steps: [
       ['mvn', '--quiet', '--batch-mode', 'checkstyle:check', 'package', 'dependency:copy-dependencies'],
       [
@@ -108,6 +125,10 @@ export async function run([command, ...args]: readonly string[], cwd = root, env
     throw new Error(`${error.message}\n${error.stdout}`)
   })
   return stdout
+}
+
+export async function download({ name, downloads }: Language): Promise<void> {
+  for (const command of downloads) await run(command, join(root, 'sdk', name))
 }
 
 export async function build({ name, steps }: Language): Promise<void> {

@@ -15,7 +15,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { open } from 'latticedb'
-import { until } from '../cluster/process-cluster.ts'
+import { holdsWithin } from '../wait.ts'
 
 export async function createBank(url: string, database: string): Promise<void> {
   await using admin = await open(url)
@@ -59,7 +59,7 @@ export class Scenario {
   }
 
   async until(what: string, holds: () => boolean): Promise<void> {
-    await until(what, 90_000, async () => holds() || this.#child.exitCode !== null).catch(() => {})
+    await holdsWithin(90_000, () => holds() || this.#child.exitCode !== null)
     const nodes = JSON.stringify([...this.nodes])
     assert.ok(holds(), `${this.name}: expected ${what}\n${nodes}\n${this.facts.join('\n')}\n${this.#errors}`)
   }

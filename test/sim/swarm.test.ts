@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimRandom } from '../../src/testing/index.ts'
+import { scaled } from '../scale.ts'
 import { describe } from './history.ts'
 import { draw } from './swarm/draw.ts'
 import { parseOptions, replayCommand } from './swarm/options.ts'
@@ -14,7 +15,7 @@ import { type RunResult, runSeed } from './swarm/run.ts'
 const seconds = 12
 const first = Number(process.env.SEED ?? 1) * 1000
 const longSeconds = Number(process.env.LONG_SECONDS ?? 0)
-const fewest = 5
+const fewest = scaled(3, 5)
 
 async function run(seed: number): Promise<RunResult> {
   const result = await runSeed({ seed: String(seed), seconds, leastCommitted: 200, leastFaults: 4 })

@@ -4,27 +4,23 @@
  *
  *   PGURL=postgres://… UPDATE=1 node --test test/sql/analytical.test.ts     asks PostgreSQL again
  *
- * The data lie beside the checkout (or where LATTICE_TEST_DATA says); without them the suite is skipped.
+ * "Sample data" in CONTRIBUTING.md says where to get the data.
  */
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import pg from 'pg'
 import { startTestServer, type TestServer } from '../clients/server.ts'
+import { missingSample, sampleData } from '../sample-data.ts'
 import { isRecording } from './oracle.ts'
 
 const recording = await isRecording()
 
-const data = process.env.LATTICE_TEST_DATA ?? resolve(import.meta.dirname, '../../../shared/data')
 const expectedFile = join(import.meta.dirname, 'analytical.expected.json')
 const psqlIsHere = spawnSync('psql', ['--version']).status === 0
-const skip = !existsSync(join(data, 'northwind.sql'))
-  ? `sample data: no northwind.sql in ${data}`
-  : psqlIsHere
-    ? false
-    : 'psql is not installed'
+const skip = missingSample('northwind.sql') || (!psqlIsHere && 'psql is not installed')
 
 interface Answer {
   readonly columns: readonly string[]
@@ -54,7 +50,7 @@ const urlOf = (database: string): string => server.url.replace(/[^/]+$/, databas
 
 /** Loads a script by psql; gives what it said of errors. */
 async function load(file: string, database: string): Promise<string> {
-  const psql = spawn('psql', ['-X', '-q', '-d', urlOf(database), '-f', join(data, file)], {
+  const psql = spawn('psql', ['-X', '-q', '-d', urlOf(database), '-f', join(sampleData, file)], {
     stdio: ['ignore', 'ignore', 'pipe'],
   })
   let said = ''

@@ -9,7 +9,7 @@ for (const suite of ['scripts/scripts', 'interleaved/interleaved', 'errors', 'an
   test(`UPDATE=1 without PGURL stops ${suite}.test.ts`, () => {
     const file = join(import.meta.dirname, `${suite}.test.ts`)
     const run = spawnSync(process.execPath, ['--test-name-pattern=^$', file], {
-      env: { UPDATE: '1' },
+      env: { UPDATE: '1', NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE },
       encoding: 'utf8',
     })
     assert.notEqual(run.status, 0)

@@ -11,6 +11,7 @@ import { visitAll } from '../../src/storage/index.ts'
 import { loadLevel } from '../../src/storage/lsm/bulk-load.ts'
 import { type SimIo, SimWorld } from '../../src/testing/index.ts'
 import { LockOwner } from '../../src/transaction/index.ts'
+import { scaled } from '../scale.ts'
 
 const rows = 600
 const seed = process.env.TORTURE_SEED ?? 'load 1'
@@ -132,7 +133,11 @@ for (const fault of ['crash', 'fill'] as const)
   test(`a ${fault === 'crash' ? 'power cut' : 'full disk'} during loads, seed ${seed}`, async () => {
     const total = await torture(undefined, 0)
     const only = process.env.TORTURE_CUT
-    for (let at = Number(only ?? 1); at <= Number(only ?? total); at += Number(process.env.TORTURE_STEP ?? 11))
+    for (
+      let at = Number(only ?? 1);
+      at <= Number(only ?? total);
+      at += Number(process.env.TORTURE_STEP ?? scaled(47, 11))
+    )
       await torture(fault, at).catch((cause) => {
         const replay = `TORTURE_SEED='${seed}' TORTURE_CUT=${at} node --test test/torture/load.test.ts`
         throw new Error(`operation ${at} of ${total}; replay: ${replay}`, { cause })

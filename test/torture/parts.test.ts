@@ -11,6 +11,7 @@ import { type OpenedStore, openStore } from '../../src/node/store/store.ts'
 import { visitAll } from '../../src/storage/index.ts'
 import { type SimIo, SimRandom, SimWorld } from '../../src/testing/index.ts'
 import { LockOwner } from '../../src/transaction/index.ts'
+import { scaled } from '../scale.ts'
 
 const writers = 3
 const keys = 40
@@ -143,7 +144,7 @@ test(`power cuts under large transactions, seed ${seed}`, async () => {
   }
   const total = await torture(plan, undefined)
   assert.ok(total > 60, `${total} operations make a run worth torturing`)
-  for (let cut = 1; cut <= total; cut++) {
+  for (let cut = 1; cut <= total; cut += scaled(7, 1)) {
     await torture(plan, cut).catch((cause) => {
       const replay = `TORTURE_SEED='${seed}' TORTURE_CUT=${cut} node --test test/torture/parts.test.ts`
       throw new Error(`power cut at operation ${cut} of ${total}; replay: ${replay}`, { cause })
@@ -158,6 +159,6 @@ for (const [name, fault] of [
   test(`it notices ${name}`, async () => {
     const plan: Plan = { seed: `planted ${name}`, rounds: 12, ...fault }
     let failures = 0
-    for (let cut = 40; cut < 200; cut += 8) await torture(plan, cut).catch(() => failures++)
+    for (let cut = 40; cut < 200 && failures === 0; cut += 8) await torture(plan, cut).catch(() => failures++)
     assert.ok(failures > 0)
   })

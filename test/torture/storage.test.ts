@@ -10,6 +10,7 @@ import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
 import type { Io } from '../../src/io/index.ts'
 import type { SimIo } from '../../src/testing/index.ts'
+import { scaled } from '../scale.ts'
 import { droppingCheckpoints, raiseGhost, withPorts } from './faulty-log.ts'
 import { type Plan, torture } from './torture.ts'
 
@@ -44,7 +45,7 @@ for (const [i, seed] of seeds.entries()) {
     }
     const total = await torture({ ...plan, lives: 1 }, undefined)
     assert.ok(total > 200, `${total} operations make a run worth torturing`)
-    for (let cut = 1; cut <= total; cut++) {
+    for (let cut = 1; cut <= total; cut += scaled(13, 1)) {
       try {
         await torture(plan, cut)
       } catch (error) {
@@ -57,7 +58,7 @@ for (const [i, seed] of seeds.entries()) {
 
 /** A planted fault makes runs fail that pass without it. */
 async function noticed(plan: Plan, fault: Partial<Plan>): Promise<void> {
-  assert.equal(await someFails(plan, 20), false, 'without the fault nothing fails')
+  assert.equal(await someFails(plan, scaled(2, 20)), false, 'without the fault nothing fails')
   assert.ok(await someFails({ ...plan, ...fault }, 20), 'with it something does')
 }
 

@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { scaled } from '../../../test/scale.ts'
 import { type Hashed, hashRecord, othersKept, readRecord } from '../../replication/sync/index.ts'
 import { SimRandom } from '../../testing/sim-random.ts'
 import { answerSync, memoryMap, openEventStore, type StoreLimits, type SyncStore, syncWith } from './index.ts'
@@ -179,7 +180,9 @@ async function runAtRandom(seed: string, plant: (store: SyncStore) => SyncStore)
 }
 
 /** FC_SEED runs one seed again. In 1205 a value comes that the store has refused before: it changes what is kept, not how many. */
-const seeds = process.env.FC_SEED ? [process.env.FC_SEED] : ['1205', ...Array.from({ length: 200 }, (_, i) => `${i}`)]
+const seeds = process.env.FC_SEED
+  ? [process.env.FC_SEED]
+  : ['1205', ...Array.from({ length: scaled(40, 200) }, (_, i) => `${i}`)]
 
 test('whatever was written where, and whoever met whom: all list the same values, and all of them', async () => {
   for (const seed of seeds) await runAtRandom(seed, (store) => store)

@@ -1,6 +1,7 @@
 /** What a node is made of survives crashes while it is being made. */
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
+import { steps, until } from '../../../test/wait.ts'
 import { DbError } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { type SimIo, SimWorld } from '../../testing/index.ts'
@@ -73,15 +74,14 @@ async function moves(pauseMicros: number): Promise<void> {
     ios.set(name, world.node(disks.get(name)!, at(name)))
     return (await open(ios.get(name)!, at(name), seeds.map(at))).opened
   }
-  const until = async (holds: () => boolean) => {
-    while (!holds()) await new Promise<void>((done) => world.schedule(100_000, done))
-  }
+  const clock = steps(100, (ms) => new Promise<void>((done) => world.schedule(ms * 1000, done)))
+  const reach = (holds: () => boolean) => until(String(holds), 3_600_000, holds, clock)
   const main = async () => {
     const first = await start('a', 1, [])
     const all = [first, await start('b', 1, ['a']), await start('c', 1, ['a'])]
     const pause = async (micros: number) => {
       const end = world.nowMicros + micros
-      await until(() => world.nowMicros >= end)
+      await reach(() => world.nowMicros >= end)
     }
     // Until each has written down whom it knows.
     await pause(10_000_000)
@@ -97,7 +97,7 @@ async function moves(pauseMicros: number): Promise<void> {
     const again = await Promise.all(starting)
     const found = ({ membership }: OpenedCluster) =>
       membership.members.every(({ state, host }) => state === 'alive' && host.endsWith('2'))
-    await until(() => again.every(found))
+    await reach(() => again.every(found))
     return true
   }
   assert.ok(await world.run(main, () => world.nowMicros > 60_000_000), 'all know where all are')

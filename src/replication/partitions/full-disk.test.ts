@@ -1,6 +1,7 @@
 /** Nodes without room on their disks, in simulated clusters: they refuse and stand aside, and live; then it goes on by itself. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { scaled } from '../../../test/scale.ts'
 import { DbError } from '../../base/index.ts'
 import { type SimCluster, simCluster } from '../../testing/index.ts'
 
@@ -56,7 +57,7 @@ for (const who of ['leader', 'follower'])
   })
 
 test('all disks fill up: writes are refused with 53100, reads go on, restarts included, and writes do when there is room', async () => {
-  for (let seed = 1; seed <= 10; seed++) {
+  for (let seed = 1; seed <= scaled(3, 10); seed++) {
     await using cluster = await withItems(seed)
     // Who notices first, and how far apart they are, is different each time.
     for (const node of cluster.nodes) cluster.disk(node).fill(cluster.world.random.below(5) * 400_000)

@@ -2,6 +2,7 @@ import { strict as assert } from 'node:assert'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { scaled } from '../../../test/scale.ts'
 import { type Configuration, entryData, type Message } from './index.ts'
 import { Leadership } from './leadership.ts'
 import { Network, Replica } from './network.harness.ts'
@@ -151,7 +152,7 @@ test('an exclusive lease ends when support lapsed and began anew, until an appen
 
 // ---- random runs ----
 
-const runs = 300
+const runs = scaled(60, 300)
 const first = Number(process.env.RAFT_SEED ?? 1)
 
 test(`random runs keep the properties of figure 3 and end whole and quiet (seeds from ${first})`, () => {

@@ -1,6 +1,7 @@
 /** Scans over deleted keys and old versions: their results equal the model's, and their work does not grow with history. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { scaled } from '../../../test/scale.ts'
 import { SimRandom, simIo } from '../../testing/index.ts'
 import { buildTables, drain, scan, span, write } from '../engine.conformance.ts'
 import type { EngineCursor } from '../engine.ts'
@@ -132,7 +133,7 @@ async function compareWithModel(seed: number, engine: LsmEngine): Promise<void> 
 
 test('scans equal the model under random deletions, writes, ingestion and collection', async () => {
   const first = Number(process.env.SEED ?? 1)
-  for (let seed = first; seed < first + Number(process.env.SEEDS ?? 12); seed++) {
+  for (let seed = first; seed < first + Number(process.env.SEEDS ?? scaled(4, 12)); seed++) {
     const options = { memtableBytes: [40_000, 300_000, 1 << 20][seed % 3], tableBytes: 4000, blockBytes: 200 }
     await withEngine(seed, options, (engine) => compareWithModel(seed, engine)).catch((cause) => {
       throw new Error(`replay: SEED=${seed} SEEDS=1 node --test src/storage/lsm/dead-spans.test.ts`, { cause })

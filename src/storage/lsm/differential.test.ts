@@ -7,6 +7,7 @@
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { scaled } from '../../../test/scale.ts'
 import { END, WAIT } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
 import { simIo } from '../../testing/index.ts'
@@ -258,7 +259,7 @@ export async function play(
 }
 
 test('random operations have the same answers on the LSM engine and on the model', async () => {
-  const runs = Number(process.env.STORAGE_RUNS ?? 150)
+  const runs = Number(process.env.STORAGE_RUNS ?? scaled(30, 150))
   await fc.assert(
     fc.asyncProperty(fc.nat(), fc.array(operation, { minLength: 5, maxLength: 60, size: 'max' }), (seed, operations) =>
       play(seed, operations),
@@ -278,7 +279,7 @@ test('size-tiered compaction matches the model, also when restarts switch the st
   )
   const operations = fc.array(operation, { minLength: 20, maxLength: 120, size: 'max' })
   await fc.assert(fc.asyncProperty(fc.nat(), operations, strategies, play), {
-    numRuns: Number(process.env.STORAGE_RUNS ?? 40),
+    numRuns: Number(process.env.STORAGE_RUNS ?? scaled(10, 40)),
     seed: Number(process.env.STORAGE_SEED ?? 42),
   })
 })

@@ -1,6 +1,7 @@
 /** Transactions whose writes travel in chunks, in simulated clusters: all of them or nothing, whatever happens meanwhile. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { scaled } from '../../../test/scale.ts'
 import { DbError } from '../../base/index.ts'
 import { type SimCluster, simCluster } from '../../testing/index.ts'
 
@@ -76,7 +77,7 @@ test('a large change of a table that is cut in two is one transaction; small one
 
 /** SEED=17 SEEDS=1 runs one. In odd ones another node than the leader commits; in every third that node goes. */
 const first = Number(process.env.SEED ?? 14)
-const count = Number(process.env.SEEDS ?? 2)
+const count = Number(process.env.SEEDS ?? scaled(1, 2))
 
 for (const across of [false, true])
   test(`a large COPY ${across ? 'over two partitions ' : ''}under crashes is there or is not, and what is left of it goes`, async (t) => {

@@ -6,12 +6,13 @@
  */
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
+import { scaled } from '../../../test/scale.ts'
 import { channelGossip, channelRaft, RemoteFailure } from '../../cluster/index.ts'
 import type { SimIo } from '../../testing/index.ts'
 import type { PeerTransport } from './peer-server.ts'
 import { hostOf, port, SimPeers, textOf } from './peers.fixture.ts'
 
-const count = Number(process.env.SEEDS ?? 25)
+const count = Number(process.env.SEEDS ?? scaled(12, 25))
 const seeds = process.env.SEED ? [process.env.SEED] : Array.from({ length: count }, (_, i) => String(i + 1))
 const size = 3
 const service = 7

@@ -1,5 +1,4 @@
-/** Peers for tests: on simulated hosts a, b, c … or on this host's loopback. */
-import { strict as assert } from 'node:assert'
+import { steps, until } from '../../../test/wait.ts'
 import type { Io } from '../../io/index.ts'
 import { SimWorld } from '../../testing/index.ts'
 import { PeerServer, type PeerServerOptions, type PeerTransport } from './peer-server.ts'
@@ -56,10 +55,12 @@ export class SimPeers {
 
   /** Lets time pass until something holds. */
   async until(holds: () => boolean, limitMs = 60_000): Promise<void> {
-    for (let ms = 0; !holds(); ms += 10) {
-      assert.ok(ms < limitMs, `seed ${this.world.seed}: waited ${limitMs} ms in vain`)
-      await this.pass(10)
-    }
+    await until(
+      `${holds}, seed ${this.world.seed}`,
+      limitMs,
+      holds,
+      steps(10, (ms) => this.pass(ms)),
+    )
   }
 
   async run(main: () => Promise<void>): Promise<void> {

@@ -1,10 +1,11 @@
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
+import { sampled, scaled } from '../../scale.ts'
 import { plants } from './plants.ts'
 import { runEvents } from './run.ts'
 
 /** Runs over plain memory, and where their seeds begin; the long suites ask for more. */
-const runs = Number(process.env.EVENT_RUNS ?? 300)
+const runs = Number(process.env.EVENT_RUNS ?? scaled(40, 300))
 const first = Number(process.env.SEED ?? 0)
 
 const replay = (seed: string) => `npm run sim -- --workload events --seed ${seed}`
@@ -21,7 +22,7 @@ test('runs over plain memory: losses, repetitions, backdating, restarts, wiped a
 })
 
 test('on simulated disks, crashes included; the same seed does the same', async () => {
-  for (let i = 0; i < 6; i++) {
+  for (let i = 0; i < scaled(1, 6); i++) {
     const seed = `${i}`
     const first = await runEvents({ seed, on: 'disk', steps: 25 })
     assert.deepEqual(first.violations, [], replay(seed))
@@ -31,7 +32,7 @@ test('on simulated disks, crashes included; the same seed does the same', async 
   }
 })
 
-for (const [name, { plant, found, on = 'memory' }] of Object.entries(plants)) {
+for (const [name, { plant, found, on = 'memory' }] of sampled(Object.entries(plants), 6)) {
   test(`a store that ${name} is found`, async () => {
     for (let i = 0; i < 300; i++) {
       const { violations } = await runEvents({ seed: `planted-${i}`, on, views: false, plant })

@@ -5,13 +5,16 @@
  *   npm run sim:negative -- stale-lease …    some
  *   npm run sim:negative -- --list
  *   npm run sim:negative -- --only tests     those that a test file guards; `simulations` selects the others
- *   npm run sim:negative -- --workers 1 --start-within 600    starts no plant after 600 s, and names those left out
+ *   npm run sim:negative -- --changed        those whose source or test file differs from the commit $BASE, by default HEAD
+ *   npm run sim:negative -- --workers 1
  *
  * A seed finds a bug when one of the bug's guards reports a violation and the control run, the same seed without the bug,
  * reports none. A control run that fails is a bug of its own: it is printed, and the run exits with 1.
  */
 import { availableParallelism } from 'node:os'
+import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { changedFiles } from '../../runner/nearest.ts'
 import { describe } from '../history.ts'
 import { guarded, type Plant } from './plant.ts'
 import type { Outcome } from './planted-process.ts'
@@ -38,7 +41,7 @@ const { values: options, positionals: names } = parseArgs({
     list: { type: 'boolean' },
     only: { type: 'string' },
     workers: { type: 'string' },
-    'start-within': { type: 'string' },
+    changed: { type: 'boolean' },
   },
 })
 const unknown = names.filter((word) => !plants.some(({ name }) => name === word))
@@ -48,16 +51,21 @@ else {
   const named = names.length === 0 ? plants : plants.filter(({ name }) => names.includes(name))
   if (![undefined, 'tests', 'simulations'].includes(options.only)) throw new Error('--only takes tests or simulations')
   const chosen = named.filter(({ test }) => options.only !== (test === undefined ? 'tests' : 'simulations'))
-  process.exitCode = await runAll(chosen, wholeNumber('start-within', Infinity))
+  process.exitCode = await runAll(options.changed ? ofChangedFiles(chosen) : chosen)
 }
 
-function wholeNumber(option: 'workers' | 'start-within', fallback: number): number {
+function ofChangedFiles(all: readonly Plant[]): Plant[] {
+  const changed = new Set(changedFiles(resolve(import.meta.dirname, '../../..')))
+  return all.filter(({ edits, test = '' }) => changed.has(test) || edits.some(({ file }) => changed.has(`src/${file}`)))
+}
+
+function wholeNumber(option: 'workers', fallback: number): number {
   const text = options[option]
   if (text !== undefined && !/^[1-9]\d*$/.test(text)) throw new Error(`--${option} takes a positive whole number`)
   return text === undefined ? fallback : Number(text)
 }
 
-async function runAll(wanted: readonly Plant[], limitSeconds: number): Promise<number> {
+async function runAll(wanted: readonly Plant[]): Promise<number> {
   const started = process.hrtime.bigint()
   const elapsed = (): number => Number(process.hrtime.bigint() - started) / 1e9
   const left = [...wanted]
@@ -67,7 +75,7 @@ async function runAll(wanted: readonly Plant[], limitSeconds: number): Promise<n
   let cpu = 0
   const work = async () => {
     const sound = new Subject('')
-    while (left.length > 0 && elapsed() < limitSeconds) {
+    while (left.length > 0) {
       const next = left.shift()!
       const verdict = await hunt(next, sound)
       const [sick, well] = verdict.seconds
@@ -83,7 +91,6 @@ async function runAll(wanted: readonly Plant[], limitSeconds: number): Promise<n
   await Promise.all(Array.from({ length: wholeNumber('workers', availableParallelism()) }, work))
   const figures = `${elapsed().toFixed(0)} s, ${cpu.toFixed(0)} s of CPU`
   console.log(`\n${done - missed.length} of ${done} planted bugs found in ${figures}`)
-  if (left.length > 0) console.log(`Not run, for lack of time: ${left.map(({ name }) => name).join(' ')}`)
   if (missed.length > 0) console.log(`not found: ${missed.join(', ')}`)
   if (unsound.length > 0) console.log(`${unsound.length} runs without a bug failed`)
   return missed.length + unsound.length > 0 ? 1 : 0

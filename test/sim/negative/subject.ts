@@ -26,7 +26,7 @@ export class Subject {
   async run(order: Order): Promise<Outcome> {
     this.#child ??= fork(join(import.meta.dirname, 'planted-process.ts'), [this.#planted], {
       execArgv: testFlags,
-      env: testEnvironment(),
+      env: { ...testEnvironment(), TEST_SCALE: 'release' },
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     })
     const child = this.#child

@@ -5,11 +5,12 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { scaled } from '../../scale.ts'
 import { describe } from '../history.ts'
 import { runQuorumSeed } from './run.ts'
 
 const first = Number(process.env.SEED ?? 1)
-const runs = Number(process.env.QUORUM_RUNS ?? 3)
+const runs = Number(process.env.QUORUM_RUNS ?? scaled(1, 3))
 
 async function traceOf(seed: number): Promise<string> {
   const { violations, summary, hash } = await runQuorumSeed({ seed: String(seed), seconds: 30 })

@@ -12,6 +12,7 @@ import type { SimDisk } from '../../../src/testing/sim-disk.ts'
 import type { SimIo } from '../../../src/testing/sim-io.ts'
 import { SimWorld } from '../../../src/testing/sim-world.ts'
 import { SimulatedBroker } from '../../../src/testing/simulated-broker.ts'
+import { holdsWithin } from '../../wait.ts'
 
 // Simulated time would run on while the parser loads.
 await loadParser()
@@ -55,9 +56,7 @@ export class PeerWorld {
   }
 
   async until(holds: () => boolean | Promise<boolean>, limitMs: number, stepMs = 100): Promise<boolean> {
-    for (const end = this.world.nowMicros + limitMs * 1000; this.world.nowMicros < end; await this.sleep(stepMs))
-      if (await holds()) return true
-    return holds()
+    return holdsWithin(limitMs, holds, { nowMs: () => this.world.nowMicros / 1000, pause: () => this.sleep(stepMs) })
   }
 }
 

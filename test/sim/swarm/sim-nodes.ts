@@ -12,6 +12,7 @@ import { type OpenedClusterDatabase, openClusterDatabase } from '../../../src/no
 import type { SimDisk } from '../../../src/testing/sim-disk.ts'
 import type { SimIo } from '../../../src/testing/sim-io.ts'
 import { SimWorld } from '../../../src/testing/sim-world.ts'
+import { holdsWithin } from '../../wait.ts'
 
 const cacheBytes = 2 * 1024 * 1024
 const bootMs = 30_000
@@ -263,11 +264,6 @@ export class SimNodes {
   }
 
   async until(holds: () => boolean | Promise<boolean>, limitMs: number): Promise<boolean> {
-    const end = this.world.nowMicros + limitMs * 1000
-    while (this.world.nowMicros < end) {
-      if (await holds()) return true
-      await this.sleep(50)
-    }
-    return await holds()
+    return holdsWithin(limitMs, holds, { nowMs: () => this.world.nowMicros / 1000, pause: () => this.sleep(50) })
   }
 }

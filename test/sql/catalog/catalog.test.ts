@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import pg from 'pg'
 import { startTestServer, type TestServer } from '../../clients/server.ts'
+import { scaled } from '../../scale.ts'
 import { type Kept, kept, normalRows, same } from './compare.ts'
 import { definitionsOf } from './definitions.ts'
 import { introspection, randomSchema } from './names.ts'
@@ -84,7 +85,7 @@ test('a definition makes the same view again, in either form', async (t) => {
   }
 })
 
-const seeds = process.env.CATALOG_SEED === undefined ? [1, 2, 3, 4] : [Number(process.env.CATALOG_SEED)]
+const seeds = process.env.CATALOG_SEED === undefined ? scaled([1], [1, 2, 3, 4]) : [Number(process.env.CATALOG_SEED)]
 
 for (const seed of seeds) {
   test(`randomly named objects are found by their names (CATALOG_SEED=${seed})`, async (t) => {

@@ -5,6 +5,7 @@ import { closeSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { scaled } from '../../scale.ts'
 
 /** Ends a loop that charges nothing. The whole sweep takes a small part of this. */
 const timeout = 600_000
@@ -51,9 +52,10 @@ function callAll(pattern: string, planted = ''): { failures: string[]; calls: nu
 }
 
 test('every function takes huge, deep and repetitive arguments under a 512 MiB heap', () => {
-  const { failures, calls } = callAll(process.env.FUNCTIONS ?? '')
+  const pattern = process.env.FUNCTIONS ?? scaled('^(re|string_|jsonb_[a-e]|array_[a-f])', '')
+  const { failures, calls } = callAll(pattern)
   assert.deepEqual(failures, [], `Replay: SEED=${seed} FUNCTIONS=name node --test test/sql/effort/effort.test.ts`)
-  assert.ok(calls > (process.env.FUNCTIONS === undefined ? 20_000 : 0), `${calls} calls`)
+  assert.ok(calls > (pattern === '' ? 20_000 : 0), `${calls} calls`)
 })
 
 test('a function that does not reserve its result is caught', () => {

@@ -1,12 +1,13 @@
 /** Tables of the cluster whose changes are published to an event database and applied from one. */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { setImmediate } from 'node:timers/promises'
 import { nodeIo } from '../../../src/io/node/index.ts'
 import { TableChanges } from '../../../src/modes/local/apply-change.ts'
 import { LocalSession } from '../../../src/modes/local/local-session.ts'
 import { Outbox } from '../../../src/modes/local/outbox.ts'
 import { SimRandom, SimWorld } from '../../../src/testing/index.ts'
+import { scaled } from '../../scale.ts'
+import { until } from '../../wait.ts'
 import { meet, openHere, openOn, type TestDatabase } from './open.ts'
 
 const both = `with ("publish.to" = 'account_changes', "apply.from" = 'account_changes')`
@@ -27,15 +28,6 @@ async function history(db: TestDatabase, name: string): Promise<unknown[]> {
   return (await changes(db, name)).map(({ op, key, row }) => [op, key, row])
 }
 
-/** Lets appliers work until the condition holds. */
-async function until(holds: () => Promise<boolean>): Promise<void> {
-  for (let i = 0; i < 100_000; i++) {
-    if (await holds()) return
-    await setImmediate()
-  }
-  assert.fail('it does not come about')
-}
-
 const accounts = (db: TestDatabase) => db.rows('select * from account order by id')
 
 /** Two databases with the table, whose stores have met. */
@@ -49,7 +41,11 @@ async function pair(): Promise<[TestDatabase, TestDatabase]> {
 /** The stores meet until the tables are alike. */
 async function alike(a: TestDatabase, b: TestDatabase): Promise<void> {
   await meet(a, b, 'account_changes')
-  await until(async () => JSON.stringify(await accounts(a), big) === JSON.stringify(await accounts(b), big))
+  await until(
+    'the appliers',
+    60_000,
+    async () => JSON.stringify(await accounts(a), big) === JSON.stringify(await accounts(b), big),
+  )
 }
 
 const big = (_: string, v: unknown) => (typeof v === 'bigint' ? String(v) : v)
@@ -168,7 +164,7 @@ test('values of all kinds come as they were, and a changed key is another row', 
     for (const change of ['select', 'update shop.line set n = default', 'delete from shop.line where f = 1e300']) {
       await a.rows(change)
       await meet(a, b, 'lines')
-      await until(async () => (await text(a)) === (await text(b)))
+      await until('the appliers', 60_000, async () => (await text(a)) === (await text(b)))
     }
     assert.deepEqual(await b.rows('select b, p::text, sum::text, n from shop.line'), [
       { b: Buffer.from('deadbeef', 'hex'), p: '1.10', sum: '2.20', n: 3 },
@@ -201,7 +197,7 @@ test('what cannot be applied stops its table alone, and goes on when it can', as
     await a.rows(`insert into account values (2, 'large', 1000)`)
     await a.rows(`insert into account values (3, 'small', 1)`)
     await meet(a, b, 'account_changes')
-    await until(async () => (await accounts(b)).length === 1)
+    await until('the appliers', 60_000, async () => (await accounts(b)).length === 1)
     const { store } = await b.store('account_changes')
     await store.append([{ value: new TextEncoder().encode('no change'), contentType: 'text/plain' }])
     await b.rows(`insert into account values (9, 'own', 9)`)
@@ -210,9 +206,9 @@ test('what cannot be applied stops its table alone, and goes on when it can', as
       [1, 9],
     )
     const problems = () => b.rows("select from lattice_problems where subject like 'bridge%' and cause like '%small%'")
-    await until(async () => (await problems()).length === 1)
+    await until('the appliers', 60_000, async () => (await problems()).length === 1)
     await b.client.script('alter table account drop constraint small')
-    await until(async () => (await accounts(b)).length === 4 && (await problems()).length === 0)
+    await until('the appliers', 60_000, async () => (await accounts(b)).length === 4 && (await problems()).length === 0)
   } finally {
     await a.close()
     await b.close()
@@ -247,7 +243,7 @@ test('a change that says to be of the future is believed by nobody, one of a clo
     }
     await say(1, 3_600e6)
     await say(2, 100e3)
-    await until(async () => (await accounts(db)).length === 1)
+    await until('the appliers', 60_000, async () => (await accounts(db)).length === 1)
     assert.deepEqual(await accounts(db), [{ id: 2, name: 'x' }])
     // What is done here afterwards is later.
     await db.rows(`update account set name = 'y' where id = 2`)
@@ -281,7 +277,11 @@ async function differences(seed: number): Promise<number> {
     for (const [i, db] of [a, b].entries()) await db.rows(`insert into account values (${100 + i}, 'last', 0)`)
     await meet(a, b, 'account_changes')
     for (const db of [a, b])
-      await until(async () => (await db.rows('select from account where id >= 100')).length === 2)
+      await until(
+        'the appliers',
+        60_000,
+        async () => (await db.rows('select from account where id >= 100')).length === 2,
+      )
     assert.equal((await changes(a, 'account_changes')).length, published + 2)
     const texts = new Set((await accounts(a)).map((r) => JSON.stringify(r, big)))
     return (await accounts(b)).filter((r) => !texts.delete(JSON.stringify(r, big))).length + texts.size
@@ -292,7 +292,7 @@ async function differences(seed: number): Promise<number> {
 }
 
 test('at random: both end alike, and what knows no newest is found', async () => {
-  for (const seed of process.env.SEED === undefined ? [1, 2, 3, 4, 5, 6] : [Number(process.env.SEED)])
+  for (const seed of process.env.SEED === undefined ? scaled([1, 2], [1, 2, 3, 4, 5, 6]) : [Number(process.env.SEED)])
     assert.equal(await differences(seed), 0, `replay: SEED=${seed} node --test test/sql/local/bridge.test.ts`)
   const { newest } = TableChanges.prototype
   TableChanges.prototype.newest = async () => undefined
@@ -383,7 +383,7 @@ test("what applying calls has the rights of the table's owner, and can get no ot
     alter table account enable replica trigger signed`)
   await a.rows(`insert into account values (1, 'ada', 0)`)
   await meet(a, b, 'account_changes')
-  await until(async () => (await accounts(b)).length > 0)
+  await until('the appliers', 60_000, async () => (await accounts(b)).length > 0)
   assert.deepEqual((await b.client.query('select name from account')).rows, [{ name: 'keeper' }])
   for (const db of [a, b]) await db.close()
 })

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { simCluster } from '../../../src/testing/index.ts'
+import { sampled } from '../../scale.ts'
 import { gateway } from '../gateway/placement.ts'
 import { answersTo, scripts } from './run-script.ts'
 
@@ -13,7 +14,7 @@ const tables = `select c.oid::int8::text as oid, exists (select from pg_index i 
     where indrelid = c.oid and indisprimary and atttypid in (20, 23)) as numbered
   from pg_class c where relkind = 'r' and relpersistence = 'p' and c.oid >= 16384 order by c.oid`
 
-for (const name of scripts)
+for (const name of sampled(scripts, 4))
   test(name, async () => {
     await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m' })
     // A new cluster grants no advisory lock in its first seconds.

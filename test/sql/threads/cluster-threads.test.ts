@@ -14,6 +14,7 @@ import { Mirror } from '../../../src/node/threads/mirror.ts'
 import { rowsEnd, storageEnd } from '../../../src/transaction/index.ts'
 import { PgServer } from '../../../src/wire/index.ts'
 import { freePort } from '../../cluster/process-cluster.ts'
+import { until } from '../../wait.ts'
 import { joinQuery, joinSetup } from '../differential/joins.ts'
 import { Draw } from '../differential/random.ts'
 
@@ -45,10 +46,6 @@ async function connect(node: typeof first, t?: TestContext) {
   return async (text: string) => (await client.query({ text, rowMode: 'array' })).rows
 }
 
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await first.io.tasks.yield()
-}
-
 const first = await start(1)
 const admin = await connect(first)
 for (const name of ['split', 'rebalance', 'merge']) await admin(`alter system set lattice.auto_${name} = off`)
@@ -67,7 +64,7 @@ const storageOf = async (table: string) =>
 async function move(start: Uint8Array, end: Uint8Array): Promise<void> {
   const { changes } = first.controller
   const holding = async (key: Uint8Array) => {
-    await until(() => first.host.replicaFor(key)?.serving === true)
+    await until('the first lease', 60_000, () => first.host.replicaFor(key)?.serving === true)
     return first.host.replicaFor(key)!.partition.id
   }
   for (const key of [end, start])
@@ -75,10 +72,10 @@ async function move(start: Uint8Array, end: Uint8Array): Promise<void> {
   const partition = await holding(start)
   await changes.run({ kind: 'replicas', partition, add: 2 })
   await changes.run({ kind: 'transfer', partition, to: 2 })
-  await until(() => second.host.replicas.get(partition)?.serving === true)
+  await until('the second lease', 60_000, () => second.host.replicas.get(partition)?.serving === true)
   await second.controller.changes.run({ kind: 'replicas', partition, remove: 1 })
-  await until(() => nodes.every((node) => String(node.host.router.find(start)?.nodes) === '2'))
-  await until(() => first.host.lifecycle.settledTombstones?.has(partition) === true)
+  await until('the route', 60_000, () => nodes.every((node) => String(node.host.router.find(start)?.nodes) === '2'))
+  await until('the tombstone', 60_000, () => first.host.lifecycle.settledTombstones?.has(partition) === true)
 }
 
 const largeValues = (name: string, count: number) => [
@@ -123,7 +120,7 @@ test('fragments on workers return the rows of a standalone node', async (t) => {
   }
   for (const { assigned, pool } of nodes) {
     assert.ok(assigned.splice(0).length > 20)
-    await until(() => pool.workers.every(({ grants }) => grants.size === 0))
+    await until('the end of the grants', 60_000, () => pool.workers.every(({ grants }) => grants.size === 0))
   }
 })
 

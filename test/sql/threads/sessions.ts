@@ -2,6 +2,7 @@
 import type { TestContext } from 'node:test'
 import pg from 'pg'
 import type { ThreadPool } from '../../../src/node/threads/thread-pool.ts'
+import { until } from '../../wait.ts'
 
 export async function connectTo(t: TestContext, url: string, pool: ThreadPool) {
   const client = new pg.Client(url)
@@ -19,7 +20,7 @@ export async function connectTo(t: TestContext, url: string, pool: ThreadPool) {
     pid,
     /** Repeats a query until it returns true. */
     async until(text: string): Promise<void> {
-      while ((await value(text)) !== true);
+      await until(text, 120_000, async () => (await value(text)) === true)
     },
     /** Returns how many requests workers have run since the last call. */
     async onWorkers(): Promise<number> {

@@ -3,11 +3,12 @@ import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { sampled } from '../../../../test/scale.ts'
 import { planted } from './views-planted.harness.ts'
 
 const here = import.meta.dirname
 
-for (const [i, { breaks, file, find, test: which }] of planted.entries()) {
+for (const [i, { breaks, file, find, test: which }] of sampled([...planted.entries()], planted.length)) {
   test(`found: ${breaks}`, async () => {
     const places = readFileSync(join(here, file), 'utf8').split(find).length - 1
     assert.equal(places, 1, `${file} has ${places} times instead of once: ${find}`)

@@ -1,0 +1,55 @@
+/**
+ * `npm run test:release`: every test at its full size, every planted bug and the seed searches.
+ *
+ *   npm run test:release                      the parts that have not yet passed on this working tree
+ *   npm run test:release -- plants cluster    only the parts whose names start with these words
+ *   npm run test:release -- --list
+ */
+import { execSync, spawnSync } from 'node:child_process'
+import { hash } from 'node:crypto'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { parseArgs } from 'node:util'
+import { groupNames } from './runner/groups.ts'
+import { plants } from './sim/negative/plants/index.ts'
+import { simulations } from './sim/simulations.ts'
+
+const plantsPerPart = 25
+
+/** Shell commands by name. */
+const parts = new Map(groupNames.map((group) => [group, `node test/run.ts ${group}`]))
+parts.set('threads', 'npm run test:threads')
+parts.set('thread-faults', 'THREADS=2 NODES=3 FAULTS=3 node test/run.ts test/cluster/checkers.test.ts')
+parts.set('catalog', 'node test/sql/catalog/live.ts')
+for (let first = 0; first < plants.length; first += plantsPerPart) {
+  const names = plants.slice(first, first + plantsPerPart).map(({ name }) => `'${name}'`)
+  parts.set(`plants-${first / plantsPerPart + 1}`, `node test/sim/negative/main.ts ${names.join(' ')}`)
+}
+parts.set('sim-swarm', 'node test/sim/main.ts --full')
+for (const name of Object.keys(simulations))
+  if (name !== 'everything') parts.set(`sim-${name}`, `node test/sim/main.ts --workload ${name} --seeds 20`)
+
+const { values, positionals } = parseArgs({ allowPositionals: true, options: { list: { type: 'boolean' } } })
+const chosen = (positionals.length > 0 ? positionals : ['']).flatMap((word) => {
+  const matching = [...parts].filter(([name]) => name.startsWith(word))
+  if (matching.length === 0) throw new Error(`unknown part '${word}': choose from ${[...parts.keys()].join(', ')}`)
+  return matching
+})
+
+process.chdir(resolve(import.meta.dirname, '..'))
+const describeTree =
+  'git rev-parse HEAD: && git diff HEAD && git ls-files -o --exclude-standard | git hash-object --stdin-paths'
+const passed = join('.tmp/release', hash('sha1', execSync(describeTree, { maxBuffer: Infinity })))
+mkdirSync(passed, { recursive: true })
+const hasPassed = (name: string): boolean => existsSync(join(passed, name))
+
+if (!values.list) {
+  for (const [name, command] of chosen) {
+    if (hasPassed(name)) continue
+    console.log(`\n== ${name}`)
+    const env = { ...process.env, TEST_SCALE: 'release' }
+    if (spawnSync(command, { shell: true, stdio: 'inherit', env }).status === 0) writeFileSync(join(passed, name), '')
+    else process.exitCode = 1
+  }
+}
+for (const [name] of chosen) console.log(`${hasPassed(name) ? 'passed' : values.list ? 'to do ' : 'FAILED'}  ${name}`)

@@ -1,0 +1,17 @@
+/** The size of a test run: one scenario of each feature by default, and everything with TEST_SCALE=release. */
+
+const scale = process.env.TEST_SCALE ?? 'ci'
+if (scale !== 'ci' && scale !== 'release') throw new Error(`TEST_SCALE must be ci or release, not '${scale}'`)
+
+/** Chooses a number of repetitions, or a list of seeds or versions: `scaled(2, 20)`. */
+export function scaled<T>(ci: T, release: T): T {
+  return scale === 'release' ? release : ci
+}
+
+/** Returns every `stride`th item from `offset` in CI, and all items in a release run. */
+export function sampled<T>(items: readonly T[], stride: number, offset = 0): readonly T[] {
+  return scaled<readonly T[]>(
+    items.filter((_, i) => i % stride === offset % stride),
+    items,
+  )
+}

@@ -1,7 +1,17 @@
 /** The knobs and probes of the executor. */
-import { threshold } from './knob.ts'
+import { fastPath, threshold } from './knob.ts'
 
 export const executorKnobs = {
+  /** Dry runs collect the remote reads and locks of many rows into one request. */
+  dryRunPrefetch: fastPath(),
+  /** A hash join or a top-N sort filters the scan below it. */
+  runtimeFilters: fastPath(),
+  /** Columns are read from index entries, without fetching the row. */
+  indexOnlyScans: fastPath(),
+  /** An index scan that misses the block cache fetches its rows in key order. */
+  sortedFetch: fastPath(),
+  /** Local lookups are grouped, so that their CPU cache misses overlap. */
+  keyGroups: fastPath(),
   /** The executor's time slice between turns of the event loop. */
   executorSliceMicros: threshold(5_000, 50, 500),
   /** Rows between two checks of the time slice. */
@@ -128,6 +138,18 @@ export const executorKnobs = {
   maxPostingBatch: threshold(1024, 2),
   /** Rounds before an intersection reorders its posting lists. */
   postingTrialRounds: threshold(24, 1),
+  /** Entries that an index scan reads at once, after its first batches. */
+  maxIndexScanEntries: threshold(1024, 2),
+  /** Entries in its first batch. */
+  firstIndexScanEntries: threshold(16, 1),
+  /** Rows beyond twice its limit at which a top-N sort first drops rows. */
+  topSortSpareRows: threshold(32, 1),
 }
 
-export const executorProbes = [] as const
+export const executorProbes = [
+  'dryRunPrefetch',
+  'runtimeFilters',
+  'indexOnlyScans',
+  'sortedFetch',
+  'keyGroups',
+] as const

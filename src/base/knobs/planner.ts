@@ -1,7 +1,55 @@
 /** The knobs and probes of the planner. */
-import { threshold } from './knob.ts'
+import { fastPath, threshold } from './knob.ts'
 
 export const plannerKnobs = {
+  /** Filters and simple aggregates run at the leaseholder. */
+  scanPushdown: fastPath(),
+  /** Heavy queries are planned again, for local replicas or for several nodes or threads. */
+  heavyReads: fastPath(),
+  /** Heavy queries are divided into fragments. */
+  distributedPlans: fastPath(),
+  /** Index conditions are derived from the bodies of SQL functions. */
+  inlinedConditions: fastPath(),
+  /** AND intersects the row keys of several indexes. */
+  indexIntersection: fastPath(),
+  /** OR reads each alternative by its own index. */
+  indexUnion: fastPath(),
+  /** The fixed prefix of a pattern bounds an index scan. */
+  prefixRanges: fastPath(),
+  /** A small IN subquery becomes a list of index keys. */
+  listLookup: fastPath(),
+  /** An index serves conditions that leave out its leading columns. */
+  skipScan: fastPath(),
+  /** Table partitions that cannot match are not read. */
+  partitionPruning: fastPath(),
+  /** Wide columns are fetched after a sort and its limit. */
+  lateColumns: fastPath(),
+  /** LIMIT reaches the scans below window functions and UNION ALL. */
+  limitPushdown: fastPath(),
+  /** min and max read one end of an index. */
+  minMaxByIndex: fastPath(),
+  /** Scans, joins and aggregates run as generated loops over batches. */
+  batchExecution: fastPath(),
+  /** Equalities are derived from equivalence classes. */
+  impliedEqualities: fastPath(),
+  /** Common conditions and single-table filters are extracted from OR. */
+  orRewrites: fastPath(),
+  /** Comparisons are also tested below the UNION or GROUP BY of a subquery. */
+  subqueryPushdown: fastPath(),
+  /** EXISTS and IN become semi-joins and anti-joins. */
+  semiJoins: fastPath(),
+  /** A nested loop with many outer rows switches to a hash join. */
+  adaptiveJoins: fastPath(),
+  /** A statement is planned again with the row counts that it observed. */
+  cardinalityFeedback: fastPath(),
+  /** UPDATE and DELETE do not load the large values that they leave unread. */
+  carriedColumns: fastPath(),
+  /** A large INSERT appends rows without a lock for each. */
+  bulkInsert: fastPath(),
+  /** Hot expressions are compiled to JavaScript. */
+  generatedExpressions: fastPath(),
+  /** `document -> key -> n` decodes one item of a stored array. */
+  jsonItemAccess: fastPath(),
   /** Longer lists of arguments or branches stay closures. */
   maxGeneratedBranches: threshold(50, 1),
   /** V8 does not optimize much larger functions. Further nodes are called as closures. */
@@ -98,6 +146,37 @@ export const plannerKnobs = {
   maxRequiredTokens: threshold(16, 1),
   /** Alternatives of a pattern from which trigrams are extracted. */
   maxTrigramForms: threshold(16, 1),
+  /** Multiplies lattice.compile_threshold. */
+  compileThresholdScale: threshold(1, 0, 0.004),
+  /** Multiplies lattice.batch_rows. */
+  batchRowsScale: threshold(1, 0),
+  /** FROM items of one statement that cardinality feedback tells apart. */
+  maxObservedEntries: threshold(1000, 2),
 }
 
-export const plannerProbes = [] as const
+export const plannerProbes = [
+  'scanPushdown',
+  'heavyReads',
+  'distributedPlans',
+  'inlinedConditions',
+  'indexIntersection',
+  'indexUnion',
+  'prefixRanges',
+  'listLookup',
+  'skipScan',
+  'partitionPruning',
+  'lateColumns',
+  'limitPushdown',
+  'minMaxByIndex',
+  'batchExecution',
+  'impliedEqualities',
+  'orRewrites',
+  'subqueryPushdown',
+  'semiJoins',
+  'adaptiveJoins',
+  'cardinalityFeedback',
+  'carriedColumns',
+  'bulkInsert',
+  'generatedExpressions',
+  'jsonItemAccess',
+] as const

@@ -1,7 +1,9 @@
 /** The knobs and probes of the layers above SQL: protocols, operations, replication modes, data models, backups and jobs. */
-import { threshold } from './knob.ts'
+import { fastPath, threshold } from './knob.ts'
 
 export const serviceKnobs = {
+  /** A live query applies changes to its result instead of running again. */
+  incrementalLiveQueries: fastPath(),
   /** Output to a client that is sent before the statement ends. */
   outputFlushBytes: threshold(64 * 1024, 256),
   /** Shorter output is copied, so that its buffer can be reused. */
@@ -160,4 +162,4 @@ export const serviceKnobs = {
   jobWindowPollMs: threshold(1_000, 100),
 }
 
-export const serviceProbes = [] as const
+export const serviceProbes = ['incrementalLiveQueries'] as const

@@ -1,7 +1,19 @@
 /** The knobs and probes of the SQL layer. */
-import { threshold } from './knob.ts'
+import { fastPath, threshold } from './knob.ts'
 
 export const sqlKnobs = {
+  /** Statements that differ only in literals share a plan. */
+  sharedLiteralPlans: fastPath(),
+  /** After a slow execution, the next one gets a fresh plan that counts rows for the slow-query log. */
+  slowStatementReplan: fastPath(),
+  /** Hot PL/pgSQL functions and loops are compiled to JavaScript. */
+  compiledRoutines: fastPath(),
+  /** PL/pgSQL evaluates a plain expression without running a plan. */
+  simpleExpressions: fastPath(),
+  /** COPY parses common numbers and times without making a string. */
+  copyCellParsers: fastPath(),
+  /** Statements that differ in the length of a list share a plan. */
+  listTemplates: fastPath(),
   /** Lists from this length share a plan. The planner uses the single values of shorter ones. */
   minTemplateListItems: threshold(16, 2, 3),
   /** A statement that turns out not to fit its template is parsed on the event loop. */
@@ -82,6 +94,15 @@ export const sqlKnobs = {
   maxBytewiseCellBytes: threshold(16, 1),
   /** Shorter records are read as soon as they are complete. */
   longCopyRecordBytes: threshold(16 * 1024, 8),
+  /** Tables whose size estimate is cached. */
+  maxCachedTableSizes: threshold(1000, 2),
 }
 
-export const sqlProbes = [] as const
+export const sqlProbes = [
+  'sharedLiteralPlans',
+  'slowStatementReplan',
+  'compiledRoutines',
+  'simpleExpressions',
+  'copyCellParsers',
+  'listTemplates',
+] as const

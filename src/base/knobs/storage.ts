@@ -1,7 +1,11 @@
 /** The knobs and probes of the storage layer. */
-import { threshold } from './knob.ts'
+import { fastPath, threshold } from './knob.ts'
 
 export const storageKnobs = {
+  /** A linear model predicts a key's block in an SSTable. */
+  learnedIndex: fastPath(),
+  /** Scans remember and skip spans of deleted keys. */
+  deadSpans: fastPath(),
   /** Block size of an external sort's runs. */
   sortedRunBlockBytes: threshold(128 * 1024, 256),
   /** The largest buffer of an external sort. */
@@ -104,6 +108,18 @@ export const storageKnobs = {
   adapterMaxRunEntries: threshold(512, 8),
   /** Versions of one key that a scan steps over before it seeks instead. */
   adapterStepsBeforeSeek: threshold(16, 1),
+  /** Versions that a scan skips before it looks for a span of deleted keys. */
+  minDeadSpanVersions: threshold(256, 2),
+  /** Caps the configured size of a memtable. */
+  maxMemtableBytes: threshold(Number.POSITIVE_INFINITY, 1 << 17),
+  /** Default size at which a compaction starts the next SSTable. */
+  sstableBytes: threshold(8 << 20, 1 << 15),
+  /** Default block size of an SSTable. */
+  sstableBlockBytes: threshold(16 << 10, 256),
+  /** Default count of SSTables in level 0 that starts a compaction. */
+  level0Tables: threshold(4, 2),
+  /** Default size limit of level 1. */
+  level1Bytes: threshold(64 << 20, 1 << 16),
 }
 
-export const storageProbes = [] as const
+export const storageProbes = ['learnedIndex', 'deadSpans'] as const

@@ -4,7 +4,7 @@
  * A view is loaded as any statement runs: with table locks, present privileges and a new snapshot. Changes above that
  * snapshot then advance it. Whatever an incremental view cannot do, the query itself does by running again.
  */
-import { DbError, knobs, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, probe, type Timestamp } from '../../base/index.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { Plan } from '../../sql/plan/plan.ts'
 import type { QueryContext } from '../../sql/session/contexts.ts'
@@ -187,7 +187,11 @@ export class LiveQuery implements Watcher {
     const bound = this.#bound
     if (this.#routed !== bound) router.add(this, watchesOf(bound))
     this.#routed = bound
-    this.#view ??= incrementalView(bound) ?? new RerunView(bound)
+    if (this.#view === undefined && knobs.incrementalLiveQueries) {
+      this.#view = incrementalView(bound)
+      if (this.#view !== undefined) probe('incrementalLiveQueries')
+    }
+    this.#view ??= new RerunView(bound)
     return this.#view.plan()
   }
 

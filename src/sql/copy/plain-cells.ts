@@ -1,5 +1,6 @@
 /** Parses the common spellings of numbers, dates and timestamps in COPY input without making a string. */
 
+import { knobs, probe } from '../../base/index.ts'
 import type { Column } from '../catalog/descriptors.ts'
 import { dayMicros, daysInMonth, daysOf } from '../types/datetime/calendar.ts'
 import { Numeric } from '../types/number/numeric.ts'
@@ -14,7 +15,9 @@ const powersOfTen = Array.from({ length: 16 }, (_, exponent) => Number(`1e${expo
 
 /** @param nullText the cell that stands for NULL */
 export function cellParser({ type, typmod }: Column, nullText: string): CellParser | undefined {
+  if (!knobs.copyCellParsers) return undefined
   if (/\d/.test(nullText)) return undefined
+  probe('copyCellParsers')
   if (type === int4Oid || type === int8Oid) return integer
   if (type === float8Oid) return decimal
   if (type === dateOid) return (bytes, start, end) => (end - start === 10 ? date(bytes, start) : Number.NaN)

@@ -162,7 +162,7 @@ export class Lookahead extends Operator {
     if (this.#at < 0) {
       const { repeated } = this.#options
       const groups = repeated && (this.#groups ??= new LookupGroups(repeated, this.#input.produced()))
-      if (groups === undefined || groups.isEmpty) {
+      if (!knobs.keyGroups || groups === undefined || groups.isEmpty) {
         this.#ungrouped = knobs.rowsAfterFutileKeyGroup
         return this.#input.next(x)
       }

@@ -8,7 +8,7 @@
  *
  * Not here: buffering an operator's rows (lookahead.ts), side effects (speculation.ts).
  */
-import { DbError, END, knobs, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { DbError, END, knobs, probe, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { abandoned, type BatchedAccess, deferred, rerunStatement } from '../../transaction/index.ts'
 import { type Execution, type Operator, suspended } from './execution.ts'
 
@@ -76,11 +76,13 @@ export class Prefetcher {
 
   /** A lock wait, a snapshot refresh or the byte budget can leave the rest of a window without its data. */
   #isDue({ traffic, mode }: BatchedAccess): boolean {
+    if (!knobs.dryRunPrefetch) return false
     if (this.#requests < 0) return !this.#quiet || mode === 'dry'
     return this.#requests !== traffic.requests && ++this.#misses >= this.#patience
   }
 
   *#prefetch(x: Execution, batch: BatchedAccess, from: number): Generator<Step, void, void> {
+    probe('dryRunPrefetch')
     const { requests, bytes } = batch.traffic
     if (this.#options.locking && this.#locking === undefined) (this.#locking = batch).beginLocking(this.#quota)
     let items = Array.from({ length: this.#count - from }, (_, i) => from + i)

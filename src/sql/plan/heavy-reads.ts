@@ -2,7 +2,7 @@
  * Heavy queries may run on several nodes or threads. In a cluster they start with a read barrier, which lets this node read its
  * own replicas as a standalone node does.
  */
-import { knobs, requireOrderingThread } from '../../base/index.ts'
+import { knobs, probe, requireOrderingThread } from '../../base/index.ts'
 import type { Span } from '../../storage/index.ts'
 import type { BindContext } from '../bind/context.ts'
 import type { Catalog } from '../catalog/catalog.ts'
@@ -31,6 +31,7 @@ export function planClusterRead(
   const cluster = context.cluster!
   const light = setUpFragment === undefined ? lightPlan(context, plan) : undefined
   if (light !== undefined) return light
+  probe('heavyReads')
   const spans = storedSpans(context.names.catalog, locks)
   const parts = spans.flatMap((span) => cluster.replicasOver(span))
   const held = parts.map(({ nodes }) => nodes.includes(cluster.nodeId))
@@ -73,6 +74,7 @@ function lightPlan(context: BindContext, plan: Planner, maxFirstCost = knobs.hea
   const mode = context.planning?.distribution ?? 'off'
   if (mode !== 'auto' && mode !== 'off') return undefined
   const usual = plan()
+  if (!knobs.heavyReads) return usual
   const { cost } = planEstimate(usual.planned.operator, usual.builder)
   if (cost < knobs.heavyReadCost) return usual
   const { observed } = usual.builder

@@ -13,6 +13,7 @@
  *
  * Not here: running it (session/database/remote-programs.ts), sending it (transaction/partitions).
  */
+import { knobs, probe } from '../../base/index.ts'
 import { functionRow } from '../bind/calls.ts'
 import { mapChildren } from '../bind/scope.ts'
 import { newBuiltinOf } from '../catalog/previous-release.ts'
@@ -183,8 +184,10 @@ export class ProgramValues {
 
 /** Undefined: there is no elsewhere, or other nodes know the table's columns by other numbers. */
 export function remoteWork(rel: Rel, access: TableAccess, conditions: readonly Condition[]): RemoteWork | undefined {
+  if (!knobs.scanPushdown) return undefined
   const { fenceOf, names } = rel.scope.builder.context
   if (fenceOf === undefined || names.catalog.relation(access.descriptor.oid) !== access.descriptor) return undefined
+  probe('scanPushdown')
   return new RemoteWork(rel, access, conditions)
 }
 

@@ -5,7 +5,7 @@
  * Not here: variables (frame.ts), what PL/pgSQL does with the rows (interpreter.ts).
  */
 
-import { DbError, END, type Step } from '../../base/index.ts'
+import { DbError, END, knobs, probe, type Step } from '../../base/index.ts'
 import { assignPart, completed } from '../bind/assign-part.ts'
 import { outputsOf } from '../bind/call-statement.ts'
 import { tryCoerce } from '../bind/coerce.ts'
@@ -455,11 +455,13 @@ function isKept({ builder }: Plan): boolean {
 }
 
 function simpleOf(plan: Plan, records: Place['records']): Simple | undefined {
+  if (!knobs.simpleExpressions) return undefined
   const { builder, query, fields, resets } = plan
   if (!isOneExpression(query) || builder.unsteady > 0 || !isKept(plan)) return undefined
   const compiled = bounded(builder.context, () =>
     compile(new PlanScope(builder, query, undefined), query.targets[0].expr),
   )
+  probe('simpleExpressions')
   return compiled.suspends || compiled.volatile ? undefined : { compiled, type: fields![0].type, records, resets }
 }
 

@@ -1,5 +1,5 @@
 /** The generated code of a function or a loop (compiler.ts): when it is made, how long it holds, and when it is given up. */
-import { knobs } from '../../base/index.ts'
+import { knobs, probe } from '../../base/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Execution } from '../execute/execution.ts'
 import type { RoutineContext } from '../session/contexts.ts'
@@ -43,10 +43,11 @@ export class Region {
       this.#isCompiled = false
       this.#heat = 0
     }
-    return !this.#isCompiled && this.#heat++ >= session.settings.planning.compileThreshold
+    return knobs.compiledRoutines && !this.#isCompiled && this.#heat++ >= session.settings.planning.compileThreshold
   }
 
   install(generated: Generated | undefined): void {
+    if (generated !== undefined) probe('compiledRoutines')
     this.#generated = generated
     this.#isCompiled = true
     this.#successes = this.#failures = 0

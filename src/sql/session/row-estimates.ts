@@ -15,7 +15,7 @@ export function rowEstimator(session: CallContext): (oid: number) => number | un
     const known = sizes.get(relation.storage)
     if (known !== undefined && now - known.at < knobs.tableSizeCacheMicros) return known.entries
     // Storages come and go.
-    if (sizes.size >= 1000) sizes.clear()
+    if (sizes.size >= knobs.maxCachedTableSizes) sizes.clear()
     const span = storageSpan(relation.storage)
     if (session.database.hosts?.holds(span) === false) return session.catalog.statistics(relation.oid)?.rows
     const entries = session.database.store.engine.liveKeys(span)

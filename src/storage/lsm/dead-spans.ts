@@ -7,7 +7,7 @@
  *           × × × × × × × ● × × ×
  *   spans   [ since 5 )[ 9 ) [ 7  )      adjacent spans merge once their timestamps are old
  */
-import { END, knobs, ROW, type Timestamp } from '../../base/index.ts'
+import { END, knobs, probe, ROW, type Timestamp } from '../../base/index.ts'
 import type { WriteSetReader } from '../../encoding/index.ts'
 import type { EngineCursor, Span } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
@@ -64,6 +64,7 @@ export class DeadSpans {
 
   /** Records the dead span around a key. It reads without yielding, so no write can come between. */
   discover(key: Uint8Array): void {
+    if (!knobs.deadSpans) return
     const spans = this.#spans
     const from = ownBound(key)
     const i = firstEndingAfter(spans, from.view, 0, from.length)
@@ -77,6 +78,7 @@ export class DeadSpans {
     if (up.isComplete && above !== undefined) end = above.start
     if (compareKeys(start.bytes, end.bytes) >= 0) return
     const since = Math.max(down.newest, up.newest, this.#store.collectedBefore())
+    probe('deadSpans')
     spans.splice(i, 0, { start, end, since, lastUse: ++this.#uses, splits: 0 })
     this.#mergeAround(i)
     this.#evict()

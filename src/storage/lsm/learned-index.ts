@@ -2,6 +2,7 @@
  * A piecewise-linear model from a key word to its position among the sorted words of an SSTable's blocks. Its error is
  * bounded, so a search needs only the few blocks around the prediction. It is fitted when the file is opened, and not stored.
  */
+import { knobs, probe } from '../../base/index.ts'
 
 /** The position of every word differs from its prediction by at most this. */
 const maxError = 2
@@ -26,6 +27,7 @@ export class LearnedIndex {
 
   /** Returns undefined if a binary search takes no more steps, or if too many words are equal to bound the error. */
   static fit(words: Uint32Array): LearnedIndex | undefined {
+    if (!knobs.learnedIndex) return undefined
     const maxSegments = words.length / 2 ** (predictionSteps + 1)
     const segments: number[] = []
     for (let first = 0; first < words.length; ) {
@@ -48,6 +50,7 @@ export class LearnedIndex {
       if (segments.length > stride * maxSegments) return undefined
       first = start
     }
+    probe('learnedIndex')
     return new LearnedIndex([...segments, 0, words.length - 1])
   }
 

@@ -4,6 +4,7 @@
  * Not here: settings of the commit log.
  */
 
+import { knobs } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import type { Ballast } from '../ballast.ts'
 import type { ColdOptions } from '../cold/cold-store.ts'
@@ -63,19 +64,23 @@ export interface LsmSettings {
 }
 
 export function settingsOf(options: LsmOptions): LsmSettings {
-  const { memtableBytes = 32 << 20 } = options
+  const memtableBytes = Math.min(options.memtableBytes ?? 32 << 20, knobs.maxMemtableBytes)
   return {
     cacheBytes: Math.max(1 << 20, options.cacheBytes ?? 256 << 20),
     memtableBytes,
-    tableBytes: options.tableBytes ?? 8 << 20,
-    blockBytes: options.blockBytes ?? 16 << 10,
+    tableBytes: options.tableBytes ?? knobs.sstableBytes,
+    blockBytes: options.blockBytes ?? knobs.sstableBlockBytes,
     codecs: options.codecs ?? ['lz4', 'lz4', 'lz4', 'lz4', 'lz4', 'lz4', 'zstd'],
     compaction: options.compaction ?? 'leveled',
-    rules: { level0Tables: options.level0Tables ?? 4, baseBytes: options.baseBytes ?? 64 << 20, garbageShare: 0.25 },
+    rules: {
+      level0Tables: options.level0Tables ?? knobs.level0Tables,
+      baseBytes: options.baseBytes ?? knobs.level1Bytes,
+      garbageShare: 0.25,
+    },
     stallMemtables: options.stallMemtables ?? 3,
     stallTables: options.stallTables ?? 20,
-    deadSpanVersions: Math.min(256, Math.max(2, memtableBytes >> 14)),
-    loadBytes: Math.min(options.tableBytes ?? 8 << 20, memtableBytes >> 1),
+    deadSpanVersions: Math.min(knobs.minDeadSpanVersions, Math.max(2, memtableBytes >> 14)),
+    loadBytes: Math.min(options.tableBytes ?? knobs.sstableBytes, memtableBytes >> 1),
     ballast: options.ballast,
     holdFlush: options.holdFlush ?? false,
   }

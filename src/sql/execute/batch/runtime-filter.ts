@@ -2,6 +2,7 @@
  * Runtime filters: a hash join or a top-N sort tells the scan below it which values it can still use. The scan tests
  * whole batches, and drops the other rows before decoding them.
  */
+import { knobs, probe } from '../../../base/index.ts'
 import type { Operator } from '../execution.ts'
 import { HashJoin } from '../join/hash-join.ts'
 import type { Sort } from '../operators/sort.ts'
@@ -19,6 +20,7 @@ interface RuntimeFilter {
 
 /** Returns false unless the register is a number, date or time column of a sequential scan in batches. */
 function addFilter(scan: Operator, filter: RuntimeFilter): boolean {
+  if (!knobs.runtimeFilters) return false
   if (!(scan instanceof SeqScan)) return false
   const { access, batch, registers } = scan.options
   const column = [...registers].find(([, register]) => register === filter.register)?.[0] ?? 0
@@ -35,6 +37,7 @@ function addFilter(scan: Operator, filter: RuntimeFilter): boolean {
     negated: filter.keepsNulls,
   })
   batch.runtimeFilters.push(filter.text)
+  probe('runtimeFilters')
   return true
 }
 

@@ -102,7 +102,7 @@ export class Sort extends Operator {
     this.#at = 0
     this.#started = false
     this.#last = undefined
-    this.#spareRows = 32
+    this.#spareRows = knobs.topSortSpareRows
     this.#overfull = this.#spilling = false
     this.input.open(x)
   }

@@ -3,7 +3,7 @@
  * by it, unless entries hold all that is asked for (entry-reader.ts). The primary key's entries are the rows themselves, so that ranges of it come in batches of rows.
  */
 
-import { compareBytes, END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { compareBytes, END, knobs, probe, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter, copyOf, hasOutOfLine } from '../../../encoding/index.ts'
 import { type EngineCursor, type EntryBatch, prefixEnd } from '../../../storage/index.ts'
 import { type BatchedAccess, rowsEnd } from '../../../transaction/index.ts'
@@ -61,7 +61,7 @@ export class IndexScan extends BatchedScan {
   #spans: readonly KeySpan[] = noSpans
   #span = 0
   #cursor: Omit<EngineCursor, 'seek'> | undefined
-  #limit = 16
+  #limit = knobs.firstIndexScanEntries
   /** Set where other nodes lead. A missing key or span is then fetched together with those after it. */
   #remote: BatchedAccess | undefined
   /** The mode in which the statement locks each row it finds; −1: it does not, or tests more than the key before. */
@@ -95,9 +95,10 @@ export class IndexScan extends BatchedScan {
         [...registers.keys()].some((column) => column < 0 && column !== rowKey) ||
         (registers.has(rowKey) && (unique || this.lateColumns === undefined))
       this.#entries =
-        index === undefined || (unique && index.info.include.length === 0) || readsRow
+        !knobs.indexOnlyScans || index === undefined || (unique && index.info.include.length === 0) || readsRow
           ? null
           : (EntryReader.make(access, index, registers) ?? null)
+      if (this.#entries !== null) probe('indexOnlyScans')
     }
     return this.#entries
   }
@@ -122,7 +123,7 @@ export class IndexScan extends BatchedScan {
   /** The values that bound the keys may have to be waited for: then this is called again. */
   #bind(x: Execution): void {
     const { unique, range } = this.options
-    this.#limit = this.#remote === undefined ? 16 : this.firstBatch
+    this.#limit = this.#remote === undefined ? knobs.firstIndexScanEntries : this.firstBatch
     if (unique && range.list < 0) {
       this.#spans = noSpans
       this.#pending = this.#equalPrefix(x)
@@ -294,12 +295,13 @@ export class IndexScan extends BatchedScan {
     this.#blocksRead = blocksRead
     if (
       misses < knobs.minSortedFetchMisses ||
-      this.#limit < 1024 ||
+      this.#limit < knobs.maxIndexScanEntries ||
       this.#remote !== undefined ||
       this.#reader !== null
     )
       return
-    if (this.rowGoal < 2 * knobs.firstSortedFetchRows) return
+    if (!knobs.sortedFetch || this.rowGoal < 2 * knobs.firstSortedFetchRows) return
+    probe('sortedFetch')
     this.#window = new RowWindow(this.options.access.descriptor.storage)
     this.#windowRows = knobs.firstSortedFetchRows
   }
@@ -369,7 +371,7 @@ export class IndexScan extends BatchedScan {
       }
       this.batch = this.#cursor.batch
       this.#groupEnd = 0
-      this.#limit = Math.min(1024, this.#limit * 4)
+      this.#limit = Math.min(knobs.maxIndexScanEntries, this.#limit * 4)
       this.at = 0
       this.count = step === ROW ? this.batch.count : 0
       if (this.count > 0 || (step === ROW && this.batch.columns !== undefined)) return ROW

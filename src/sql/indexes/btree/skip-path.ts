@@ -1,5 +1,5 @@
 /** Skip scans of a B-tree: conditions bound a later column, and the columns before it have few values. */
-import { knobs } from '../../../base/index.ts'
+import { knobs, probe } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { prefixEnd } from '../../../storage/index.ts'
 import type { Execution } from '../../execute/execution.ts'
@@ -14,6 +14,7 @@ import { distinctKeys, keyedPath } from '../../plan/paths/keyed-path.ts'
 import { leadingEqualities } from '../../plan/paths/range-window.ts'
 
 export function skipPath(index: IndexAccess, request: IndexRequest): Path | undefined {
+  if (!knobs.skipScan) return undefined
   const { rel, access, conditions, total } = request
   const { columns } = index.info
   if (
@@ -38,6 +39,7 @@ export function skipPath(index: IndexAccess, request: IndexRequest): Path | unde
   const ends = [exact ?? bounds.find((b) => b.strategy > equal), exact ?? bounds.find((b) => b.strategy < equal)]
   if (columns[column].descending) ends.reverse()
   const used = [...new Set([...fixed, ...ends])].filter((bound) => bound !== undefined)
+  probe('skipScan')
   return keyedPath(request, [...new Set(used.map(({ condition }) => condition))], 2 * values, () => {
     const leadingValues = fixed.map((bound) => compileBound(bound).eval)
     const endValues = ends.map((bound) => bound && compileBound(bound).eval)

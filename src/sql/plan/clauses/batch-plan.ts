@@ -7,7 +7,7 @@
  * Not here: the code that is made (execute/batch/batch-code.ts).
  */
 
-import { knobs } from '../../../base/index.ts'
+import { knobs, probe } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
 import { formOf } from '../../execute/batch/batch-code.ts'
 import {
@@ -92,6 +92,7 @@ export function probeInBatches(join: HashJoin, conditions: readonly Condition[])
 
 /** What a scan can test in batches: its conditions up to the first that is not understood. */
 export function batchFilter(rel: Rel, access: TableAccess, conditions: readonly Condition[]): BatchFilter | undefined {
+  if (!knobs.batchExecution) return undefined
   const source = rel.scope.source(rel.entry)
   // Rows without columns are too short for what loops read of every row.
   if (source.kind !== 'registers' || access.layouts.some((l) => l.kinds.length === 0)) return undefined
@@ -103,6 +104,7 @@ export function batchFilter(rel: Rel, access: TableAccess, conditions: readonly 
     tests.push(test)
   }
   const whole = tests.length === conditions.length
+  if (whole || tests.length > 0) probe('batchExecution')
   return whole || tests.length > 0 ? new BatchFilter(access, inputs, tests, whole) : undefined
 }
 

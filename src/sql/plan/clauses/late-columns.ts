@@ -3,7 +3,7 @@
  * neither decoded nor carried: rows pass with their keys, and those that remain are read again.
  */
 
-import { knobs } from '../../../base/index.ts'
+import { knobs, probe } from '../../../base/index.ts'
 import { forEachChild, rowKey } from '../../bind/scope.ts'
 import { replicationOf } from '../../catalog/table-traits.ts'
 import type { Operator } from '../../execute/execution.ts'
@@ -24,6 +24,7 @@ export function planLateColumns(
   rows: number,
   kept: number,
 ): ((above: Operator) => Operator) | undefined {
+  if (!knobs.lateColumns) return undefined
   const { query, builder } = scope
   const isLocal = !builder.clustered || (builder.readsLocally && !builder.distributes)
   if (
@@ -77,6 +78,7 @@ export function planLateColumns(
       return fetch
     }
   })
+  if (steps.length > 0) probe('lateColumns')
   return steps.length === 0 ? undefined : (above) => steps.reduce((operator, step) => step(operator), above)
 }
 

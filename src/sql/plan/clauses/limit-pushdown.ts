@@ -1,4 +1,5 @@
 /** Lets a LIMIT reach the scans below window functions and UNION ALL, so that an index can stop them early. */
+import { knobs, probe } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
 import { forEachChild, sameExpr } from '../../bind/scope.ts'
 import type { Expr, Query, SetOperation, SortItem, WindowCall } from '../../query.ts'
@@ -24,6 +25,7 @@ export function firstRows(scope: PlanScope): Expr | undefined {
  * on their peers.
  */
 export function pagedWindowOrder(scope: PlanScope): SortItem[] | undefined {
+  if (!knobs.limitPushdown) return undefined
   const { query } = scope
   const [window] = query.windows
   if (query.windows.length !== 1 || query.distinct !== undefined || query.hasSrf || query.marks.length > 0)
@@ -64,6 +66,7 @@ function isUnionAll(node: SetOperation['left']): boolean {
 
 /** Returns the query with its ORDER BY and LIMIT repeated in each branch of its UNION ALL, or of the one that it selects from. */
 export function withLimitedBranches(scope: PlanScope): Query | undefined {
+  if (!knobs.limitPushdown) return undefined
   const { query } = scope
   if (query.limit === undefined || query.orderBy.length === 0 || query.command !== 'select') return undefined
   const [only] = query.entries
@@ -91,6 +94,7 @@ export function withLimitedBranches(scope: PlanScope): Query | undefined {
     return sortsAlike ? { ...branch, orderBy, limit } : branch
   }
   const entries = query.entries.map((e) => (e.kind === 'subquery' ? { ...e, query: limited(e.query) } : e))
+  probe('limitPushdown')
   return { ...query, entries }
 }
 

@@ -4,6 +4,7 @@
  *   SELECT max(x) FROM t WHERE c   →   SELECT (SELECT x FROM t WHERE c AND x IS NOT NULL ORDER BY x DESC LIMIT 1)
  */
 
+import { knobs, probe } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
 import { exprKey, forEachChild, mapChildren, queryUsesLevel } from '../../bind/scope.ts'
 import { emptyQuery } from '../../bind/select.ts'
@@ -15,6 +16,7 @@ import { type PlanScope, refersOut } from '../scope.ts'
 
 /** The query over one-row sub-queries, undefined when it has another form or no index helps. */
 export function extremeQuery(scope: PlanScope): Query | undefined {
+  if (!knobs.minMaxByIndex) return undefined
   const { builder, query, parent } = scope
   if (
     builder.disabled('indexscan') ||
@@ -59,6 +61,7 @@ export function extremeQuery(scope: PlanScope): Query | undefined {
     replaced.set(key, end)
   }
   const map = (e: Expr): Expr => (e.kind === 'agg' ? replaced.get(exprKey(e))! : mapChildren(e, map))
+  probe('minMaxByIndex')
   return {
     ...emptyQuery(),
     targets: query.targets.map((t) => ({ ...t, expr: map(t.expr) })),

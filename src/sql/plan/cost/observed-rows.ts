@@ -8,7 +8,7 @@
  * A plan that was made for a small table is also invalidated when the table grows, without waiting for ANALYZE.
  */
 
-import { knobs } from '../../../base/index.ts'
+import { knobs, probe } from '../../../base/index.ts'
 import type { RowObserver } from '../../execute/join/join.ts'
 import { isDry } from '../../execute/speculation.ts'
 import type { Entry, Query } from '../../query.ts'
@@ -94,7 +94,7 @@ export class ObservedRows {
     const use = this.#uses.get(entry) ?? 0
     this.#uses.set(entry, use + 1)
     // Entries that the planner derives are new each time.
-    if (!entries.has(entry) && entries.size < 1000) entries.set(entry, entries.size + 1)
+    if (!entries.has(entry) && entries.size < knobs.maxObservedEntries) entries.set(entry, entries.size + 1)
     return signatureOf(entries.get(entry) ?? 0, use)
   }
 
@@ -110,9 +110,11 @@ export class ObservedRows {
       kind ??= input.describe().name
       x.session.noteEstimate(kind, estimate, actual)
       const [low, high] = estimate < actual ? [estimate, actual] : [actual, estimate]
+      if (!knobs.cardinalityFeedback) return
       if (high < knobs.minFeedbackRows || high < knobs.feedbackErrorFactor * Math.max(1, low)) return
       const history = this.#history
       if (history.corrections >= knobs.maxFeedbackCorrections || actual <= (history.rows.get(signature) ?? -1)) return
+      probe('cardinalityFeedback')
       history.rows.set(signature, Math.max(1, actual))
       if (!this.#outdated) history.corrections++
       this.#outdated = true

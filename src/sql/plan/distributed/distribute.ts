@@ -1,5 +1,5 @@
 /** Decides whether a SELECT runs on several nodes, and plans the Gather that takes the place of its FROM and WHERE. */
-import { DbError, knobs } from '../../../base/index.ts'
+import { DbError, knobs, probe } from '../../../base/index.ts'
 import { exprKey, queryUsesLevel } from '../../bind/scope.ts'
 import type { Fragment, FragmentInput } from '../../execute/distributed/fragment.ts'
 import { type Dispatch, Gather, type Task } from '../../execute/distributed/gather.ts'
@@ -32,6 +32,7 @@ interface Choice {
 export function planDistributed(
   scope: PlanScope,
 ): { operator: Operator; rows: number; isGrouped: boolean } | undefined {
+  if (!knobs.distributedPlans) return undefined
   const choice = choose(scope)
   if (choice === undefined) return undefined
   const { builder } = scope
@@ -64,6 +65,7 @@ export function planDistributed(
     stages: (x, dispatch) => stagesOf(scope, choice, sent, x, dispatch),
   })
   operator.estimate = { rows: strategy.rows, startup: strategy.cost, cost: strategy.cost }
+  probe('distributedPlans')
   return { operator, rows: strategy.rows, isGrouped: split.kind === 'Aggregate' }
 }
 

@@ -5,7 +5,7 @@
  *
  *   a + 1 > $1      (t0 = (t2 = r[3], t2 === null ? null : k1(t2, k0, types)), t1 = p[0], t0 === null || …)
  */
-import { knobs, TextCache } from '../../../base/index.ts'
+import { knobs, probe, TextCache } from '../../../base/index.ts'
 import type { Eval } from '../../execute/execution.ts'
 import type { Node } from './compile.ts'
 
@@ -56,11 +56,13 @@ ${body}
 
 /** Returns the node's closure, which generated code replaces after `evaluations` calls. */
 export function tiered(node: Node, operations: number, evaluations: number | undefined): Eval {
+  if (!knobs.generatedExpressions) return node.eval
   if (node.emit === undefined || operations < knobs.minGeneratedOperations || evaluations === undefined)
     return node.eval
   let left = evaluations
   let run: Eval = (x) => {
     if (left-- > 0) return node.eval(x)
+    probe('generatedExpressions')
     const source = new Source()
     run = source.finish<Eval>(`return ${source.of(node)}`)
     return run(x)

@@ -1,4 +1,5 @@
 /** Compiles `document -> key -> n` as one step, which decodes one item of a stored array and not all of them. */
+import { knobs, probe } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
 import { exprKey } from '../../bind/scope.ts'
 import type { FunctionCode, FunctionRow } from '../../functions/function.ts'
@@ -12,6 +13,7 @@ import { isFixed } from './constant-folding.ts'
 
 /** Returns undefined for any other call. */
 export function jsonItem(scope: PlanScope, row: FunctionRow, call: Func, sub: Build): Node | undefined {
+  if (!knobs.jsonItemAccess) return undefined
   if (call.func >= firstUserOid || !/^jsonb_array_element(_text)?$/.test(row.source)) return undefined
   const [field, index] = call.args
   if (field.kind !== 'func' || field.func >= firstUserOid || scope.substitutions.has(exprKey(field))) return undefined
@@ -31,6 +33,7 @@ export function jsonItem(scope: PlanScope, row: FunctionRow, call: Func, sub: Bu
     return array === null ? null : itemOf(array, n, types)
   }
   const args = [...field.args, index]
+  probe('jsonItemAccess')
   return callNode(
     row,
     code,

@@ -4,7 +4,7 @@
  *
  * Every pair of a class has a condition. A join tests one per class, because its inputs have equated their own members.
  */
-import { knobs } from '../../../base/index.ts'
+import { knobs, probe } from '../../../base/index.ts'
 import { mapChildren } from '../../bind/scope.ts'
 import { familiesOf, operatorByOid } from '../../functions/registry.ts'
 import type { Entry, Expr, Func } from '../../query.ts'
@@ -29,6 +29,7 @@ interface Equality {
 
 /** Returns the conditions and the equalities that they imply. */
 export function withImpliedEqualities(conditions: readonly Condition[]): readonly Condition[] {
+  if (!knobs.impliedEqualities) return conditions
   if (conditions.length < 2) return conditions
   const equalities = conditions.flatMap((c) => equalityOf(c) ?? [])
   const replaced = new Map<Condition, Condition>()
@@ -49,6 +50,7 @@ export function withImpliedEqualities(conditions: readonly Condition[]): readonl
         if (!isWritten) joins.push({ ...equate(written[0].condition.expr as Func, a, b), ...marks })
       }
   }
+  if (filters.length + joins.length > 0) probe('impliedEqualities')
   return [...filters, ...conditions.map((c) => replaced.get(c) ?? c), ...joins]
 }
 

@@ -1,6 +1,6 @@
 /** The ways to join two inputs, with their costs: hash join, merge join, and nested loops with or without lookups. */
 
-import { knobs } from '../../../base/index.ts'
+import { knobs, probe } from '../../../base/index.ts'
 import { addJoinFilter } from '../../execute/batch/runtime-filter.ts'
 import type { Execution, Operator } from '../../execute/execution.ts'
 import { AdaptiveLoop } from '../../execute/join/adaptive-loop.ts'
@@ -160,11 +160,13 @@ export function lookupJoin(type: LoopType, input: Operator, lookup: Lookup): Ope
 
 /** Switches once the lookups have cost as much as building the hash table will, which at most doubles the best cost. */
 function switchThreshold({ builder, left, inner, whole, keys }: Lookup): number | undefined {
+  if (!knobs.adaptiveJoins) return undefined
   if (whole === undefined || !keys?.keys.length || left.ordered || builder.disabled('hashjoin')) return undefined
   if (keys.rest.some((c) => c.hasSublink || c.volatile) || unbatchedCost(keys.rest, 1) > 0) return undefined
   const given = builder.context.planning?.adaptiveJoinRows ?? -1
   if (given >= 0) return given
   const breakEven = (whole.cost + whole.rows * buildCost) / inner.cost
+  probe('adaptiveJoins')
   return Math.ceil(Math.max(knobs.minJoinSwitchRows, knobs.joinSwitchFactor * left.rows, breakEven))
 }
 

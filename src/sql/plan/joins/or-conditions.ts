@@ -4,7 +4,7 @@
  *   (A AND B) OR (A AND C)              becomes   A AND (B OR C)
  *   (t.x AND u.y) OR (t.z AND u.w)      implies   t.x OR t.z   and   u.y OR u.w
  */
-import { knobs } from '../../../base/index.ts'
+import { knobs, probe } from '../../../base/index.ts'
 import { conjuncts, exprKey } from '../../bind/scope.ts'
 import { conjunction } from '../../bind/view-target.ts'
 import type { Expr } from '../../query.ts'
@@ -14,6 +14,7 @@ import { type Condition, condition, containsSublink, relsOf } from './rel.ts'
 
 /** Returns the conjuncts of a condition, with those that all arms of an OR share factored out. */
 export function factoredConjuncts(scope: PlanScope, expr: Expr | undefined): Expr[] {
+  if (!knobs.orRewrites) return conjuncts(expr)
   return conjuncts(expr).flatMap((e) => (e.kind === 'or' ? factorOut(scope, e) : [e]))
 }
 
@@ -34,6 +35,7 @@ function factorOut(scope: PlanScope, or: Expr & { kind: 'or' | 'and' }): Expr[] 
 
 /** Returns the condition, after the filters on single relations that follow from it. */
 export function withDerivedFilters(c: Condition): Condition[] {
+  if (!knobs.orRewrites) return [c]
   const { scope, expr } = c
   if (expr.kind !== 'or' || c.rels.size < 2 || c.volatile || c.hasSublink || expr.args.length > knobs.maxFactoredOrArms)
     return [c]
@@ -50,5 +52,6 @@ export function withDerivedFilters(c: Condition): Condition[] {
   if (derived.length === 0) return [c]
   // The filters remove no row that the condition keeps, so the join's estimate must not shrink.
   const remaining = derived.reduce((fraction, filter) => fraction / selectivity(filter), selectivity(c))
+  if (derived.length > 0) probe('orRewrites')
   return [...derived, { ...c, selectivity: Math.min(1, remaining) }]
 }

@@ -7,6 +7,7 @@
  * Not here: sub-queries that only select and join, which are opened up (from-problem.ts).
  */
 
+import { knobs, probe } from '../../../base/index.ts'
 import { spend } from '../../bind/effort.ts'
 import { conjuncts, mapChildren, mapVars, raise, sameExpr } from '../../bind/scope.ts'
 import { conjunction } from '../../bind/view-target.ts'
@@ -28,6 +29,7 @@ export interface Narrowed {
 
 /** The sub-query of `rel`, which has no effects, with those of the conditions that it can take. */
 export function pushDown(rel: Rel, whole: Query, conditions: readonly Condition[]): Narrowed {
+  if (!knobs.subqueryPushdown) return { query: whole, share: 1 }
   let out: Narrowed = { query: whole, share: 1 }
   for (const c of conditions) {
     const test = comparison(rel, c)
@@ -36,6 +38,7 @@ export function pushDown(rel: Rel, whole: Query, conditions: readonly Condition[
     if (next !== undefined && (next.share < 1 || test!.fixed))
       out = { query: next.query, share: Math.min(out.share, next.share) }
   }
+  if (out.query !== whole) probe('subqueryPushdown')
   return out
 }
 

@@ -3,6 +3,7 @@
  * relations are joined among themselves; conditions that mention outer columns become the join's. Sub-queries within it are
  * joined to its relations first.
  */
+import { knobs, probe } from '../../../base/index.ts'
 import { conjuncts, raise, usesLevel } from '../../bind/scope.ts'
 import type { Operator } from '../../execute/execution.ts'
 import { Filter } from '../../execute/operators/basic.ts'
@@ -42,6 +43,7 @@ const hashedBytes = 100
 
 /** The left rows joined. */
 export function joinedBy(way: SemiWay, left: Operator): Operator {
+  probe('semiJoins')
   const operator = way.build(left)
   operator.estimate = (input) => ({
     rows: way.rows,
@@ -53,6 +55,7 @@ export function joinedBy(way: SemiWay, left: Operator): Operator {
 
 /** A join for the condition, undefined when it has another form. */
 export function extractSemiJoins(scope: PlanScope, expr: Expr): SemiJoin | undefined {
+  if (!knobs.semiJoins) return undefined
   if (expr.kind === 'sublink' && expr.link === 'exists') return make(scope, expr, 'semi')
   if (expr.kind === 'not' && expr.arg.kind === 'sublink' && expr.arg.link === 'exists')
     return make(scope, expr.arg, 'anti')

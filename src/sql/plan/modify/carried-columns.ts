@@ -1,4 +1,5 @@
 /** Finds the columns that an UPDATE or DELETE only carries from the row that it reads to the writer. */
+import { knobs, probe } from '../../../base/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { TableAccess } from '../../execute/tables.ts'
 import type { Query } from '../../query.ts'
@@ -13,6 +14,7 @@ export function addColumns(tree: unknown, columns: Set<number>): void {
 
 /** Returns attribute numbers. Their out-of-line values need not be fetched. */
 export function carriedColumns(catalog: Catalog, query: Query, access: TableAccess): number[] {
+  if (!knobs.carriedColumns) return []
   const { descriptor, keyColumns } = access
   const assigned = query.modify!.columns
   const movesRow = keyColumns.some((n) => assigned.includes(n) || descriptor.columns[n - 1].generated !== undefined)
@@ -23,5 +25,6 @@ export function carriedColumns(catalog: Catalog, query: Query, access: TableAcce
     ...descriptor.constraints.flatMap(({ columns }) => columns),
   ])
   addColumns([query, indexes, descriptor.columns, descriptor.constraints, descriptor.policies], used)
+  probe('carriedColumns')
   return used.has(0) ? [] : descriptor.columns.flatMap(({ number }) => (used.has(number) ? [] : number))
 }

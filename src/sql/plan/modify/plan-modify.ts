@@ -1,6 +1,6 @@
 /** INSERT, UPDATE and DELETE: the rows to write as a plan, and the writer of the target table. */
 
-import { DbError, knobs, storageOfKey } from '../../../base/index.ts'
+import { DbError, knobs, probe, storageOfKey } from '../../../base/index.ts'
 import { coerce } from '../../bind/coerce.ts'
 import { relationEntry } from '../../bind/from.ts'
 import { defaultOf } from '../../bind/modify.ts'
@@ -212,6 +212,8 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   const sourceOf = (column: number): Expr =>
     targets[modify.columns.indexOf(column)]?.expr ??
     defaultOf(scope.builder.context, access.descriptor.columns[column - 1])
+  const isBulk = knobs.bulkInsert && from.rows >= knobs.minBulkInsertRows
+  if (isBulk) probe('bulkInsert')
   const hasGeneratedKey = access.keyColumns.some((column) => generatesUniqueValues(scope, sourceOf(column)))
   const insertInto: InsertInto = (table, given) => {
     const writer = makeWriter(scope, modify.target, table)
@@ -229,7 +231,7 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
       uses,
       values: given,
       conflict: conflict === undefined ? undefined : conflictIn(scope, table, conflict),
-      bulk: from.rows >= knobs.minBulkInsertRows && writer.appendable && table === access,
+      bulk: isBulk && writer.appendable && table === access,
       hasGeneratedKey: hasGeneratedKey && writer.options.triggers === undefined,
     })
   }

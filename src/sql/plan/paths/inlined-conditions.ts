@@ -4,7 +4,7 @@
  *   is_due(at, $1)       implies   at <= $1
  *   normal(email) = $1   implies   lower(email) = $1
  */
-import { knobs } from '../../../base/index.ts'
+import { knobs, probe } from '../../../base/index.ts'
 import { conjuncts, mapChildren, repeated } from '../../bind/scope.ts'
 import type { Expr } from '../../query.ts'
 import { firstUserOid } from '../../types/oids.ts'
@@ -19,12 +19,14 @@ const isUserCall = (e: Expr): boolean => e.kind === 'func' && e.func >= firstUse
 
 /** Returns the same array if no condition implies another. */
 export function withInlinedConditions(conditions: readonly Condition[]): readonly Condition[] {
+  if (!knobs.inlinedConditions) return conditions
   const calls = conditions.filter(
     ({ expr, volatile, hasSublink }) =>
       expr.kind === 'func' && !volatile && !hasSublink && (isUserCall(expr) || expr.args.some(isUserCall)),
   )
   if (calls.length === 0) return conditions
   for (const c of calls) if (!known.has(c)) known.set(c, impliedBy(c))
+  probe('inlinedConditions')
   return [...conditions, ...calls.flatMap((c) => known.get(c)!)]
 }
 

@@ -1,4 +1,5 @@
 /** AND over several indexes, of any methods: their row keys are intersected before any row is fetched. */
+import { knobs, probe } from '../../../base/index.ts'
 import { type IndexRange, IndexScan } from '../../execute/scan/index-scan.ts'
 import { KeyIntersection, keysPerFetch } from '../../execute/scan/key-intersection.ts'
 import { type KeyScan, RangeKeyScan } from '../../execute/scan/key-scan.ts'
@@ -46,6 +47,7 @@ function costOf({ rel, conditions, total }: IndexRequest, parts: readonly KeyPat
 
 /** Starts with the most selective index, and adds each further one that lowers the cost. */
 export function intersectionPath(request: IndexRequest, paths: readonly Path[]): Path | undefined {
+  if (!knobs.indexIntersection) return undefined
   const { rel, access, conditions, rows } = request
   const { limit, orderBy, hasAggregates } = rel.scope.query
   // A plain LIMIT stops one index scan early, while an intersection reads its inputs first.
@@ -59,6 +61,7 @@ export function intersectionPath(request: IndexRequest, paths: readonly Path[]):
   if (parts.length < 2) return undefined
   const input = ({ build, count }: KeyPath): KeyScan =>
     Object.assign(build(), { estimate: { rows: count, startup: 0, cost: lookupCost + count * keyCost } })
+  probe('indexIntersection')
   return {
     rows,
     ...costOf(request, parts),

@@ -5,6 +5,7 @@
  *
  * Not here: matching (functions/string/like.ts).
  */
+import { knobs, probe } from '../../../base/index.ts'
 
 /** text ~~ text; varchar is compared as text. */
 export const likeOperator = 1209
@@ -30,6 +31,8 @@ export function likeRange(pattern: string): TextRange | undefined {
 export const [startsWithFunction, regexFunction] = [3696, 1254]
 
 export function prefixRange(prefix: string): TextRange | undefined {
+  if (!knobs.prefixRanges) return undefined
+  if (prefix !== '') probe('prefixRanges')
   return prefix === '' ? undefined : { from: prefix, to: afterAll(prefix) }
 }
 

@@ -7,7 +7,7 @@
  *
  * Not here: which of the two is taken (problem-path.ts).
  */
-import { knobs } from '../../../base/index.ts'
+import { knobs, probe } from '../../../base/index.ts'
 import { conjuncts, raise, usesLevel } from '../../bind/scope.ts'
 import { conjunction } from '../../bind/view-target.ts'
 import { operatorByOid } from '../../functions/registry.ts'
@@ -56,6 +56,7 @@ export function keyList(link: SubLink): { left: Expr; operator: number; query: Q
 }
 
 function lookup(scope: PlanScope, left: Expr, operator: number, query: Query): Condition | undefined {
+  if (!knobs.listLookup) return undefined
   const column = columnOf(scope, left)
   const row = operatorByOid(operator)
   if (column === undefined || row?.name !== '=' || !isIndexed(scope, column, true)) return undefined
@@ -67,6 +68,7 @@ function lookup(scope: PlanScope, left: Expr, operator: number, query: Query): C
     querySize(scope, query).rows > Math.min(knobs.maxLookupListItems, column.rows / 10)
   )
     return undefined
+  probe('listLookup')
   return condition(scope, {
     kind: 'anyall',
     any: true,

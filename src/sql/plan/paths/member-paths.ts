@@ -4,6 +4,7 @@
  *
  * Not here: which partitions are read in the end (execute/modify/partition-router.ts).
  */
+import { knobs, probe } from '../../../base/index.ts'
 import { exprKey } from '../../bind/scope.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { ancestorsOf, partitionKeyOf } from '../../catalog/partitions.ts'
@@ -28,7 +29,9 @@ export function memberPaths(
     cheapest(relationPaths(rel, conditions, available, seen)),
   ])
   const usable = conditions.filter((c) => subset(c.rels, new Set([...available, rel])))
-  const pruned = table.partitioning === undefined ? undefined : pruning(rel, table, members, usable)
+  const pruned =
+    table.partitioning === undefined || !knobs.partitionPruning ? undefined : pruning(rel, table, members, usable)
+  if (pruned !== undefined) probe('partitionPruning')
   const share = pruned?.single ? Math.max(1, parts.length) : 1
   const sum = (of: (p: Path) => number) => parts.reduce((n, [, p]) => n + of(p), 0)
   return [

@@ -4,6 +4,7 @@
  *
  * Not here: the choice of one index (access-path.ts).
  */
+import { knobs, probe } from '../../../base/index.ts'
 import { conjuncts, rowKey } from '../../bind/scope.ts'
 import { IndexUnion } from '../../execute/scan/index-union.ts'
 import { exprText } from '../expressions/expr-text.ts'
@@ -34,6 +35,7 @@ export function unionPath(
   rows: number,
   byIndex: (conditions: readonly Condition[]) => Path | undefined,
 ): Path | undefined {
+  if (!knobs.indexUnion) return undefined
   if (or.expr.kind !== 'or' || or.hasSublink || or.volatile) return undefined
   const others = conditions.filter((c) => c !== or)
   const parts: Path[] = []
@@ -42,6 +44,7 @@ export function unionPath(
     if (path === undefined) return undefined
     parts.push(path)
   }
+  probe('indexUnion')
   return {
     rows,
     cost: parts.reduce((cost, p) => cost + p.cost + p.rows * rowCost, 0),

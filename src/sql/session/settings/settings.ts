@@ -6,7 +6,7 @@
  *
  * Not here: what settings do (session.ts reads them).
  */
-import { DbError } from '../../../base/index.ts'
+import { DbError, knobs } from '../../../base/index.ts'
 import { consistencyLevels } from '../../../replication/quorum/consistency.ts'
 import { distributionModes, type PlanSettings, planWays } from '../../bind/context.ts'
 import pgSettings from '../../catalog/data/pg_settings.json' with { type: 'json' }
@@ -351,8 +351,8 @@ export class Settings {
   /** What the planner goes by now. */
   get planning(): PlanSettings {
     this.#planning ??= {
-      compileThreshold: this.number('lattice.compile_threshold'),
-      batchRows: this.number('lattice.batch_rows'),
+      compileThreshold: this.number('lattice.compile_threshold') * knobs.compileThresholdScale,
+      batchRows: this.number('lattice.batch_rows') * knobs.batchRowsScale,
       distribution: this.get('lattice.distributed_execution') as PlanSettings['distribution'],
       parallel: this.number('max_parallel_workers_per_gather') > 0,
       adaptiveJoinRows: this.number('lattice.adaptive_join_rows'),

@@ -1,5 +1,5 @@
 /** A session's cache of bound templates of statements with long lists (lists.ts), and the values that they run with. */
-import { DbError, knobs, TextCache } from '../../../base/index.ts'
+import { DbError, knobs, probe, TextCache } from '../../../base/index.ts'
 import { contains } from '../../bind/function-call.ts'
 import { parse } from '../../parse/parser.ts'
 import { arrayOf } from '../../types/container/array.ts'
@@ -34,6 +34,7 @@ export class ListTemplates {
   }
 
   listsOf(text: string): Lists | undefined {
+    if (!knobs.listTemplates) return undefined
     const last = this.#last
     this.#last = undefined
     return last?.text === text ? last.lists : findLists(text)
@@ -43,6 +44,7 @@ export class ListTemplates {
   templateOf(lists: Lists, given: readonly number[]): PreparedStatement | undefined {
     const types = lists.parameters.map((index) => given[index] ?? 0)
     const key = keyOf(lists, types)
+    probe('listTemplates')
     let template = this.#templates.use(key)
     if (template === undefined || !this.#cache.valid(template)) {
       template = this.#bind(lists, types)

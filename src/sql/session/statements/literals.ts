@@ -6,6 +6,7 @@
  *
  * Only statements on one table take part: a plan of a join may rightly depend on the values.
  */
+import { knobs, probe } from '../../../base/index.ts'
 import { forEachChild, mapChildren, sameExpr } from '../../bind/scope.ts'
 import { likeOperator, likeRange } from '../../plan/paths/like-prefix.ts'
 import type { Const, Expr, Query } from '../../query.ts'
@@ -128,6 +129,7 @@ export interface Lifted {
 
 /** The query with its literals as parameters $1…, undefined when the statement is not of the simple kind. */
 export function liftLiterals(query: Query, literals: Literals, text: string, types: TypeLookup): Lifted | undefined {
+  if (!knobs.sharedLiteralPlans) return undefined
   if (!simple(query)) return undefined
   const parameters: { literal: number; type: Type; typmod: number }[] = []
   const used = new Set<number>()
@@ -167,6 +169,7 @@ export function liftLiterals(query: Query, literals: Literals, text: string, typ
   }
   if (failed || parameters.length === 0) return undefined
   const fixed = literals.items.map((l, i) => ({ literal: i, text: l.raw(text) })).filter((f) => !used.has(f.literal))
+  probe('sharedLiteralPlans')
   return { query: out, parameters, fixed }
 }
 

@@ -1,6 +1,6 @@
 /** Times the statements of clients: latency histograms, statistics by fingerprint, and the hand-over to the slow-query log. */
 
-import { DbError, END, knobs, type Step, TextCache } from '../../../base/index.ts'
+import { DbError, END, knobs, probe, type Step, TextCache } from '../../../base/index.ts'
 import { EstimateErrors } from '../../../monitoring/estimate-errors.ts'
 import { Histogram } from '../../../monitoring/histogram.ts'
 import { fingerprint } from '../../../monitoring/statement-masking.ts'
@@ -81,7 +81,8 @@ export class StatementTiming {
     this.#text = text
     this.blocker = session.earlyWait.blocker
     this.#micros = this.lockMicros = session.earlyWait.take()
-    this.analyzes = counts.analyzeNext
+    this.analyzes = counts.analyzeNext && knobs.slowStatementReplan
+    if (this.analyzes) probe('slowStatementReplan')
     counts.analyzeNext = false
   }
 

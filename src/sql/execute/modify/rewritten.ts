@@ -8,12 +8,15 @@ import { END, ROW, type Step } from '../../../base/index.ts'
 import { runChecks } from '../constraints/checks.ts'
 import { Execution, type NodeDescription, Operator, suspended } from '../execution.ts'
 
+/** The state of the plan that the statements belong to. Each runs in an execution of its own. */
+interface SharedPlan {
+  readonly registers: number
+  readonly resets: readonly ((x: Execution) => void)[]
+  running: Execution | undefined
+}
+
 export interface RewrittenStatement {
   readonly operator: Operator
-  readonly registers: () => number
-  readonly resets: readonly ((x: Execution) => void)[]
-  /** Code of the plan that is not handed its execution asks for it here. */
-  readonly running: (x: Execution | undefined) => void
   readonly counts: boolean
   /** Registers of what it returns; those of the whole are `RewrittenStatements.outputs`. */
   readonly returned: readonly number[] | undefined
@@ -22,10 +25,12 @@ export interface RewrittenStatement {
 export class RewrittenStatements extends Operator {
   readonly statements: readonly RewrittenStatement[]
   readonly outputs: readonly number[]
+  readonly #plan: SharedPlan
   #running: Generator<Step, void, void> | undefined
 
-  constructor(statements: readonly RewrittenStatement[], outputs: readonly number[]) {
+  constructor(plan: SharedPlan, statements: readonly RewrittenStatement[], outputs: readonly number[]) {
     super()
+    this.#plan = plan
     this.statements = statements
     this.outputs = outputs
   }
@@ -45,13 +50,14 @@ export class RewrittenStatements extends Operator {
   }
 
   *#run(x: Execution): Generator<Step, void, void> {
+    const plan = this.#plan
     for (const [i, s] of this.statements.entries()) {
       if (i > 0) x.tx.startStatement()
-      const inner = new Execution(s.registers(), x.p, x.tx, x.session, x.depth)
-      for (const reset of s.resets) reset(inner)
+      const inner = new Execution(plan.registers, x.p, x.tx, x.session, x.depth)
+      for (const reset of plan.resets) reset(inner)
       s.operator.open(inner)
       try {
-        for (let step = advance(s, inner); step !== END; step = advance(s, inner)) {
+        for (let step = advance(plan, s, inner); step !== END; step = advance(plan, s, inner)) {
           if (step !== ROW) x.blocker = inner.blocker
           else if (s.returned === undefined) continue
           else for (let at = 0; at < s.returned.length; at++) x.r[this.outputs[at]] = inner.r[s.returned[at]]
@@ -63,7 +69,7 @@ export class RewrittenStatements extends Operator {
         }
       } finally {
         s.operator.close(inner)
-        s.running(undefined)
+        if (plan.running === inner) plan.running = x
       }
       if (s.counts) x.affected += inner.affected
     }
@@ -78,12 +84,12 @@ export class RewrittenStatements extends Operator {
   }
 }
 
-function advance({ operator, running }: RewrittenStatement, x: Execution): Step {
+function advance(plan: SharedPlan, { operator }: RewrittenStatement, x: Execution): Step {
   const { session } = x
   const before = session.running
   x.startSlice()
   session.running = x
-  running(x)
+  plan.running = x
   try {
     return operator.next(x)
   } catch (error) {

@@ -249,22 +249,13 @@ function bindDistinctClause(
   }
   const exprs = on.map((n) => outputExpr(scope, n, targets, 'distinct on', 'SELECT DISTINCT ON'))
   for (const e of exprs) requireEquality(scope.context, settleUnknown(scope, e).type)
-  const rest = exprs.filter((e) => !orderBy.some((o) => sameExpr(o.expr, e)))
-  for (let i = 0; i < orderBy.length; i++) {
-    const inOn = exprs.some((e) => sameExpr(e, orderBy[i].expr))
-    if (!inOn && orderBy.slice(i + 1).some((o) => exprs.some((e) => sameExpr(e, o.expr)))) {
-      throw new DbError(
-        'invalid_column_reference',
-        'SELECT DISTINCT ON expressions must match initial ORDER BY expressions',
-      )
-    }
-    if (!inOn && rest.length > 0 && i < exprs.length) {
-      throw new DbError(
-        'invalid_column_reference',
-        'SELECT DISTINCT ON expressions must match initial ORDER BY expressions',
-      )
-    }
-  }
+  // Every DISTINCT ON expression must be sorted by before any other key. Repeating one later has no effect.
+  const firstOther = orderBy.findIndex((o) => !exprs.some((e) => sameExpr(e, o.expr)))
+  if (firstOther >= 0 && !exprs.every((e) => orderBy.slice(0, firstOther).some((o) => sameExpr(o.expr, e))))
+    throw new DbError(
+      'invalid_column_reference',
+      'SELECT DISTINCT ON expressions must match initial ORDER BY expressions',
+    )
   return exprs
 }
 

@@ -147,7 +147,7 @@ export interface Type {
   /** The default btree order. Total: NaN is greatest, -0 equals 0. Text compares by code point (collation "C"). */
   compare(a: Value, b: Value): number
   /**
-   * A string or number (or boolean, bigint) that two values share exactly when they are equal. For hashing in a Map.
+   * A string or number (or boolean, bigint) that two values share exactly when they are equal. It is never NaN, so `===` compares it.
    * A value that is an integer of 32 bits in JavaScript is its own key: who reads many need not ask.
    */
   key(value: Value): string | number | boolean | bigint

@@ -30,7 +30,7 @@ export class GroupTable<Group extends { readonly keys: readonly Value[] }> {
     for (; found instanceof KeyMap; i++) found = found.get(keyOf(types[i], values[i]))
     for (; found !== undefined && i < types.length; i++) {
       const own = found.keys[this.#positions[i]]
-      if (own !== values[i] && !isSameKey(keyOf(types[i], own), keyOf(types[i], values[i]))) return undefined
+      if (own !== values[i] && keyOf(types[i], own) !== keyOf(types[i], values[i])) return undefined
     }
     return found
   }
@@ -54,6 +54,3 @@ export class GroupTable<Group extends { readonly keys: readonly Value[] }> {
     }
   }
 }
-
-/** As a `Map` compares them. */
-const isSameKey = (a: unknown, b: unknown): boolean => a === b || Object.is(a, b)

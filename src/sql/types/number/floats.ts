@@ -155,8 +155,8 @@ export class FloatType extends BaseType {
     return compareFloat(a, b)
   }
 
-  override key(value: number): number {
-    return value === 0 ? 0 : value
+  override key(value: number): number | string {
+    return value === 0 ? 0 : Number.isNaN(value) ? 'NaN' : value
   }
 
   override encodeKey(value: number, out: ByteWriter): void {

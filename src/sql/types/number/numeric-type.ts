@@ -199,6 +199,7 @@ export class NumericType extends BaseType {
   }
 
   override key(value: Numeric): string | number {
+    if (Number.isNaN(value.coefficient)) return 'NaN'
     if (value.scale === 0 && typeof value.coefficient === 'number') return value.coefficient
     const trimmed = trimScale(value)
     if (trimmed.scale === 0 && typeof trimmed.coefficient === 'number') return trimmed.coefficient

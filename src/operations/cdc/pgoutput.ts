@@ -1,4 +1,5 @@
 /** Encodes row changes as pgoutput messages (PostgreSQL manual, "Logical Replication Message Formats"). */
+
 import type { Timestamp } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
@@ -7,6 +8,7 @@ import { CatalogTypes } from '../../sql/catalog/type-lookup.ts'
 import type { QueryContext } from '../../sql/session/contexts.ts'
 import { microsTo2000 } from '../../sql/session/type-context.ts'
 import { changeLsnStep, commitLsn, endLsn, firstChangeLsn } from '../../sql/types/commit-lsn.ts'
+import { isIdentical } from '../../sql/types/identical.ts'
 import { firstUserOid } from '../../sql/types/oids.ts'
 import type { TypeContext, Value } from '../../sql/types/type.ts'
 import type { PgoutputOptions } from './pgoutput-options.ts'
@@ -181,7 +183,7 @@ export class Pgoutput {
     const { types } = change.table
     if (old !== undefined && key === undefined) this.#tuple('O', change, plan, old)
     else if (old !== undefined) {
-      const differs = (n: number): boolean => types[n - 1].key(old[n - 1]) !== types[n - 1].key(row![n - 1])
+      const differs = (n: number): boolean => !isIdentical(types[n - 1], old[n - 1], row![n - 1])
       if (row === undefined || key!.some(differs)) this.#tuple('K', change, plan, old, key)
     }
     if (row !== undefined) this.#tuple('N', change, plan, row)

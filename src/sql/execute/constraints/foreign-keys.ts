@@ -11,6 +11,7 @@ import { forKeyShare, forNoKeyUpdate, forUpdate, keyText, rowExclusive, rowShare
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { ancestorsOf, indexOfPart } from '../../catalog/partitions.ts'
+import { isIdentical } from '../../types/identical.ts'
 import type { Value } from '../../types/type.ts'
 import { type Execution, evaluate, patiently } from '../execution.ts'
 import { suffixStart } from '../included-columns.ts'
@@ -95,6 +96,15 @@ function keyAs(
 
 function sameKey(table: TableAccess, columns: readonly number[], a: readonly Value[], b: readonly Value[]): boolean {
   return columns.every((c) => keyOrNull(table, c, a) === keyOrNull(table, c, b))
+}
+
+function identicalKey(
+  table: TableAccess,
+  columns: readonly number[],
+  a: readonly Value[],
+  b: readonly Value[],
+): boolean {
+  return columns.every((c) => isIdentical(table.types[c - 1], a[c - 1] ?? null, b[c - 1] ?? null))
 }
 
 // ---- child side
@@ -289,7 +299,8 @@ export function checkChildrenLater(
   if (parent.descriptor.foreignKeysDisabled || x.session.isReplica) return
   for (const ref of referencesToRows(x.session.catalog, parent.descriptor)) {
     const { columns, onDelete, onUpdate } = ref.constraint.foreign!
-    if (values !== undefined && sameKey(parent, columns, before, values)) continue
+    // An equal key satisfies NO ACTION. The other actions also follow a change of spelling.
+    if (values !== undefined && (onUpdate === 'a' ? sameKey : identicalKey)(parent, columns, before, values)) continue
     const deleted = values === undefined
     queueCheck(x, {
       // Only NO ACTION may be put off to the commit.
@@ -448,7 +459,7 @@ function* applyAction(
   }
   if (triggers !== undefined) values = yield* triggers.row(x, 'before', 'update', before, values, setColumns)
   if (values === undefined) return
-  yield* writer.completing(x, values, before)
+  yield* writer.completing(x, values, before, setColumns)
   yield* writer.update(x, key, before, values)
   checkParentsLater(x, table, values, before)
   checkChildrenLater(x, table, before, values, writerOf)

@@ -3,7 +3,7 @@
  *
  *   … BEFORE INSERT OR UPDATE … EXECUTE FUNCTION tsvector_update_trigger(found, 'pg_catalog.english', title, body)
  *
- * where an UPDATE that changes none of the texts leaves the column alone, and suppress_redundant_updates_trigger, which
+ * where an UPDATE that assigns none of the texts leaves the column alone, and suppress_redundant_updates_trigger, which
  * leaves out rows that would be written as they are.
  *
  * Not here: triggers of users (triggers.ts).
@@ -18,11 +18,12 @@ const tsvectorOid = 3614
 const regconfigOid = 3734
 const textual = new Set([25, 1042, 1043])
 
-type SystemTrigger = (call: TriggerCall, context: TypeContext) => SqlRecord | null
+/** @param assigned the columns of an UPDATE's SET */
+type SystemTrigger = (call: TriggerCall, context: TypeContext, assigned?: readonly number[]) => SqlRecord | null
 
 /** @param byColumn whether the configuration is in a column, too */
 function keepVector(byColumn: boolean): SystemTrigger {
-  return ({ trigger, event, old, new: row, rowType }, context) => {
+  return ({ trigger, event, old, new: row, rowType, table }, context, assigned) => {
     const fail = (what: string) => new DbError('trigger_protocol_violated', `tsvector_update_trigger: ${what}`)
     if (!trigger.perRow) throw fail('must be fired for row')
     if (trigger.timing !== 'before') throw fail('must be fired BEFORE event')
@@ -52,7 +53,8 @@ function keepVector(byColumn: boolean): SystemTrigger {
       config = context.names.lookup('regconfig', configuration)
     }
     const read = sources.map((name) => place(name, 'column', (t) => textual.has(t), 'a character'))
-    if (old !== null && read.every((i) => old.values[i] === row.values[i])) return row
+    const isAssigned = assigned?.some((n) => sources.includes(table.columns[n - 1].name))
+    if (old !== null && !isAssigned && read.every((i) => old.values[i] === row.values[i])) return row
     const values = [...row.values]
     values[at] = textsVector(
       config!,

@@ -122,7 +122,7 @@ export class TableTriggers implements RowKeeper {
     let current = timing === 'before' ? values?.map((v, i) => (all[i].generated === undefined ? v : null)) : values
     for (const one of this.#of(timing, event, true, columns)) {
       if (!(yield* this.#applies(x, one, old, current))) continue
-      const returned = yield* call(x, this.#call(one, event, old, current))
+      const returned = yield* call(x, this.#call(one, event, old, current), columns)
       if (returned === null) return undefined
       if (event !== 'delete') current = this.#values(returned)
     }
@@ -259,10 +259,10 @@ function deferralOf(trigger: TriggerDescriptor): Deferrable {
 }
 
 /** Runs a trigger's function, handing on what it waits for. */
-function* call(x: Execution, what: TriggerCall): Writing<SqlRecord | null> {
+function* call(x: Execution, what: TriggerCall, assigned?: readonly number[]): Writing<SqlRecord | null> {
   for (const { table } of what.transitions ?? []) table.isRead = true
   const own = systemTriggers.get(what.trigger.func)
-  if (own !== undefined) return own(what, x.types)
+  if (own !== undefined) return own(what, x.types, assigned)
   const { procedures, catalog } = x.session
   const running: Generator<Step, SqlRecord | null, void> = procedures.trigger(
     catalog.function(what.trigger.func)!,

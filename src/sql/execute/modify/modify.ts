@@ -303,7 +303,7 @@ export class Insert extends Write<InsertOptions> {
       values = yield* triggers.row(x, 'before', 'update', before, values, conflict.columns)
       if (values === undefined || writer.wrote(x, key, 'updated')) return false
     }
-    yield* writer.completing(x, values, before)
+    yield* writer.completing(x, values, before, conflict.columns)
     if (conflict.policies !== undefined) yield* this.checkPolicies(x, values, conflict.policies)
     yield* writer.update(x, key, before, values)
     this.checkForeignKeys(x, before, values)
@@ -371,7 +371,7 @@ export class Update extends Write<ChangeOptions> {
         if (values === undefined || writer.wrote(x, key, 'updated')) return false
       }
     }
-    yield* writer.completing(x, values, before)
+    yield* writer.completing(x, values, before, columns)
     if (policies !== undefined) yield* this.checkPolicies(x, values, policies)
     yield* writer.update(x, key, before, values, columns)
     this.checkForeignKeys(x, before, values)

@@ -49,6 +49,11 @@ function unchanged(inputs: Inputs, before: readonly Value[], after: readonly Val
   return true
 }
 
+function assignsAny(assigned: readonly number[], column: number, inputs: Inputs): boolean {
+  for (let i = 0; i < assigned.length; i++) if (assigned[i] === column || inputs.includes(assigned[i])) return true
+  return false
+}
+
 export interface CompiledIndex {
   readonly access: IndexAccess
   /** One per key column; undefined for plain columns. */
@@ -152,8 +157,8 @@ export class RowWriter {
   }
 
   /** `complete` as a step of writing. */
-  completing(x: Execution, values: Value[], before?: readonly Value[]): Writing {
-    return patiently(x, () => this.complete(x, values, before))
+  completing(x: Execution, values: Value[], before?: readonly Value[], assigned?: readonly number[]): Writing {
+    return patiently(x, () => this.complete(x, values, before, assigned))
   }
 
   /** Lets users' functions compute what indexes have of a row, beforehand: the writing of its entries cannot be suspended. */
@@ -169,12 +174,21 @@ export class RowWriter {
     if (predicate === undefined || predicate(x, values) === true) for (const e of exprs) e?.(x, values)
   }
 
-  /** Computes generated columns, then tests NOT NULL and CHECK constraints. May be suspended. @param before the row that an update replaces */
-  complete(x: Execution, values: Value[], before?: readonly Value[]): void {
-    const { generated, checks, access, belongs } = this.options
+  /**
+   * Computes generated columns, then tests NOT NULL and CHECK constraints. May be suspended.
+   * @param before the row that an update replaces
+   * @param assigned the columns of its SET
+   */
+  complete(x: Execution, values: Value[], before?: readonly Value[], assigned?: readonly number[]): void {
+    const { generated, checks, access, belongs, triggers } = this.options
     if (generated.length > 0 || checks.length > 0) this.load(x, values)
     for (const g of generated) {
-      const isKept = before !== undefined && unchanged(g.inputs, before, values)
+      // Assigning an input recomputes the column even if the value is the same: a function may have been replaced.
+      const isKept =
+        before !== undefined &&
+        !assignsAny(assigned!, g.column, g.inputs) &&
+        !triggers?.has('before', 'update') &&
+        unchanged(g.inputs, before, values)
       values[g.column - 1] = isKept ? before[g.column - 1] : g.value(x, values)
       x.r[this.options.registers[g.column - 1]] = values[g.column - 1]
     }
@@ -513,7 +527,7 @@ export class RowWriter {
       const { info } = index.access
       let after = this.indexEntry(x, index, values, key)
       let moved = before === undefined || after === undefined ? before !== after : !sameBytes(before.key, after.key)
-      const includedChanged = info.include.length > 0 && info.include.some((n) => values[n - 1] !== oldValues[n - 1])
+      const includedChanged = !unchanged(info.include, oldValues, values)
       if (info.build !== undefined) {
         moved ||= keyChanged || includedChanged
         if (isDeleteOnly(info)) after = undefined

@@ -5,7 +5,7 @@
  *
  *   written   descriptors that it replaces or drops, names that it takes    row locks, on keys of the catalog
  *   used      objects that its descriptors name                             table locks by their ids, ACCESS SHARE
- *   dropped   objects that others may name                                  the same, ACCESS EXCLUSIVE
+ *   dropped   objects that others may name, altered sequences               the same, ACCESS EXCLUSIVE
  *
  * Not here: keeping readers and writers of rows away, which each command does (context.ts); why (docs/decisions/ddl-locking.md).
  */
@@ -101,6 +101,9 @@ class Claims {
         if (lock !== undefined) this.dropped.add(lock)
         continue
       }
+      // Values that others draw meanwhile would be drawn again after the commit.
+      if (lock !== undefined && 'sequence' in descriptor && descriptor.sequence !== catalog.relation(oid)!.sequence)
+        this.dropped.add(lock)
       const name = uniqueName(descriptor)
       if (name !== undefined && name !== (before && uniqueName(before))) {
         const key = text(nameKey(catalog.databaseOid, kind, name))

@@ -76,6 +76,8 @@ export class Execution extends Account {
   /** Checks to run when the statement ends; undefined once they have begun. */
   readonly afterStatement: (Check | undefined)[] = []
   queuedChecks = 0
+  /** Spares nextval() a lock request for each row. */
+  lockedSequences: readonly number[] | undefined = undefined
   /** The values generated ahead for the current row, and whether more may be added (speculation.ts). */
   draws: Draws | undefined = undefined
   recordsDraws = false

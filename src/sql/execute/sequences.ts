@@ -12,6 +12,7 @@ import { DbError, knobs, ROW, type Step, storageIds, WAIT } from '../../base/ind
 import { ByteWriter } from '../../encoding/index.ts'
 import {
   readForUpdate,
+  rowExclusive,
   type StandaloneStore,
   type Transaction,
   type TransactionStore,
@@ -87,7 +88,7 @@ export class Sequences {
   }
 
   next(x: Execution, sequence: number): number | bigint {
-    const relation = descriptor(x.session.catalog, sequence)
+    const relation = lockSequence(x.session, sequence)
     const info = relation.sequence!
     x.session.requireWritable('nextval()', relation)
     const { session } = x
@@ -175,7 +176,7 @@ export class Sequences {
   }
 
   set(x: Execution, sequence: number, value: bigint, called: boolean): void {
-    const relation = descriptor(x.session.catalog, sequence)
+    const relation = lockSequence(x.session, sequence)
     const info = relation.sequence!
     x.session.requireWritable('setval()', relation)
     if (value < BigInt(info.min) || value > BigInt(info.max)) {
@@ -489,9 +490,16 @@ export function sequenceKey(storage: number): Uint8Array {
   return out.copy()
 }
 
-function descriptor(catalog: Catalog, sequence: number): RelationDescriptor {
+/** Locks a sequence against ALTER and DROP until the transaction ends, and returns it. May suspend the statement. */
+function lockSequence({ catalog, running: x }: Execution['session'], sequence: number): RelationDescriptor {
   const relation = catalog.relationOf(sequence)
   if (relation.sequence === undefined) throw new DbError('wrong_object_type', `"${relation.name}" is not a sequence`)
+  if (x === undefined || x.lockedSequences?.includes(sequence)) return relation
+  if (x.tx.lockTable(String(sequence), rowExclusive) === WAIT) {
+    x.blocker = x.tx.blocker
+    x.suspend(WAIT)
+  }
+  x.lockedSequences = [...(x.lockedSequences ?? []), sequence]
   return relation
 }
 

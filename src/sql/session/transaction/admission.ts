@@ -23,6 +23,8 @@ export function admission(session: QueryContext, table: string, mode: number): P
   if (worksOffline(catalog, Number(table)) || (tx && confirmed.get(tx)?.has(table))) return undefined
   const begun = session.running !== undefined || session.procedures.running
   const relation = catalog.relation(Number(table))
+  // Tables that work offline may draw the values that this node has reserved.
+  if (relation?.relkind === 'S' && mode !== accessShare) return undefined
   const hasFence = relation !== undefined && ['r', 'm'].includes(relation.relkind) && relation.storage !== 0
   return (hasFence && tx ? sync.renewOrConfirm(relation) : sync.renew()).then((isConfirmed) => {
     if (isConfirmed) confirmed.set(tx!, (confirmed.get(tx!) ?? new Set<string>()).add(table))

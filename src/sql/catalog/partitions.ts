@@ -38,10 +38,10 @@ export function partitionKeyOf({ columns, partitioning }: RelationDescriptor): K
   })
 }
 
-/** The types of the partition key, each with the order of its collation. */
+/** The types of the partition key, each with the order of its collation. Stored rows rely on jsonb bounds in code point order. */
 export function partitionKeyTypes(catalog: Catalog, types: TypeLookup, table: RelationDescriptor): Type[] {
   return partitionKeyOf(table).map(({ expr, icuOrder }) =>
-    withOrder(types.type(expr.type), collatedOrder(catalog, types, expr.type, icuOrder ?? 0)),
+    withOrder(types.type(expr.type), collatedOrder(catalog, types, expr.type, icuOrder ?? 0, 0)),
   )
 }
 

@@ -6,6 +6,7 @@
  *   preferred   `id < $1` keeps about as many rows; LIMIT $1 and a list are about as long
  */
 import { DbError, knobs } from '../../base/index.ts'
+import { deriveAll } from '../bind/collation.ts'
 import { contains } from '../bind/function-call.ts'
 import { exprKey, forEachChild, mapChildren } from '../bind/scope.ts'
 import type { Execution } from '../execute/execution.ts'
@@ -100,6 +101,11 @@ export function expectCount(scope: PlanScope, expr: Expr, countOf: (value: Value
   })
 }
 
+function sameCollation(scope: PlanScope, a: Expr, b: Expr): boolean {
+  const [first, second] = [a, b].map((e) => deriveAll(scope.builder.context, scope, [e]))
+  return first.collation === second.collation && first.strength === second.strength
+}
+
 /** Whether an expression is the same as a stored one, given the values of its parameters: `a ->> $1` and `a ->> 'k'`. */
 export function sameWithValues(scope: PlanScope, expr: Expr, stored: Expr): boolean {
   if (exprKey(expr) === exprKey(stored)) return true
@@ -109,7 +115,7 @@ export function sameWithValues(scope: PlanScope, expr: Expr, stored: Expr): bool
     if (other === undefined) return e
     const wanted =
       e.type === other.type && isFixed(scope, e) && contains(e, 'param') ? constantOf(scope, other) : undefined
-    if (wanted !== undefined && wanted !== null) {
+    if (wanted !== undefined && wanted !== null && sameCollation(scope, e, other)) {
       pairs.push([e, wanted])
       return other
     }

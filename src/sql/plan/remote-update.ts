@@ -2,6 +2,7 @@
  * An UPDATE of one row as a program for its leaseholder (transaction/partitions/hot-rows.ts). The statement must change
  * nothing but the row's tuple, by expressions that any node computes alike. session/database/remote-updates.ts runs it.
  */
+
 import { DbError } from '../../base/index.ts'
 import type { RowUpdate } from '../../transaction/index.ts'
 import { replicationOf } from '../catalog/table-traits.ts'
@@ -11,6 +12,7 @@ import { RowDecoder } from '../execute/scan/decoder.ts'
 import type { Expr } from '../query.ts'
 import type { Value } from '../types/type.ts'
 import { isInvariant } from './distributed/portable.ts'
+import { ownCollationOf } from './expressions/collation.ts'
 import { compile } from './expressions/compile.ts'
 import { standaloneWriter } from './modify/plan-modify.ts'
 import type { Plan } from './plan.ts'
@@ -42,7 +44,10 @@ export class RemoteUpdate {
       return undefined
     const { writer, scope } = standaloneWriter(builder, table)
     const isValue = (e: Expr): boolean =>
-      plainTypes.has(e.type) && isInvariant(builder.context, e) && !compile(scope, e).suspends
+      plainTypes.has(e.type) &&
+      isInvariant(builder.context, e) &&
+      ownCollationOf(scope, [e]) === undefined &&
+      !compile(scope, e).suspends
     const exprs = [where, ...targets.map(({ expr }) => expr)]
     const fits =
       changesOnlyTuple(writer, modify!.columns) &&

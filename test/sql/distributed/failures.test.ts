@@ -188,3 +188,17 @@ test('distributed queries skip expired rows', async () => {
   await cluster.connect(1).query('update t set expires_at = now() where id % 4 = 0')
   assert.equal(await count(), (rows * 3) / 4)
 })
+
+test('values that the gateway computes keep their collation', async () => {
+  await using cluster = await start(
+    'create domain english as text collate "en-x-icu"',
+    "create table bound as select 'Y'::english::text as w",
+  )
+  const db = cluster.connect(4)
+  for (const bound of ['(select w from bound)', `(select 'Y' collate "en-x-icu")`, "upper('y'::english)"])
+    assert.deepEqual(
+      (await db.query(`select count(*)::int as n from t where pad < ${bound}`)).rows,
+      [{ n: rows }],
+      bound,
+    )
+})

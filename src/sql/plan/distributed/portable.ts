@@ -7,6 +7,7 @@
  */
 
 import { functionRow } from '../../bind/calls.ts'
+import { deriveAll } from '../../bind/collation.ts'
 import type { BindContext } from '../../bind/context.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery, queryUsesLevel } from '../../bind/scope.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
@@ -95,13 +96,16 @@ export function portable(scope: PlanScope, query: Query): Portable | undefined {
   const { catalog } = context.names
   const invariants = new Set<Expr>()
   const isFolding = ({ collation = 0 }: { collation?: number }): boolean => isNondeterministic(catalog, collation)
+  // A constant has only the collation of its type.
+  const fitsConstant = (e: Expr): boolean =>
+    isShippable(typeOf(scope, e.type)) && (e.kind === 'const' || deriveAll(context, scope, [e]).strength === 'default')
   let holds = true
   /** The number of queries around the expression. */
   let depth = 0
   let isEvaluated = false
   const visit = (e: Expr): void => {
     if (!holds) return
-    if (isInvariant(context, e) && isShippable(typeOf(scope, e.type))) {
+    if (isInvariant(context, e) && fitsConstant(e)) {
       if (!isEvaluated) invariants.add(e)
       return
     }
@@ -114,7 +118,7 @@ export function portable(scope: PlanScope, query: Query): Portable | undefined {
   const visitSublink = (e: SubLink): void => {
     const wasEvaluated = isEvaluated
     const isCorrelated = Array.from({ length: depth }).some((_, i) => queryUsesLevel(e.query, i + 1))
-    isEvaluated ||= e.link === 'scalar' && !isCorrelated && isShippable(typeOf(scope, e.type))
+    isEvaluated ||= e.link === 'scalar' && !isCorrelated && fitsConstant(e)
     if (isEvaluated && !wasEvaluated) invariants.add(e)
     visitQuery(e.query)
     isEvaluated = wasEvaluated

@@ -7,7 +7,7 @@ import { functionRow } from '../../bind/calls.ts'
 import { commonCollation, deriveAll, foldingCollation, typeCollation } from '../../bind/collation.ts'
 import { quoteIdentifier } from '../../bind/type-name.ts'
 import { type Compare, collatedOrder, fieldOrder, withOrder } from '../../catalog/collated-type.ts'
-import { collationName, effectiveCollation, isIcu } from '../../catalog/collations.ts'
+import { collationName, defaultCollation, effectiveCollation, isIcu, sameOrder } from '../../catalog/collations.ts'
 import type { FunctionDescriptor } from '../../catalog/descriptors.ts'
 import { bucketOf, elementSearches } from '../../functions/array.ts'
 import { family } from '../../functions/comparisons.ts'
@@ -53,8 +53,16 @@ export function icuCollationOf(scope: PlanScope, exprs: readonly Expr[]): number
   return strength !== 'conflict' && isText && isIcu(effective) ? effective : undefined
 }
 
+/** Returns the collation that the expressions have in common, if it orders texts differently from the database's. */
+export function ownCollationOf(scope: PlanScope, exprs: readonly Expr[]): number | undefined {
+  const { context } = scope.builder
+  const { collation, strength } = deriveAll(context, scope, exprs)
+  const [own, usual] = [collation, defaultCollation].map((oid) => effectiveCollation(context.names.catalog, oid))
+  return strength === 'conflict' || sameOrder(own, usual) ? undefined : own
+}
+
 const orderingSource =
-  /^(?:bt)?(?:text|name|bpchar|citext|array|record){1,2}_?(lt|le|gt|ge|cmp|larger|smaller)(?:text|name)?$/
+  /^(?:bt)?(?:text|name|bpchar|citext|jsonb|array|record){1,2}_?(lt|le|gt|ge|cmp|larger|smaller)(?:text|name)?$/
 
 /** Whether a built-in function compares by collation. The pattern operators, such as ~<~, do not. */
 export function usesCollation(scope: PlanScope, func: number): boolean {
@@ -107,6 +115,6 @@ export function collatedCode(scope: PlanScope, source: string, args: readonly Ex
 
 /** Returns a user's function with the collation that its parameters have in this call. */
 export function withInputCollation(scope: PlanScope, f: FunctionDescriptor, args: readonly Expr[]): FunctionDescriptor {
-  const inputCollation = icuCollationOf(scope, args)
+  const inputCollation = ownCollationOf(scope, args)
   return inputCollation === undefined ? f : { ...f, inputCollation }
 }

@@ -4,7 +4,7 @@ import type { FunctionDescriptor } from '../../catalog/descriptors.ts'
 import type { Expr, Func } from '../../query.ts'
 import { firstUserOid } from '../../types/oids.ts'
 import { PlanScope } from '../scope.ts'
-import { icuCollationOf } from './collation.ts'
+import { ownCollationOf } from './collation.ts'
 import { type Node, sameCatalog } from './compile.ts'
 import { bodyExpression } from './routine.ts'
 
@@ -20,7 +20,7 @@ export function inlinable(
     return undefined
   // The body's parameters would be taken for the caller's, and get their collations.
   const isCollated = call.args.some((_, i) => builder.context.parameters.collationOf?.(i + 1) !== undefined)
-  const expr = isCollated || icuCollationOf(scope, call.args) !== undefined ? undefined : bodyExpression(scope, f, call)
+  const expr = isCollated || ownCollationOf(scope, call.args) !== undefined ? undefined : bodyExpression(scope, f, call)
   return expr && { f, expr }
 }
 

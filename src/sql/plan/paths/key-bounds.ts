@@ -17,7 +17,7 @@ import type { Expr, Func } from '../../query.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { boolOid, firstUserOid, textOid, varcharOid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
-import { foldingOf, icuCollationOf, orderOf, usesCollation } from '../expressions/collation.ts'
+import { foldingOf, icuCollationOf, orderOf, ownCollationOf, usesCollation } from '../expressions/collation.ts'
 import { type Compiled, compile, typeOf } from '../expressions/compile.ts'
 import { constantOf } from '../expressions/constant-folding.ts'
 import { exprText } from '../expressions/expr-text.ts'
@@ -298,7 +298,7 @@ function followsFromBound(rel: Rel, p: Expr, c: Condition): boolean {
     const items = !list ? [value] : value.kind === 'array' && !value.nested ? value.items : undefined
     return items?.every(
       (item) =>
-        icuCollationOf(c.scope, [item]) === undefined &&
+        (icuCollationOf(c.scope, [item]) ?? ownCollationOf(c.scope, [item])) === undefined &&
         decide(
           c.scope,
           mapVars(p, (v) => (v.column === column.column ? item : v)),

@@ -148,49 +148,49 @@ export function quoteJson(text: string): string {
 const rank: Record<JsonKind, number> = { null: 0, string: 1, number: 2, boolean: 3, array: 4, object: 5 }
 
 /** At the top an empty array comes before every scalar; PostgreSQL kept that from its first version. */
-export function compareJsonb(a: Jsonb, b: Jsonb): number {
+export function compareJsonb(a: Jsonb, b: Jsonb, texts = compareText): number {
   const emptyA = Array.isArray(a) && a.length === 0
   const emptyB = Array.isArray(b) && b.length === 0
   if (emptyA !== emptyB) {
     if (emptyA && !(b instanceof JsonObject)) return -1
     if (emptyB && !(a instanceof JsonObject)) return 1
   }
-  return compareInner(a, b)
+  return compareInner(a, b, texts)
 }
 
-function compareInner(a: Jsonb, b: Jsonb): number {
+function compareInner(a: Jsonb, b: Jsonb, texts: typeof compareText): number {
   const kind = kindOf(a)
   const other = kindOf(b)
   if (kind !== other) return rank[kind] - rank[other]
   switch (kind) {
     case 'string':
-      return compareText(a as string, b as string)
+      return texts(a as string, b as string)
     case 'number':
       return compareNumeric(a as Numeric, b as Numeric)
     case 'boolean':
       return a === b ? 0 : a === true ? 1 : -1
     case 'array':
-      return compareLists(a as Jsonb[], b as Jsonb[])
+      return compareLists(a as Jsonb[], b as Jsonb[], texts)
     case 'object':
-      return compareObjects(a as JsonObject, b as JsonObject)
+      return compareObjects(a as JsonObject, b as JsonObject, texts)
     default:
       return 0
   }
 }
 
-function compareLists(a: Jsonb[], b: Jsonb[]): number {
+function compareLists(a: Jsonb[], b: Jsonb[], texts: typeof compareText): number {
   if (a.length !== b.length) return a.length - b.length
   for (let i = 0; i < a.length; i++) {
-    const order = compareInner(a[i], b[i])
+    const order = compareInner(a[i], b[i], texts)
     if (order !== 0) return order
   }
   return 0
 }
 
-function compareObjects(a: JsonObject, b: JsonObject): number {
+function compareObjects(a: JsonObject, b: JsonObject, texts: typeof compareText): number {
   if (a.keys.length !== b.keys.length) return a.keys.length - b.keys.length
   for (let i = 0; i < a.keys.length; i++) {
-    const order = compareText(a.keys[i], b.keys[i]) || compareInner(a.values[i], b.values[i])
+    const order = texts(a.keys[i], b.keys[i]) || compareInner(a.values[i], b.values[i], texts)
     if (order !== 0) return order
   }
   return 0

@@ -1,9 +1,10 @@
 /** A live query's SELECT, bound in its session, with the means to evaluate its expressions and to run variants of it. */
+
 import { DbError, END, ROW, type Step, type Timestamp } from '../../base/index.ts'
 import { type BindContext, ParameterTypes } from '../../sql/bind/context.ts'
 import { bounded } from '../../sql/bind/effort.ts'
+import { resolvesAlike } from '../../sql/bind/type-name.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
-import { findRelation } from '../../sql/catalog/names.ts'
 import { Execution, patiently } from '../../sql/execute/execution.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import { parse } from '../../sql/parse/parser.ts'
@@ -81,8 +82,7 @@ export class BoundQuery {
       if (relation.indexes.some((index) => catalog.relation(index) !== before.relation(index))) return false
     }
     const { names } = this.session
-    if (this.#context.dependencies.some(({ schema, name, oid }) => findRelation(names, schema, name)?.oid !== oid))
-      return false
+    if (!this.#context.dependencies.every((dependency) => resolvesAlike(names, dependency))) return false
     this.#catalog = catalog
     return true
   }

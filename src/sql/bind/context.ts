@@ -45,6 +45,11 @@ export class ParameterTypes {
     this.first = first
   }
 
+  /** Whether they are a routine's arguments and variables, not a client's parameters. */
+  get areVariables(): boolean {
+    return this.collationOf !== undefined
+  }
+
   withCollations(collationOf: (number: number) => number | undefined): this {
     this.collationOf = collationOf
     return this
@@ -66,13 +71,21 @@ export interface TransitionName {
   readonly relation: number
 }
 
+/** A name that the binder resolved to a relation or a user's type. */
+export interface NameDependency {
+  readonly schema: string | undefined
+  readonly name: string
+  readonly oid: number
+  readonly isType?: boolean
+}
+
 export interface BindContext {
   readonly names: NameScope
   readonly types: TypeContext
   readonly text: string
   readonly parameters: ParameterTypes
-  /** Relations looked up, so that a cached plan can tell whether its names still mean the same. */
-  readonly dependencies: { readonly schema: string | undefined; readonly name: string; readonly oid: number }[]
+  /** A cached statement is valid while these names resolve to the same objects. */
+  readonly dependencies: NameDependency[]
   notice(message: string, severity?: string): void
   /** In a trigger's function. */
   readonly transitions?: readonly TransitionName[]

@@ -9,8 +9,11 @@ import { DbError } from '../../base/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import {
   effectivePath,
+  findRelation,
   informationSchema,
+  type NameScope,
   schemaName,
+  schemaNamed,
   schemaOfType,
   searchedSchema,
   typeIn,
@@ -19,7 +22,7 @@ import {
 import { maxDimensions } from '../types/extensions/float-vector.ts'
 import * as oid from '../types/oids.ts'
 import { formatGeometryTypmod, geometryTypmod } from '../types/spatial/geometry-type.ts'
-import { type BindContext, errorAt, typeOf } from './context.ts'
+import { type BindContext, errorAt, type NameDependency, typeOf } from './context.ts'
 import { lookUpRelation } from './from.ts'
 
 export interface ResolvedType {
@@ -75,8 +78,21 @@ function columnType(context: BindContext, parts: readonly string[], location: nu
 }
 
 export function findType(context: BindContext, parts: readonly string[]): number | undefined {
+  const found = lookUpType(context.names, parts)
+  if (found !== undefined && found >= oid.firstUserOid)
+    context.dependencies.push({ schema: parts.at(-2), name: parts.at(-1)!, oid: found, isType: true })
+  return found
+}
+
+/** Whether the name still resolves to the same object. */
+export function resolvesAlike(scope: NameScope, { schema, name, oid: before, isType }: NameDependency): boolean {
+  if (!isType) return findRelation(scope, schema, name)?.oid === before
+  if (schema === undefined) return lookUpType(scope, [name]) === before
+  return schemaNamed(scope, schema) !== undefined && lookUpType(scope, [schema, name]) === before
+}
+
+function lookUpType(scope: NameScope, parts: readonly string[]): number | undefined {
   const local = parts[parts.length - 1]
-  const scope = context.names
   if (parts.length > 3)
     throw new DbError('syntax_error', `improper qualified name (too many dotted names): ${parts.join('.')}`)
   if (parts.length > 1) {

@@ -102,15 +102,25 @@ export class Catalog {
       }
   }
 
-  /** Whether the other snapshot has the same user functions, extensions and collations, and the same enums and domains. */
+  /** Whether the other snapshot has the same user functions, extensions and collations, enums and domains, under the same names. */
   sameRoutines(other: Catalog): boolean {
     const { function: functions, extension } = other.#tables
     return (
       this.#tables.function === functions &&
       this.#tables.extension === extension &&
       this.#tables.collation === other.#tables.collation &&
-      this.#valueTypes() === other.#valueTypes()
+      this.#valueTypes() === other.#valueTypes() &&
+      !this.#hasRenamed('schema', other) &&
+      // The search path may contain "$user".
+      !this.#hasRenamed('role', other)
     )
+  }
+
+  #hasRenamed(kind: 'schema' | 'role', other: Catalog): boolean {
+    return this.#tables[kind].differences(other.#tables[kind]).some((oid) => {
+      const [own, theirs] = [this[kind](Number(oid)), other[kind](Number(oid))]
+      return own !== undefined && theirs !== undefined && own.name !== theirs.name
+    })
   }
 
   /** Whether roles and schemas are as they were in the other snapshot: what a role may do depends on them. */

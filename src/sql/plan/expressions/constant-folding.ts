@@ -5,12 +5,15 @@
  *   a + 1/0              raises, also over an empty table       a/0 + NULL           is NULL: `a/0` is not computed
  *   CASE WHEN a THEN 1/0 raises                                 CASE WHEN false THEN 1/0  does not: the branch is dropped
  *
- * A plan is shared by executions with other parameters, so this runs as each of them starts.
+ * A plan is shared by executions with other parameters, so this runs as each of them starts. A routine's variables are not
+ * constants. PostgreSQL also folds users' functions, which cannot run here: nothing is computed behind such a guard.
  *
  * Not here: results that are known while planning (compile.ts).
  */
+
 import { functionRow } from '../../bind/calls.ts'
 import { spend } from '../../bind/effort.ts'
+import { contains } from '../../bind/function-call.ts'
 import { forEachChild, forEachQueryExpr, mapChildren } from '../../bind/scope.ts'
 import type { Execution } from '../../execute/execution.ts'
 import type { FunctionCode } from '../../functions/function.ts'
@@ -128,15 +131,22 @@ interface Ahead {
   /** Whether it may be known, and whether finding out may raise. */
   readonly known: boolean
   readonly raises: boolean
+  /** PostgreSQL may know the value although `value` does not, and then drops the branches that it guards. */
+  readonly opaque?: boolean
+  /** It reads a column or the like, so it is known only if another part decides it. */
+  readonly readsRow?: boolean
 }
 
-const open: Ahead = { value: () => undefined, known: false, raises: false }
+const open: Ahead = { value: () => undefined, known: false, raises: false, readsRow: true }
+const opaque: Ahead = { ...open, opaque: true, readsRow: false }
 /** Operands of CASE, by what stands for them in its tests. */
 const operands = new WeakMap<Expr, Ahead>()
 
 function aheadOf(scope: PlanScope, expr: Expr): Ahead {
   spend(20)
-  if (isFixed(scope, expr)) {
+  const readsVariable = scope.builder.context.parameters.areVariables && isFixed(scope, expr) && contains(expr, 'param')
+  if (readsVariable && expr.kind === 'param') return opaque
+  if (isFixed(scope, expr) && !readsVariable) {
     const { eval: value, constant, uses } = compile(scope, expr)
     // One that is grouped by, say, is in a register that rows fill.
     return uses.size > 0 ? open : { value, known: true, raises: constant === undefined && expr.kind !== 'param' }
@@ -164,7 +174,10 @@ function partsAhead(scope: PlanScope, expr: Expr): Ahead {
   const strict = expr.kind === 'func' && functionRow(scope.builder.context, expr.func)?.strict === true
   // A branch that is all that is left of a CASE may make the arguments known.
   const code = expr.kind === 'func' && parts.every((p) => p.known) ? immutableCode(scope, expr) : undefined
+  const isFolded = mayBeFolded(scope, expr, parts)
   return {
+    readsRow: !isFolded,
+    opaque: isFolded || parts.some((p) => p.opaque),
     raises: code !== undefined || parts.some((p) => p.raises),
     known: code !== undefined || (strict && parts.some((p) => p.known)),
     value: (x) => {
@@ -173,6 +186,15 @@ function partsAhead(scope: PlanScope, expr: Expr): Ahead {
       return code === undefined || values.includes(undefined) ? undefined : code(...(values as Value[]), x.types)
     },
   }
+}
+
+/** Whether PostgreSQL's planner may reduce the expression to a constant. */
+function mayBeFolded({ builder: { context } }: PlanScope, expr: Expr, parts: readonly Ahead[]): boolean {
+  // It inlines SQL functions, whatever their declared volatility.
+  if (expr.kind === 'func' && context.names.catalog.function(expr.func)?.language === 'sql') return true
+  if (parts.some((p) => p.readsRow)) return false
+  if (expr.kind === 'func') return functionRow(context, expr.func)?.volatility === 'i'
+  return parts.length > 0 && !['agg', 'window', 'srf', 'sublink'].includes(expr.kind)
 }
 
 function immutableCode(scope: PlanScope, expr: Func): FunctionCode | undefined {
@@ -188,11 +210,14 @@ function untilDecided(scope: PlanScope, expr: BoolExpr | Coalesce, decides: (v: 
   return {
     raises: parts.some((p) => p.raises),
     known: parts.some((p) => p.known),
+    readsRow: parts.every((p) => p.readsRow),
+    opaque: parts.some((p) => p.opaque) || !parts.some((p) => p.readsRow),
     value: (x) => {
       // One false decides AND wherever it stands; COALESCE takes the first.
       let known = true
       for (const part of parts) {
         const value = part.value(x)
+        if (value === undefined && part.opaque) return undefined
         if (value === undefined) known = expr.kind !== 'coalesce'
         else if (decides(value)) return known ? value : undefined
       }
@@ -216,11 +241,14 @@ function caseAhead(scope: PlanScope, { arg, whens, otherwise }: Case): Ahead {
   return {
     raises: last.raises || branches.some((b) => b.when.raises || b.then.raises),
     known: branches[0].when.known,
+    readsRow: branches[0].when.readsRow,
+    opaque: !branches[0].when.readsRow,
     value: (x) => {
       compared = operand.value(x)
       let known = true
       for (const { when, then } of branches) {
         const test = when.value(x)
+        if (test === undefined && when.opaque) return undefined
         if (test !== undefined && test !== true) continue
         const value = then.value(x)
         if (test === true) return known ? value : undefined

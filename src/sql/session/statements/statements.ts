@@ -11,9 +11,9 @@ import { bindCallNode } from '../../bind/call-statement.ts'
 import { type BindContext, ParameterTypes, planWays } from '../../bind/context.ts'
 import { bindModifyNode } from '../../bind/modify.ts'
 import { bindSelectNode } from '../../bind/select.ts'
+import { resolvesAlike } from '../../bind/type-name.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
-import { findRelation } from '../../catalog/names.ts'
 import type { Node } from '../../parse/parser.ts'
 import { parse, type RawStatement } from '../../parse/parser.ts'
 import { fieldsOf, isReusable, makePlan, type Plan } from '../../plan/plan.ts'
@@ -497,8 +497,9 @@ export class StatementCache {
     const { catalog } = session
     if (statement.catalog === catalog) return true
     for (const d of statement.dependencies) {
-      const now = findRelation(session.names, d.schema, d.name)
-      if (now?.oid !== d.oid || statement.catalog.relation(d.oid) !== catalog.relation(d.oid)) return false
+      if (!resolvesAlike(session.names, d)) return false
+      const relation = d.isType ? (catalog.type(d.oid)?.relation ?? 0) : d.oid
+      if (statement.catalog.relation(relation) !== catalog.relation(relation)) return false
       if (catalog.statistics(d.oid) !== statement.catalog.statistics(d.oid)) return false
       if (!sameParts(statement.catalog, catalog, d.oid)) return false
     }

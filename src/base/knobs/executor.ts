@@ -2,6 +2,9 @@
 import { fastPath, threshold } from './knob.ts'
 
 export const executorKnobs = {
+  /** A statement's later constraint checks and AFTER triggers are packed into blocks outside the heap. */
+  maxUnpackedChecks: threshold(65_536, 0, 3),
+  checkBlockBytes: threshold(256 * 1024, 128, 1),
   /** Dry runs collect the remote reads and locks of many rows into one request. */
   dryRunPrefetch: fastPath(),
   /** A hash join or a top-N sort filters the scan below it. */
@@ -147,6 +150,7 @@ export const executorKnobs = {
 }
 
 export const executorProbes = [
+  'packedChecks',
   'dryRunPrefetch',
   'runtimeFilters',
   'indexOnlyScans',

@@ -2,6 +2,7 @@
  * INSERT, UPDATE and DELETE. Entry 0 of the range table is the target; the query's targets are the written values, one
  * per column of `modify.columns`. Columns an INSERT leaves out get their defaults when it is planned.
  */
+
 import type { DeleteStmt, InferClause, InsertStmt, Node, OnConflictClause, SelectStmt, UpdateStmt } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { Column, RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
@@ -21,6 +22,7 @@ import { conjuncts, exprKey, mapVars, QueryScope } from './scope.ts'
 import { bindAssignedValues, bindSelect, bindWhere, emptyQuery } from './select.ts'
 import { bindTargets, target as makeTarget, spread } from './target.ts'
 import { formatType } from './type-name.ts'
+import { alwaysDefault, readsSequences } from './values-defaults.ts'
 import {
   conjunction,
   hasInstead,
@@ -188,12 +190,19 @@ export function bindInsert(context: BindContext, parent: QueryScope | undefined,
   const used: number[] = []
   const given: number[] = []
   const targets: Target[] = []
+  const isOrdered =
+    from.length > 0 &&
+    readsSequences(
+      context,
+      written.filter((_, i) => !alwaysDefault(source, i)),
+    )
   values.forEach((value, i) => {
     const column = columnWritten(into, columns[i], 'insert')
     given.push(column.number)
     if (value === 'default' || alwaysDefault(source, i)) {
       if (parts[i] !== undefined) throw noDefault(scope, stmt.cols![i])
-      return
+      // A later cell's currval() must see this one's nextval().
+      if (value === 'default' || !isOrdered || column.generated !== undefined || column.identity === 'a') return
     }
     checkAssignable(column, overriding)
     if (column.identity !== undefined && overriding === 'user') return
@@ -241,14 +250,6 @@ export function bindInsert(context: BindContext, parent: QueryScope | undefined,
     modify,
     hasSrf: scope.hasSrf,
   }
-}
-
-/** Whether every row of a VALUES list says DEFAULT for a column: then nothing is assigned to it. */
-function alwaysDefault(source: SelectStmt | undefined, column: number): boolean {
-  const rows = source?.valuesLists as any[] | undefined
-  return (
-    rows !== undefined && rows.length > 0 && rows.every((row) => row.List.items[column]?.SetToDefault !== undefined)
-  )
 }
 
 function plainValues(stmt: SelectStmt): boolean {

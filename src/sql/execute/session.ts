@@ -1,4 +1,5 @@
 /** What running statements ask of the session that runs them. */
+
 import type { DbError, Step } from '../../base/index.ts'
 import type { Clock } from '../../io/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
@@ -8,12 +9,14 @@ import type { Rights } from '../catalog/privileges.ts'
 import type { SystemSession } from '../catalog/system-schema.ts'
 import type { SqlRecord } from '../types/container/record.ts'
 import type { TypeContext, Value } from '../types/type.ts'
+import type { Check } from './constraints/checks.ts'
 import type { NamedTransition } from './constraints/transition-tables.ts'
 import type { TriggerCall } from './constraints/triggers.ts'
 import type { Eval, Execution } from './execution.ts'
 import type { Writing } from './modify/row-writer.ts'
 import type { Participating } from './participant.ts'
 import type { Sequences } from './sequences.ts'
+import type { SessionEpoch } from './session-epoch.ts'
 import type { TableAccess, Tables } from './tables.ts'
 import type { UserCalls } from './user-calls.ts'
 
@@ -50,6 +53,7 @@ export interface ExecutionSession extends SystemSession, Participating {
   readonly names: NameScope
   readonly tables: Tables
   readonly sequences: Sequences
+  readonly epoch: SessionEpoch
   numberSetting(name: string): number
   /** Returns the node's service of that class. */
   service<T>(kind: new (...args: never[]) => T): T
@@ -89,6 +93,7 @@ export interface ExecutionSession extends SystemSession, Participating {
   readonly casts: ValueCasts
   /** The default of a column, for SET DEFAULT. */
   defaultOf(table: TableAccess, column: number): Eval | undefined
+  readonly deferredQueue: { isDeferred(constraint: Deferrable): boolean; readonly last: Check | undefined }
   /** Puts a constraint's check off to the commit; false when the constraint is not deferred now. */
   defer(constraint: Deferrable, check: (x: Execution) => Writing): boolean
   /**

@@ -1,10 +1,12 @@
 /** Planning for a cluster: the price of requests to other nodes, and the guards that make expressions safe to dry-run. */
+
 import { functionRow } from '../bind/calls.ts'
-import { forEachChild, queryUsesLevel } from '../bind/scope.ts'
+import { forEachChild } from '../bind/scope.ts'
 import type { Eval } from '../execute/execution.ts'
 import { guardVolatile, type Volatility } from '../execute/speculation.ts'
 import type { Expr } from '../query.ts'
-import { type PlanBuilder, type PlanScope, refersOut } from './scope.ts'
+import { isCorrelated } from './correlation.ts'
+import type { PlanBuilder, PlanScope } from './scope.ts'
 
 /** In PostgreSQL's cost units, where a local row costs 0.01. */
 const requestCost = 1
@@ -41,7 +43,7 @@ export function remoteCost(
 /** Whether the expression may read tables for each row: it has a correlated subquery, or calls a user's stable function. */
 export function readsPerRow(scope: PlanScope, expr: Expr): boolean {
   if (!scope.builder.clustered) return false
-  if (expr.kind === 'sublink' && refersOut(scope, (level) => queryUsesLevel(expr.query, level))) return true
+  if (expr.kind === 'sublink' && isCorrelated(scope, expr.query)) return true
   if (expr.kind === 'func' && scope.builder.context.names.catalog.function(expr.func)?.volatility === 's') return true
   let found = false
   forEachChild(expr, (child) => {

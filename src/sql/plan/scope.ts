@@ -8,7 +8,7 @@ import { knobs } from '../../base/index.ts'
 import { functionRow } from '../bind/calls.ts'
 import type { BindContext, PlanWay } from '../bind/context.ts'
 import { spend } from '../bind/effort.ts'
-import { exprKey, forEachChild, queryUsesLevel, rowKey } from '../bind/scope.ts'
+import { exprKey, forEachChild, rowKey } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
 import type { Eval, Execution, Operator } from '../execute/execution.ts'
 import type { RepeatedPlans } from '../execute/lookup-groups.ts'
@@ -17,6 +17,7 @@ import type { Entry, Expr, Query } from '../query.ts'
 import { isReadable } from '../types/container/record.ts'
 import { boolOid, byteaOid, oidOid, xidOid } from '../types/oids.ts'
 import type { Type } from '../types/type.ts'
+import { isCorrelated } from './correlation.ts'
 import { ObservedRows } from './cost/observed-rows.ts'
 import { RowWidths } from './cost/row-widths.ts'
 import type { FragmentInputs } from './distributed/fragment-inputs.ts'
@@ -73,8 +74,8 @@ export class PlanBuilder {
   keepsTransitions = false
   /** Counts what was planned that may differ while the registers are the same: volatile calls, locks, common tables that start anew. */
   unsteady = 0
-  /** The plan calls a function that may change a setting. */
-  changesSettings = false
+  /** Counts the compiled expressions whose values may change with the session's epoch. */
+  sessionReads = 0
   /** The plan calls a volatile function, whose effects may outlast a rollback. */
   callsVolatile = false
   callsNextval = false
@@ -218,6 +219,8 @@ export class PlanScope {
   readonly assignments = new Map<number, readonly SublinkCode[]>()
   /** How each common table is planned, by its position in the query. */
   readonly commonTables: CommonPlan[] = []
+  /** The register that counts the runs of a correlated query with CTEs. */
+  runCounter: number | undefined
   /** Registers of EXCLUDED and other special entries are set by their operators. */
   readonly caseRegisters: number[] = []
 
@@ -253,7 +256,7 @@ export class PlanScope {
   /** Whether the query whose relations are joined refers to others around it: it runs again for each of their rows. */
   get correlated(): boolean {
     if (this.parent?.problem === this.problem) return this.parent.correlated
-    this.#correlated ??= refersOut(this.parent, (level) => queryUsesLevel(this.query, level))
+    this.#correlated ??= isCorrelated(this.parent, this.query)
     return this.#correlated
   }
   #correlated: boolean | undefined

@@ -72,7 +72,7 @@ export interface Identity extends Shared<'rights' | 'currentUser' | 'sessionUser
   restricted: boolean
 }
 
-export interface SettingsAccess extends Shared<'statementMemory'> {
+export interface SettingsAccess extends Shared<'statementMemory' | 'epoch'> {
   readonly settings: Settings
   /** `lattice.max_staleness`, in milliseconds. It and the following are cached, since every statement reads them. */
   readonly maxStaleness: number

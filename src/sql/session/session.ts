@@ -27,6 +27,7 @@ import type { Writing } from '../execute/modify/row-writer.ts'
 import type { TransactionParticipant } from '../execute/participant.ts'
 import type { Sequences } from '../execute/sequences.ts'
 import type { Terms } from '../execute/session.ts'
+import { SessionEpoch } from '../execute/session-epoch.ts'
 import { requireFinalRun } from '../execute/speculation.ts'
 import type { SpillSpace } from '../execute/spill.ts'
 import { type TableAccess, Tables } from '../execute/tables.ts'
@@ -91,6 +92,7 @@ export class Session implements SqlSession, CommandContext {
   readonly deferred: DeferredChecks
   readonly timeouts: SessionTimeouts
   readonly participants: readonly TransactionParticipant[]
+  readonly epoch = new SessionEpoch()
   readonly casts = new Casts(this)
   readonly reading = new Reading(this, (text) => this.statementCache.knows(text))
   readonly #earlyLocks = new EarlyLocks(this)
@@ -125,7 +127,7 @@ export class Session implements SqlSession, CommandContext {
   deferrable: boolean | undefined
   readonly notifications = new Notifications(this)
   readonly asOf = new AsOf(this)
-  readonly #own = new OwnCatalog(() => this.asOf.catalog ?? this.database.catalog(this.databaseOid))
+  readonly #own = new OwnCatalog(() => this.asOf.catalog ?? this.database.catalog(this.databaseOid), this.epoch)
   readonly catalogWriter: CatalogWriter
   #cachedVersion = -1
   #cachedRole = 0
@@ -280,6 +282,9 @@ export class Session implements SqlSession, CommandContext {
     const { scope } = standaloneWriter(builder, table.descriptor)
     return compileDefault(scope, table, column)
   }
+  get deferredQueue(): DeferredChecks {
+    return this.deferred
+  }
   defer(constraint: Deferrable, check: (x: Execution) => Writing): boolean {
     const deferred = this.deferred.defer(constraint, check)
     // A pending check cannot move to another thread.
@@ -357,6 +362,7 @@ export class Session implements SqlSession, CommandContext {
   #settingChanged(name: string, value: string): void {
     if (this.settings !== undefined) this.#readHotSettings()
     if (this.types === undefined) return
+    this.epoch.advance()
     settleTypes(this.types, name, value)
     switch (name) {
       case 'standard_conforming_strings':

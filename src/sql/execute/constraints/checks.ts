@@ -4,7 +4,7 @@
  *
  * Not here: checks deferred to the commit (session/transaction/deferred-checks.ts).
  */
-import { knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { knobs, probe, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import type { Deferrable } from '../../catalog/descriptors.ts'
 import { isReadable } from '../../types/container/record.ts'
@@ -20,6 +20,8 @@ export interface Check {
   (x: Execution): Checking
   /** It may be dry-run. */
   prefetches?: boolean
+  /** Set if it stands for many packed checks. */
+  block?: CheckBlock
 }
 
 /** A check of one row. All that differs between rows is in `values`. */
@@ -33,15 +35,11 @@ export interface RowCheck {
   shape(): { readonly name: string; readonly types: readonly Type[] }
 }
 
-/** Later checks are packed, and run in order within each block of one constraint or trigger. */
-const maxUnpacked = 65_536
-const blockBytes = 256 * 1024
-
 /** Queues a check for the end of the statement, or of the transaction while its constraint is deferred. */
 export function queueCheck(x: Execution, row: RowCheck): void {
   if (isDry(x)) return
-  const check = ++x.queuedChecks > maxUnpacked ? pack(x, row) : checkOf(row, row.values)
-  if (check === undefined) return
+  if (++x.queuedChecks > knobs.maxUnpackedChecks && pack(x, row)) return
+  const check = checkOf(row, row.values)
   if (!row.constraint?.deferrable || !x.session.defer(row.constraint, check)) x.afterStatement.push(check)
 }
 
@@ -51,32 +49,64 @@ function checkOf({ run, prefetches }: RowCheck, values: readonly Value[]): Check
   return check
 }
 
-interface Block {
-  readonly serializer: RowSerializer
-  readonly rows: ByteWriter
-}
+/** Consecutive checks of one queue, in order: [u32 position in `#shapes` │ serialized values]*. */
+class CheckBlock {
+  /** The execution that may add rows. Undefined once the block is full or has begun to run. */
+  writer: Execution | undefined
+  /** The deferred constraints for which the block is queued. */
+  readonly constraints = new Set<number>()
+  readonly #shapes: { readonly name: string; readonly first: RowCheck; readonly serializer: RowSerializer }[] = []
+  readonly #rows = new ByteWriter(64)
 
-/** Adds the row to an open block. Returns the check to queue if that block is new. */
-function pack(x: Execution, row: RowCheck): Check | undefined {
-  const { name, types } = row.shape()
-  if (!x.shared.has(pack)) x.shared.set(pack, new Map())
-  const open: Map<string, Block> = x.shared.get(pack)
-  const known = open.get(name)
-  if (known === undefined && !types.every(isReadable)) return checkOf(row, row.values)
-  const block = known ?? { serializer: new RowSerializer(types), rows: new ByteWriter() }
-  block.serializer.write(row.values, block.rows)
-  if (block.rows.length < blockBytes) open.set(name, block)
-  else open.delete(name)
-  if (known !== undefined) return undefined
-  return (y) => {
-    if (open.get(name) === block) open.delete(name)
-    const { bytes } = block.rows
+  /** Returns false if the values cannot be serialized. */
+  add(row: RowCheck): boolean {
+    const { name, types } = row.shape()
+    let at = this.#shapes.findIndex((shape) => shape.name === name)
+    if (at < 0 && !types.every(isReadable)) return false
+    if (at < 0) at = this.#shapes.push({ name, first: row, serializer: new RowSerializer(types) }) - 1
+    this.#rows.u32(at)
+    this.#shapes[at].serializer.write(row.values, this.#rows)
+    if (this.#rows.length >= knobs.checkBlockBytes) this.writer = undefined
+    return true
+  }
+
+  /** @param only the deferred constraints that are due */
+  run(x: Execution, only?: ReadonlySet<number>): Checking {
+    probe('packedChecks')
+    this.writer = undefined
+    const { bytes } = this.#rows
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
     const checks: Check[] = []
-    for (let at = 0; at < bytes.length; at += 4 + view.getUint32(at))
-      checks.push(checkOf(row, block.serializer.read(bytes, view, at)))
-    return runQueue(y, checks)
+    for (let at = 0; at < bytes.length; at += 8 + view.getUint32(at + 4)) {
+      const { first, serializer } = this.#shapes[view.getUint32(at)]
+      if (only === undefined || only.has(first.constraint!.oid))
+        checks.push(checkOf(first, serializer.read(bytes, view, at + 4)))
+    }
+    return runQueue(x, checks)
   }
+}
+
+function newBlock(x: Execution): Check {
+  const block = new CheckBlock()
+  block.writer = x
+  return Object.assign((y: Execution) => block.run(y), { block })
+}
+
+/** Adds the check to a block at the end of its queue. Returns false if it cannot be packed. */
+function pack(x: Execution, row: RowCheck): boolean {
+  const { constraint } = row
+  const { deferredQueue } = x.session
+  const isDeferred = constraint?.deferrable === true && deferredQueue.isDeferred(constraint)
+  const last = isDeferred ? deferredQueue.last : x.afterStatement.at(-1)
+  const check = last?.block?.writer === x ? last : newBlock(x)
+  const block = check.block!
+  if (!block.add(row)) return false
+  if (!isDeferred && check !== last) x.afterStatement.push(check)
+  if (isDeferred && !block.constraints.has(constraint.oid)) {
+    block.constraints.add(constraint.oid)
+    x.session.defer(constraint, check)
+  }
+  return true
 }
 
 /** Runs the queue, including what it adds. After WAIT, the blocker is set on both `x` and its session. */

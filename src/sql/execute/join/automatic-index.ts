@@ -34,6 +34,8 @@ export interface AutomaticIndexOptions {
   readonly registers: ReadonlyMap<number, number>
   /** Register for the table: `searched` after the first opening, `tooLarge` when it was given up. */
   readonly kept: number
+  /** Register for the session's epoch at the last opening, if the table's rows depend on it. */
+  readonly epoch: number | undefined
 }
 
 const searched = 'searched'
@@ -76,7 +78,12 @@ export class AutomaticIndex extends Operator {
     search?.require(read)
   }
   open(x: Execution): void {
-    const { all, kept, registers } = this.#options
+    const { all, kept, registers, epoch } = this.#options
+    if (epoch !== undefined && x.r[epoch] !== x.session.epoch.value) {
+      if (x.r[kept] instanceof JoinTable) x.shrink(this.#bytes)
+      x.r[kept] = undefined
+      x.r[epoch] = x.session.epoch.value
+    }
     const known = x.r[kept]
     this.#started = false
     this.#held = false

@@ -134,13 +134,23 @@ export class WithTables extends Operator {
   readonly tables: readonly SharedRows[]
   readonly writing: readonly SharedRows[]
   readonly writesLast: boolean
+  /** The register by which subqueries tell that their cached results are of an earlier run. */
+  readonly #runCounter: number | undefined
+  #runs = 0
   #at = 0
   #opened = false
   /** The query is through, and what writes last is under way. */
   #ended = false
 
-  constructor(input: Operator, tables: readonly SharedRows[], writing: readonly SharedRows[], writesLast: boolean) {
+  constructor(
+    input: Operator,
+    tables: readonly SharedRows[],
+    writing: readonly SharedRows[],
+    writesLast: boolean,
+    runCounter: number | undefined,
+  ) {
     super()
+    this.#runCounter = runCounter
     this.input = input
     this.tables = tables
     this.writing = writing
@@ -157,6 +167,7 @@ export class WithTables extends Operator {
   }
   open(x: Execution): void {
     for (const table of this.tables) table.reset(x)
+    if (this.#runCounter !== undefined) x.r[this.#runCounter] = ++this.#runs
     this.#at = 0
     this.#opened = false
     this.#ended = false

@@ -17,6 +17,7 @@ export function planCommonTables(scope: PlanScope): (planned: Planned) => Planne
   const writesLast = modify !== undefined && modify.returning === undefined
   const read: SharedRows[] = []
   const unread: SharedRows[] = []
+  if (scope.query.ctes.length > 0 && scope.correlated) scope.runCounter = scope.builder.allocate()
   for (const table of scope.query.ctes) {
     const count = references.get(table.name) ?? 0
     const rows = addTable(scope, table, count, shared)
@@ -25,9 +26,9 @@ export function planCommonTables(scope: PlanScope): (planned: Planned) => Planne
   }
   const writing = [...read, ...unread]
   return (planned) =>
-    shared.length === 0
+    shared.length === 0 && scope.runCounter === undefined
       ? planned
-      : { ...planned, operator: new WithTables(planned.operator, shared, writing, writesLast) }
+      : { ...planned, operator: new WithTables(planned.operator, shared, writing, writesLast, scope.runCounter) }
 }
 
 /** @returns the rows of a table that changes data. */

@@ -27,7 +27,7 @@ import type { Const, CurrentRow, Expr, Func } from '../../query.ts'
 import type { SqlArray } from '../../types/container/array.ts'
 import { CompositeType } from '../../types/container/record.ts'
 import { isRelativeTime } from '../../types/datetime/datetime-types.ts'
-import { firstUserOid, recordOid } from '../../types/oids.ts'
+import { recordOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import { readsPerRow, volatileCall } from '../cluster-planning.ts'
@@ -143,6 +143,9 @@ function build(scope: PlanScope, expr: Expr, c: Collector): Node {
     const known = scope.substitutions.get(exprKey(expr))
     if (known !== undefined) return fromRegister(known, c)
   }
+  const { builder } = scope
+  const { sessionReads } = builder
+  if (expr.kind === 'sqlvalue' || expr.kind === 'viatext') builder.sessionReads++
   const parts: Node[] = []
   const node = buildKind(scope, expr, c, (e) => {
     const part = build(scope, e, c)
@@ -152,7 +155,9 @@ function build(scope: PlanScope, expr: Expr, c: Collector): Node {
   if (node.constant !== undefined || node.once || parts.includes(node)) return node
   if (parts.length > 0) c.operations++
   if (parts.some((p) => p.constant === undefined) || !isImmutable(scope, expr))
-    return !c.suspends && isSteady(scope, expr, parts) ? oncePerExecution(scope, node) : node
+    return !c.suspends && isSteady(scope, expr, parts)
+      ? oncePerExecution(scope, node, builder.sessionReads > sessionReads)
+      : node
   // All it is made of is known: so is the result, unless it raises, which is left to the time it runs.
   try {
     const value = node.eval({ types: scope.builder.context.types, r: [] as Value[] } as Execution)
@@ -405,7 +410,7 @@ export function callable(
   const row = functionRow(context, func)
   if (row === undefined) throw new DbError('undefined_function', `function with OID ${func} does not exist`)
   if (row.volatility === 'v') scope.builder.unsteady++
-  scope.builder.changesSettings ||= row.volatility === 'v' && (func >= firstUserOid || row.name === 'set_config')
+  if (row.volatility !== 'i') scope.builder.sessionReads++
   const user = context.names.catalog.function(func)
   // A constructor of a range type is the system's code.
   if (user !== undefined && user.language !== 'internal')

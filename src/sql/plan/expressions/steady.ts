@@ -21,17 +21,24 @@ export function isSteady(scope: PlanScope, expr: Expr, parts: readonly Node[]): 
   return expr.func < firstUserOid && functionRow(scope.builder.context, expr.func)?.volatility !== 'v'
 }
 
-/** Registers start as undefined in each execution. */
-export function oncePerExecution({ builder }: PlanScope, node: Node): Node {
+/** @param readsSession the value is cached only until the session's epoch changes */
+export function oncePerExecution({ builder, inlined }: PlanScope, node: Node, readsSession: boolean): Node {
   if (node.missing) return node
+  // Registers start as undefined in each execution.
   const register = builder.allocate()
+  const cachedAt = builder.allocate()
+  // The arguments of an inlined function were compiled before its body.
+  const expires = readsSession || inlined !== undefined
   const compute = node.eval
   return {
     steady: true,
     eval: (x) => {
-      // The value of a stable function may depend on a setting.
-      if (builder.running !== x || builder.changesSettings) return compute(x)
-      if (x.r[register] === undefined) x.r[register] = compute(x)
+      if (builder.running !== x) return compute(x)
+      const epoch = expires ? x.session.epoch.value : 0
+      if (x.r[cachedAt] !== epoch) {
+        x.r[register] = compute(x)
+        x.r[cachedAt] = epoch
+      }
       return x.r[register]
     },
   }

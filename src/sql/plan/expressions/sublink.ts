@@ -12,7 +12,6 @@
 
 import { DbError, END, ROW } from '../../../base/index.ts'
 import { deferred } from '../../../transaction/index.ts'
-import { queryUsesLevel } from '../../bind/scope.ts'
 import { type Eval, type Execution, type Operator, suspended } from '../../execute/execution.ts'
 import { isDry, requireRealRun } from '../../execute/speculation.ts'
 import { operatorByOid } from '../../functions/registry.ts'
@@ -20,8 +19,9 @@ import type { Expr, SubLink } from '../../query.ts'
 import { arrayOf, isTrueArray, mostFilled, tooLarge } from '../../types/container/array.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { rowBytes, valueBytes } from '../../types/value-bytes.ts'
+import { isCorrelated, runCounters } from '../correlation.ts'
 import { planQuery } from '../plan-query.ts'
-import { type PlanBuilder, type PlanScope, refersOut, type SublinkCode } from '../scope.ts'
+import type { PlanBuilder, PlanScope, SublinkCode } from '../scope.ts'
 import { withoutTargets } from '../unread-columns.ts'
 import { equalityType } from './collation.ts'
 import { type Build, callable, type Node, rowComparison, typeOf } from './compile.ts'
@@ -99,7 +99,7 @@ class SubPlan {
 function planSub(scope: PlanScope, expr: SubLink, uses: Set<number>): Planned & { plan: SubPlan } {
   const query = expr.link === 'exists' ? withoutTargets(expr.query) : expr.query
   const planned = scope.builder.recording(uses, () => planQuery(scope.builder, query, scope))
-  const correlated = refersOut(scope, (level) => queryUsesLevel(expr.query, level))
+  const correlated = isCorrelated(scope, expr.query)
   scope.builder.complete(planned.operator, planned.outputs)
   const plan = new SubPlan(planned.operator, correlated, expr.link)
   scope.builder.resets.push((x) => plan.reset(x))
@@ -120,14 +120,17 @@ export function compileSublink(scope: PlanScope, expr: SubLink, sub: Build, uses
 function makeSublink(scope: PlanScope, expr: SubLink, sub: Build): SublinkCode {
   if (expr.assigned !== undefined && hasVolatile(scope, expr.query)) return assignedColumn(scope, expr)
   const { builder } = scope
-  const { unsteady } = builder
+  const { unsteady, sessionReads } = builder
   const uses = new Set<number>()
-  const { outputs, correlated, plan } = planSub(scope, expr, uses)
-  const compute = computation(scope, expr, sub, outputs, plan, correlated)
+  const { outputs, plan } = planSub(scope, expr, uses)
+  const counters = runCounters(scope, expr.query)
+  const correlated = counters === undefined
+  const compute = computation(scope, expr, sub, outputs, plan, counters)
   if (expr.left !== undefined || (correlated && builder.unsteady > unsteady)) return { eval: compute, uses }
-  const made = { eval: remembered(builder, compute, correlated ? [...uses] : []), uses }
-  // Each partition, or index, that a condition is compiled for would lock other rows.
-  if (builder.unsteady === unsteady || expr.query.marks.length > 0) scope.sublinks.set(expr, made)
+  const readsSession = correlated && builder.sessionReads > sessionReads
+  const made = { eval: remembered(builder, compute, counters ?? [...uses], readsSession), uses }
+  // A condition is compiled for each partition and index. They must share one run of a volatile or locking subquery.
+  scope.sublinks.set(expr, made)
   return made
 }
 
@@ -156,17 +159,19 @@ function assignedColumn(scope: PlanScope, expr: SubLink): SublinkCode {
   return columns[targets.findIndex((i) => !expr.query.targets[i].junk)]
 }
 
-/** Computes anew only when one of the registers has changed since the last time. */
-function remembered(builder: PlanBuilder, compute: Eval, registers: readonly number[]): Eval {
+/** Caches the last value until one of the registers changes or, with `readsSession`, the session's epoch does. */
+function remembered(builder: PlanBuilder, compute: Eval, registers: readonly number[], readsSession = false): Eval {
+  const epoch = readsSession ? builder.allocate() : -1
   const kept = builder.allocate()
   const last = builder.allocate()
   return (x) => {
     const { r } = x
-    let same = r[kept] !== undefined
+    let same = r[kept] !== undefined && (epoch < 0 || r[epoch] === x.session.epoch.value)
     for (let i = 0; same && i < registers.length; i++) same = Object.is(r[registers[i]], r[last][i])
     if (same) return r[kept]
     r[kept] = undefined
     r[kept] = compute(x)
+    if (epoch >= 0) r[epoch] = x.session.epoch.value
     r[last] ??= []
     for (let i = 0; i < registers.length; i++) r[last][i] = r[registers[i]]
     return r[kept]
@@ -179,7 +184,7 @@ function computation(
   sub: Build,
   outputs: readonly number[],
   plan: SubPlan,
-  correlated: boolean,
+  counters: readonly number[] | undefined,
 ): Eval {
   switch (expr.link) {
     case 'exists':
@@ -200,9 +205,9 @@ function computation(
     case 'array':
       return array(scope, expr, plan, outputs[0])
     case 'row':
-      return compared(scope, expr, sub, outputs, plan)
+      return compared(scope, expr, sub, outputs, plan, counters)
     default:
-      return quantified(scope, expr, sub, outputs, plan, correlated)
+      return quantified(scope, expr, sub, outputs, plan, counters)
   }
 }
 
@@ -256,16 +261,18 @@ function quantified(
   sub: Build,
   outputs: readonly number[],
   plan: SubPlan,
-  correlated: boolean,
+  counters: readonly number[] | undefined,
 ): Eval {
   const left = expr.left!.map((e) => sub(e).eval)
   const any = expr.link === 'any'
-  if (!correlated && any && expr.test === '=' && expr.operators!.every((o) => operatorByOid(o)?.canHash)) {
+  if (counters !== undefined && any && expr.test === '=' && expr.operators!.every((o) => operatorByOid(o)?.canHash)) {
     const types = (own: readonly Expr[], other: readonly Expr[]) => own.map((e, i) => equalityType(scope, e, other[i]))
     const right = scalarOutputs(expr)
-    return hashed(types(expr.left!, right), types(right, expr.left!), left, outputs, plan, scope)
+    return hashed(types(expr.left!, right), types(right, expr.left!), left, outputs, plan, scope, counters)
   }
   const test = comparison(scope, expr)
+  if (counters?.length === 0 && hasVolatile(scope, expr.query))
+    return materialized(scope, plan, outputs, left, test, any)
   return (x) => {
     const l = left.map((e) => e(x))
     plan.run(
@@ -291,28 +298,61 @@ function quantified(
   }
 }
 
-/** A row against the one row of a sub-query: NULL when there is none. */
-function compared(scope: PlanScope, expr: SubLink, sub: Build, outputs: readonly number[], plan: SubPlan): Eval {
-  const left = expr.left!.map((e) => sub(e).eval)
-  const test = comparison(scope, expr)
-  return (x) => {
-    const l = left.map((e) => e(x))
+/** ANY or ALL over the rows of one run of the subquery. */
+function materialized(
+  { builder }: PlanScope,
+  plan: SubPlan,
+  outputs: readonly number[],
+  left: readonly Eval[],
+  test: RowTest,
+  any: boolean,
+): Eval {
+  const readAll: Eval = (x) => {
     plan.run(
       x,
       () => {
-        plan.partial = undefined
+        plan.partial = []
       },
       () => {
-        if (plan.partial !== undefined) throw tooManyRows(x, plan)
-        plan.partial = test(
-          l,
-          outputs.map((o) => x.r[o]),
-          x,
-        )
-        return true
+        const row = outputs.map((o) => x.r[o])
+        x.grow(rowBytes(row))
+        return plan.partial.push(row) > 0
       },
     )
-    return plan.partial === undefined ? null : plan.partial
+    const rows = plan.partial
+    plan.partial = undefined
+    return rows
+  }
+  const rowsOf = remembered(builder, readAll, [])
+  return (x) => {
+    const l = left.map((e) => e(x))
+    let result: boolean | null = !any
+    for (const row of rowsOf(x)) {
+      const outcome = test(l, row, x)
+      if (outcome === any) return any
+      if (outcome === null) result = null
+    }
+    return result
+  }
+}
+
+/** Compares a row with the only row of a subquery. The result is NULL if there is none. */
+function compared(
+  scope: PlanScope,
+  expr: SubLink,
+  sub: Build,
+  outputs: readonly number[],
+  plan: SubPlan,
+  counters: readonly number[] | undefined,
+): Eval {
+  const left = expr.left!.map((e) => sub(e).eval)
+  const test = comparison(scope, expr)
+  const run = scalar(plan, (x) => outputs.map((o) => x.r[o]))
+  const rowOf = counters === undefined ? run : remembered(scope.builder, run, counters)
+  return (x) => {
+    const l = left.map((e) => e(x))
+    const row = rowOf(x)
+    return row === null ? null : test(l, row, x)
   }
 }
 
@@ -369,8 +409,9 @@ function hashed(
   outputs: readonly number[],
   plan: SubPlan,
   scope: PlanScope,
+  counters: readonly number[],
 ): Eval {
-  const kept = scope.builder.allocate()
+  const bytes = scope.builder.allocate()
   const one = outputs.length === 1
   const keysOf = (types: readonly Type[], values: readonly Value[]): any[] =>
     values.map((v, i) => (v === null ? null : String(types[i].key(v))))
@@ -380,6 +421,8 @@ function hashed(
     plan.run(
       x,
       () => {
+        x.shrink(x.r[bytes] ?? 0)
+        x.r[bytes] = 0
         plan.partial = { keys: new Set(), hasNull: false, empty: true, rows: [] }
       },
       () => {
@@ -389,18 +432,17 @@ function hashed(
         if (values.includes(null)) set.hasNull = true
         else set.keys.add(keyOf(rightTypes, values))
         if (!one) set.rows.push(keysOf(rightTypes, values))
-        x.grow(rowBytes(values))
+        const added = rowBytes(values)
+        x.r[bytes] += added
+        x.grow(added)
         return true
       },
     )
     return plan.partial
   }
+  const setOf = remembered(scope.builder, build, counters)
   return (x) => {
-    let set = x.r[kept] as KeySet | undefined
-    if (set === undefined) {
-      set = build(x)
-      x.r[kept] = set
-    }
+    const set: KeySet = setOf(x)
     if (set.empty) return false
     const values = left.map((e) => e(x))
     if (values.includes(null)) return one || mayEqual(set, keysOf(leftTypes, values)) ? null : false

@@ -6,16 +6,7 @@
 import { DbError, knobs } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
 import { spend } from '../../bind/effort.ts'
-import {
-  conjuncts,
-  forEachChild,
-  forEachQueryExpr,
-  forEachSubquery,
-  mapVars,
-  queryUsesLevel,
-  raise,
-  rowKey,
-} from '../../bind/scope.ts'
+import { conjuncts, forEachChild, forEachQueryExpr, forEachSubquery, mapVars, raise, rowKey } from '../../bind/scope.ts'
 import { isBarrier } from '../../bind/view-target.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { Rights } from '../../catalog/privileges.ts'
@@ -32,6 +23,7 @@ import type { Entry, EntryColumn, Expr, FromNode, Query, Sample } from '../../qu
 import { boolOid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
 import { volatileCall } from '../cluster-planning.ts'
+import { isCorrelated, isCorrelatedCte } from '../correlation.ts'
 import { selectivity } from '../cost/estimate.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { commonSize, type QuerySize, querySize } from '../cost/query-size.ts'
@@ -52,7 +44,7 @@ import { membersOf } from '../paths/members.ts'
 import { planQuery } from '../plan-query.ts'
 import { ownerRights, requireBuiltinExecute } from '../query-privileges.ts'
 import { noteViewFilter, rowConditions, viewReader } from '../row-security.ts'
-import { PlanScope, refersOut } from '../scope.ts'
+import { PlanScope } from '../scope.ts'
 import { tablePlanners } from '../table-planner.ts'
 import { withoutUnread } from '../unread-columns.ts'
 import { viewQuery } from '../view.ts'
@@ -424,7 +416,7 @@ function subqueryPaths(rel: Rel, query: Query, reader: Rights | undefined, open:
     )
     return [share === 1 ? path : { ...path, cost: path.cost * share + rowCost * 20 }]
   }
-  const changes = volatile || refersOut(scope, (level) => queryUsesLevel(query, level))
+  const changes = volatile || isCorrelated(scope, query)
   return changes ? paths : withAutomaticIndex(rel, paths, false)
 }
 
@@ -452,7 +444,7 @@ function ctePaths(rel: Rel, entry: Entry & { kind: 'cte' }): Item['paths'] {
       }),
     ]
   }
-  if (!entry.self && !rel.scope.outer(entry.up).correlated) return withAutomaticIndex(rel, paths, false)
+  if (!isCorrelatedCte(rel.scope.outer(entry.up), entry)) return withAutomaticIndex(rel, paths, false)
   rel.scope.builder.unsteady++
   return paths
 }
@@ -482,6 +474,11 @@ function valuesPaths(rel: Rel, entry: Entry & { kind: 'values' }): Item['paths']
       const source = rel.scope.source(rel.entry)
       const byColumn = source.kind === 'registers' ? source.byColumn : new Map<number, number>()
       const uses = new Set<number>()
+      // Volatile cells are evaluated even if unread. Those of an INSERT are copies of the defaults that it evaluates itself.
+      if (rel.scope.parent?.query.command !== 'insert')
+        for (const i of entry.columns.keys())
+          if (entry.rows.some((row) => row[i].kind !== 'const' && acts(rel.scope, row[i])))
+            rel.scope.register(rel.entry, i + 1)
       const compiled = (row: readonly Expr[]) =>
         row.map((e) => {
           const c = compile(rel.scope, e)
@@ -570,6 +567,7 @@ export function iterator(
   const { context } = scope.builder
   const row = functionRow(context, call.func)!
   if (row.volatility === 'v') scope.builder.unsteady++
+  if (row.volatility !== 'i') scope.builder.sessionReads++
   const user = context.names.catalog.function(call.func)
   const args = call.args.map((a) => compile(scope, a))
   const uses = new Set(args.flatMap((a) => [...a.uses]))

@@ -6,15 +6,14 @@
  * Not here: the order of the joins (join-order.ts).
  */
 
-import { queryUsesLevel } from '../../bind/scope.ts'
 import type { Operator } from '../../execute/execution.ts'
 import { NoRows, OneRow, OneTimeFilter } from '../../execute/operators/basic.ts'
 import { familiesOf } from '../../functions/registry.ts'
+import { isCorrelated } from '../correlation.ts'
 import { filtered } from '../cost/plan-estimates.ts'
 import { compile } from '../expressions/compile.ts'
 import { acts } from '../expressions/volatility.ts'
 import { built, compileAll, type Order, type Path } from '../paths/access-path.ts'
-import { refersOut } from '../scope.ts'
 import { withImpliedEqualities } from './equivalence.ts'
 import type { Problem } from './from-problem.ts'
 import { joinAll, joinInOrder } from './join-order.ts'
@@ -97,7 +96,7 @@ function isCheap(c: Condition): boolean {
   const link = expr.kind === 'not' ? expr.arg : expr
   if (link.kind !== 'sublink') return isLookup(c)
   if (rels.size !== 1 || link.link !== 'any' || link.test !== '=' || link.left!.some(containsSublink)) return false
-  return !acts(scope, link) && !refersOut(scope, (level) => queryUsesLevel(link.query, level))
+  return !acts(scope, link) && !isCorrelated(scope, link.query)
 }
 
 /** A column compared with a sub-query's one value, or list: it is computed once, and an index may serve. */

@@ -54,12 +54,14 @@ export function withAutomaticIndex(rel: Rel, paths: Item['paths'], searches: boo
             ...compile(scope, left),
             type: equalityType(scope, left, right),
           }))
+          const { sessionReads } = builder
           const had = keys.map(({ condition: { scope }, left, right }) => ({
             ...computeBelow(scope, right, below),
             type: equalityType(scope, right, left),
           }))
           const input = built(all)
           return new AutomaticIndex({
+            epoch: builder.sessionReads > sessionReads ? builder.allocate() : undefined,
             search: searches ? built(search) : undefined,
             test: compileAll([...keys.map((k) => k.condition), ...rest]),
             all: below.length === 0 ? input : new Project(input, below),

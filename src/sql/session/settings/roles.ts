@@ -86,10 +86,12 @@ export function actingAs<T>(
   { role, settings, restricted }: Terms,
   step: () => T,
 ): T {
-  const { statementCache: cache, settings: all, restricted: within } = session
+  const { statementCache: cache, settings: all, restricted: within, epoch } = session
   const before = session.role
   const { settingsVersion } = cache
   const lifts: (() => void)[] = []
+  const outerEpoch = epoch.value
+  let innerEpoch: number | undefined
   let laidVersion: number | undefined
   if (role !== undefined) {
     session.role = role
@@ -106,10 +108,13 @@ export function actingAs<T>(
       laidVersion = cache.versionWith(settingsVersion, settings)
       cache.settingsVersion = laidVersion
     }
+    innerEpoch = epoch.advance()
     return step()
   } finally {
     const plansHold = cache.settingsVersion === laidVersion
+    const isRestored = epoch.value === innerEpoch
     for (const lift of lifts) lift()
+    epoch.value = isRestored ? outerEpoch : epoch.advance()
     if (plansHold) cache.settingsVersion = settingsVersion
     session.restricted = within
     if (role !== undefined) {

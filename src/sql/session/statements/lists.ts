@@ -13,6 +13,7 @@ import { contains } from '../../bind/function-call.ts'
 import { mapChildren } from '../../bind/scope.ts'
 import { emptyQuery } from '../../bind/select.ts'
 import { unnestFunction } from '../../plan/joins/from-problem.ts'
+import { columnsRead } from '../../plan/unread-columns.ts'
 import type { ArrayExpr, Entry, Expr, Query } from '../../query.ts'
 import { recordOid } from '../../types/oids.ts'
 import type { Type, TypeLookup } from '../../types/type.ts'
@@ -278,12 +279,31 @@ export function liftLists(
     if (values !== undefined) return values
     failed ||= listOf(node as Expr) >= 0
     return Object.fromEntries(
-      Object.entries(node).map(([key, value]) => [key, walk(value, isMatched || matchedClauses.has(key))]),
+      Object.entries('modify' in tree ? withoutUnreadCells(tree as Query) : node).map(([key, value]) => [
+        key,
+        walk(value, isMatched || matchedClauses.has(key)),
+      ]),
     )
   }
   const lifted = walk(query, false) as Query
   failed ||= lists.some(({ width }, i) => Object.keys(columns[i]).length !== width)
   return failed ? undefined : { query: lifted, columns }
+}
+
+/** Replaces the cells that an INSERT does not read by NULL. As targets of a subquery, volatile defaults would run twice. */
+function withoutUnreadCells(query: Query): Query {
+  if (query.command !== 'insert') return query
+  const entries = query.entries.map((source, at) => {
+    if (source.kind !== 'subquery' || source.query.orderBy.length > 0) return source
+    const read = columnsRead(query)[at]
+    const cell = (e: Expr, i: number): Expr =>
+      read.has(i + 1) ? e : { kind: 'const', text: undefined, type: e.type, typmod: e.typmod }
+    const lists = source.query.entries.map((entry) =>
+      entry.kind === 'values' ? { ...entry, rows: entry.rows.map((row) => row.map(cell)) } : entry,
+    )
+    return { ...source, query: { ...source.query, entries: lists } }
+  })
+  return { ...query, entries }
 }
 
 /** Maps the array of an IN list, below the casts that the operator needs. */

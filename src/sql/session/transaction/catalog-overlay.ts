@@ -13,6 +13,7 @@ import { DbError } from '../../../base/index.ts'
 import type { Catalog, Change } from '../../catalog/catalog.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { PresentPrivileges } from '../../catalog/present-privileges.ts'
+import type { SessionEpoch } from '../../execute/session-epoch.ts'
 
 export class OwnCatalog {
   readonly #everybodys: () => Catalog
@@ -25,8 +26,10 @@ export class OwnCatalog {
   /** On a standby, the catalog of a lasting snapshot: no table lock holds back replayed DDL. */
   #pinned: Catalog | undefined
   readonly #privileges = new PresentPrivileges()
+  readonly #epoch: SessionEpoch
 
-  constructor(everybodys: () => Catalog) {
+  constructor(everybodys: () => Catalog, epoch: SessionEpoch) {
+    this.#epoch = epoch
     this.#everybodys = everybodys
   }
 
@@ -51,10 +54,12 @@ export class OwnCatalog {
     this.#base = this.#everybodys()
     this.#laid = laid
     this.#changes.push(change)
+    this.#epoch.advance()
   }
 
   /** Takes back all but the first changes. */
   cutTo(count: number): void {
+    if (count < this.#changes.length) this.#epoch.advance()
     this.#changes.length = count
     this.#laid = undefined
   }

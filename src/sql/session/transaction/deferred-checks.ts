@@ -35,14 +35,18 @@ export class DeferredChecks {
     return { entries: this.#entries.length, done: this.#done.length, modes: this.#modes }
   }
 
+  get last(): Check | undefined {
+    return this.#entries.at(-1)?.check
+  }
+
   /** False when the constraint is not deferred now. */
   defer(constraint: Deferrable, check: Check): boolean {
-    if (!this.#isDeferred(constraint)) return false
+    if (!this.isDeferred(constraint)) return false
     this.#entries.push({ constraint, check, due: true })
     return true
   }
 
-  #isDeferred(constraint: Deferrable): boolean {
+  isDeferred(constraint: Deferrable): boolean {
     return this.#modes.get(constraint.oid) ?? this.#modes.get(0) ?? constraint.deferred
   }
 
@@ -67,13 +71,25 @@ export class DeferredChecks {
     session.startStatement()
     const x = new Execution(0, [], session.tx!, session)
     x.startSlice()
-    for (const entry of this.#entries) {
-      if (!entry.due || (!all && this.#committing === undefined && this.#isDeferred(entry.constraint))) continue
+    const entries = this.#entries
+    const take = (entry: Entry): boolean => {
+      if (!entry.due || (!all && this.#committing === undefined && this.isDeferred(entry.constraint))) return false
       entry.due = false
       this.#done.push(entry)
-      x.afterStatement.push(entry.check)
+      return true
+    }
+    for (let i = 0; i < entries.length; i++) {
+      if (!take(entries[i])) continue
+      const { check, constraint } = entries[i]
+      if (check.block === undefined) x.afterStatement.push(check)
+      else {
+        // A block has one entry for each of its constraints. Those that are due run together, row by row.
+        const due = new Set([constraint.oid])
+        while (entries[i + 1]?.check === check) if (take(entries[++i])) due.add(entries[i].constraint.oid)
+        x.afterStatement.push((y) => check.block!.run(y, due))
+      }
       // Constraint checks add no entries, so they can run together.
-      if (!entry.check.prefetches) yield* runChecks(x)
+      if (!check.prefetches) yield* runChecks(x)
     }
     yield* runChecks(x)
   }

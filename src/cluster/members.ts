@@ -12,7 +12,7 @@
  *
  * Not here: the clock and the network (membership.ts), the messages' bytes (gossip-message.ts).
  */
-import { assert } from '../base/index.ts'
+import { assert, knobs } from '../base/index.ts'
 import type { Random } from '../io/index.ts'
 import { type Coordinate, origin } from './coordinates.ts'
 import { entryBucket, GossipDigest, memberBucket } from './gossip-digest.ts'
@@ -72,8 +72,6 @@ export interface Effects {
   readonly events: MemberEvent[]
 }
 
-/** News per message. */
-const maxNews = 32
 /** The first cluster version whose nodes understand `compare`. */
 const compareProtocol = 3
 /** States that new connections may compare per ping period. A joining node connects to every member at once. */
@@ -503,13 +501,13 @@ export class Members {
   }
 
   #leastSent(): [string, Spreading][] {
-    if (this.#news.size <= maxNews) return [...this.#news]
+    if (this.#news.size <= knobs.maxGossipUpdates) return [...this.#news]
     const bySends: [string, Spreading][][] = []
     for (const item of this.#news) {
       const equal = (bySends[item[1].sends] ??= [])
-      if (equal.length < maxNews) equal.push(item)
+      if (equal.length < knobs.maxGossipUpdates) equal.push(item)
     }
-    return bySends.flat().slice(0, maxNews)
+    return bySends.flat().slice(0, knobs.maxGossipUpdates)
   }
 
   #sync(to: NodeId): void {

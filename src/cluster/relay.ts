@@ -11,7 +11,7 @@
  *
  * Not here: messages (message-relay.ts); who is heard (replication/partitions/liveness.ts).
  */
-import { DbError } from '../base/index.ts'
+import { DbError, probe } from '../base/index.ts'
 import { ByteReader, ByteWriter } from '../encoding/index.ts'
 import { MessageRelay, type MessageRelayOptions } from './message-relay.ts'
 import { serviceRelay } from './services.ts'
@@ -124,6 +124,7 @@ export class Relay implements Transport {
     const request = out.copy()
     const ways = this.#relaysTo(to)
     for (let tried = 0; tried < Math.min(ways.length, maxDetours); tried++) {
+      probe('requestRelayed')
       const misses = this.#misses.get(to) ?? 0
       const way = ways[misses % ways.length]
       try {

@@ -10,7 +10,7 @@
  *   part stream   1 ▒ 2 ▒ 3 ▒         4 ▒          ▒ of one transaction; dropped once tables hold what became of it
  *   stream                   7 ─ 8 ─ 9 ─ 10        9 stands for 1 to 3
  */
-import { assert, DbError } from '../base/index.ts'
+import { assert, DbError, knobs } from '../base/index.ts'
 import { type CommitLog, diskFull, type Engine, type LogRecord } from '../storage/index.ts'
 import { ApplyQueue } from './apply-queue.ts'
 import type { Replica } from './replica.ts'
@@ -28,8 +28,6 @@ export interface SoloOptions {
   /** Called now and then while entries are replayed, with how many of how many are done. */
   readonly progress?: (done: number, total: number) => void
 }
-
-const partsPerRead = 16
 
 /** A transaction in parts. */
 interface Large {
@@ -185,9 +183,9 @@ async function* loggedParts(
   transactionId: number,
 ): AsyncGenerator<Uint8Array> {
   const last = log.lastIndex(stream)
-  for (let from = first; last > 0 && from <= last; from += partsPerRead) {
+  for (let from = first; last > 0 && from <= last; from += knobs.recoveredPartsPerRead) {
     const parts: Uint8Array[] = []
-    await log.read(stream, from, Math.min(last, from + partsPerRead - 1), (part) => {
+    await log.read(stream, from, Math.min(last, from + knobs.recoveredPartsPerRead - 1), (part) => {
       if (part.transactionId === transactionId && part.term === term) parts.push(new Uint8Array(part.payload))
     })
     yield* parts

@@ -1,5 +1,6 @@
 /** Probes name rare branches, so that a test can assert that it reached them (FoundationDB's CODE_PROBE). */
 import { executorProbes } from './executor.ts'
+import { gatewayProbes } from './gateway.ts'
 import { plannerProbes } from './planner.ts'
 import { replicationProbes } from './replication.ts'
 import { serviceProbes } from './service.ts'
@@ -11,6 +12,7 @@ export const probesByLayer = {
   storage: storageProbes,
   replication: replicationProbes,
   transaction: transactionProbes,
+  gateway: gatewayProbes,
   sql: sqlProbes,
   planner: plannerProbes,
   executor: executorProbes,

@@ -1,5 +1,85 @@
-/** The knobs and probes of the replication layer. */
+/** The knobs and probes of replication and cluster membership. */
+import { threshold } from './knob.ts'
 
-export const replicationKnobs = {}
+export const replicationKnobs = {
+  /** Membership updates in one gossip message. */
+  maxGossipUpdates: threshold(32, 4),
+  /** A learner this close behind the leader may become a voter. */
+  maxPromotionLagEntries: threshold(500, 20),
+  /** How far a closed timestamp trails the clock. */
+  closingLagMicros: threshold(200_000, 20_000, 600_000),
+  /** How long a node stays monitored after it was last needed. */
+  heartbeatLingerMicros: threshold(2_000_000, 1_000_000),
+  /** How long a commit index may wait for the next append. A follower's reader of those keys waits as long. */
+  commitNoticeMs: threshold(3, 1, 20),
+  /** The same for its acknowledgement, which only stops the leader from repeating it. */
+  commitReceiptMs: threshold(25, 1),
+  /** Heartbeat rounds without activity before a replica sleeps. */
+  replicaIdleRounds: threshold(30, 3),
+  /** Sleeping replicas that each periodic task visits in one run. */
+  sampledIdleReplicas: threshold(32, 2),
+  /** Raft entries that a replica keeps in memory. */
+  raftLogCacheBytes: threshold(4 * 1024 * 1024, 2048),
+  /** Entries applied between two turns of the loop. */
+  appliedEntriesPerTurn: threshold(512, 1),
+  /** Extensions of a read lease before it is granted again in full. */
+  minReadLeaseExtensions: threshold(20, 1),
+  /** Renewals of a read lease after its last read. */
+  idleReadLeaseRenewals: threshold(300, 3),
+  /** Replicas that a node compares with the route directory in a tick, to find removed ones. */
+  directoryCheckedReplicas: threshold(16, 2),
+  /** How long the directory's summary of a span is cached. */
+  routeSummaryMicros: threshold(10_000_000, 100_000),
+  /** Minimum size change, in bytes, before a route is gossiped again. */
+  minRouteSizeChange: threshold(64 * 1024, 1024),
+  /** The size of one response of a Raft snapshot. */
+  raftSnapshotChunkBytes: threshold(512 * 1024, 16_384),
+  /** The longest pause after a failed Raft snapshot. */
+  maxSnapshotBackoffMs: threshold(10_000, 500),
+  /** Live replicas are compared this often while another is down, even without new writes. */
+  idleAntiEntropyMicros: threshold(60_000_000, 5_000_000),
+  /** Rows that one request for a quorum table's changes examines. */
+  maxExaminedQuorumRows: threshold(32_768, 8),
+  /** The shortest wait before a quorum read asks another replica. */
+  minQuorumSpeculationMs: threshold(20, 1),
+  /** Entries of the quorum log that recovery reads at once. */
+  quorumReplayEntries: threshold(10_000, 3),
+  /** Records in one listing of anti-entropy. */
+  rangeSyncRecords: threshold(1024, 4),
+  /** A listing ends after this many rows, including those that it skips. */
+  rangeSyncRows: threshold(64 * 1024, 16),
+  /** Rows in one page of the repair of a damaged quorum replica. */
+  quorumRefillRows: threshold(512, 3),
+  /** Rows in one batch of a sweep over a quorum replica. */
+  quorumSweepRows: threshold(1024, 4),
+  /** Keys that a quorum replica merges into one log entry. */
+  maxQuorumBatchKeys: threshold(4096, 2),
+  /** The same limit in bytes. */
+  maxQuorumBatchBytes: threshold(2 * 1024 * 1024, 256),
+  /** Parts of a standalone node's large commit that recovery reads at once. */
+  recoveredPartsPerRead: threshold(16, 1),
+  /** Unacknowledged Raft entries for one follower. */
+  raftInflightBytes: threshold(4 << 20, 65_536),
+  /** Raft entries in one message. A larger entry goes alone. */
+  raftMessageBytes: threshold(1 << 20, 256),
+}
 
-export const replicationProbes = [] as const
+export const replicationProbes = [
+  'raftEntriesFromDisk',
+  'raftLogConflict',
+  'raftSnapshotInstalled',
+  'raftSnapshotFailed',
+  'damagedReplicaRebuilt',
+  'replicaRemoved',
+  'replicaSleeps',
+  'partitionSplit',
+  'partitionsMerged',
+  'mergeAbandoned',
+  'clockStepped',
+  'readLeaseExtended',
+  'readLeasePartlyRejected',
+  'readLeaseExpired',
+  'routeDirectoryLookup',
+  'requestRelayed',
+  'antiEntropyInterrupted',
+] as const

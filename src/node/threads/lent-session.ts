@@ -2,7 +2,7 @@
  * The ordering thread's side of a session that a worker thread may run. The session's lasting state stays here. While it is
  * lent, its transaction is the mirror of the worker's (mirror.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, probe } from '../../base/index.ts'
 import type { ThreadCalls } from '../../io/index.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
@@ -140,6 +140,7 @@ export class LentSession {
 
   #continue(image: TransactionImage, catalogSerial: number): void {
     const session = this.#session
+    probe('transactionLeftWorker')
     this.mirror.handOver(image)
     session.types.transactionMicros = image.startMicros - 946_684_800_000_000
     if (image.isolation === 'read committed' || image.statements === 0) return

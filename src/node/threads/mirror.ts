@@ -1,5 +1,5 @@
 /** The ordering thread's copy of a worker's transaction. It holds the row locks and commits. In a cluster it also reads. */
-import { DbError, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { DbError, probe, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
 import { abandoned, ClusterTransaction, endWait, type PendingUpdate, textKey } from '../../transaction/index.ts'
 import type { StandaloneTransaction } from '../../transaction/standalone-transaction.ts'
@@ -68,6 +68,7 @@ export class Mirror {
 
   relay(request: RelayRequest): RelayResponse | Promise<RelayResponse> {
     const tx = this.#tx as ClusterTransaction
+    probe('relayedRequest')
     if (this.#server?.tx !== tx) this.#server = new RelayServer(tx, () => this.#host.postedViews())
     return this.#server.serve(request)
   }
@@ -113,6 +114,7 @@ export class Mirror {
 
   commitOptimistic(image: TransactionImage, commit: OptimisticCommit): Promise<OptimisticOutcome | undefined> {
     const session = this.#session
+    probe('relayedOptimisticCommit')
     const update: PendingUpdate | undefined = commit.update
     return this.#abortOnError(async () => {
       const tx = this.#tx as ClusterTransaction

@@ -2,7 +2,7 @@
  * The worker threads of a node (docs/decisions/threads.md). They run sessions and the fragments of heavy queries.
  * The thread that opened the store orders the commits, and runs whatever a worker cannot.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, probe } from '../../base/index.ts'
 import { Backoff, type Socket, sleep } from '../../io/index.ts'
 import { Catalog } from '../../sql/catalog/catalog.ts'
 import type { FragmentGrant, FragmentWorkers } from '../../sql/ports/cluster.ts'
@@ -103,6 +103,7 @@ export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwn
     for (;;) {
       const reason = await this.workers[number - 1].ended
       if (this.#isStopped || io.dead) return
+      probe('workerReplaced')
       io.log.error('worker-thread-ended', { thread: number, reason: reason instanceof Error ? reason.stack : reason })
       await sleep(io.tasks, backoff.next())
       if (this.#isStopped) return

@@ -11,7 +11,7 @@
  * Not here: what should change (controller).
  */
 
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import { Rpc, serviceChanges } from '../../cluster/index.ts'
 import { encode } from '../../encoding/codec.ts'
 import { Backoff, sleep } from '../../io/index.ts'
@@ -48,8 +48,6 @@ const catchUpMs = 60_000
 const configurationMs = 10_000
 const quiescenceMs = 3_000
 const transferMs = 2_000
-/** A learner this close behind the leader may become a voter. */
-const closeEntries = 500
 
 type ChangeHost = MergeHost & Pick<Host, 'transport' | 'clockGuard' | 'newId'>
 
@@ -160,7 +158,9 @@ export class Changes {
       const caughtUp = () => {
         const progress = raft.progress().find((p) => p.replica === learner)
         return (
-          progress !== undefined && progress.state === 'replicate' && progress.match + closeEntries >= raft.lastIndex
+          progress !== undefined &&
+          progress.state === 'replicate' &&
+          progress.match + knobs.maxPromotionLagEntries >= raft.lastIndex
         )
       }
       if (!(await until(this.#host, replica, caughtUp, catchUpMs))) {

@@ -7,7 +7,7 @@
  * `maxSkewMicros` of each other is the reference. Unless the state is trusted, `wallMicros` stands still, so a wrong clock
  * never reaches a timestamp or the GC threshold, and the node holds no lease and does not vote.
  */
-import { DbError, maxSkewMicros, type Timestamp } from '../../base/index.ts'
+import { DbError, maxSkewMicros, probe, type Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { ClockWatch } from './clock-watch.ts'
 
@@ -134,6 +134,7 @@ export class ClockGuard {
     const step = this.#watch.jumpMicros()
     if (step === undefined) return
     const { io } = this.#options
+    probe('clockStepped')
     io.log.warn('clock-stepped', { ms: Math.round(step / 1000) })
     // After a machine has slept, its monotonic clock no longer dates the samples.
     this.#samples.clear()

@@ -23,10 +23,8 @@
  * Not here: whether a lease covers T (Host asks the replicas), prepares and reads (transaction/partitions/follower-reads.ts).
  */
 import type { HybridClock, Timestamp } from '../../base/index.ts'
+import { knobs } from '../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
-
-/** How far behind its clock a node closes: what is under way at T has mostly ended, and clocks may disagree a little. */
-export const closingLagMicros = 200_000
 
 /** How far back it is known what clocks stood at. */
 const keptSamplesMicros = 60_000_000
@@ -58,7 +56,7 @@ export class Closings {
 
   /** @param changes called once, in this step. A partition that it leaves out keeps its index, so its lease must cover the timestamp. */
   close(changes: (at: Timestamp) => Iterable<Closable>): void {
-    const at = Math.max(this.#at, this.#wallMicros() - closingLagMicros)
+    const at = Math.max(this.#at, this.#wallMicros() - knobs.closingLagMicros)
     // The wall clock may step back: commits must not follow it below what was closed.
     this.#clock.observe(at)
     this.#at = at

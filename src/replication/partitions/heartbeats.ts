@@ -6,6 +6,7 @@
  * all others.
  */
 import type { Timestamp } from '../../base/index.ts'
+import { knobs } from '../../base/index.ts'
 import { channelLiveness } from '../../cluster/index.ts'
 import { PeriodicTask } from '../../io/index.ts'
 import type { Closable } from './closed-timestamps.ts'
@@ -21,8 +22,6 @@ export interface HeartbeatOptions {
   readonly observe: (node: number, responsive: boolean) => void
 }
 
-/** How long a node stays monitored after it was last needed. */
-const lingerMicros = 2_000_000
 /** Rounds between two clock samples from random nodes, and between two verdicts. */
 const sampleRounds = 3
 const verdictRounds = 5
@@ -95,8 +94,8 @@ export class Heartbeats {
   /** Returns true if the node was not monitored before. */
   #keep(node: number, now: number): boolean {
     const known = this.#monitored.get(node)
-    if (known === undefined) this.#monitored.set(node, { since: now, until: now + lingerMicros })
-    else known.until = now + lingerMicros
+    if (known === undefined) this.#monitored.set(node, { since: now, until: now + knobs.heartbeatLingerMicros })
+    else known.until = now + knobs.heartbeatLingerMicros
     return known === undefined
   }
 

@@ -12,6 +12,7 @@
  *                 └─ snapshots   catches up a replica that is too far behind
  */
 import type { HybridClock, Timestamp } from '../../base/index.ts'
+import { knobs } from '../../base/index.ts'
 import { channelRaft, type Transport } from '../../cluster/index.ts'
 import { ByteReader, beginMessage, endMessage } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
@@ -35,11 +36,6 @@ import { type GossipRoute, RouteDirectory } from './route-directory.ts'
 import { RoutePublisher } from './route-publisher.ts'
 import { Router } from './router.ts'
 import { SnapshotReceiver, SnapshotSender } from './snapshot.ts'
-
-/** How long the news of a commit may wait for the next append. A follower's reader of those keys waits as long. */
-const commitNoticeMs = 3
-/** The same for its acknowledgement, which only stops the leader from repeating it. */
-const commitReceiptMs = 25
 
 export interface HostOptions {
   readonly io: Io
@@ -208,7 +204,7 @@ export class Host {
     const bytes = endMessage(out)
     // A candidate needs promises as soon as it has won.
     if (message.type === messageVote) this.heartbeats.monitor(node)
-    const delayMs = message.type === messageAppend ? commitNoticeMs : commitReceiptMs
+    const delayMs = message.type === messageAppend ? knobs.commitNoticeMs : knobs.commitReceiptMs
     this.transport.send(node, channelRaft, bytes, 'onlyCommit' in message && message.onlyCommit ? delayMs : 0)
   }
 

@@ -3,13 +3,9 @@
  * promises between nodes, so one check covers a whole group. Any proposal or Raft message wakes a replica before it takes effect.
  */
 import type { Timestamp } from '../../base/index.ts'
+import { knobs, probe } from '../../base/index.ts'
 import type { Host } from './host.ts'
 import type { PartitionReplica } from './partition-replica.ts'
-
-/** Heartbeat rounds without activity before a replica sleeps. */
-const idleRounds = 30
-/** The sleeping replicas that one call of `due` adds. */
-const sampleSize = 32
 
 interface Group {
   readonly key: string
@@ -67,11 +63,11 @@ export class IdleReplicas {
   due(task: string): PartitionReplica[] {
     const due = this.#touched.get(task)
     this.#touched.set(task, new Set())
-    if (due === undefined || this.#asleep.size <= sampleSize) return [...this.#host.replicas.values()]
+    if (due === undefined || this.#asleep.size <= knobs.sampledIdleReplicas) return [...this.#host.replicas.values()]
     for (const replica of this.#awake.keys()) due.add(replica)
     const sample = this.#samples.get(task) ?? this.#asleep.keys()
     this.#samples.set(task, sample)
-    for (let i = 0; i < sampleSize; i++) {
+    for (let i = 0; i < knobs.sampledIdleReplicas; i++) {
       const { value } = sample.next()
       if (value === undefined) this.#samples.delete(task)
       else due.add(value)
@@ -106,7 +102,7 @@ export class IdleReplicas {
   advance(at: Timestamp): void {
     this.#round++
     for (const [replica, round] of this.#awake)
-      if (this.#round - round > idleRounds && this.#maySleep(replica, at)) this.#sleep(replica)
+      if (this.#round - round > knobs.replicaIdleRounds && this.#maySleep(replica, at)) this.#sleep(replica)
     for (const group of this.#groups.values())
       if (group.leader === this.#host.nodeId && !this.#covers(group, at)) this.#activate(group)
   }
@@ -121,6 +117,7 @@ export class IdleReplicas {
 
   #sleep(replica: PartitionReplica): void {
     const leader = replica.leaderNode
+    probe('replicaSleeps')
     const leads = leader === this.#host.nodeId
     const [peers, voters] = leads ? [replica.nodes(), replica.voterNodes()] : [[leader], []]
     const key = `${leader} ${peers} ${voters}`

@@ -8,10 +8,8 @@
  *
  * Not here: reading back (replica.ts).
  */
-import { assert } from '../../base/index.ts'
+import { assert, knobs, probe } from '../../base/index.ts'
 import type { Entry, LogView } from '../raft/index.ts'
-
-const keptBytes = 4 * 1024 * 1024
 
 export class LogWindow implements LogView {
   /** The entry before the first one of the log, and its term. */
@@ -59,6 +57,7 @@ export class LogWindow implements LogView {
       source = this.#loaded as Entry[]
       at = source.length === 0 ? -1 : from - source[0].index
       if (at < 0 || at >= source.length) {
+        probe('raftEntriesFromDisk')
         this.wanted = { from, to: Math.min(to, this.#from) }
         return undefined
       }
@@ -92,6 +91,7 @@ export class LogWindow implements LogView {
 
   #truncate(index: number): void {
     assert(index >= this.#from, 'only entries that are not committed are overwritten, and those are in memory')
+    probe('raftLogConflict')
     for (const gone of this.#entries.splice(index - this.#from)) this.#bytes -= gone.payload.length
     while (this.#runs.length > 1 && this.#runs[this.#runs.length - 1].index >= index) this.#runs.pop()
     this.#loaded = []
@@ -99,9 +99,9 @@ export class LogWindow implements LogView {
 
   /** Forgets entries up to `applied` that do not fit into memory. */
   trim(applied: number): void {
-    if (this.#bytes <= keptBytes) return
+    if (this.#bytes <= knobs.raftLogCacheBytes) return
     let count = 0
-    while (this.#bytes > keptBytes / 2 && this.#from + count <= applied && count < this.#entries.length) {
+    while (this.#bytes > knobs.raftLogCacheBytes / 2 && this.#from + count <= applied && count < this.#entries.length) {
       this.#bytes -= this.#entries[count].payload.length
       count++
     }

@@ -7,7 +7,7 @@
  * Only the leader that logged `begin` commits, and only in that term. Any other leader that finds an open merge
  * abandons it. The design follows CockroachDB's range merges.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, probe } from '../../base/index.ts'
 import type { Configuration } from '../raft/index.ts'
 import { nodeOfReplica } from './descriptor.ts'
 import type { Host, LocalNode } from './host.ts'
@@ -74,6 +74,7 @@ export class MergeCoordinator {
     const { replicas, router } = this.#host
     const leader = replicas.get(partition)?.leaderNode || router.byId(partition)?.leader
     if (!leader) throw notMerged('the right side has no leader')
+    probe('mergeAbandoned')
     await this.#ask(leader, { kind: 'unseal', partition, epoch }, 2 * stepMs)
     if (left.merge.right === partition && left.merge.rightEpoch === epoch) await this.#log(left, { step: 'end' })
   }

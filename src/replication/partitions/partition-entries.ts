@@ -1,6 +1,6 @@
 /** Applies the log entries that change a partition itself: configurations, splits and merges. The machine applies all others. */
 
-import { microtask } from '../../base/index.ts'
+import { microtask, probe } from '../../base/index.ts'
 import { decode, ownBlock, struct, u8, u32 } from '../../encoding/codec.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
 import { sleep } from '../../io/index.ts'
@@ -70,6 +70,7 @@ export class PartitionEntries {
     // The right side's log records follow this one, so a restart that finds them knows that the split is committed.
     const { term, vote } = this.#host.log.hardState(left.stream)
     this.#host.log.saveHardState(left.stream, { term, vote, commit: index }, undefined)
+    probe('partitionSplit')
     const exists = this.#host.lifecycle.isKnown(id, right.replica)
     const set = new WriteSetBuilder()
     if (!exists) set.put(replicaStateKey(id), encodeReplicaState(right))
@@ -101,6 +102,7 @@ export class PartitionEntries {
     this.#applyState(replica, index, set)
     if (right === undefined) return
     this.#host.routes.update(replica)
+    probe('partitionsMerged')
     this.#host.io.log.info('partition-merged', { partition: replica.partition.id, right: right.partition.id })
     // Until the merge is flushed, a restart needs the right side's log for its rows.
     this.#host.engine.flush().then(

@@ -10,7 +10,7 @@
  *
  * Not here: consensus (raft), which replicas exist (replica-lifecycle.ts), rows (machine.ts).
  */
-import { assert, DbError, microtask, type Timestamp } from '../../base/index.ts'
+import { assert, DbError, knobs, microtask, type Timestamp } from '../../base/index.ts'
 import type { CommitLog } from '../../storage/index.ts'
 import {
   type Configuration,
@@ -41,9 +41,6 @@ import { LoadSampler } from './load-sampler.ts'
 import type { LogWindow } from './log-window.ts'
 import { firstMachineKind, kindBase, kindConfiguration, kindMerge, kindNoop, kindSplit } from './machine.ts'
 import { readLeaseMicros } from './read-lease-messages.ts'
-
-/** Entries applied between two turns of the loop. */
-const applySlice = 512
 
 export type Outcome =
   | { readonly kind: 'applied'; readonly result: unknown }
@@ -144,6 +141,8 @@ export class PartitionReplica {
       electionTimeout: () => host.ticker.electionTicks(),
       ceiling: () => liveness.highestCeiling(),
       required: () => this.gate.replicas,
+      maxInflightBytes: knobs.raftInflightBytes,
+      maxMessageBytes: knobs.raftMessageBytes,
     })
   }
 
@@ -488,7 +487,7 @@ export class PartitionReplica {
       assert(entry !== undefined, 'what is to be applied is in memory')
       let rest: Promise<void> | undefined
       if (engine.stalled) rest = engine.unstalled()
-      else if (count++ >= applySlice) rest = io.tasks.yield()
+      else if (count++ >= knobs.appliedEntriesPerTurn) rest = io.tasks.yield()
       else if (entry.kind === entryData && entry.payload[0] === kindMerge)
         rest = this.#host.entries.awaitRightSide(this, entry.payload)
       if (rest !== undefined) {

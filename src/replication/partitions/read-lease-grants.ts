@@ -6,6 +6,7 @@
  * A renewal for the same partitions extends the grant, and visits none of those that sleep.
  */
 import type { Timestamp } from '../../base/index.ts'
+import { knobs, probe } from '../../base/index.ts'
 import { channelRaft } from '../../cluster/index.ts'
 import { type ByteReader, type ByteWriter, beginMessage, endMessage } from '../../encoding/index.ts'
 import type { LeaseEnd } from './commit-gate.ts'
@@ -44,7 +45,6 @@ interface Holder {
 
 /** The renewals within which a holder in another region must acknowledge an entry. A near one has one. */
 const farRenewals = 3
-const minExtensions = 20
 
 /** What a renewal finds in the partitions that it visits. */
 interface Survey {
@@ -148,7 +148,7 @@ export class ReadLeaseGrants {
     const end = { untilMicros: host.now() + readLeaseMicros }
     for (const [replica, id] of survey.covered) replica.gate.add(id, end)
     const covered = new Set(survey.covered.keys())
-    const extensions = Math.max(minExtensions, covered.size)
+    const extensions = Math.max(knobs.minReadLeaseExtensions, covered.size)
     this.#holders.set(node, {
       ...survey,
       grant: sent,
@@ -176,6 +176,7 @@ export class ReadLeaseGrants {
     const holder = this.#holders.get(node)
     if (holder === undefined) return beginMessage()
     if (this.#host.now() > holder.end.untilMicros) {
+      probe('readLeaseExpired')
       this.#holders.delete(node)
       return beginMessage()
     }

@@ -5,6 +5,7 @@
  * It gives a lease up before it acknowledges a new term, a snapshot, or a change of a partition's span or replicas.
  */
 import type { Timestamp } from '../../base/index.ts'
+import { knobs, probe } from '../../base/index.ts'
 import { channelRaft } from '../../cluster/index.ts'
 import { type ByteReader, endMessage } from '../../encoding/index.ts'
 import { PeriodicTask } from '../../io/index.ts'
@@ -19,9 +20,6 @@ import {
   readLeaseMicros,
   renewalMs,
 } from './read-lease-messages.ts'
-
-/** A lease is renewed so often after the last read: for 30 s. */
-const idleRenewals = 300
 
 export interface LeasedPartition {
   readonly generation: number
@@ -99,10 +97,10 @@ export class ReadLeases {
   /** Asks the replica's leader for a lease, or keeps renewing it, if the rules allow one. */
   want({ leaderNode: leader, partition }: PartitionReplica): void {
     const { readLeaseRules: rules, nodeId } = this.#host
-    if (this.#wanted.get(leader) === idleRenewals || !rules?.isEnabled()) return
+    if (this.#wanted.get(leader) === knobs.idleReadLeaseRenewals || !rules?.isEnabled()) return
     if (!rules.isNear(leader) && !rules.extendsTo(nodeId, partition)) return
     if (this.#wanted.size === 0) this.task.start(0)
-    this.#wanted.set(leader, idleRenewals)
+    this.#wanted.set(leader, knobs.idleReadLeaseRenewals)
   }
 
   noteRead(replica: PartitionReplica, count = 1): void {
@@ -132,6 +130,7 @@ export class ReadLeases {
     if (!this.#requests.includes(sent)) return
     const expiresMicros = expiryOf(sent)
     const isWhole = partitions.size >= this.#host.router.size && coverKeyspace([...partitions.keys()])
+    if (partitions.size < count) probe('readLeasePartlyRejected')
     const grant = partitions.size === count ? sent : 0
     if (partitions.size === 0) this.#held.delete(leader)
     else this.#held.set(leader, { leader, expiresMicros, grant, since, partitions, isWhole, written, closed })
@@ -143,6 +142,7 @@ export class ReadLeases {
     const [sent, grant, written, closed] = [read.f64(), read.f64(), this.#noteWritten(leader, read.f64()), read.f64()]
     if (lease?.grant !== grant || !this.#requests.includes(sent)) return
     this.#readIndexes(read, lease)
+    probe('readLeaseExtended')
     lease.expiresMicros = Math.max(lease.expiresMicros, expiryOf(sent))
     lease.written = written
     lease.closed = Math.max(lease.closed, closed)

@@ -2,7 +2,7 @@
  * Decides which replicas a node holds: opens the stored ones, creates them for new partitions, splits and invitations, and
  * removes those that their group has dropped. The node's own log stream records each decision.
  */
-import { assert, maxTimestamp } from '../../base/index.ts'
+import { assert, maxTimestamp, probe } from '../../base/index.ts'
 import { ByteReader, WriteSetBuilder } from '../../encoding/index.ts'
 import { type Span, visitAll } from '../../storage/index.ts'
 import {
@@ -304,6 +304,7 @@ export class ReplicaLifecycle {
     this.#leaving.delete(partition)
     this.#host.log.forget(replica.stream)
     this.#host.engine.forget(replica.stream)
+    probe('replicaRemoved')
     this.#host.io.log.info('replica-removed', { partition: partition.id })
   }
 

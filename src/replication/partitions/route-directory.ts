@@ -7,7 +7,7 @@
  *
  * Every route is a hint. A replica rejects a request that a stale one has sent to it.
  */
-import { TextCache } from '../../base/index.ts'
+import { knobs, probe, TextCache } from '../../base/index.ts'
 import { sleep } from '../../io/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { covers, firstKey } from './descriptor.ts'
@@ -36,9 +36,6 @@ const mirrorMicros = 15_000_000
 const mirrorLagMicros = 5_000_000
 /** A route that was used this recently stays, even beyond the cache's size. */
 const inUseTicks = 4
-/** Each node compares so many of its replicas with the directory in a tick, to find those that were removed. */
-const checkedReplicas = 16
-const summaryMicros = 10_000_000
 const completeWaitMs = 10_000
 
 type DirectoryHost = Pick<Host, 'io' | 'nodeId' | 'now' | 'transport' | 'liveness' | 'replicas'> &
@@ -141,6 +138,7 @@ export class RouteDirectory {
     for (let gaps = spans; !router.isComplete; ) {
       gaps = gaps.flatMap((span) => uncovered(router, span))
       if (gaps.length === 0) return
+      probe('routeDirectoryLookup')
       const routes = await this.#lookUp(gaps.slice(0, pageRoutes), [])
       // Only a full page leaves anything to ask for.
       if (routes.length < pageRoutes) gaps = gaps.slice(pageRoutes)
@@ -176,7 +174,7 @@ export class RouteDirectory {
   summaryOf(span: Span): SpanSummary | undefined {
     const text = spanText(span)
     const known = this.#summaries.use(`${text}`) ?? { micros: Number.NEGATIVE_INFINITY }
-    if (this.#host.now() - known.micros > summaryMicros) {
+    if (this.#host.now() - known.micros > knobs.routeSummaryMicros) {
       known.micros = this.#host.now()
       this.#summaries.set(`${text}`, known)
       this.#background(this.#ask('summarize', { span: text }).then((sum) => (known.summary = sum ?? known.summary)))
@@ -220,7 +218,7 @@ export class RouteDirectory {
   #checkReplicas(): void {
     const { replicas } = this.#host
     if (this.#unchecked.length === 0) this.#unchecked = [...replicas.keys()]
-    const checked = this.#unchecked.splice(-checkedReplicas).flatMap((id) => replicas.get(id) ?? [])
+    const checked = this.#unchecked.splice(-knobs.directoryCheckedReplicas).flatMap((id) => replicas.get(id) ?? [])
     const spans = checked.flatMap(({ state }) => (state.initialized ? keySpan(state.partition.start) : []))
     const ids = checked.flatMap(({ state }) => (state.initialized ? [] : state.partition.id))
     if (checked.length > 0) this.#background(this.#lookUp(spans, ids))

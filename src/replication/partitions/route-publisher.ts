@@ -1,11 +1,10 @@
 /** Derives routes from this node's replicas, enters them in its router, and gossips those of the partitions that it leads. */
+
+import { knobs } from '../../base/index.ts'
 import { nodesOf, spanOf } from './descriptor.ts'
 import type { Host, HostOptions } from './host.ts'
 import type { PartitionReplica } from './partition-replica.ts'
 import type { Route } from './router.ts'
-
-/** Minimum size change, in bytes, before a route is gossiped again. */
-const leastSizeChange = 64 * 1024
 
 type PublisherHost = Pick<Host, 'engine' | 'idle' | 'replicas' | 'router'>
 
@@ -36,7 +35,7 @@ export class RoutePublisher {
       const known = this.#host.router.find(replica.partition.start)
       const { bytes } = this.#host.engine.estimate(spanOf(replica.partition))
       const change = Math.abs(bytes - (known?.bytes ?? 0))
-      if (change > leastSizeChange && change > (known?.bytes ?? 0) / 10) this.update(replica, true)
+      if (change > knobs.minRouteSizeChange && change > (known?.bytes ?? 0) / 10) this.update(replica, true)
     }
   }
 

@@ -14,7 +14,7 @@
  * Not here: when a follower needs one (raft).
  */
 
-import { assert, DbError, END, ROW, WAIT } from '../../base/index.ts'
+import { assert, DbError, END, knobs, probe, ROW, WAIT } from '../../base/index.ts'
 import { checksum, serviceSnapshot } from '../../cluster/index.ts'
 import { decode, encode, i64, ownBlock, struct, u8, u32 } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
@@ -39,7 +39,6 @@ import { overlap } from './router.ts'
 
 const openOperation = 1
 const nextOperation = 2
-const chunkBytes = 512 * 1024
 /** A follower that asks for nothing for so long has given up. */
 const idleMs = 30_000
 const requestMs = 10_000
@@ -47,7 +46,6 @@ const requestMs = 10_000
 const catchUpMs = 100
 /** After a failure, the receiver ignores that leader's offers for a time that doubles between these bounds. */
 const minBackoffMs = 100
-const maxBackoffMs = 10_000
 
 /** `id` is the partition to open, or the token. */
 const request = struct({ operation: u8, id: u32 })
@@ -131,10 +129,10 @@ export class SnapshotSender {
       throw new DbError('object_not_in_prerequisite_state', 'the snapshot is no longer offered')
     sending.timer.cancel()
     sending.timer = this.#timer(token)
-    const out = new ByteWriter(chunkBytes + 64 * 1024)
+    const out = new ByteWriter(knobs.raftSnapshotChunkBytes + 64 * 1024)
     out.u8(0)
     out.u32(0)
-    while (sending.cursors.length > 0 && out.length < chunkBytes) {
+    while (sending.cursors.length > 0 && out.length < knobs.raftSnapshotChunkBytes) {
       const cursor = sending.cursors[0]
       const step = cursor.next(256)
       if (step === WAIT) {
@@ -198,7 +196,8 @@ export class SnapshotReceiver {
     const { id } = replica.partition
     const now = io.clock.monotonicMicros()
     const last = this.#backoffs.get(id)
-    const backoff = last?.from === offer.from && now < last.untilMicros + maxBackoffMs * 1000 ? last : undefined
+    const backoff =
+      last?.from === offer.from && now < last.untilMicros + knobs.maxSnapshotBackoffMs * 1000 ? last : undefined
     if (backoff !== undefined && now < backoff.untilMicros) return
     this.#fetching.add(replica)
     this.#queue = this.#queue.then(async () => {
@@ -207,7 +206,8 @@ export class SnapshotReceiver {
         this.#backoffs.delete(id)
       } catch (error) {
         if (io.dead) return
-        const delays = backoff?.delays ?? new Backoff(minBackoffMs, maxBackoffMs)
+        probe('raftSnapshotFailed')
+        const delays = backoff?.delays ?? new Backoff(minBackoffMs, knobs.maxSnapshotBackoffMs)
         const ms = delays.next()
         this.#backoffs.set(id, { from: offer.from, delays, untilMicros: io.clock.monotonicMicros() + ms * 1000 })
         // The leader offers again. What is not an operating condition is a bug and ends the node.
@@ -227,6 +227,7 @@ export class SnapshotReceiver {
     const { transport, engine } = host
     const node = nodeOfReplica(offer.from)
     replica.rebuilding = replica.damage !== undefined
+    if (replica.rebuilding) probe('damagedReplicaRebuilt')
     if (replica.rebuilding) await sleep(host.io.tasks, catchUpMs)
     const ask = (operation: number, id: number): Promise<Uint8Array> =>
       transport.request(node, serviceSnapshot, encode(request, { operation, id }), requestMs)
@@ -312,6 +313,7 @@ export class SnapshotReceiver {
     if (host.io.dead || replica.removed) return
     replica.restored(state.baseIndex, state.baseTerm, state.configuration)
     host.routes.update(replica)
+    probe('raftSnapshotInstalled')
     host.io.log.info('snapshot-installed', { partition: state.partition.id, index: state.baseIndex })
   }
 

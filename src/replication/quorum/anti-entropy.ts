@@ -5,7 +5,7 @@
  *
  * While a replica is down or the ranges are moving, the live replicas only sync, and tombstones stay.
  */
-import { DbError, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, probe, type Timestamp } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
 import type { Io } from '../../io/index.ts'
 import { rangeCount } from './keys.ts'
@@ -16,8 +16,6 @@ import type { Placement, RangeSet, Ring } from './ring.ts'
 
 /** How long a write may take to reach a replica. The horizon stays this far behind the present. */
 export const sealLagMicros = 10_000_000
-/** Live replicas are compared this often while another is down, even without new writes. */
-const idleSyncMicros = 60_000_000
 
 /** Returns a time at or below which no write will be sent any more; undefined if that cannot be known now. */
 export type Horizon = () => Promise<Timestamp | undefined>
@@ -50,7 +48,7 @@ export class AntiEntropy {
       if (!placement.owners.includes(peers.self)) continue
       const live = placement.owners.filter((node) => peers.isUp(node))
       const complete = live.length === placement.owners.length && placement.next === undefined
-      const circumstances = `${live} ${replica.changes} ${Math.floor(this.#io.clock.monotonicMicros() / idleSyncMicros)}`
+      const circumstances = `${live} ${replica.changes} ${Math.floor(this.#io.clock.monotonicMicros() / knobs.idleAntiEntropyMicros)}`
       const isDue =
         placement.ranges.some((flag, range) => flag && due[range]) &&
         (complete || this.#partial.get(placement) !== circumstances)
@@ -62,6 +60,7 @@ export class AntiEntropy {
         this.#partial.set(placement, circumstances)
       } catch (error) {
         if (error instanceof WrongEpoch || !(error instanceof DbError)) throw error
+        probe('antiEntropyInterrupted')
         this.#io.log.info('repair-failed', { replicas: live.join(), reason: error.message })
       }
     }

@@ -6,7 +6,7 @@
  *   request    varint index │ block first key
  *   response   varint current index │ varint count │ (u8 replicas │ varint table)* │ block next key │ entries
  */
-import { END, sameBytes, successor, WAIT } from '../../base/index.ts'
+import { END, knobs, sameBytes, successor, WAIT } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
 import type { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import { type Entry, rangeOf, replicasOf, rowSpace, spaceSpan } from './keys.ts'
@@ -16,9 +16,6 @@ import type { Peers } from './peers.ts'
 import { active } from './range-states.ts'
 import { noBytes } from './record.ts'
 import { maxResponseBytes, type QuorumReplica } from './replica.ts'
-
-/** Bounds the work of one request. */
-const maxExamined = 32_768
 
 export interface ChangePage {
   /** The replica's log index before it read the page. */
@@ -83,7 +80,7 @@ async function collectChanges(replica: QuorumReplica, after: number, start: Uint
         if (bytes > maxResponseBytes) return successor(last)
       }
       examined += batch.count
-      if (examined >= maxExamined) return successor(keyView(batch, batch.count - 1))
+      if (examined >= knobs.maxExaminedQuorumRows) return successor(keyView(batch, batch.count - 1))
     }
     return noBytes
   } finally {

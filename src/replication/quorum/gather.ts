@@ -1,5 +1,5 @@
 /** Asks replicas until their responses meet a consistency level, with speculative retry and retries within a deadline. */
-import { DbError, type ErrorCode } from '../../base/index.ts'
+import { DbError, type ErrorCode, knobs } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
 import { Backoff, type Io, sleep, type Timer } from '../../io/index.ts'
 import { type Consistency, firstUnmet, type Requirement, unmetLevel } from './consistency.ts'
@@ -9,7 +9,6 @@ import type { QuorumStats } from './stats.ts'
 
 /** How long a request is retried. It must stay well below the seal's lag. */
 const deadlineMicros = 4_000_000
-const minSpeculationMs = 20
 
 export interface GatherContext {
   readonly io: Io
@@ -112,7 +111,7 @@ export function gather<T>(
     const hasSpare = requirements.some(({ nodes }) => nodes.some((node) => !first.includes(node)))
     if (!hasSpare || first.every((node) => node === peers.self)) return
     const slowest = Math.max(...first.map((node) => peers.roundTripMs(node)))
-    timer = io.tasks.after(Math.max(minSpeculationMs, 4 * slowest), () => {
+    timer = io.tasks.after(Math.max(knobs.minQuorumSpeculationMs, 4 * slowest), () => {
       const spare = unasked()
       if (spare.length > 0) stats.speculativeRetries++
       spare.forEach(start)

@@ -1,10 +1,9 @@
 /** The quorum tables' stream of the commit log. A write set reaches the engine once it is durable, versioned by its index. */
-import { logStreams } from '../../base/index.ts'
+import { knobs, logStreams } from '../../base/index.ts'
 import type { WriteSetBuilder } from '../../encoding/index.ts'
 import { type CommitLog, diskFull, type Engine } from '../../storage/index.ts'
 
 const stream = logStreams.quorum
-const replayedAtOnce = 10_000
 
 export class QuorumLog {
   readonly #log: CommitLog | undefined
@@ -21,8 +20,8 @@ export class QuorumLog {
   static async open(log: CommitLog | undefined, engine: Engine): Promise<QuorumLog> {
     const applied = engine.applied(stream)
     const last = Math.max(log?.lastIndex(stream) ?? 0, applied)
-    for (let from = applied + 1; from <= last; from += replayedAtOnce) {
-      const to = Math.min(last, from + replayedAtOnce - 1)
+    for (let from = applied + 1; from <= last; from += knobs.quorumReplayEntries) {
+      const to = Math.min(last, from + knobs.quorumReplayEntries - 1)
       await log!.read(stream, from, to, ({ payload, index }) => engine.apply(payload, stream, index))
       if (engine.stalled) await engine.unstalled()
     }

@@ -5,7 +5,7 @@
  *
  * An incremental sync covers only the records with a write above the floor.
  */
-import { sameBytes, successor, type Timestamp } from '../../base/index.ts'
+import { knobs, sameBytes, successor, type Timestamp } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
 import { ByteReader, ByteWriter, copyOf } from '../../encoding/index.ts'
 import { compareKeys } from '../../storage/index.ts'
@@ -56,10 +56,6 @@ interface Listing {
   end: Uint8Array
 }
 
-const chunkRecords = 1024
-/** A listing ends after this many rows, including those that it skips. */
-const chunkRows = 64 * 1024
-
 async function list(
   replica: QuorumReplica,
   at: Pick<Ring, 'replicas' | 'epoch'>,
@@ -78,7 +74,7 @@ async function list(
       listing.hashes.push(entryHash(key, recordView(batch, i)))
       listing.newest.push(newest)
     }
-    if (++rows < scale * chunkRows && listing.keys.length < scale * chunkRecords) return true
+    if (++rows < scale * knobs.rangeSyncRows && listing.keys.length < scale * knobs.rangeSyncRecords) return true
     listing.end = successor(keyView(batch, i))
     return false
   })

@@ -4,7 +4,7 @@
  */
 
 import { crc32 } from 'node:zlib'
-import { DbError, sameBytes } from '../../base/index.ts'
+import { DbError, knobs, sameBytes } from '../../base/index.ts'
 import { type Integrity, intersection, type Span } from '../../storage/index.ts'
 import { type Entry, hintSpace, keyName, rangeCount, rangeOf, rowSpace, spaceSpan, stateSpace } from './keys.ts'
 import { entryAt, scanLocal } from './local-scan.ts'
@@ -15,8 +15,6 @@ import type { QuorumReplica } from './replica.ts'
 import { batches } from './sweep.ts'
 import type { TableSummary } from './table-summary.ts'
 import { purgeableAt } from './tombstones.ts'
-
-const pageRows = 512
 
 export type RangeDigest = readonly [floor: number, digest: number] | null
 
@@ -55,7 +53,10 @@ async function refill(
   const present = new Set<string>()
   let rest: { start: Uint8Array; end: Uint8Array } | undefined = { start: span.start, end: span.end! }
   while (rest !== undefined) {
-    const page = await reads.scan({ ...rest, partition: undefined, reverse: false, limit: pageRows }, 'quorum')
+    const page = await reads.scan(
+      { ...rest, partition: undefined, reverse: false, limit: knobs.quorumRefillRows },
+      'quorum',
+    )
     const lost: Entry[] = []
     for (const entry of page.entries) {
       present.add(keyName(entry.key))

@@ -1,5 +1,5 @@
 /** A replica's local maintenance: the survey after a restart, purging up to the floor, and clearing ranges that moved away. */
-import { sameBytes, successor } from '../../base/index.ts'
+import { knobs, sameBytes, successor } from '../../base/index.ts'
 import { ByteReader } from '../../encoding/index.ts'
 import { type Entry, isPartitionKey, rangeOf } from './keys.ts'
 import { firstEntries, keyView, recordView, scanLocal } from './local-scan.ts'
@@ -12,8 +12,6 @@ import { isCovered, purge, purgeableAt } from './tombstones.ts'
 
 /** Awaited between batches of background work. It throws to stop the work. */
 export type Pause = () => Promise<void>
-
-const batchRows = 1024
 
 /** Rebuilds a table's summary from a snapshot; later writes update it themselves. */
 export async function survey(replica: QuorumReplica, table: TableSummary, stopped: () => boolean): Promise<void> {
@@ -30,7 +28,7 @@ export async function* batches(
   ranges: RangeSet | undefined,
 ): AsyncGenerator<Entry[]> {
   for (let { start, end } = span; ; ) {
-    const entries = await firstEntries(replica, { start, end }, batchRows, ranges)
+    const entries = await firstEntries(replica, { start, end }, knobs.quorumSweepRows, ranges)
     if (entries.length === 0) return
     yield entries
     start = successor(entries[entries.length - 1].key)

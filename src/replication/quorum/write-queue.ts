@@ -2,7 +2,7 @@
  * Serializes a replica's read-merge-write steps. The steps that queue up during one log write form the next batch, so
  * each step sees all earlier ones and one sync serves them all.
  */
-import { DbError, maxTimestamp, ROW, WAIT } from '../../base/index.ts'
+import { DbError, knobs, maxTimestamp, ROW, WAIT } from '../../base/index.ts'
 import { copyOf, WriteSetBuilder } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import type { Engine, Found } from '../../storage/index.ts'
@@ -41,8 +41,6 @@ interface Queued {
   result?: unknown
 }
 
-const maxBatchKeys = 4096
-const maxBatchBytes = 2 * 1024 * 1024
 const maxQueuedKeys = 200_000
 
 export class WriteQueue {
@@ -101,7 +99,10 @@ export class WriteQueue {
     const pending = new Map<string, Change>()
     const done: Queued[] = []
     let taken = 0
-    for (let bytes = 0; taken < this.#queue.length && pending.size < maxBatchKeys && bytes < maxBatchBytes; ) {
+    for (
+      let bytes = 0;
+      taken < this.#queue.length && pending.size < knobs.maxQuorumBatchKeys && bytes < knobs.maxQuorumBatchBytes;
+    ) {
       const queued = this.#queue[taken++]
       const { keys = [] } = queued.step
       this.#queuedKeys -= keys.length

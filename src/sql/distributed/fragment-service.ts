@@ -1,5 +1,5 @@
 /** Runs the plan fragments that gateways send to this node, until they are cancelled or no longer renewed. */
-import { DbError, knobs } from '../../base/index.ts'
+import { DbError, knobs, probe } from '../../base/index.ts'
 import type { Timer } from '../../io/index.ts'
 import { Exchange, type ExchangeRequest, type Pulled } from '../execute/distributed/exchange.ts'
 import type { Fragment } from '../execute/distributed/fragment.ts'
@@ -53,8 +53,10 @@ export class FragmentService extends Exchange implements DatabaseService {
     const { workers } = this.hosts
     const limit = knobs.maxFragmentsPerThread * (workers?.count ?? 1)
     if (this.running.size >= limit) throw this.#lost(`it runs ${limit} fragments already`)
+    probe('fragmentStarted')
     const runHere = (): FragmentRun => new FragmentRun(this.#database, id, fragment, this.#plans)
     const delegates = workers !== undefined && fragment.readsLocally
+    if (delegates) probe('fragmentDelegated')
     const run = delegates ? new DelegatedFragment(this.#database, id, fragment, runHere) : runHere()
     this.running.set(id, { run, expiry: this.#expiry(id) })
   }

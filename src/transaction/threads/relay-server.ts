@@ -1,5 +1,5 @@
 /** Makes the calls of a worker's transaction (relayed-transaction.ts) on its mirror, on a cluster node's ordering thread. */
-import { DbError, END, ROW, type Step, WAIT } from '../../base/index.ts'
+import { DbError, END, probe, ROW, type Step, WAIT } from '../../base/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { abandoned, deferred } from '../batched-access.ts'
 import { textKey } from '../buffer/key-text.ts'
@@ -128,6 +128,7 @@ export class RelayServer {
     const tracksReads = tx.isolation === 'serializable' || !tx.current.isCertain
     // This only notes that the snapshot has untracked reads.
     if (!tracksReads) tx.current.trackSpan(span)
+    probe('relayedPinnedRead')
     return { step: 'pinned', views: this.#postedViews(), tracksReads }
   }
 

@@ -4,7 +4,7 @@
  * It holds the output back until the fragments end or 4 MiB have arrived. A failure until then makes this node run the query
  * by itself. A later one is an error, so a result is never partial.
  */
-import { DbError, knobs, ROW, type Step } from '../../../base/index.ts'
+import { DbError, knobs, probe, ROW, type Step } from '../../../base/index.ts'
 import { repeat, type Timer } from '../../../io/index.ts'
 import type { Type } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
@@ -136,6 +136,7 @@ export class Gather extends Operator {
 
   #runLocally(x: Execution, reason: string): void {
     this.#state = 'local'
+    probe('fragmentFallback')
     this.#fallback = reason
     this.#options.local.open(x)
   }

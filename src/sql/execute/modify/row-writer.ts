@@ -8,7 +8,7 @@
  * Not here: foreign keys (foreign-keys.ts), which rows to write (modify.ts).
  */
 
-import { DbError, END, ROW, type Step, sameBytes, WAIT } from '../../../base/index.ts'
+import { DbError, END, probe, ROW, type Step, sameBytes, WAIT } from '../../../base/index.ts'
 import { ByteWriter, copyOf, OutOfLine } from '../../../encoding/index.ts'
 import { maxKeyBytes } from '../../../storage/index.ts'
 import { forNoKeyUpdate, forShare, forUpdate, conflict as serializationFailure } from '../../../transaction/index.ts'
@@ -643,6 +643,7 @@ export class RowWriter {
     const name = index?.descriptor.name ?? this.options.access.descriptor.name
     if (index !== undefined && excluding !== undefined) {
       const [key, other] = [this.describeKey(x, index, values), this.describeKey(x, index, values, excluding)]
+      probe('exclusionConflict')
       return new DbError('exclusion_violation', `conflicting key value violates exclusion constraint "${name}"`, {
         detail: `Key ${key} conflicts with existing key ${other}.`,
         ...this.where(x),

@@ -1,0 +1,13 @@
+/** The probes of SQL in a cluster: fragments, exclusion constraints and sessions on worker threads. */
+
+export const gatewayProbes = [
+  'fragmentStarted',
+  'fragmentDelegated',
+  'fragmentFallback',
+  'exclusionConflict',
+  'relayedRequest',
+  'relayedOptimisticCommit',
+  'relayedPinnedRead',
+  'transactionLeftWorker',
+  'workerReplaced',
+] as const

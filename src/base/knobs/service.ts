@@ -23,7 +23,7 @@ export const serviceKnobs = {
   /** Shorter HTTP responses are not compressed. */
   minCompressedBytes: threshold(1024, 16),
   /** Small frames, or pieces of large ones, in one write to another node. */
-  peerWriteBytes: threshold(128 * 1024, 4096),
+  peerWriteBytes: threshold(128 * 1024, 65 * 1024),
   /** The first delay before reconnecting to a node. */
   firstReconnectMs: threshold(50, 5),
   /** The longest such delay. */

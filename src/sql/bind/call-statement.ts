@@ -4,12 +4,13 @@
  * Something is written for OUT arguments, too. It tells procedures of one name apart, is not computed, and in PL/pgSQL names
  * the variable that gets the result.
  */
+
 import type { FuncCall } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import type { Expr, Query } from '../query.ts'
 import { chooseFunction, signature } from './calls.ts'
-import { type BindContext, errorAt } from './context.ts'
+import { type BindContext, errorAt, requireSupported } from './context.ts'
 import { bindArguments, takenArguments } from './function-call.ts'
 import { QueryScope } from './scope.ts'
 import { emptyQuery } from './select.ts'
@@ -17,6 +18,7 @@ import { nameParts } from './type-name.ts'
 
 /** The query whose one row is the values that the procedure is called with. */
 export function bindCallNode(context: BindContext, node: any): Query {
+  requireSupported(context, node)
   const call: FuncCall = node.CallStmt.funccall
   const scope = new QueryScope(context, undefined)
   scope.clause = 'call'

@@ -1,9 +1,11 @@
 /**
  * What binding a statement needs to know, and what it finds out: parameter types and the objects it depends on.
  */
+
 import type { DbError } from '../../base/index.ts'
 import type { NameScope } from '../catalog/names.ts'
-import { characterPosition } from '../parse/parser.ts'
+import { checkSyntax } from '../parse/check-syntax.ts'
+import { characterPosition, type Node } from '../parse/parser.ts'
 import type { FragmentHosts, SqlCluster } from '../ports/cluster.ts'
 import type { Expr } from '../query.ts'
 import { unknownOid } from '../types/oids.ts'
@@ -132,6 +134,11 @@ export function errorAt(context: BindContext, at: number | undefined, error: DbE
     error.position = characterPosition(context.text, at)
   }
   return error
+}
+
+/** Throws feature_not_supported for any part of a statement that the binder would not read. */
+export function requireSupported({ names: { catalog }, text }: BindContext, statement: Node): void {
+  checkSyntax(statement, catalog.database(catalog.databaseOid)?.name, text)
 }
 
 /** Where bound expressions begin in the text. Beside them: what an expression means does not depend on it. */

@@ -13,6 +13,7 @@ import type { Entry, EntryColumn, Expr, FromFunction, FromNode, JoinKind } from 
 import * as oid from '../types/oids.ts'
 import { functionRow, operatorCall, settlePolymorphic } from './calls.ts'
 import { baseType, coerce, coerceBoolean, commonType, isPolymorphic } from './coerce.ts'
+import { declaredCollation } from './collation.ts'
 import { type BindContext, errorAt, placeOf, type TransitionName, typeOf } from './context.ts'
 import { bindExpr, booleanType, locationOf, settleUnknown } from './expression.ts'
 import type { FieldType } from './fields.ts'
@@ -329,7 +330,8 @@ function fromFunction(scope: QueryScope, call: Expr, name: string, definitions: 
   const defined = definitions.map((d: any): EntryColumn => {
     const def = d.ColumnDef
     const t = resolveTypeName(c, def.typeName)
-    return { name: def.colname, type: t.type, typmod: t.typmod }
+    const collation = def.collClause && declaredCollation(c, t.type, def.collClause.collname)
+    return { name: def.colname, type: t.type, typmod: t.typmod, collation }
   })
   if (defined.length > 0) {
     requireOpen(scope, call)

@@ -34,9 +34,6 @@ export function bindMerge(context: BindContext, parent: QueryScope | undefined, 
   requireCapability(relation, 'merge', 'MERGE')
   const clauses = ((stmt.mergeWhenClauses ?? []) as any[]).map((c): MergeWhenClause => c.MergeWhenClause)
   // The grammar is that of a later PostgreSQL.
-  if (stmt.returningClause) throw new DbError('feature_not_supported', 'MERGE with RETURNING is not supported')
-  if (clauses.some((c) => c.matchKind === 'MERGE_WHEN_NOT_MATCHED_BY_SOURCE'))
-    throw new DbError('feature_not_supported', 'WHEN NOT MATCHED BY SOURCE is not supported')
   checkReachable(clauses)
   const { alias: named, inh } = stmt.relation!
   const target = scope.addEntry(relationEntry(relation, named?.aliasname, [], inh !== true))

@@ -11,7 +11,7 @@ import type { Conflict, Expr, FromNode, Modify, Query, Target } from '../query.t
 import * as oid from '../types/oids.ts'
 import { assignPart, completed, noDefault, partOf } from './assign-part.ts'
 import { tryCoerce } from './coerce.ts'
-import { type BindContext, errorAt, placeOf } from './context.ts'
+import { type BindContext, errorAt, placeOf, requireSupported } from './context.ts'
 import { currentOf } from './current-of.ts'
 import { bounded, isBounded } from './effort.ts'
 import { bindExpr, bindOpenRow } from './expression.ts'
@@ -39,6 +39,7 @@ import { bindWith } from './with.ts'
 /** @param parent of a statement in WITH, or of a rule's, which is written down as it is */
 export function bindModifyNode(context: BindContext, parent: QueryScope | undefined, node: Node): Query {
   if (!isBounded()) return bounded(context, () => bindModifyNode(context, parent, node))
+  if (parent === undefined) requireSupported(context, node)
   const query = bindChange(context, parent, node)
   if (parent === undefined) return rewrite(context, query)
   refuseRules(context, query)
@@ -432,7 +433,6 @@ export function assign(context: BindContext, column: Column, value: Expr, at = p
 }
 
 function bindReturning(scope: QueryScope, nodes: any): Target[] | undefined {
-  if (nodes?.options) throw new DbError('feature_not_supported', 'RETURNING WITH is not supported')
   const list = nodes?.exprs
   if (list === undefined || list.length === 0) return undefined
   scope.clause = 'returning'
@@ -518,6 +518,15 @@ function inferIndexes(
     const own = new Set(index.columns.map((c) => exprKey(c.column > 0 ? columnExpr(relation, c.column) : c.expr!)))
     return own.size === keys.size && [...own].every((k) => keys.has(k))
   })
+  const isNarrowed = infer.indexElems?.some((n) => 'IndexElem' in n && (n.IndexElem.collation ?? n.IndexElem.opclass))
+  if (isNarrowed && out.length > 1)
+    throw new DbError(
+      'feature_not_supported',
+      'choosing among unique indexes by collation or operator class is not supported',
+      {
+        hint: 'Use ON CONFLICT ON CONSTRAINT, or name only the columns.',
+      },
+    )
   if (out.length === 0)
     throw new DbError(
       'invalid_column_reference',

@@ -3,12 +3,13 @@
  *
  * Not here: FROM (from.ts), WITH (with.ts), GROUP BY and its checks (grouping.ts), target names (target.ts).
  */
+
 import type { LockingClause, Node, SelectStmt, SortBy } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { Entry, EntryColumn, Expr, Query, RowMark, SetOperation, SortItem, Target } from '../query.ts'
 import * as oid from '../types/oids.ts'
 import { coerce, coerceBoolean, coerceInteger, commonType, commonTypmod } from './coerce.ts'
-import { type BindContext, errorAt, placeOf, typeOf } from './context.ts'
+import { type BindContext, errorAt, placeOf, requireSupported, typeOf } from './context.ts'
 import { bounded, isBounded } from './effort.ts'
 import { bindExpr, bindOpenRow, locationOf, settleUnknown } from './expression.ts'
 import { bindFrom } from './from.ts'
@@ -33,6 +34,7 @@ export function bindSelectNode(
 ): Query {
   const stmt = (node as any).SelectStmt as SelectStmt | undefined
   if (stmt === undefined) throw new DbError('feature_not_supported', 'a data-modifying statement is not allowed here')
+  if (parent === undefined) requireSupported(context, node)
   return bindSelect(context, parent, stmt, settle)
 }
 

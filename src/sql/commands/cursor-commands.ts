@@ -11,6 +11,7 @@ import { withKeys } from '../session/portals/current-row.ts'
 import { type Cursor, cursorNamed, openCursor, type Passage } from '../session/portals/cursor.ts'
 import { type Command, type CommandTable, PlainPortal } from '../session/portals/utility-portal.ts'
 import { requireUnrestricted } from '../session/restricted.ts'
+import { binaryCursors } from '../session/statements/binary-cursors.ts'
 import type { Field, Portal, RowSink } from '../session-api.ts'
 
 export const cursorCommands: CommandTable = {
@@ -18,6 +19,7 @@ export const cursorCommands: CommandTable = {
   ClosePortalStmt: { transactional: 'itself', writes: false, run: close },
 }
 
+const cursorBinary = 0x1
 const cursorScroll = 0x2
 const cursorNoScroll = 0x4
 const cursorHold = 0x20
@@ -43,6 +45,7 @@ function* declare(session: RoutineContext & Identity, node: any, text: string, b
   }
   const cursor = yield* openCursor(session, make, bound?.values ?? [], { scroll, held, text })
   session.portals.set(name, cursor)
+  if ((node.options & cursorBinary) !== 0) binaryCursors.add(cursor)
   // Rows of a cursor that outlives its transaction are all read now.
   if (held) yield* cursor.readAll()
   return { tag: 'DECLARE CURSOR' }

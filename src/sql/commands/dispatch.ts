@@ -9,7 +9,7 @@ import { copyPortal } from '../copy/copy-portal.ts'
 import { ddlCommands } from '../ddl/commands.ts'
 import type { CommandTable } from '../ddl/context.ts'
 import { withClaims } from '../ddl/object-locks.ts'
-import { refuseLaterGrammar } from '../ddl/unsupported-syntax.ts'
+import { checkSyntax } from '../parse/check-syntax.ts'
 import type { Node } from '../parse/parser.ts'
 import { describe } from '../parse/statement-names.ts'
 import type { CommandContext } from '../session/contexts.ts'
@@ -66,6 +66,7 @@ export function utilityPortal(
 ): Portal {
   const kind = Object.keys(node)[0]
   const inner = (node as any)[kind]
+  checkSyntax(node, session.databaseName)
   if (kind in sessionCommands) requireUnrestricted(session, `execute ${sessionCommands[kind]}`)
   if (kind === 'ExecuteStmt') return executePortal(session, inner, text, last)
   if (kind === 'FetchStmt') return fetchPortal(session, inner, last)
@@ -78,7 +79,6 @@ export function utilityPortal(
     if (entry.writes && session.transaction().readOnly) {
       throw new DbError('read_only_sql_transaction', `cannot execute ${describe(kind)} in a read-only transaction`)
     }
-    refuseLaterGrammar(inner)
     const alone = !session.inBlock && session.tx?.statement === 1
     const special = alone ? session.database.autocommitCommands.get(kind)?.(session, inner) : undefined
     if (special !== undefined) return special
@@ -90,6 +90,7 @@ export function utilityPortal(
 export function utilityFields(session: CommandContext, node: Node): readonly Field[] | undefined {
   const kind = Object.keys(node)[0]
   const inner = (node as any)[kind]
+  if (kind === 'ExplainStmt') checkSyntax(node, session.databaseName)
   if (kind === 'ExecuteStmt') return session.statements.get(inner.name)?.fields
   if (kind === 'FetchStmt') return session.portals.get(inner.portalname)?.fields
   return commands[kind]?.fields?.(session, inner)

@@ -2,6 +2,7 @@
 
 import { DbError } from '../../base/index.ts'
 import { ParameterTypes, planWays } from '../bind/context.ts'
+import { optionText } from '../ddl/storage-parameters.ts'
 import { makePlan } from '../plan/plan.ts'
 import type { CatalogAccess, DdlContext, SettingsAccess } from '../session/contexts.ts'
 import type { Variables } from '../session/modules.ts'
@@ -48,7 +49,7 @@ function optionsOf(node: any): Options {
   let format: Options['format'] = 'text'
   for (const o of (node.options ?? []) as any[]) {
     const { defname, arg } = o.DefElem
-    const text = String(arg?.String?.sval ?? arg?.Boolean?.boolval ?? arg?.Integer?.ival ?? 'true').toLowerCase()
+    const text = optionText(arg).toLowerCase()
     if (defname === 'format') {
       if (text !== 'text' && text !== 'json' && text !== 'xml' && text !== 'yaml')
         throw new DbError('invalid_parameter_value', `unrecognized value for EXPLAIN option "format": "${text}"`)

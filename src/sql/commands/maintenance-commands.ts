@@ -1,5 +1,6 @@
 /** VACUUM, ANALYZE, CHECKPOINT, REINDEX: work on tables that changes no rows. */
 
+import type { DefElem } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import { waitAtMost } from '../../io/index.ts'
 import { diskFull } from '../../storage/index.ts'
@@ -12,10 +13,12 @@ import { contextOf, lockRelation, refuseInBlock } from '../ddl/context.ts'
 import { indexDefiners, maintainIndexes } from '../ddl/index/index-definer.ts'
 import { fillIndex } from '../ddl/index/indexes.ts'
 import { withClaims } from '../ddl/object-locks.ts'
+import { optionText } from '../ddl/storage-parameters.ts'
 import { storageReplaced } from '../ddl/table-hooks.ts'
 import { awaited } from '../execute/awaited.ts'
 import type { CallContext, CatalogAccess, DdlContext, Notices } from '../session/contexts.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
+import { parseBool } from '../types/bool.ts'
 import { analyzeTable } from './analyze.ts'
 
 export const maintenanceCommands: CommandTable = {
@@ -34,10 +37,17 @@ export function hasStatistics(r: RelationDescriptor): boolean {
   return 'rm'.includes(r.relkind) && r.oid >= 16384 && supports(r, 'statistics')
 }
 
+function isOn(options: readonly { readonly DefElem: DefElem }[] | undefined, name: string): boolean {
+  const option = options?.findLast(({ DefElem }) => DefElem.defname === name)
+  const value = option !== undefined && parseBool(optionText(option.DefElem.arg))
+  if (value === undefined) throw new DbError('syntax_error', `${name} requires a Boolean value`)
+  return value
+}
+
 function* vacuum(session: DdlContext, node: any): Command {
   const isVacuum = node.is_vacuumcmd === true
   if (isVacuum) refuseInBlock(session, 'VACUUM')
-  const analyze = !isVacuum || ((node.options ?? []) as any[]).some((o) => o.DefElem.defname === 'analyze')
+  const analyze = !isVacuum || isOn(node.options, 'analyze')
   const named = ((node.rels ?? []) as any[]).map((r) => lookUpRelation(contextOf(session), r.VacuumRelation.relation))
   const isOurs = (r: RelationDescriptor) => r.persistence !== 't' || r.schema === session.temporarySchema
   const relations = named.length > 0 ? named : [...session.catalog.relations()].filter(hasStatistics).filter(isOurs)
@@ -84,7 +94,7 @@ function* checkpoint(session: CallContext): Command {
 }
 
 function* reindex(session: DdlContext, node: any): Command {
-  const isConcurrent = node.params?.some((o: any) => o.DefElem.defname === 'concurrently')
+  const isConcurrent = isOn(node.params, 'concurrently')
   if (isConcurrent) refuseInBlock(session, 'REINDEX CONCURRENTLY')
   const { catalog } = session
   let named: RelationDescriptor[]

@@ -50,6 +50,10 @@ function definitionOf(
     options.set(element.defname!, optionText(element))
   }
   const provider = options.get('provider')?.toLowerCase() ?? 'libc'
+  if (provider === 'builtin')
+    throw new DbError('feature_not_supported', 'the builtin collation provider is not supported', {
+      hint: 'Use the collation "C".',
+    })
   if (provider !== 'libc' && provider !== 'icu')
     throw new DbError('invalid_object_definition', `unrecognized collation provider: ${provider}`)
   const locale = options.get('locale') ?? options.get('lc_collate')

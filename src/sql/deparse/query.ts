@@ -12,8 +12,10 @@
  *
  * Data-modifying statements are written likewise, for functions whose bodies are SQL. Not here: expressions (expression.ts).
  */
+
 import { conjuncts, forEachChild, rowCtid, systemColumnName } from '../bind/scope.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
+import { collationName } from '../catalog/collations.ts'
 import type { Rule } from '../catalog/descriptors.ts'
 import { relationVisible, schemaName } from '../catalog/names.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
@@ -420,8 +422,10 @@ class QueryWriter {
     const { functions, ordinality } = entry
     const [first] = functions
     const lateral = this.#needsLateral(entry) ? 'LATERAL ' : ''
+    const collate = (oid: number | undefined): string =>
+      oid ? ` COLLATE ${quoteIdentifier(collationName(this.#context.names.catalog, oid)!)}` : ''
     const defined = (f: FromFunction) =>
-      `(${f.columns.map((c) => `${quoteIdentifier(c.name)} ${typeName(this.#d, c.type, c.typmod)}`).join(', ')})`
+      `(${f.columns.map((c) => `${quoteIdentifier(c.name)} ${typeName(this.#d, c.type, c.typmod)}${collate(c.collation)}`).join(', ')})`
     if (functions.length === 1 && first.defined && !ordinality && entry.columnAliases === undefined)
       return `${lateral}${this.#call(first)} ${alias}${defined(first)}`
     const calls = functions.map((f) => (f.defined ? `${this.#call(f)} AS ${defined(f)}` : this.#call(f)))

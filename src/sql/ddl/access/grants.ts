@@ -221,7 +221,9 @@ function* grant(session: DdlContext, node: any): Command {
     case 'OBJECT_FUNCTION':
     case 'OBJECT_PROCEDURE':
     case 'OBJECT_ROUTINE': {
-      const found = all ? [...catalog.functions()].filter((f) => schemas.has(f.schema)) : []
+      const isMeant = (kind: string): boolean =>
+        node.objtype !== (kind === 'p' ? 'OBJECT_FUNCTION' : 'OBJECT_PROCEDURE')
+      const found = all ? [...catalog.functions()].filter((f) => schemas.has(f.schema) && isMeant(f.prokind)) : []
       for (const { ObjectWithArgs: object } of all ? [] : objects) {
         const builtin = builtinNamed(session, object)
         if (builtin === undefined) found.push(routineOf(session, object, node.objtype))

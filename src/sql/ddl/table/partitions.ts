@@ -15,8 +15,8 @@ import { commonCollation, declaredCollation } from '../../bind/collation.ts'
 import { errorAt } from '../../bind/context.ts'
 import { relationEntry } from '../../bind/from.ts'
 import { columnsOf, exprKey, forEachChild, systemColumn } from '../../bind/scope.ts'
-import { formatType } from '../../bind/type-name.ts'
-import { effectiveCollation, isNondeterministic } from '../../catalog/collations.ts'
+import { formatType, nameParts } from '../../bind/type-name.ts'
+import { effectiveCollation, isIcu, isNondeterministic } from '../../catalog/collations.ts'
 import type { Column, Constraint, IndexInfo, Partitioning, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { inheritableCheck, renumbered } from '../../catalog/inheritance.ts'
 import { ancestorsOf, leavesOf, withParts } from '../../catalog/partitions.ts'
@@ -74,6 +74,12 @@ export function partitioningOf(session: DdlContext, table: RelationDescriptor, s
     const declared = declaredCollation(contextOf(session), key.type, e.collation)
     const collation = e.collation || declared === 0 ? declared : commonCollation(contextOf(session), level, [key])
     collations.push(effectiveCollation(session.catalog, collation))
+    // Other operator classes order values as their type does.
+    const opclass = nameParts(e.opclass).at(-1)
+    if (opclass?.endsWith('_pattern_ops') && isIcu(collations[i]) && spec.strategy === 'PARTITION_STRATEGY_RANGE')
+      throw new DbError('feature_not_supported', `${opclass} is not supported in a partition key`, {
+        hint: 'Use COLLATE "C" instead.',
+      })
     while (key.kind === 'collate') key = key.arg
     const used = [collation, ...columnsOf(key).map((c) => table.columns[c - 1].collation)]
     if (used.some((one) => isNondeterministic(session.catalog, one)))

@@ -178,6 +178,7 @@ export function mergeAttributes(written: readonly WrittenConstraint[]): WrittenC
       CONSTR_ATTR_DEFERRABLE: { deferrable: true },
       CONSTR_ATTR_NOT_DEFERRABLE: { deferrable: false },
       CONSTR_ATTR_DEFERRED: { deferrable: true, initdeferred: true },
+      CONSTR_ATTR_ENFORCED: {},
       CONSTR_ATTR_IMMEDIATE: { initdeferred: false },
     }
     if (w.node.contype in attribute && last !== undefined)

@@ -2,8 +2,10 @@
  * Typed tables: CREATE TABLE … OF and ALTER TABLE … OF, NOT OF. Their columns are the attributes of a composite type, and
  * change with those only.
  */
+
 import { DbError } from '../../../base/index.ts'
 import { formatType, resolveTypeName } from '../../bind/type-name.ts'
+import { collationName } from '../../catalog/collations.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { contextOf, type DdlContext } from '../context.ts'
 import { saved } from './constraints.ts'
@@ -34,7 +36,9 @@ export function typedDefinition(session: DdlContext, node: any): { ofType: numbe
   if (twice !== undefined) throw new DbError('duplicate_column', `column "${twice.colname}" specified more than once`)
   const columns = live(type).map((c) => {
     const typeName = { names: [], typeOid: c.type, typemod: c.typmod }
-    return { ColumnDef: { ...options.find((o) => o.colname === c.name), colname: c.name, typeName } }
+    const collation = collationName(session.catalog, c.collation)
+    const collClause = c.collation ? { collname: [{ String: { sval: collation } }] } : undefined
+    return { ColumnDef: { ...options.find((o) => o.colname === c.name), colname: c.name, typeName, collClause } }
   })
   return { ofType: type.rowType, tableElts: [...columns, ...written.filter((e) => e.ColumnDef === undefined)] }
 }

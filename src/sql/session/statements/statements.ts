@@ -28,6 +28,7 @@ import { BoundCall, callPortal } from '../portals/call-portal.ts'
 import { counted } from '../portals/counted-portal.ts'
 import { QueryPortal } from '../portals/query-portal.ts'
 import { EmptyPortal, PlainPortal } from '../portals/utility-portal.ts'
+import { requireTextCursor } from './binary-cursors.ts'
 import { clientTypes, givenAlike, ListTemplates, packValues } from './list-templates.ts'
 import type { ListColumn, Lists } from './lists.ts'
 import { type Lifted, type Literals, liftLiterals, literalKey } from './literals.ts'
@@ -257,6 +258,8 @@ export class StatementCache {
     const kind = Object.keys(raw.node)[0]
     if (session.failed && kind !== 'TransactionStmt') session.requireLive()
     session.alone = own === whole
+    if ('FetchStmt' in raw.node && !raw.node.FetchStmt.ismove)
+      requireTextCursor(session.portals.get(raw.node.FetchStmt.portalname!))
     if (kind === 'CallStmt') return callPortal(session, raw.node, whole, last)
     if (!isQuery(kind))
       return session.utilityPortal(raw.node, own, last, raw.start === 0 && own === whole ? whole : own)

@@ -22,6 +22,7 @@ import { quorumPlants } from './quorum.ts'
 import { raftPlants } from './raft.ts'
 import { readLeasePlants } from './read-leases.ts'
 import { repairPlants } from './repair.ts'
+import { resultPlants } from './results.ts'
 import { scalePlants } from './scale.ts'
 import { sqlPlants } from './sql.ts'
 import { storagePlants } from './storage.ts'
@@ -54,6 +55,7 @@ export const plants: readonly Plant[] = [
   ...toolPlants,
   ...timeSeriesPlants,
   ...queryPlants,
+  ...resultPlants,
   ...executionPlants,
   ...importPlants,
   ...threadPlants,

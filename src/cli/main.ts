@@ -31,7 +31,7 @@ program
   .option('--socket <directory>', 'directory for an additional Unix domain socket')
   .option('--http <host:port>', 'HTTP listen address (default 127.0.0.1:7480)')
   .option('--config <file>', 'JSON configuration file; flags override it')
-  .option('--init <file>', 'SQL script to run at startup if the database has no tables')
+  .option('--init <file>', 'SQL script to run once, if the database is empty')
   .option('--engine <name>', 'lsm (default), sqlite, rocksdb or lmdb')
   .option('--memory <size>', 'memory budget, such as 4GiB (default: a third of the machine or container)')
   .option('--compaction <strategy>', 'leveled (default) or size-tiered')

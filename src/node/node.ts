@@ -16,6 +16,7 @@ import type { Io } from '../io/index.ts'
 import { backupServiceOf } from '../operations/backup/backup-service.ts'
 import { readOnlyStandby } from '../transaction/store.ts'
 import { type DemoControl, type EventPort, PgServer, type SharedPort } from '../wire/index.ts'
+import { founder } from './cluster/cluster.ts'
 import { clusterStatus, unreadyReason } from './cluster/cluster-status.ts'
 import { Decommissioning } from './cluster/decommission.ts'
 import { drain } from './cluster/drain.ts'
@@ -62,8 +63,8 @@ export interface NodeOptions {
   readonly demo?: DemoControl
   /** How the database is opened; tests put their own below the doors. */
   readonly open?: (options: StoreOptions & EventOptions) => Promise<OpenedDatabase>
-  /** What is to be done with the database before clients are served. Skipped on a start without a majority. */
-  readonly prepare?: (opened: OpenedDatabase) => Promise<void>
+  /** Runs before clients are served. Skipped on a node that joined a cluster, and on a start without a majority. */
+  readonly prepare?: (opened: OpenedDatabase, directory: string | undefined) => Promise<void>
 }
 
 export interface RunningNode {
@@ -149,8 +150,9 @@ class StartingNode {
     registerQuorumMetrics(metrics, opened.quorum.node)
     registerStreamMetrics(metrics, opened.streams)
     if (this.#member !== undefined) registerClusterMetrics(metrics, this.#member.opened)
+    const isFounder = (this.#member?.opened.host.nodeId ?? founder) === founder
     if (opened.standby !== undefined) registerStandbyMetrics(metrics, opened.standby, io.problems)
-    else if (!opened.database.startedFromCopy) await this.#options.prepare?.(opened)
+    else if (isFounder && !opened.database.startedFromCopy) await this.#options.prepare?.(opened, config.data)
     await startArchive(io, config, opened.database, opened.standby?.promoted)
     this.#pg.serve(opened.database)
     if (config.data !== undefined) io.disk.acceptAtLock?.(config.data, this.#pg.accept)

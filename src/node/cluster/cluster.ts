@@ -78,7 +78,7 @@ import { searchSeeds } from './seed-search.ts'
 /** Object ids of users begin here, as in PostgreSQL; the first node owns them all. */
 const identifiers = { first: storageIds.firstUser, end: 0xffff_ff00 }
 /** The id of a cluster's first node. */
-const founder = 1
+export const founder = 1
 const housekeepingMs = 5_000
 /** Of gossip: the oldest snapshot of each node that has an old one. */
 const snapshotTopic = 'snapshot '

@@ -65,7 +65,7 @@ const schema = v.strictObject({
   socket: v.optional(filled),
   /** Lowest level logged: `debug`, `info`, `warn`, `error` or `silent`. */
   log: v.optional(v.picklist(['debug', 'info', 'warn', 'error', 'silent']), 'info'),
-  /** SQL file that runs at startup if there are no tables. In a cluster, only the founding node runs it. */
+  /** SQL file that runs once, at startup, if the database is empty. In a cluster, only the founding node runs it. */
   init: v.optional(filled),
   /** Allow connections from other hosts without TLS and passwords. */
   insecure: v.optional(v.boolean(), false),

@@ -4,6 +4,8 @@
  *   storage id │ columns compared by = │ the other columns │ tail of the row's key   →  u32 length, tail │ (u32 length, value) …
  *   storage id │ columns compared by = │ ff                                          →  nothing: the guard
  *
+ * In a key that would be too long, fe and their SHA-256 digest replace the columns compared by =.
+ *
  * Only rows that agree in the columns compared by = are looked at; where one more column is a range that may not overlap
  * (a room, and from when until when), only its neighbours: ranges that keep apart stand in the order of their bounds.
  * Whoever writes a row locks the guard first and writes it, so that two who write at once meet there, and a lock that
@@ -11,8 +13,10 @@
  *
  * Not here: which operators may be excluded by (ddl/index/exclusion.ts), how they are compiled (plan/modify/exclusion-plan.ts).
  */
+import { hash } from 'node:crypto'
 import { END, ROW, WAIT } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
+import { maxKeyBytes } from '../../../storage/index.ts'
 import { forUpdate } from '../../../transaction/index.ts'
 import { readI32 } from '../../types/base-type.ts'
 import type { RangeType, SqlRange } from '../../types/container/range.ts'
@@ -44,6 +48,9 @@ export interface Excluding {
 }
 
 const guardMark = 0xff
+const digestMark = 0xfe
+/** Shorter prefixes are never replaced by their digest, so that a search for them reads one span. Part of the format. */
+const minDigestedBytes = 1024
 const nothing = new Uint8Array(0)
 const scratch = new ByteWriter(64)
 
@@ -63,23 +70,41 @@ export function excludedValues(
   return values.some((v) => v === null || v === undefined) ? undefined : values
 }
 
-/** Storage and the columns compared by =, in `scratch`. */
-function startKey(e: CompiledExclusion, values: readonly Value[]): void {
+/** Writes the prefix, which is the storage id and the columns compared by =, to `scratch`. Returns its length. */
+function startKey(e: CompiledExclusion, values: readonly Value[]): number {
   e.access.codec.start(scratch)
   for (let i = 0; i < e.equal; i++) e.access.codec.write(e.order[i], values[e.order[i]], scratch)
+  return scratch.length
+}
+
+function digested(prefix: Uint8Array): Uint8Array {
+  return Uint8Array.of(...prefix.subarray(0, 4), digestMark, ...hash('sha256', prefix.subarray(4), 'buffer'))
+}
+
+/** Returns the key in `scratch`, with the digest of its prefix if it is too long. */
+function finishKey(prefixBytes: number): Uint8Array {
+  const key = scratch.copy()
+  if (key.length <= maxKeyBytes || prefixBytes < minDigestedBytes) return key
+  return Buffer.concat([digested(key.subarray(0, prefixBytes)), key.subarray(prefixBytes)])
+}
+
+/** Returns the forms of a prefix that entries may have. The length of the rest of each key decides between them. */
+export function storedPrefixes(prefix: Uint8Array): Uint8Array[] {
+  if (prefix.length < minDigestedBytes) return [prefix]
+  return prefix.length < maxKeyBytes ? [prefix, digested(prefix)] : [digested(prefix)]
 }
 
 function guardOf(e: CompiledExclusion, values: readonly Value[]): Uint8Array {
-  startKey(e, values)
+  const prefixBytes = startKey(e, values)
   scratch.u8(guardMark)
-  return scratch.copy()
+  return finishKey(prefixBytes)
 }
 
 function entryOf(e: CompiledExclusion, values: readonly Value[], row: Uint8Array): Uint8Array {
-  startKey(e, values)
+  const prefixBytes = startKey(e, values)
   for (let i = e.equal; i < e.order.length; i++) e.access.codec.write(e.order[i], values[e.order[i]], scratch)
   scratch.range(row, 4, row.length)
-  return scratch.copy()
+  return finishKey(prefixBytes)
 }
 
 function typeAt(e: CompiledExclusion, column: number): Type {
@@ -97,6 +122,7 @@ export function putExcluded(
   const values = excludedValues(x, writer, e, row)
   if (values === undefined) return
   const entry = entryOf(e, values, key)
+  if (entry[4] === digestMark) x.tx.store.versionGate.check('a long value under an exclusion constraint')
   const out = new ByteWriter(64)
   out.u32(key.length - 4)
   out.range(key, 4, key.length)
@@ -168,12 +194,26 @@ export function* findExcluding(
   values: readonly Value[],
   own: Uint8Array | undefined,
 ): Writing<Excluding | undefined> {
-  const guard = guardOf(e, values)
-  yield* lock(x, guard, forUpdate)
-  const start = guard.subarray(0, guard.length - 1)
+  yield* lock(x, guardOf(e, values), forUpdate)
+  startKey(e, values)
+  for (const prefix of storedPrefixes(scratch.copy())) {
+    const there = yield* findUnder(x, writer, e, values, own, prefix)
+    if (there !== undefined) return there
+  }
+  return undefined
+}
+
+function* findUnder(
+  x: Execution,
+  writer: RowWriter,
+  e: CompiledExclusion,
+  values: readonly Value[],
+  own: Uint8Array | undefined,
+  prefix: Uint8Array,
+): Writing<Excluding | undefined> {
   const range = e.apart === undefined ? undefined : (values[e.order[e.equal]] as SqlRange)
   const cursor = x.tx.cursorLatest(
-    { start: start.length === 4 ? firstKey(start) : start, end: lastKey(e, values) ?? guard },
+    { start: prefix.length === 4 ? firstKey(prefix) : prefix, end: endKey(e, prefix, range) },
     true,
   )
   try {
@@ -207,14 +247,15 @@ function firstKey(storage: Uint8Array): Uint8Array {
   return Uint8Array.of(...storage, 0)
 }
 
-/** The end of the ranges that begin before this one ends; undefined when it has no end. */
-function lastKey(e: CompiledExclusion, values: readonly Value[]): Uint8Array | undefined {
-  if (e.apart === undefined) return undefined
-  const range = values[e.order[e.equal]] as SqlRange
-  if (range.empty || range.upper.value === null) return undefined
-  startKey(e, values)
-  scratch.u8(1)
-  e.apart.encodeAfterStart(range.upper.value, scratch)
+/** Returns the end of the entries whose range begins before this one ends, or of all under the prefix. */
+function endKey(e: CompiledExclusion, prefix: Uint8Array, range: SqlRange | undefined): Uint8Array {
+  scratch.reset()
+  scratch.raw(prefix)
+  if (range === undefined || range.empty || range.upper.value === null) scratch.u8(guardMark)
+  else {
+    scratch.u8(1)
+    e.apart!.encodeAfterStart(range.upper.value, scratch)
+  }
   return scratch.copy()
 }
 

@@ -1,5 +1,6 @@
 /** Searches in the index of an exclusion constraint: by the columns that it compares by =, and by the range after them. */
 import { ByteWriter } from '../../../encoding/index.ts'
+import { storedPrefixes } from '../../execute/constraints/exclusion.ts'
 import type { Execution } from '../../execute/execution.ts'
 import { type ExclusionRange, ExclusionScan } from '../../execute/scan/exclusion-scan.ts'
 import { keyScanDescription } from '../../execute/scan/key-scan.ts'
@@ -45,8 +46,10 @@ export function exclusionPaths(index: IndexAccess, request: IndexRequest): Path[
         )
         if (prefix === undefined) return []
         // The guard's key is the prefix and 0xff.
-        if (windowOf === undefined) return [{ start: prefix, end: Uint8Array.of(...prefix, 0xff) }]
-        return rangesOf(prefix, type as RangeType, windowOf(x), isApart)
+        if (windowOf === undefined)
+          return storedPrefixes(prefix).map((start) => ({ start, end: Uint8Array.of(...start, 0xff) }))
+        const wanted = windowOf(x)
+        return storedPrefixes(prefix).flatMap((stored) => rangesOf(stored, type as RangeType, wanted, isApart))
       }
       const text = conjunctionText(served.map(({ scope, expr }) => exprText(scope, expr)))
       return new ExclusionScan(index, next ?? 0, bind, keyScanDescription(index.descriptor.name, text))

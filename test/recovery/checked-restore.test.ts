@@ -1,14 +1,19 @@
 /** Restores that are checked for damage, and the history of continuous views in restores and dumps. */
 import assert from 'node:assert/strict'
 import { execFile, spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { checkRestore } from '../../src/cli/backup/restore-check.ts'
 import { open } from '../../src/client/index.ts'
+import { nodeIo } from '../../src/io/node/index.ts'
 import { storageSpan } from '../../src/sql/execute/tables.ts'
 import type { Database } from '../../src/sql/session/database/database.ts'
 import { transact } from '../../src/transaction/index.ts'
 import { startMember } from '../clients/server.ts'
+import { fixtureNames, loadFixture, writeDirectory } from '../formats/archive.ts'
 import { observed } from '../sql/diagnostics/observed-node.ts'
 
 const series = [
@@ -65,6 +70,61 @@ test(
     assert.match(problems, /constraint "child_parent_fkey" of public.child: .*violates foreign key/)
   }),
 )
+
+test(
+  'a checked restore accepts every kind of sound constraint and index, and finds a lost exclusion entry',
+  observed(async (node) => {
+    const { store } = node.opened.database as Database
+    store.versionGate.finalized = false
+    await node.run(
+      'create table earlier (during int4range, name text collate "de-x-icu")',
+      'create index on earlier using gist (during)',
+      'create index on earlier (name)',
+    )
+    store.versionGate.finalized = true
+    await node.run(
+      "insert into earlier values ('[1,2)', 'Ä'), ('[1,90)', 'z')",
+      'create table booking (id int primary key, during int4range, exclude using gist (during with &&))',
+      "insert into booking values (1, '[1,5)'), (2, '[5,9)')",
+      'create table apart (n numeric, body text, k int unique deferrable, exclude (n with =), exclude using hash (body with =))',
+      "insert into apart values (1.0, repeat('long', 3000), 1), (2, 'gone', 2)",
+      'delete from apart where n = 2',
+      'update apart set n = 1.00',
+      'create table offer (ends timestamptz check (ends > now()), author name check (author = current_user))',
+      "insert into offer values (now() + interval '1 second', current_user)",
+      "create function base(int) returns int immutable language sql as 'select $1'",
+      "create function derived(int) returns int immutable language plpgsql as 'begin return base($1); end'",
+      'create index on booking (derived(id))',
+      'create database closed template lattice allow_connections false',
+    )
+    await node.advance(2)
+    const check = async (from: string) => {
+      await node.rows('select lattice_backup($1)', [from])
+      return (await checkRestore(node.io, { from }, `${from}-scratch`)).problems
+    }
+    assert.deepEqual(await check('/sound'), [])
+    const [{ storage }] = await node.rows(
+      "select relfilenode::int as storage from pg_class where relname = 'booking_during_excl'",
+    )
+    const keys: Uint8Array[] = []
+    await store.scan(storageSpan(storage), (key) => key.length > 5 && keys.push(Uint8Array.from(key)))
+    await transact(store, (tx) => tx.delete(keys[0]))
+    assert.match(
+      (await check('/damaged')).join(),
+      /booking_during_excl does not match its table: it has 1 entries, and 2/,
+    )
+  }),
+)
+
+for (const release of fixtureNames('indexes'))
+  test(`a checked restore accepts the indexes of ${release}`, async (t) => {
+    const [io, root] = [nodeIo({ logLevel: 'error' }), mkdtempSync(join(tmpdir(), 'lattice-verify-'))]
+    t.after(() => io.stop().then(() => rmSync(root, { recursive: true })))
+    writeDirectory(`${root}/data`, loadFixture(release, 'indexes'))
+    await using db = await open(`${root}/data`)
+    await db.query('select lattice_backup($1)', [`${root}/backup`])
+    assert.deepEqual((await checkRestore(io, { from: `${root}/backup` }, `${root}/scratch`)).problems, [])
+  })
 
 test(
   'a continuous view is restored by name: as a view while its source lasts, and as a table after that',

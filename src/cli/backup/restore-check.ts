@@ -13,11 +13,17 @@ import type { Io } from '../../io/index.ts'
 import { expiryColumn } from '../../models/ttl/expiry.ts'
 import { openDatabase } from '../../node/database.ts'
 import { restoreDirectory } from '../../node/recovery/restore.ts'
+import { forEachChild } from '../../sql/bind/scope.ts'
+import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { replicationOf } from '../../sql/catalog/table-traits.ts'
 import { suffixStart } from '../../sql/execute/included-columns.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
+import { functionByOid } from '../../sql/functions/registry.ts'
+import type { Expr } from '../../sql/query.ts'
 import { type Database, superuser } from '../../sql/session/database/database.ts'
+import type { ConnectOptions } from '../../sql/session-api.ts'
+import { readI32 } from '../../sql/types/base-type.ts'
 
 export interface RestoreCheck {
   tables: number
@@ -53,8 +59,10 @@ export async function checkRestore(
           !r.unpopulated &&
           /consensus|stream/.test(replicationOf(r)),
       )
+      // The database may refuse connections, and the superuser may lack LOGIN.
+      const server = { connect: (options: ConnectOptions) => database.addSession(1, oid, superuser, options) }
       const connect = async () =>
-        new EmbeddedChannel(io, database, catalog.role(superuser)!.name, name, 'lattice backup verify')
+        new EmbeddedChannel(io, server, catalog.role(superuser)!.name, name, 'lattice backup verify')
       const db = new SessionClient({ io, connect, maxSessions: 1, onClose: async () => {} })
       const report = (problem: string): void => void result.problems.push(`database "${name}": ${problem}`)
       try {
@@ -97,11 +105,9 @@ async function checkTable(
     const index = await nameOf(oid)
     await attempt(`index ${index}`, async () => {
       const stored = await digest(database, current())
-      const [{ text }] = (await db.query('select pg_get_indexdef($1) as text', [oid])).rows
-      await db.query(text.replace(/INDEX (("[^"]*")+|\S+)/, `INDEX lattice_verification_${oid}`))
-      const copy = database.catalog(databaseOid).relationNamed(table.schema, `lattice_verification_${oid}`)!
-      const rebuilt = await digest(database, copy)
-      await db.query(`drop index ${await nameOf(copy.oid)}`)
+      // Unlike a new index, this keeps the constraint and the entry layout, which may be an earlier release's.
+      await db.script(`set local search_path to default; reindex index ${index}`)
+      const rebuilt = await digest(database, current())
       // Expired rows and dropped chunks keep their entries for a while.
       const mayHaveMore = table.timeSeries !== undefined || expiryColumn(table) !== undefined
       if (
@@ -116,11 +122,14 @@ async function checkTable(
     })
   }
   if (table.relkind === 'm') return
-  for (const { conname, definition } of (await db.query(constraints, [table.oid])).rows)
+  for (const { conname, definition } of (await db.query(constraints, [table.oid])).rows) {
+    const { check } = table.constraints.find((constraint) => constraint.name === conname)!
+    if (check !== undefined && !isImmutable(database.catalog(databaseOid), check)) continue
     await attempt(`constraint "${conname}" of ${name}`, async () => {
       await using tx = await db.begin()
       await tx.query(`alter table ${name} add constraint lattice_verification ${definition}`)
     })
+  }
   const [{ list }] = (await db.query(requiredColumns, [table.oid])).rows
   await attempt(`table ${name}`, async () => {
     const test =
@@ -132,14 +141,29 @@ async function checkTable(
   })
 }
 
+/** A condition on the time, a setting or another table held when its row was written, and need not hold now. */
+function isImmutable(catalog: Catalog, expr: Expr): boolean {
+  const called = 'func' in expr ? (catalog.function(expr.func) ?? functionByOid(expr.func)) : undefined
+  let holds = expr.kind !== 'sqlvalue' && (called?.volatility ?? 'i') === 'i'
+  forEachChild(expr, (child) => (holds &&= isImmutable(catalog, child)))
+  return holds
+}
+
 /** A checksum of an index's entries that ignores its storage id, and the INCLUDE columns that older entries lack. */
-async function digest({ store }: Database, { storage }: RelationDescriptor): Promise<{ entries: number; sum: number }> {
+async function digest(
+  { store }: Database,
+  { storage, index }: RelationDescriptor,
+): Promise<{ entries: number; sum: number }> {
   const found = { entries: 0, sum: 0 }
   await store.scan(storageSpan(storage), (key, value) => {
     // A key of four bytes is a schema fence.
     if (key.length === 4) return
+    const isExclusion = index!.exclusion !== undefined
+    // An exclusion constraint's guards outlive their rows, and its entries keep an earlier spelling of equal values.
+    if (isExclusion && value.length === 0) return
+    const suffix = isExclusion ? value.subarray(4, 4 + readI32(value, 0)) : value.subarray(suffixStart(value, 0))
     found.entries++
-    found.sum = crc32(value.subarray(suffixStart(value, 0)), crc32(key.subarray(4), found.sum))
+    found.sum = crc32(suffix, crc32(key.subarray(4), found.sum))
   })
   return found
 }

@@ -103,7 +103,13 @@ export class EmbeddedChannel implements Channel {
   onMessage: (message: Message) => void = () => {}
   onBroken: (error: Error) => void = () => {}
 
-  constructor(io: Io, database: SqlDatabase, user: string, databaseName: string, applicationName: string) {
+  constructor(
+    io: Io,
+    database: Pick<SqlDatabase, 'connect'>,
+    user: string,
+    databaseName: string,
+    applicationName: string,
+  ) {
     this.#io = io
     this.#session = database.connect({
       user,

@@ -81,6 +81,8 @@ export class BoundQuery {
       if (catalog.relation(oid) !== relation) return false
       if (relation.indexes.some((index) => catalog.relation(index) !== before.relation(index))) return false
     }
+    if (this.dependencies.readsCatalog)
+      for (const { kind } of catalog.changesSince(before)) if (kind !== 'statistics') return false
     const { names } = this.session
     if (!this.#context.dependencies.every((dependency) => resolvesAlike(names, dependency))) return false
     this.#catalog = catalog

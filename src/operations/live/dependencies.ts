@@ -10,7 +10,8 @@ import { withParts } from '../../sql/catalog/partitions.ts'
 import { isSecured } from '../../sql/catalog/privileges.ts'
 import { systemRelation } from '../../sql/catalog/system-schema.ts'
 import { requireCapability } from '../../sql/catalog/table-traits.ts'
-import { functionsByName, operatorByOid } from '../../sql/functions/registry.ts'
+import type { FunctionRow } from '../../sql/functions/function.ts'
+import { functionsByName, mayInspectSession, operatorByOid } from '../../sql/functions/registry.ts'
 import { parse } from '../../sql/parse/parser.ts'
 import type { PlanBuilder } from '../../sql/plan/scope.ts'
 import { tablePlanners } from '../../sql/plan/table-planner.ts'
@@ -19,6 +20,8 @@ import type { Type } from '../../sql/types/type.ts'
 
 const clockNames =
   /^(now|age|(transaction|statement)_timestamp|(svfop_)?(current_(date|time|timestamp)|localtime(stamp)?)(_n)?)$/i
+/** The OID alias types and their arrays, whose text form is an object's name. */
+const aliasTypes = /^_?reg(class|type|proc|procedure|namespace|role|collation)$/
 /** Types whose values share `Type.key` across the types of one list. */
 const keyFamilies = [
   [20, 21, 23],
@@ -57,6 +60,8 @@ export class Dependencies {
   readonly relations = new Map<number, RelationDescriptor>()
   /** Whether it calls a function that may read any table. */
   readsAnyTable = false
+  /** Whether it may look up any object's definition or privileges, as has_table_privilege() does. */
+  readsCatalog = false
   /** Whether its expressions depend only on the current row and the session: no subquery, clock or hidden rows. */
   isRowLocal = true
   readonly #builder: PlanBuilder
@@ -147,6 +152,7 @@ export class Dependencies {
       this.#query(expr.query)
     }
     if (expr.kind === 'sqlvalue' && clockNames.test(expr.name)) this.isRowLocal = false
+    if (aliasTypes.test(this.#builder.context.types.types.type(expr.type).name)) this.readsCatalog = true
     if ('func' in expr) this.#call(expr.func)
     forEachChild(expr, (child) => this.#expr(child))
   }
@@ -164,6 +170,7 @@ export class Dependencies {
           ? 'Declare it STABLE if it only reads.'
           : 'Compute the value in the program and pass it as a parameter.',
       )
+    if (routine === undefined && inspectsCatalog(row)) this.readsCatalog = true
     if (routine === undefined) this.isRowLocal &&= row.volatility === 's' && !clockNames.test(row.name)
     else this.#within(routine, true, () => this.#routine(routine))
   }
@@ -175,23 +182,30 @@ export class Dependencies {
       for (const statement of sqlBody.statements) this.#query(statement)
     } else if (language !== 'sql' || !this.#isSelfContained(parse(body))) {
       this.isRowLocal = false
-      this.readsAnyTable = true
+      this.readsAnyTable = this.readsCatalog = true
     }
   }
 
   /** Whether a parse tree names no table, and no function but the built-in ones that ignore the clock. */
   #isSelfContained(tree: unknown): boolean {
+    if (typeof tree === 'string' && aliasTypes.test(tree)) this.readsCatalog = true
     if (typeof tree === 'string') return !/^SVFOP_/.test(tree) || !clockNames.test(tree)
     if (typeof tree !== 'object' || tree === null) return true
     if ('relname' in tree) return false
     if ('funcname' in tree) {
       const name = (tree.funcname as { String: { sval: string } }[]).at(-1)!.String.sval
       const rows = functionsByName(name, 11)
+      if (rows.some(inspectsCatalog)) this.readsCatalog = true
       if (this.#builder.context.names.catalog.functionsNamed(name).length > 0 || clockNames.test(name)) return false
       if (rows.length === 0 || rows.some(({ volatility }) => volatility === 'v')) return false
     }
     return Object.values(tree).every((part) => this.#isSelfContained(part))
   }
+}
+
+/** Exempts the common functions of policies, so that unrelated DDL does not reload their queries. */
+function inspectsCatalog(row: FunctionRow): boolean {
+  return mayInspectSession(row) && row.name !== 'current_setting' && !clockNames.test(row.name)
 }
 
 function unsupported(problem: string, hint: string): DbError {

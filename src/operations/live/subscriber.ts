@@ -187,7 +187,8 @@ export class Subscriber implements QueryHost {
   #schedule(): void {
     let pauseMs = Number.POSITIVE_INFINITY
     for (const query of this.#due) {
-      if (query.hasWork) pauseMs = Math.min(pauseMs, this.#pauseOf(query))
+      // A load's snapshot may be older than the change that asked for it, until this node's clock passes that change.
+      if (query.hasWork) pauseMs = Math.min(pauseMs, Math.max(query.needsLoad ? 1 : 0, this.#pauseOf(query)))
       else this.#due.delete(query)
     }
     if (this.#due.size > 0) this.#timer = this.session.database.io.tasks.after(pauseMs, () => this.notify())

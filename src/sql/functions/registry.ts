@@ -20,6 +20,8 @@ export { setJsonbPath } from './json/jsonb-change.ts'
 export { slowCode } from './string/text-search.ts'
 
 const plain = new Map<string, FunctionCode>(Object.entries(builtinCode))
+/** The sources whose code a higher layer has registered. */
+const registered = new Set<string>()
 const makers = new Map<string, FunctionMaker>(Object.entries(builtinMakers))
 const setMakers = new Map<string, FunctionMaker>(Object.entries(builtinSetMakers))
 const aggregates = new Map<string, AggregateCode>(Object.entries(builtinAggregates))
@@ -36,12 +38,14 @@ export function allowOnWorkers(...sources: readonly string[]): void {
 /** Adds the code of functions of this prosrc; what is registered later replaces what was there. */
 export function registerCode(source: string, maker: FunctionMaker): void {
   makers.set(source, maker)
+  registered.add(source)
   needOrderingThread.add(source)
 }
 
 /** Adds the code of set-returning functions of this prosrc. */
 export function registerSetCode(source: string, maker: FunctionMaker): void {
   setMakers.set(source, maker)
+  registered.add(source)
   needOrderingThread.add(source)
 }
 
@@ -95,4 +99,9 @@ export function isImplemented(row: FunctionRow): boolean {
   if (row.kind === 'w') return windowOf(row) !== undefined
   if (row.returnsSet) return setMakers.has(row.source)
   return makerOf(row) !== undefined || plain.has(row.source)
+}
+
+/** Whether a built-in function may look at the session or the catalog, besides its arguments. */
+export function mayInspectSession({ source, volatility }: FunctionRow): boolean {
+  return volatility !== 'i' && registered.has(source)
 }

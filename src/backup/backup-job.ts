@@ -176,11 +176,12 @@ class BackupRun {
 
   async #writeFull(resumed: Timestamp | undefined): Promise<Omit<Manifest, 'formats'>> {
     const { feed } = this.#stores.store
-    const at = resumed ?? (await feed.now())
+    const progressOf = (snapshot: Timestamp): string => `${nameOf(prefixes.backupPart, snapshot)}-progress`
+    const saved = resumed === undefined ? undefined : await this.#repository.readJson<Progress>(progressOf(resumed))
+    // Without progress to keep it takes a new snapshot, which lacks the lost tables that were dropped meanwhile.
+    const at = saved === undefined ? await feed.now() : resumed!
     await feed.protect(protectionOf(this.#job.record), at, jobProtectionMs)
     await this.#job.save({ checkpoint: { snapshot: at }, phase: 'full backup' })
-    const progressName = `${nameOf(prefixes.backupPart, at)}-progress`
-    const saved = await this.#repository.readJson<Progress>(progressName)
     const { parts, positions, lastKey: resumeKey } = saved ?? { parts: [], positions: {} }
     const after = resumeKey === undefined ? undefined : Buffer.from(resumeKey, 'hex')
     const batches = readSnapshot(this.#stores, { at, positions, after, pace: this.#throttle.pace })
@@ -190,7 +191,7 @@ class BackupRun {
       if (lastKey === undefined || parts.length < savedParts + Math.max(8, savedParts / 32)) continue
       savedParts = parts.length
       const progress: Progress = { parts, positions, lastKey: Buffer.from(lastKey).toString('hex') }
-      await this.#repository.writeJson(progressName, progress)
+      await this.#repository.writeJson(progressOf(at), progress)
     }
     return { kind: 'full', after: 0, timestamp: at, positions, quorumRows: 'all', parts }
   }
@@ -208,7 +209,7 @@ class BackupRun {
     const quorumRows = parent.quorumRows === undefined ? 'all' : 'changed'
     async function* batches(): AsyncGenerator<Batch> {
       yield* reader.commits(pace)
-      const scan = readQuorumTables(stores, reader.positions, pace)
+      const scan = readQuorumTables(stores, reader.timestamp, reader.positions, pace)
       yield* quorumRows === 'all' ? scan : diffQuorumRows(scan, repository, quorumChain(chain), stores.batchBytes)
       yield* readEvents(stores, reader.positions)
     }

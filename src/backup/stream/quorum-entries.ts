@@ -65,9 +65,35 @@ function addEntries({ store }: NodeStores, builder: BatchBuilder, entries: reado
     if (record.length > 0) builder.add(key, Math.min(now, newestOf(decodeRecord(record))), record)
 }
 
-/** Reads all rows and tombstones at QUORUM, in key order. Throws connection_failure if a range has too few live replicas. */
+/**
+ * Returns the replica counts of the rings that lack a quorum. A ring outlives its tables, so this throws
+ * connection_failure only if a table uses one.
+ */
+async function skippedRings(
+  stores: NodeStores,
+  rings: readonly Ring[],
+  live: readonly number[],
+  at: Timestamp,
+): Promise<number[]> {
+  const unavailable = rings.filter((ring) => missingQuorum(stores.quorum!, [ring], live) !== undefined)
+  if (unavailable.length === 0) return []
+  const used = await stores.quorumReplicaCounts(at)
+  const error = missingQuorum(
+    stores.quorum!,
+    unavailable.filter(({ state }) => used.has(state.replicas)),
+    live,
+  )
+  if (error !== undefined) throw error
+  return unavailable.map(({ state }) => state.replicas)
+}
+
+/**
+ * Reads all rows and tombstones at QUORUM, in key order. Throws connection_failure if a table has too few live replicas.
+ * @param at the timestamp of the backup's catalog
+ */
 export async function* readQuorumTables(
   stores: NodeStores,
+  at: Timestamp,
   positions: Positions,
   pace: () => Promise<void>,
 ): AsyncGenerator<Batch> {
@@ -75,8 +101,6 @@ export async function* readQuorumTables(
   if (rings.length === 0) return
   const { peers, reads } = stores.quorum!.node
   const live = liveNodes(stores.quorum!, rings)
-  const error = missingQuorum(stores.quorum!, rings, live)
-  if (error !== undefined) throw error
   positions[lastCompleteRead] = stores.store.wallMicros()
   const tables = new Map<number, number>()
   for (const node of live) {
@@ -84,8 +108,11 @@ export async function* readQuorumTables(
     positions[positionOf(node)] = page.index
     for (const { id, replicas } of page.tables) tables.set(id, replicas)
   }
+  // A table that is created after this check has all its rows after the positions.
+  const skipped = await skippedRings(stores, rings, live, at)
   const builder = new BatchBuilder('quorum', stores.batchBytes)
   for (const [id, replicas] of [...tables].sort((a, b) => a[1] - b[1] || a[0] - b[0])) {
+    if (skipped.includes(replicas)) continue
     await stores.quorum!.loadRing(replicas)
     let rest: { start: Uint8Array; end: Uint8Array } | undefined = tableSpan(rowSpace, replicas, id)
     let partition: Uint8Array | undefined

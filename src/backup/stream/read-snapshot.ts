@@ -22,7 +22,7 @@ export async function* readSnapshot(stores: NodeStores, options: SnapshotOptions
   // These have no past to read at, so they come first, close to the timestamp.
   if (options.after === undefined) {
     await waitForWallClock(stores, options.at)
-    yield* readQuorumTables(stores, options.positions, options.pace)
+    yield* readQuorumTables(stores, options.at, options.positions, options.pace)
     yield* readEvents(stores, options.positions)
   }
   yield* readKeys(stores, options)

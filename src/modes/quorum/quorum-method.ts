@@ -33,6 +33,7 @@ const quorumMethod: TableMethod = {
   paths: quorumPaths,
   consistency: quorumReport,
   checkModify: checkQuorumModify,
+  ringOf: replicasOfTable,
   restore: quorumRestore,
   writer: (options) => new QuorumWriter(options),
 }

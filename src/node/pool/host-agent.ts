@@ -5,6 +5,7 @@ import { updateCopysets } from './copyset-keeper.ts'
 import { LostPartitions } from './lost-partitions.ts'
 import type { PoolMap } from './pool-map.ts'
 import { type StatusOptions, StatusPublisher } from './status-publisher.ts'
+import { publishStranded } from './stranded-replicas.ts'
 
 const periodMs = 1_000
 const admissionMs = 200
@@ -38,6 +39,7 @@ export class HostAgent {
       new PeriodicTask(host.io, 'lost partition search', periodMs, () =>
         Promise.allSettled(lost.doubtfulKeys().map((key) => supply.store?.findLeader(key))),
       ),
+      new PeriodicTask(host.io, 'stranded replicas', periodMs, () => publishStranded(host, membership)),
       new PeriodicTask(host.io, 'lost partitions and copysets', periodMs, async () => {
         if (map.controller !== host.nodeId || !supply.store?.versionGate.finalized) return
         await lost.replace()

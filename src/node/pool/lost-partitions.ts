@@ -1,12 +1,14 @@
 /**
- * Lost partitions: those whose every replica is on a dead node. One that holds a table waits for its node. Once its tables
- * are dropped, the controller replaces it with an empty partition, so that backups, feeds and decommissioning can go on.
+ * Lost partitions: those whose every replica is on a dead node, or whose surviving replicas are stranded
+ * (stranded-replicas.ts). One that holds a table waits for its node. Once its tables are dropped, the controller replaces it
+ * with an empty partition, so that backups, feeds and decommissioning can go on.
  */
 import { storageOfKey } from '../../base/index.ts'
 import { isPresent, type Membership } from '../../cluster/index.ts'
 import { firstKey, type Host } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { leavingKey, type PoolMap } from './pool-map.ts'
+import { isStrandedOn } from './stranded-replicas.ts'
 
 /** A wider span may get a new table if its node returns, so it is replaced only when that node is decommissioned. */
 const maxStorageIds = 256
@@ -45,7 +47,12 @@ export class LostPartitions {
     const isGone = (node: number): boolean => this.#membership.get(node)?.state === 'dead'
     if (!this.#membership.members.some(({ state }) => state === 'dead')) return []
     return this.#host.directory.currentRoutes
-      .filter(({ nodes }) => nodes.some((node) => !isGone(node)) && 2 * nodes.filter(isGone).length >= nodes.length)
+      .filter(({ nodes }) => nodes.some((node) => !isGone(node)))
+      .filter(
+        ({ nodes, partition }) =>
+          2 * nodes.filter(isGone).length >= nodes.length ||
+          nodes.some((node) => isStrandedOn(this.#membership, node, partition.id)),
+      )
       .map(({ partition }) => partition.start)
   }
 
@@ -62,7 +69,10 @@ export class LostPartitions {
     // The term decides between two controllers that both replace the span.
     const highest = router.routes.reduce((most, { partition }) => Math.max(most, partition.generation), 0)
     const generation = highest + generationMargin + first.raft.term
-    if (host.lifecycle.overlaps({ ...span, id: 0, generation })) return
+    // Other nodes remove their stranded replicas when they learn of the new partition.
+    const stranded = host.replicas.get(router.find(span.start)?.partition.id ?? 0)
+    if (stranded !== undefined) await host.lifecycle.remove(stranded)
+    if (host.lifecycle.stopped || host.lifecycle.overlaps({ ...span, id: 0, generation })) return
     host.io.log.warn('lost-partition-replaced', { storage: storageOfKey(span.start) })
     await host.lifecycle.createPartition(span, generation)
   }
@@ -75,11 +85,15 @@ export class LostPartitions {
     })
   }
 
-  /** Returns the nodes that hold the key's partition, or may hold it, if all of them are gone. */
+  /** Returns the dead nodes that the key's partition needs or may need, if it is lost. */
   #lostNodes(key: Uint8Array): readonly number[] {
     const gone = this.#membership.members.filter((member) => !isPresent(member)).map(({ nodeId }) => nodeId)
     const route = this.#host.router.find(key)
-    if (route !== undefined) return route.nodes.every((node) => gone.includes(node)) ? route.nodes : []
+    if (route !== undefined) {
+      const { nodes, learners, partition } = route
+      const isLost = nodes.every((node) => gone.includes(node) || isStrandedOn(this.#membership, node, partition.id))
+      return isLost ? [...nodes, ...learners].filter((node) => gone.includes(node)) : []
+    }
     return gone.every((node) => this.#map.hasLongLeft(node) || this.#map.awayMicros(node) > unknownMicros) ? gone : []
   }
 }

@@ -16,10 +16,11 @@ import {
   startDueBackups,
   stateKey,
 } from '../../backup/index.ts'
-import { DbError, knobs } from '../../base/index.ts'
+import { DbError, knobs, type Timestamp } from '../../base/index.ts'
 import { PeriodicTask, redactLocation } from '../../io/index.ts'
 import type { JobKinds } from '../../jobs/index.ts'
-import { restoreKind } from '../../sql/methods/table-restorer.ts'
+import { readCatalogAt } from '../../sql/catalog/catalog-history.ts'
+import { restoreKind, tableRestorers } from '../../sql/methods/table-restorer.ts'
 import { type Database, type DatabaseOptions, superuser } from '../../sql/session/database/database.ts'
 import { within } from '../../sql/session/database/within.ts'
 import type { DatabaseService } from '../../sql/session/modules.ts'
@@ -42,7 +43,12 @@ export class BackupService implements DatabaseService {
 
   constructor(database: Database, { quorum, events, forkOf }: DatabaseOptions) {
     this.#database = database
-    this.stores = { store: database.store, quorum, events: events && (() => events.databases()) }
+    this.stores = {
+      store: database.store,
+      quorum,
+      events: events && (() => events.databases()),
+      quorumReplicaCounts: (at) => quorumReplicaCounts(database, at),
+    }
     this.#scheduler = new PeriodicTask(database.io, 'backup scheduler', knobs.backupSchedulePollMs, async () =>
       forkOf ? undefined : this.#runSchedules(),
     )
@@ -115,4 +121,17 @@ async function refuseBackup(): Promise<never> {
 
 export function backupServiceOf(database: SqlDatabase): BackupService {
   return (database as Database).service(BackupService)
+}
+
+async function quorumReplicaCounts(database: Database, at: Timestamp): Promise<Set<number>> {
+  const { store } = database
+  const counts = new Set<number>()
+  for (const timestamp of [at, await store.feed.now()]) {
+    for (const { oid } of (await readCatalogAt(store, 0, timestamp)).databases())
+      for (const table of (await readCatalogAt(store, oid, timestamp)).relations()) {
+        const replicas = tableRestorers.of(table).ringOf?.(table)
+        if (replicas !== undefined) counts.add(replicas)
+      }
+  }
+  return counts
 }

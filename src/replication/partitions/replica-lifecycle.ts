@@ -285,7 +285,7 @@ export class ReplicaLifecycle {
   }
 
   /** Deletes a replica and its data, and leaves a tombstone. */
-  async #remove(replica: PartitionReplica): Promise<void> {
+  async remove(replica: PartitionReplica): Promise<void> {
     await replica.settled()
     // A committed split must create its right side, which may have voted in an earlier incarnation.
     await replica.replay()
@@ -336,7 +336,7 @@ export class ReplicaLifecycle {
     // The delay lets a removed leader tell the others that its removal is committed.
     this.#host.io.tasks.after(heartbeatMs, () => {
       if (!this.stopped && !this.#host.io.dead)
-        this.#remove(replica).catch((error) => this.#host.io.fatal('could not remove a replica', error))
+        this.remove(replica).catch((error) => this.#host.io.fatal('could not remove a replica', error))
     })
   }
 

@@ -163,10 +163,6 @@ test('a table whose node dies just as it becomes the only replica can be dropped
     .connect(1)
     .script('create table t (id int primary key); create table s (id int primary key) with (replicas = 1)')
   await cluster.until(async () => (await cluster.replicasOf('s')).length === 1, '60s')
-  // Until the other replica learns that its removal has committed, the partition has two replicas and no quorum.
-  const [{ id }] = await cluster.partitionsOf('s')
-  const replicas = cluster.alive.flatMap((node) => cluster.opened(node).opened.host.replicas.get(id) ?? [])
-  await cluster.until(() => replicas.every(({ raft, applied }) => applied === raft.lastIndex))
   await cluster.crash((await cluster.replicasOf('s'))[0])
   await cluster.advance('20s')
   await cluster.connect(cluster.alive[0]).query('drop table s')

@@ -12,6 +12,7 @@ export const plantOf =
     test,
   })
 const repairPlant = plantOf('test/sim/operations/self-repair.test.ts')
+const lostTablePlant = plantOf('test/sim/operations/lost-tables.test.ts')
 const lossPlant = plantOf('test/sim/operations/lost-nodes.test.ts')
 
 export const repairPlants: readonly Plant[] = [
@@ -150,6 +151,30 @@ export const repairPlants: readonly Plant[] = [
     'node/pool/lost-partitions.ts',
     'await host.lifecycle.createPartition(span, generation)',
     '',
+  ),
+  lostTablePlant(
+    'stranded-replica-counts-as-live',
+    'a partition that lost a node while it shrank is never taken for lost',
+    /makes way/,
+    'node/pool/stranded-replicas.ts',
+    'isBroken(voters) || isBroken(outgoing)',
+    'false',
+  ),
+  lostTablePlant(
+    'stranded-table-is-replaced',
+    'a lost partition is replaced while it holds a table',
+    /keeps its table/,
+    'node/pool/lost-partitions.ts',
+    ' && !map.spanRules.holdsData(span)',
+    '',
+  ),
+  lostTablePlant(
+    'backup-skips-used-ring',
+    'a backup leaves out a quorum table whose replicas are down',
+    /waits for a table with replication = quorum/,
+    'backup/stream/quorum-entries.ts',
+    'used.has(state.replicas)',
+    'false',
   ),
   {
     name: 'repair-never-starts',

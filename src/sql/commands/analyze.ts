@@ -22,7 +22,8 @@ const sampleRows = 30_000
 const widest = 1024
 
 function sampled(value: Value): Value {
-  const bytes = value instanceof OutOfLine ? value.length : valueBytes(value)
+  if (value instanceof OutOfLine) return new WideValue(value.length)
+  const bytes = valueBytes(value)
   return bytes > widest ? new WideValue(bytes) : value
 }
 

@@ -50,6 +50,12 @@ export const plannerKnobs = {
   generatedExpressions: fastPath(),
   /** `document -> key -> n` decodes one item of a stored array. */
   jsonItemAccess: fastPath(),
+  /** A correlated subquery builds a hash index on its table. */
+  automaticIndex: fastPath(),
+  /** A SQL function whose body is one expression is compiled as that expression. */
+  inlinedFunctions: fastPath(),
+  /** Subexpressions that do not depend on the row are computed once. */
+  steadyExpressions: fastPath(),
   /** Longer lists of arguments or branches stay closures. */
   maxGeneratedBranches: threshold(50, 1),
   /** V8 does not optimize much larger functions. Further nodes are called as closures. */
@@ -179,4 +185,7 @@ export const plannerProbes = [
   'bulkInsert',
   'generatedExpressions',
   'jsonItemAccess',
+  'automaticIndex',
+  'inlinedFunctions',
+  'steadyExpressions',
 ] as const

@@ -14,6 +14,8 @@ export const sqlKnobs = {
   copyCellParsers: fastPath(),
   /** Statements that differ in the length of a list share a plan. */
   listTemplates: fastPath(),
+  /** A statement runs from the plan of an earlier execution. */
+  planReuse: fastPath(),
   /** Lists from this length share a plan. The planner uses the single values of shorter ones. */
   minTemplateListItems: threshold(16, 2, 3),
   /** A statement that turns out not to fit its template is parsed on the event loop. */
@@ -96,6 +98,10 @@ export const sqlKnobs = {
   longCopyRecordBytes: threshold(16 * 1024, 8),
   /** Tables whose size estimate is cached. */
   maxCachedTableSizes: threshold(1000, 2),
+  /** Longer texts of the simple protocol are not cached. */
+  maxCachedTextLength: threshold(10_000, 200),
+  /** Longer statements do not share a plan with those that differ in literals. */
+  maxSharedTextLength: threshold(2000, 150),
 }
 
 export const sqlProbes = [
@@ -105,4 +111,5 @@ export const sqlProbes = [
   'simpleExpressions',
   'copyCellParsers',
   'listTemplates',
+  'planReuse',
 ] as const

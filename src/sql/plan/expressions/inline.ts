@@ -1,5 +1,5 @@
 /** Inlining: a call of a SQL function whose body is one expression is compiled as that expression. */
-import { knobs } from '../../../base/index.ts'
+import { knobs, probe } from '../../../base/index.ts'
 import type { FunctionDescriptor } from '../../catalog/descriptors.ts'
 import type { Expr, Func } from '../../query.ts'
 import { firstUserOid } from '../../types/oids.ts'
@@ -14,6 +14,7 @@ export function inlinable(
   call: Func,
   functions: readonly number[],
 ): { f: FunctionDescriptor; expr: Expr } | undefined {
+  if (!knobs.inlinedFunctions) return undefined
   const { builder } = scope
   const f = call.func < firstUserOid ? undefined : builder.context.names.catalog.function(call.func)
   if (f === undefined || !builder.runsWhole || functions.includes(f.oid) || functions.length >= knobs.maxInlineDepth)
@@ -21,6 +22,7 @@ export function inlinable(
   // The body's parameters would be taken for the caller's, and get their collations.
   const isCollated = call.args.some((_, i) => builder.context.parameters.collationOf?.(i + 1) !== undefined)
   const expr = isCollated || ownCollationOf(scope, call.args) !== undefined ? undefined : bodyExpression(scope, f, call)
+  if (expr !== undefined) probe('inlinedFunctions')
   return expr && { f, expr }
 }
 

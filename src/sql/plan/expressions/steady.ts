@@ -2,6 +2,7 @@
  * Subexpressions that do not depend on the row are computed once in an execution: `to_tsquery($1)`, `now() - $2`. They are
  * made of parameters and constants by built-in functions that are immutable or stable.
  */
+import { knobs, probe } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
 import type { Expr } from '../../query.ts'
 import { firstUserOid } from '../../types/oids.ts'
@@ -10,6 +11,7 @@ import type { Node } from './compile.ts'
 import { isFixed, isImmutable, withCaseValue } from './constant-folding.ts'
 
 export function isSteady(scope: PlanScope, expr: Expr, parts: readonly Node[]): boolean {
+  if (!knobs.steadyExpressions) return false
   // Without FROM there is one row, and PL/pgSQL evaluates such expressions again with other parameters.
   if (!scope.builder.runsWhole || (scope.query.entries.length === 0 && scope.parent === undefined)) return false
   if (!parts.every((part) => part.steady || part.constant !== undefined)) return false
@@ -24,6 +26,7 @@ export function isSteady(scope: PlanScope, expr: Expr, parts: readonly Node[]): 
 /** @param readsSession the value is cached only until the session's epoch changes */
 export function oncePerExecution({ builder, inlined }: PlanScope, node: Node, readsSession: boolean): Node {
   if (node.missing) return node
+  probe('steadyExpressions')
   // Registers start as undefined in each execution.
   const register = builder.allocate()
   const cachedAt = builder.allocate()

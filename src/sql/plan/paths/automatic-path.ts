@@ -6,6 +6,7 @@
  * Not here: joins within one query, which are hash joins (join-order.ts).
  */
 
+import { knobs, probe } from '../../../base/index.ts'
 import { AutomaticIndex } from '../../execute/join/automatic-index.ts'
 import { type Computation, Project } from '../../execute/operators/basic.ts'
 import { equalityType } from '../expressions/collation.ts'
@@ -25,6 +26,7 @@ const probeCost = 0.1
  * @param searches whether some of them are better than to test all rows, and cheap to plan besides
  */
 export function withAutomaticIndex(rel: Rel, paths: Item['paths'], searches: boolean): Item['paths'] {
+  if (!knobs.automaticIndex) return paths
   return (available, conditions, order) => {
     const ways = paths(available, conditions, order)
     if (!rel.scope.correlated) return ways
@@ -46,6 +48,7 @@ export function withAutomaticIndex(rel: Rel, paths: Item['paths'], searches: boo
         ordered: false,
         cost: probeCost + all.cost / expectedRuns + search.rows * rowCost,
         build: () => {
+          probe('automaticIndex')
           const { builder } = rel.scope
           const source = rel.scope.source(rel.entry)
           if (source.kind !== 'registers') throw new Error('an opened sub-query is not indexed')

@@ -6,7 +6,7 @@
  * one become parameters of the plan, those of the next are found by a small lexer (literals.ts).
  */
 
-import { DbError, knobs, leaveWorker, requireOrderingThread, TextCache } from '../../../base/index.ts'
+import { DbError, knobs, leaveWorker, probe, requireOrderingThread, TextCache } from '../../../base/index.ts'
 import { bindCallNode } from '../../bind/call-statement.ts'
 import { type BindContext, ParameterTypes, planWays } from '../../bind/context.ts'
 import { bindModifyNode } from '../../bind/modify.ts'
@@ -181,7 +181,7 @@ export class StatementCache {
     let raw = this.#parsed.get(text)
     if (raw === undefined) {
       raw = session.reading.take(text) ?? parse(text)
-      if (text.length < 10_000) this.#parsed.set(text, raw)
+      if (text.length < knobs.maxCachedTextLength) this.#parsed.set(text, raw)
     }
     if (raw.length === 0) {
       let done = false
@@ -208,7 +208,7 @@ export class StatementCache {
 
   /** A statement whose plan is known but for its literals. */
   #quick(text: string): ((last: boolean) => Portal) | undefined {
-    if (text.length > 2000 || !this.#session.planCache) return undefined
+    if (text.length > knobs.maxSharedTextLength || !this.#session.planCache) return undefined
     const literals = literalKey(text)
     if (literals === undefined) return undefined
     const statement = this.#normalized.get(literals.key)
@@ -275,14 +275,14 @@ export class StatementCache {
         // A literal that its type refuses: bound as it stands, it raises where it is computed.
         return this.#portal(this.bindStatement(own, raw.node, whole, [], false), [], last)
       }
-      if (own.length < 10_000) this.#statements.set(own, statement)
+      if (own.length < knobs.maxCachedTextLength) this.#statements.set(own, statement)
     }
     return this.#portal(statement, [], last)
   }
 
   /** Turns the statement's literals into parameters where its plan would be the same with any. */
   #normalize(statement: PreparedStatement, text: string): boolean {
-    if (statement.query === undefined || text.length > 2000) return false
+    if (statement.query === undefined || text.length > knobs.maxSharedTextLength) return false
     const literals = literalKey(text)
     if (literals === undefined) return false
     const lifted = liftLiterals(statement.query, literals, text, this.#session.types.types)
@@ -536,7 +536,10 @@ export class StatementCache {
     const session = this.#session
     if (statement.leavesWorker === statement.query) throw leaveWorker
     const known = statement.plans.find(values, this.#isUsable)
-    if (known !== undefined && !known.busy && !own) return known
+    if (known !== undefined && !known.busy && !own) {
+      probe('planReuse')
+      return known
+    }
     const parameters = new ParameterTypes(statement.parameterTypes.map((t) => t.oid))
     parameters.values = values
     // A literal may say 'now'.
@@ -546,7 +549,7 @@ export class StatementCache {
     try {
       const context = session.bindContext(statement.text, parameters)
       const plan = makePlan(context, statement.query!, session.tables, session.tableRows)
-      if (known === undefined && !own && isReusable(plan, session.clock)) statement.plans.add(plan)
+      if (knobs.planReuse && known === undefined && !own && isReusable(plan, session.clock)) statement.plans.add(plan)
       return plan
     } catch (error) {
       if (error === leaveWorker) statement.leavesWorker = statement.query

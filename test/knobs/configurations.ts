@@ -1,5 +1,5 @@
 /** The knob configurations that tests run under (docs/contributing/knobs.md). */
-import { chooseKnobs, type Knobs } from '../../src/base/index.ts'
+import { chooseKnobs, type Knobs, knobs, parseKnobs, setKnobs } from '../../src/base/index.ts'
 import { SimRandom } from '../../src/testing/sim-random.ts'
 
 export const defaultKnobs: Knobs = chooseKnobs((knob) => knob.default)
@@ -24,4 +24,25 @@ export function formatKnobs(values: Partial<Knobs>): string {
     .filter(([name, value]) => value !== defaultKnobs[name as keyof Knobs])
     .map(([name, value]) => `${name}=${value}`)
     .join(',')
+}
+
+/** Returns `defaults`, `general`, `tiny` or `draw:SEED`, with the changes that follow it: `tiny,skipScan=false`. */
+export function configuration(text: string): Knobs {
+  const [name, ...changes] = text.split(',')
+  const named: Record<string, Knobs> = { defaults: defaultKnobs, general: generalKnobs, tiny: tinyKnobs }
+  const base = name.startsWith('draw:') ? drawKnobs(name.slice('draw:'.length)) : named[name]
+  if (base === undefined) throw new Error(`unknown configuration '${name}': use defaults, general, tiny or draw:SEED`)
+  // Whether a statement reuses its plan must not depend on the speed of the machine.
+  return { ...base, slowStatementReplan: false, ...parseKnobs(changes.join(',')) }
+}
+
+/** Runs `work`, which opens and closes its own databases, with the given knobs. */
+export async function withKnobs<T>(values: Partial<Knobs>, work: () => Promise<T>): Promise<T> {
+  const before = { ...knobs }
+  setKnobs(values)
+  try {
+    return await work()
+  } finally {
+    setKnobs(before)
+  }
 }

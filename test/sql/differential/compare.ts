@@ -31,13 +31,12 @@ function say(a: Answer): string {
 }
 
 function keyed(a: Answer): string[] {
-  return a.rows
-    .map((r) => JSON.stringify(r.map((v, i) => (v !== null && floats.has(a.types[i]) ? rounded(v, a.types[i]) : v))))
-    .sort()
+  return a.rows.map((r) => JSON.stringify(r.map((v, i) => rounded(v, a.types[i])))).sort()
 }
 
 /** Sums of floats depend on the order of rows: the last digits are not compared. */
-function rounded(text: string, type: number): string {
+export function rounded(text: string | null, type: number): string | null {
+  if (text === null || !floats.has(type)) return text
   const digits = type === 700 || type === 1021 ? 5 : 12
   return text.replaceAll(/-?\d+(\.\d+)?(e[+-]?\d+)?/g, (n) => Number(n).toPrecision(digits))
 }

@@ -16,7 +16,7 @@ export interface Side {
   close(): Promise<void>
 }
 
-const session = ["set timezone = 'America/New_York'", "set bytea_output = 'hex'"]
+export const session = ["set timezone = 'America/New_York'", "set bytea_output = 'hex'"]
 
 /** @param settings more statements to begin the session with */
 export async function lattice(settings: readonly string[] = []): Promise<Side> {

@@ -73,6 +73,15 @@ interface OtherWay {
   readonly side: Side
 }
 
+/** Returns the statements that create and fill a seed's tables. */
+export function setupOf(seed: number): string[] {
+  return [...schema(new Draw(seed)), ...indexedSetup, ...joinSetup]
+}
+
+export function caseOf(seed: number, kind: string, number: number, words: Vocabulary): string {
+  return kinds[kind](new Draw(seed * 1_000_003 + number * 31 + kind.length), words)
+}
+
 export class Comparison {
   readonly #ours: Side
   /** The same by other ways. */
@@ -102,7 +111,7 @@ export class Comparison {
       { name: 'switching joins', side: await lattice(['set lattice.adaptive_join_rows = 1']) },
       { name: 'sorting', side: await lattice(['set enable_hashjoin = off', 'set enable_hashagg = off']) },
     ]
-    for (const sql of [...schema(new Draw(seed)), ...indexedSetup, ...joinSetup]) {
+    for (const sql of setupOf(seed)) {
       for (const side of [ours, ...others.map((o) => o.side), theirs]) {
         const { error } = await side.ask(sql)
         if (error !== undefined) throw new Error(`${error.message} in ${sql}`)
@@ -118,8 +127,7 @@ export class Comparison {
     let unanswered = 0
     const numbers = o.only === undefined ? Array.from({ length: o.count }, (_, i) => i) : [o.only]
     for (const number of numbers) {
-      const draw = new Draw(o.seed * 1_000_003 + number * 31 + o.kind.length)
-      const sql = kinds[o.kind](draw, this.#words)
+      const sql = caseOf(o.seed, o.kind, number, this.#words)
       o.about?.(number, sql)
       const a = await this.#ours.ask(sql)
       const otherwise: Answer[] = []
@@ -160,7 +168,7 @@ export class Comparison {
 
   async #reopen(seed: number): Promise<void> {
     this.#theirs = await postgres()
-    for (const sql of [...schema(new Draw(seed)), ...indexedSetup, ...joinSetup]) await this.#theirs.ask(sql)
+    for (const sql of setupOf(seed)) await this.#theirs.ask(sql)
   }
 
   async close(): Promise<void> {
@@ -171,7 +179,7 @@ export class Comparison {
 }
 
 /** An internal error, or an answer without columns, is PGlite's end. */
-function broken(b: Answer): boolean {
+export function broken(b: Answer): boolean {
   return b.error === undefined
     ? b.types.length === 0
     : b.error.code === 'XX000' || b.error.message.includes('ERRORDATA')

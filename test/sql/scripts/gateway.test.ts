@@ -2,35 +2,13 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { simCluster } from '../../../src/testing/index.ts'
 import { sampled } from '../../scale.ts'
-import { gateway } from '../gateway/placement.ts'
 import { answersTo, scripts } from './run-script.ts'
-
-/** Two paragraphs expect computation to take time, which it does not in simulation. */
-const measuresTime = /now\(\) > a;|total_exec_time > 0/
-const splitsPerScript = 4
-const tables = `select c.oid::int8::text as oid, exists (select from pg_index i join pg_attribute a on attrelid = indrelid and attnum = indkey[0]
-    where indrelid = c.oid and indisprimary and atttypid in (20, 23)) as numbered
-  from pg_class c where relkind = 'r' and relpersistence = 'p' and c.oid >= 16384 order by c.oid`
+import { measuresTime, throughGateway } from './through-gateway.ts'
 
 for (const name of sampled(scripts, 4))
   test(name, async () => {
-    await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m' })
-    // A new cluster grants no advisory lock in its first seconds.
-    await cluster.advance('3s')
-    const split = new Set<string>()
-    let paragraphs = 0
-    const splitNewTables = async () => {
-      if (split.size >= splitsPerScript || paragraphs++ % 3 !== 0) return
-      for (const { oid, numbered } of (await cluster.connect(1).query<any>(tables)).rows) {
-        if (split.has(oid) || split.add(oid).size > splitsPerScript) continue
-        await cluster.splitAt(oid, ...(numbered ? [2] : []))
-        await cluster.transferPartition(split.size, 1 + (split.size % 2))
-      }
-    }
-    const config = { stream: () => cluster.socket(gateway), user: 'lattice', database: 'lattice' }
-    const answers = await answersTo(name, config, splitNewTables)
+    const answers = await throughGateway((config, between) => answersTo(name, config, between))
     const expected = readFileSync(new URL(name.replace(/sql$/, 'out'), import.meta.url), 'utf8')
     const comparable = (text: string) => text.split('\n\n').filter((answer) => !measuresTime.test(answer))
     assert.deepEqual(comparable(`${answers.join('\n\n')}\n`), comparable(expected))

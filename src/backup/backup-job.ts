@@ -176,12 +176,11 @@ class BackupRun {
 
   async #writeFull(resumed: Timestamp | undefined): Promise<Omit<Manifest, 'formats'>> {
     const { feed } = this.#stores.store
-    const progressOf = (snapshot: Timestamp): string => `${nameOf(prefixes.backupPart, snapshot)}-progress`
-    const saved = resumed === undefined ? undefined : await this.#repository.readJson<Progress>(progressOf(resumed))
-    // Without progress to keep it takes a new snapshot, which lacks the lost tables that were dropped meanwhile.
-    const at = saved === undefined ? await feed.now() : resumed!
+    const at = resumed ?? (await feed.now())
     await feed.protect(protectionOf(this.#job.record), at, jobProtectionMs)
     await this.#job.save({ checkpoint: { snapshot: at }, phase: 'full backup' })
+    const progressName = `${nameOf(prefixes.backupPart, at)}-progress`
+    const saved = await this.#repository.readJson<Progress>(progressName)
     const { parts, positions, lastKey: resumeKey } = saved ?? { parts: [], positions: {} }
     const after = resumeKey === undefined ? undefined : Buffer.from(resumeKey, 'hex')
     const batches = readSnapshot(this.#stores, { at, positions, after, pace: this.#throttle.pace })
@@ -191,7 +190,7 @@ class BackupRun {
       if (lastKey === undefined || parts.length < savedParts + Math.max(8, savedParts / 32)) continue
       savedParts = parts.length
       const progress: Progress = { parts, positions, lastKey: Buffer.from(lastKey).toString('hex') }
-      await this.#repository.writeJson(progressOf(at), progress)
+      await this.#repository.writeJson(progressName, progress)
     }
     return { kind: 'full', after: 0, timestamp: at, positions, quorumRows: 'all', parts }
   }

@@ -64,7 +64,7 @@ export async function compareWithFreshPlans(
   return differences(await withKnobs(values, () => servers[server](run)), fresh)
 }
 
-const isRandom = /gen_salt|gen_random_bytes/
+const isRandom = /gen_salt|gen_random_bytes|tablesample \w+ \([^)]*\)(?! repeatable)/
 
 export const cachedScript: Suite = (server, values, name) =>
   compareWithFreshPlans(

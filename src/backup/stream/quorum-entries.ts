@@ -67,7 +67,7 @@ function addEntries({ store }: NodeStores, builder: BatchBuilder, entries: reado
 
 /**
  * Returns the replica counts of the rings that lack a quorum. A ring outlives its tables, so this throws
- * connection_failure only if a table uses one.
+ * connection_failure only if a table uses one, and snapshot_too_old if one did at the backup's timestamp.
  */
 async function skippedRings(
   stores: NodeStores,
@@ -77,14 +77,18 @@ async function skippedRings(
 ): Promise<number[]> {
   const unavailable = rings.filter((ring) => missingQuorum(stores.quorum!, [ring], live) !== undefined)
   if (unavailable.length === 0) return []
-  const used = await stores.quorumReplicaCounts(at)
+  const used = await stores.quorumReplicaCounts(await stores.store.feed.now())
   const error = missingQuorum(
     stores.quorum!,
     unavailable.filter(({ state }) => used.has(state.replicas)),
     live,
   )
   if (error !== undefined) throw error
-  return unavailable.map(({ state }) => state.replicas)
+  const skipped = unavailable.map(({ state }) => state.replicas)
+  const usedThen = await stores.quorumReplicaCounts(at)
+  if (skipped.some((replicas) => usedThen.has(replicas)))
+    throw new DbError('snapshot_too_old', 'a quorum table was dropped while its replicas were down')
+  return skipped
 }
 
 /**

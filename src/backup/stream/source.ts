@@ -28,7 +28,7 @@ export interface NodeStores {
   readonly store: TransactionStore
   readonly quorum: QuorumTables | undefined
   readonly events: (() => Promise<EventStores>) | undefined
-  /** Returns the replica counts of the quorum tables that exist at a protected timestamp or now. */
+  /** Returns the replica counts of the quorum tables that exist at a protected timestamp. */
   quorumReplicaCounts(at: Timestamp): Promise<ReadonlySet<number>>
   /** The target size of a batch. */
   batchBytes?: number

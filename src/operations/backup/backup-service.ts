@@ -126,12 +126,10 @@ export function backupServiceOf(database: SqlDatabase): BackupService {
 async function quorumReplicaCounts(database: Database, at: Timestamp): Promise<Set<number>> {
   const { store } = database
   const counts = new Set<number>()
-  for (const timestamp of [at, await store.feed.now()]) {
-    for (const { oid } of (await readCatalogAt(store, 0, timestamp)).databases())
-      for (const table of (await readCatalogAt(store, oid, timestamp)).relations()) {
-        const replicas = tableRestorers.of(table).ringOf?.(table)
-        if (replicas !== undefined) counts.add(replicas)
-      }
-  }
+  for (const { oid } of (await readCatalogAt(store, 0, at)).databases())
+    for (const table of (await readCatalogAt(store, oid, at)).relations()) {
+      const replicas = tableRestorers.of(table).ringOf?.(table)
+      if (replicas !== undefined) counts.add(replicas)
+    }
   return counts
 }

@@ -173,8 +173,8 @@ export const repairPlants: readonly Plant[] = [
     'a backup leaves out a quorum table whose replicas are down',
     /waits for a table with replication = quorum/,
     'backup/stream/quorum-entries.ts',
-    'used.has(state.replicas)',
-    'false',
+    'if (unavailable.length === 0) return []',
+    'return unavailable.map(({ state }) => state.replicas)',
   ),
   {
     name: 'repair-never-starts',

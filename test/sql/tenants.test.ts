@@ -156,6 +156,7 @@ test('a policy does not admit a removed member under a past snapshot', async () 
     await a(`create table ${name} as select 1 n; alter table ${name} enable row level security;
       create policy p on ${name} using (${using}); grant select on ${name} to b`)
   await b("create function peek() returns int language plpgsql as 'begin return (table a.by_query); end'")
+  await b("create function peek_in_sql() returns int stable language sql as 'table a.by_query'")
   const [position] = await b('select pg_current_wal_lsn()::text')
   await a('delete from member')
   const past = `rollback; begin isolation level repeatable read; set transaction snapshot '${position}'`
@@ -163,6 +164,7 @@ test('a policy does not admit a removed member under a past snapshot', async () 
     'table a.by_query',
     'table a.by_function',
     'select peek()',
+    'select peek_in_sql()',
     'copy a.by_query to stdout',
     'declare c cursor for table a.by_query; fetch c',
   ]) {

@@ -20,6 +20,13 @@ export class UserCalls {
   /** When the outermost began, or went on. */
   #sinceMicros = 0
 
+  /** Throws if the transaction reads the past. Takes a body's `PlanBuilder.policyReadsRows`. */
+  readonly requirePresent: (filter: string | undefined) => void
+
+  constructor(requirePresent: UserCalls['requirePresent']) {
+    this.requirePresent = requirePresent
+  }
+
   enter(x: Execution): void {
     if (this.depth++ === 0) this.#sinceMicros = x.session.clock.monotonicMicros()
   }

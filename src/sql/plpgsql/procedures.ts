@@ -20,6 +20,7 @@ import { requireExecute } from '../plan/query-privileges.ts'
 import type { RoutineContext } from '../session/contexts.ts'
 import type { ProcedureResult, Variables } from '../session/modules.ts'
 import { columnNames } from '../session/portals/call-portal.ts'
+import { requirePresent } from '../session/portals/plan-locks.ts'
 import { SqlArray } from '../types/container/array.ts'
 import { type CompositeType, SqlRecord } from '../types/container/record.ts'
 import {
@@ -79,7 +80,7 @@ export class Procedures {
   readonly #explained = new WeakSet<DbError>()
   /** How many triggers are running, one for another. */
   triggerDepth = 0
-  readonly calls = new UserCalls()
+  readonly calls = new UserCalls((filter) => requirePresent(this.#session, filter))
 
   constructor(session: RoutineContext) {
     this.#session = session

@@ -110,6 +110,7 @@ class Body {
           session.blocker = tx.blocker
           yield WAIT
         }
+      for (const { builder } of this.statements) session.procedures.calls.requirePresent(builder.policyReadsRows)
       x.shared.set(this, true)
     }
     for (const { key, mode } of this.#locks) if (mode === rowExclusive) session.relyOn(Number(key))

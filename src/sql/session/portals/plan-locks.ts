@@ -46,7 +46,10 @@ export function requireWritable(session: StatementContext, plan: Plan): void {
 
 /** Throws if a policy would read past rows, which would still admit a member who has been removed. */
 export function requirePresentPolicies(session: StatementContext, plan: Plan): void {
-  const filter = plan.builder.policyReadsRows
+  requirePresent(session, plan.builder.policyReadsRows)
+}
+
+export function requirePresent(session: StatementContext, filter: string | undefined): void {
   if (filter === undefined) return
   const tx = session.tx!
   if (tx.readsStale || hasImportedSnapshot(tx) || session.asOf.catalog !== undefined)

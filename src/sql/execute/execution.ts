@@ -84,6 +84,8 @@ export class Execution extends Account {
   /** In a cluster: volatile calls and explicit row locks so far, and the calls among them that touched tables. */
   volatileCalls = 0
   tableCalls = 0
+  /** False if producing a row may change a setting that the work on earlier rows reads. */
+  readsAhead = true
 
   constructor(registers: number, parameters: readonly Value[], tx: Transaction, session: ExecutionSession, depth = 0) {
     super(session)

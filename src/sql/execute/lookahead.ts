@@ -196,6 +196,7 @@ export class Lookahead extends Operator {
       volatileCalls: x.volatileCalls,
       tableCalls: x.tableCalls,
     })
+    const epoch = x.session.epoch.value
     while (!this.#ended && this.#count < size && this.#bytes < knobs.prefetchWindowBytes) {
       const step = this.#read(x)
       this.#ended = step === END
@@ -206,7 +207,7 @@ export class Lookahead extends Operator {
       this.#bytes += rowBytes(row)
       // Side effects must not happen for rows that may never be asked for, or before the writes that they could see.
       if (x.volatileCalls !== volatileCalls && this.rowGoal < Number.POSITIVE_INFINITY) break
-      if (x.tableCalls !== tableCalls) break
+      if (x.tableCalls !== tableCalls || !x.readsAhead || x.session.epoch.value !== epoch) break
     }
     if (this.#count > 0) return ROW
     if (this.#failure !== undefined) throw this.#failure

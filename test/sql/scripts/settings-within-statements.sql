@@ -36,3 +36,11 @@ select i, to_regclass('late') from generate_series(1, 3) i, make(i)
 create function as_nine() returns text stable set app.tenant = 9 language sql as $$ select current_setting('app.tenant') from sale limit 1 $$
 
 select as_nine(), current_setting('app.tenant') from generate_series(1, 2)
+
+create function visit(t int) returns setof int language sql as 'select e from enter(t) e, generate_series(1, 2)';
+  create function enter_late(t int) returns setof int language plpgsql
+  as $$ begin if t = 3 then perform set_config('app.tenant', '2', true); end if; return next 1; end $$
+
+select (select sum(cents) from sale where tenant = tenant() and shop = e) from generate_series(0, 2) t, visit(t) e
+
+select (select sum(cents) from sale where tenant = tenant() and shop = e) from generate_series(1, 4) t, enter_late(t) e

@@ -42,6 +42,7 @@ import { type Source, tiered } from './generate.ts'
 import { inlinedCall } from './inline.ts'
 import { jsonItem } from './json-item.ts'
 import { compileRoutine } from './routine.ts'
+import { noteSettingChanges } from './setting-changes.ts'
 import { isSteady, oncePerExecution } from './steady.ts'
 import { compileSublink } from './sublink.ts'
 
@@ -447,7 +448,10 @@ function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector): Node
   )
   // int2 becomes an oid by way of int4.
   const code: FunctionCode = row.source === 'i2toi4' && oidLike.has(expr.type) ? (v: number) => v >>> 0 : plain
-  if (row.volatility === 'v') c.volatile = true
+  if (row.volatility === 'v') {
+    c.volatile = true
+    noteSettingChanges(scope, expr)
+  }
   // Waits inside the expression.
   if (
     /^(pg_(try_)?advisory|lattice_(?!token)|pg_crypt|pg_get_viewdef$|pg_promote|pg_sleep|nextval|setval|pg_\w*replication_slot|pg_blocking_pids|pg_(cancel|terminate)_backend|pg_stat_(get_(numscans|db_)|reset))/.test(

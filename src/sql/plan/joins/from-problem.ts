@@ -31,6 +31,7 @@ import { rejectingCode, withInputCollation } from '../expressions/collation.ts'
 import { compile, typeOf } from '../expressions/compile.ts'
 import { checkingDomains } from '../expressions/compile-call.ts'
 import { setRoutine } from '../expressions/routine.ts'
+import { noteSettingChanges } from '../expressions/setting-changes.ts'
 import { acts, hasVolatile } from '../expressions/volatility.ts'
 import type { NearestFirst } from '../index-planner.ts'
 import { withLocks } from '../modify/row-locks.ts'
@@ -566,7 +567,10 @@ export function iterator(
   }
   const { context } = scope.builder
   const row = functionRow(context, call.func)!
-  if (row.volatility === 'v') scope.builder.unsteady++
+  if (row.volatility === 'v') {
+    scope.builder.unsteady++
+    noteSettingChanges(scope, call)
+  }
   if (row.volatility !== 'i') scope.builder.sessionReads++
   const user = context.names.catalog.function(call.func)
   const args = call.args.map((a) => compile(scope, a))

@@ -97,14 +97,14 @@ export const formats = {
   heartbeat: { title: 'heartbeat', current: 2, oldest: 2, media: ['peer'] },
   /** Version 2 adds read leases, and version 3 their extension. */
   raft: { title: 'Raft message', current: 3, oldest: 1, media: ['peer'] },
-  /** Version 2 adds the GC threshold and the merge state to the header. */
-  snapshot: { title: 'Raft snapshot', current: 2, oldest: 1, media: ['peer'] },
-  /** Version 3 adds parallel commits. */
-  transactionRpc: { title: 'transaction RPC', current: 3, oldest: 2, media: ['peer'] },
+  /** Version 2 adds the GC threshold and the merge state to the header, and 3 the low-water marks of outcomes. */
+  snapshot: { title: 'Raft snapshot', current: 3, oldest: 1, media: ['peer'] },
+  /** Version 3 adds parallel commits. Version 4 adds trailing fields, which version 3 ignores, and operations, which it rejects. */
+  transactionRpc: { title: 'transaction RPC', current: 4, oldest: 2, media: ['peer'] },
   /** Change feed requests. They share the transaction service, and an earlier release rejects them. */
   feedRpc: { title: 'change feed RPC', current: 1, oldest: 1, media: ['peer'] },
-  /** Requests to all other services in cluster/services.ts. Version 2 adds services, merges and the cluster version in joins. */
-  serviceRpc: { title: 'service RPC', current: 2, oldest: 1, media: ['peer'] },
+  /** Requests to all other services in cluster/services.ts. Version 2 adds services, merges and the cluster version in joins, and 3 the table lock registry. */
+  serviceRpc: { title: 'service RPC', current: 3, oldest: 1, media: ['peer'] },
   /** Plan fragments, their exchange and the read barrier. */
   fragment: { title: 'plan fragment', current: 1, oldest: 1, media: ['peer'] },
   scanProgram: { title: 'scan program', current: 2, oldest: 1, media: ['peer'] },

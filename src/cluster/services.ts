@@ -30,3 +30,5 @@ export const serviceExchange = 19
 export const serviceDirectory = 20
 /** DDL and catalog leases, through a region leader. */
 export const serviceRegion = 21
+/** Lists and releases single strong table locks. */
+export const serviceTableLockRegistry = 22

@@ -91,3 +91,13 @@ export function encode<T>(codec: Codec<T>, value: T, size = 128): Uint8Array {
 export function decode<T>(codec: Codec<T>, bytes: Uint8Array, offset = 0): T {
   return codec.read(new ByteReader(bytes, offset))
 }
+
+/** A last field that a later format version added. An earlier release neither writes nor reads it. */
+export function trailing<T>(codec: Codec<T>): Codec<T | undefined> {
+  return {
+    write(out, value) {
+      if (value !== undefined) codec.write(out, value)
+    },
+    read: (from) => (from.done ? undefined : codec.read(from)),
+  }
+}

@@ -1,5 +1,5 @@
 /** The snapshots and reads of a transaction whose store is wholly in this process. They go straight to the engine. */
-import { assert, END, maxTimestamp, type Step, type Timestamp, WAIT } from '../base/index.ts'
+import { assert, END, maxTimestamp, ROW, type Step, type Timestamp, WAIT } from '../base/index.ts'
 import type { Engine, EngineCursor, Found, Span } from '../storage/index.ts'
 import { withOwnWrites } from './cursor.ts'
 import { ReadSet } from './read-set.ts'
@@ -11,6 +11,7 @@ export abstract class LocalTransaction<
   Store extends StoreState & { readonly visible: Timestamp },
 > extends TransactionState<Store> {
   readonly batch = undefined
+  readonly hasCertainSnapshot = true
   snapshot: Timestamp = 0
   protected engine: Pick<Engine, 'get' | 'cursor'> = this.store.engine
   protected firstSuspended: Timestamp = 0
@@ -53,6 +54,10 @@ export abstract class LocalTransaction<
     this.snapshot = this.takeSnapshot()
   }
 
+  fixSnapshot(): Step {
+    return ROW
+  }
+
   readAt(timestamp: Timestamp): void {
     this.store.requireReadable(timestamp, this.store.visible)
     this.snapshot = timestamp
@@ -85,6 +90,8 @@ export abstract class LocalTransaction<
   }
 
   newest(key: Uint8Array): Timestamp {
+    const appended = this.tails === undefined ? END : this.findAppended(key)
+    if (appended !== END) return appended === WAIT ? -1 : 0
     const { probe } = this
     probe.timestamp = 0
     return this.#read(key, maxTimestamp, probe) === WAIT ? -1 : probe.timestamp

@@ -7,7 +7,7 @@
  *
  * Not here: when locks are released (the transaction), the wire's cancel (the session aborts its owner's wait).
  */
-import { assert, DbError } from '../base/index.ts'
+import { assert, DbError, knobs } from '../base/index.ts'
 import type { LockSet } from './buffer/lock-set.ts'
 
 /** Row lock modes, weakest first. */
@@ -99,7 +99,7 @@ class Lock {
   }
 
   /** Whether somebody else holds one of the modes. */
-  othersHold(owner: LockOwner, modes: number): boolean {
+  othersHold(owner: LockOwner | undefined, modes: number): boolean {
     for (let i = 0; i < this.modes.length; i++)
       if ((this.modes[i] & modes) !== 0 && this.holders[i] !== owner) return true
     return false
@@ -130,9 +130,6 @@ class Lock {
 }
 
 const allModes = 0xff
-
-/** Locks that nobody holds stay while there are no more: a table is locked again and again. */
-const keptLocks = 256
 
 export class LockWait {
   readonly owner: LockOwner
@@ -293,6 +290,13 @@ export class LockTable {
     return (this.modesOf(owner, key) & (1 << mode)) !== 0
   }
 
+  /** Whether another owner's lock conflicts with the mode. */
+  blocks(owner: LockOwner | undefined, key: string, mode: number): boolean {
+    for (const [holder, locks] of this.#implicit)
+      if (holder !== owner && (1 << locks.modeOf(key)) & this.#conflicts[mode]) return true
+    return this.#locks.get(key)?.othersHold(owner, this.#conflicts[mode]) === true
+  }
+
   /** The modes that the owner holds on the key, as a bit set. */
   modesOf(owner: LockOwner, key: string): number {
     return this.#locks.get(key)?.modesOf(owner) ?? 0
@@ -383,8 +387,8 @@ export class LockTable {
   /** Creates the entry of a key that another owner has locked implicitly. An entry always lists all holders. */
   #makeExplicit(owner: LockOwner, key: string): Lock | undefined {
     let lock: Lock | undefined
-    for (const holder of this.#implicit.keys()) {
-      const mode = holder === owner ? -1 : this.#implicit.get(holder)!.modeOf(key)
+    for (const [holder, locks] of this.#implicit) {
+      const mode = holder === owner ? -1 : locks.modeOf(key)
       if (mode >= 0) lock = new Lock(key, holder, 1 << mode)
     }
     if (lock !== undefined) this.#locks.set(key, lock)
@@ -417,7 +421,7 @@ export class LockTable {
     if (this.fastPath !== undefined && !lock.isStrong) this.fastPath.relax(lock.key)
     if (lock.holders.length > 0) return
     if (this.#closed.size > 0) this.#closed.delete(lock.key)
-    if (this.#locks.size > keptLocks) this.#locks.delete(lock.key)
+    if (this.#locks.size > knobs.keptLockEntries) this.#locks.delete(lock.key)
   }
 }
 

@@ -3,11 +3,11 @@
  *
  * Not here: the entry that commits them (standalone-store.ts), clusters (partitions/chunks.ts).
  */
+
+import { knobs } from '../base/index.ts'
 import type { Parts } from '../replication/index.ts'
 import { sortedWrites } from './buffer/sorted-writes.ts'
 import type { StandaloneTransaction } from './standalone-transaction.ts'
-
-const maxPartsInFlight = 6
 
 export interface LoggedParts {
   readonly count: number
@@ -30,7 +30,7 @@ export async function addParts(transaction: StandaloneTransaction): Promise<Logg
     if (!overlay.spilled || store.memory.used + keptBytes < store.memory.limit) kept?.push(part)
     else kept = undefined
     inFlight.push(store.addPart(part, id))
-    await (inFlight.length > maxPartsInFlight ? inFlight.shift() : store.io.tasks.yield())
+    await (inFlight.length > knobs.commitPartsInFlight ? inFlight.shift() : store.io.tasks.yield())
   }
   return { count, parts: kept ?? store.readParts(id) }
 }

@@ -1,14 +1,10 @@
 /** Applies a large committed entry over many turns of the event loop, one part at a time. */
-import type { Timestamp } from '../base/index.ts'
+import { knobs, type Timestamp } from '../base/index.ts'
 import { stampSet, WriteSetReader, writeSetHeader } from '../encoding/index.ts'
 import type { Io } from '../io/index.ts'
 import type { Parts } from '../replication/index.ts'
 import { type Engine, type LogPosition, writeSetOf } from '../storage/index.ts'
 import type { RecentWrites } from './feed/recent-writes.ts'
-
-/** About 2 ms of work. */
-const sliceEntries = 2048
-const sliceBytes = 256 * 1024
 
 export interface ApplyTarget extends LogPosition {
   readonly engine: Engine
@@ -43,7 +39,10 @@ export async function applyInSlices(
     task.add(stamped(empty))
     task.step(1)
     const { count } = new WriteSetReader(set)
-    const perStep = Math.max(1, Math.min(sliceEntries, Math.floor((count * sliceBytes) / set.length)))
+    const perStep = Math.max(
+      1,
+      Math.min(knobs.applySliceEntries, Math.floor((count * knobs.applySliceBytes) / set.length)),
+    )
     for (let left = Math.max(1, count); left > 0 && !cancelled(); left -= perStep) {
       task.step(perStep)
       await (engine.stalled ? engine.unstalled() : io.tasks.yield())

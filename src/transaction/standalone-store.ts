@@ -38,12 +38,8 @@ export class StandaloneStore extends StoreState implements TransactionStore, Sta
   standby = false
   /** True while the engine holds only some of a large commit's writes. */
   applyingParts = false
-  /** For each large commit that is being validated: the transactions that have committed since it began. */
-  readonly watchers = new Set<TransactionState[]>()
-  /** The large commits that are being validated or are in flight, in the order of their arrival. */
-  readonly largeCommits = new Set<StandaloneTransaction>()
-  /** The number of commits in flight that have added rows without a lock. */
-  appending = 0
+  /** The commits whose appended keys are being validated or are in flight (appends.ts), and when that ends. */
+  readonly appenders = new Map<TransactionState, Promise<void>>()
   /** Set if worker threads run sessions. */
   workers: WorkerSessions | undefined
   #replica: Replica | undefined

@@ -1,5 +1,13 @@
 /** The state that both kinds of store share: lock tables, open transactions and limits. */
-import { DbError, type HybridClock, type MemoryBudget, MemoryPool, type Timestamp, VersionGate } from '../base/index.ts'
+import {
+  DbError,
+  type HybridClock,
+  knobs,
+  type MemoryBudget,
+  MemoryPool,
+  type Timestamp,
+  VersionGate,
+} from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import type { SpillSpace } from '../storage/index.ts'
 import { type Engine, snapshotTooOld } from '../storage/index.ts'
@@ -20,8 +28,8 @@ export abstract class StoreState {
   readonly advisory = new LockTable(advisoryConflicts, (key) => `advisory lock [${key}]`)
   readonly active = new ActiveTransactions<TransactionState>()
   retentionMs = 60_000
-  largeBytes = 1024 * 1024
-  spillBytes = 128 * 1024 * 1024
+  largeBytes: number = knobs.largeCommitBytes
+  spillBytes: number = knobs.spilledWritesBytes
   spill: SpillSpace | undefined
   readonly memory = new MemoryPool(256 * 1024 * 1024)
   budget: MemoryBudget | undefined

@@ -14,7 +14,7 @@ import { WriteSetBuilder, WriteSetReader } from '../encoding/index.ts'
 import { type EngineCursor, type Found, type Span, slabOf } from '../storage/index.ts'
 import { growInts, noInts } from './buffer/columns.ts'
 import { compareRanges } from './buffer/key-table.ts'
-import { keyText } from './buffer/key-text.ts'
+import { borrowKey, keyText } from './buffer/key-text.ts'
 import { LockSet } from './buffer/lock-set.ts'
 import { addToWriteSet, Overlay, type OverlayEntry } from './buffer/overlay.ts'
 import { withOwnWrites } from './cursor.ts'
@@ -70,6 +70,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   #lastKey: Uint8Array | undefined
   #lastText = ''
   #hadWritten = false
+  #hasLocksInTails = false
 
   constructor(store: Store, owner: LockOwner, id: number, isolation: Isolation, readOnly: boolean) {
     this.store = store
@@ -114,6 +115,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   append(key: Uint8Array, keyLength: number, value: Uint8Array, valueLength: number, line = 0): boolean {
     const start = this.tails?.get(storageOfKey(key))?.start
     if (start !== undefined && compareRanges(key, 0, keyLength, start, 0, start.length) < 0) return false
+    if (this.#hasLocksInTails && this.rowLocks.find(keyText(key, 0, keyLength)) >= 0) return false
     if (!this.admitsWrite(valueLength)) return this.overlay.find(key.subarray(0, keyLength)) < 0
     return this.overlay.add(key, keyLength, value, 0, valueLength, this.statement, line)
   }
@@ -147,6 +149,24 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     this.tails.set(storage, { start, end, at: read.at })
     this.#endClaim()
     return ROW
+  }
+
+  /** Returns the claimed tail that contains the key. */
+  tailOf(key: Uint8Array): ReadSpan | undefined {
+    const tail = this.tails?.get(storageOfKey(key))
+    return tail && Buffer.compare(key, tail.start) >= 0 && Buffer.compare(key, tail.end!) < 0 ? tail : undefined
+  }
+
+  /**
+   * ROW if the transaction has appended the key without a lock, else END or WAIT. Such a key is locked only at commit, if
+   * it is contested. So every key in a tail is validated either by its lock or as an append.
+   */
+  findAppended(key: Uint8Array): Step {
+    if (this.tailOf(key) === undefined || this.hasLocked(key)) return END
+    if (this.overlay.find(key) >= 0) return ROW
+    const staged = this.overlay.staged(storageOfKey(key))
+    const step = staged?.find(key, Number.POSITIVE_INFINITY) ?? END
+    return step === WAIT ? this.waitFor(staged!.blocker!) : step
   }
 
   #endClaim(): void {
@@ -243,6 +263,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   noteRowLock(text: string, mode: number, at: Timestamp): void {
     const { rowLocks } = this
     const id = rowLocks.intern(text)
+    this.#hasLocksInTails ||= this.tails !== undefined && this.tailOf(borrowKey(text)) !== undefined
     const before = rowLocks.mode(id)
     rowLocks.set(id, mode, before > forKeyShare ? rowLocks.timestamp(id) : at)
     if (before >= 0) return

@@ -76,6 +76,13 @@ export interface Transaction {
   suspendStatement(isDryRun?: boolean): () => void
   /** Under READ COMMITTED, gives the current statement a new snapshot. */
   refreshSnapshot(): void
+  /** Whether the snapshot is chosen, and no read can make the statement restart. */
+  readonly hasCertainSnapshot: boolean
+  /**
+   * Makes the snapshot certain: ROW or WAIT. Throws `rerunStatement` if reads rely on an uncertain one already.
+   * @param now false lets the first read choose the timestamp, which may save a request
+   */
+  fixSnapshot(now: boolean): Step
   /**
    * Gives a REPEATABLE READ transaction that has not read yet the snapshot at a past timestamp. Throws snapshot_too_old, or
    * invalid_parameter_value for a future timestamp.
@@ -161,6 +168,8 @@ export interface Transaction {
   unlockSince(count: number, kept?: Uint8Array): void
   /** ROW or WAIT. Without `wait`, throws lock_not_available. */
   lockTable(table: string, mode: number, wait?: boolean): Step
+  /** In a cluster: makes commit fail if a node that missed the table lock has written to the storage since its grant. */
+  relyOnLock?(table: string, mode: number, storage: number): void
 
   savepoint(): Savepoint
   /** Undoes the writes since the savepoint, and releases the locks first taken since. */
@@ -171,8 +180,11 @@ export interface Transaction {
   onPublish(hook: (at: Timestamp) => Promise<void>): void
   /** The hook runs after commit or rollback. */
   onEnd(hook: () => void): void
-  /** END or WAIT. Throws serialization_failure after rolling back. */
-  commit(): Step
+  /**
+   * END or WAIT. Throws serialization_failure or DuplicateKey after rolling back.
+   * @param reliesOnLocks a lost lock fails the commit even if nothing was written
+   */
+  commit(reliesOnLocks?: boolean): Step
   rollback(): void
 }
 
@@ -196,6 +208,16 @@ export function conflict(why: string): DbError {
       hint: 'The transaction might succeed if retried.',
     },
   )
+}
+
+/** Another transaction has committed a key that this one inserted without a lock. */
+export class DuplicateKey extends DbError {
+  readonly key: Uint8Array
+
+  constructor(key: Uint8Array) {
+    super('unique_violation', 'duplicate key value violates unique constraint')
+    this.key = key
+  }
 }
 
 export function rowLockNotAvailable(): DbError {

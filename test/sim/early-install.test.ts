@@ -97,7 +97,7 @@ test('a leader whose install entry was lost with its term logs it again', async 
   neverRecord(cluster)
   await cluster.connect(1).query(write)
   const state = storeOf(cluster, 1).machine.state(replicasAt(cluster, 1).at(-1)!)
-  state.unannounced.clear()
+  for (const one of state.prepared.values()) one.announcedTerm = replicasAt(cluster, 1).at(-1)!.raft.term
   for (const node of [2, 1]) await cluster.transferPartition(1, node)
   await cluster.connect(1).query('update t set v = 5 where k = 11')
   assert.equal([...state.prepared.values()][0].isAnnounced, true)

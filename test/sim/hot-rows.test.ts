@@ -221,7 +221,7 @@ test('a generated key that another transaction inserts first fails the commit', 
   const tx = await lockRow(cluster, true)
   const [{ id }] = (await tx.query("insert into entry (note) values ('second') returning id")).rows
   await cluster.connect(1).query("insert into entry values ($1, null, 'first')", [id])
-  await assert.rejects(tx.commit(), { sqlstate: '40001' })
+  await assert.rejects(tx.commit(), { sqlstate: '23505' })
   assert.deepEqual(await cluster.connect(2).sql`select note from entry where id = ${id}`, [{ note: 'first' }])
 })
 
@@ -231,9 +231,11 @@ test('a generated key that another transaction has locked commits once', async (
   const rival = await cluster.connect(1).begin()
   await rival.query("insert into entry values (2, null, 'second')")
   await tx.query("insert into entry (note) values ('first')")
-  await tx.commit()
-  await assert.rejects(rival.commit(), { sqlstate: '40001' })
-  assert.deepEqual(await cluster.connect(2).sql`select note from entry where id = 2`, [{ note: 'first' }])
+  const waits = assert.rejects(tx.commit(), { sqlstate: '23505' })
+  await cluster.advance('1s')
+  await rival.commit()
+  await waits
+  assert.deepEqual(await cluster.connect(2).sql`select note from entry where id = 2`, [{ note: 'second' }])
 })
 
 const audit = `create table history (id serial primary key, k int, padding text); grant all on history, history_id_seq to app;
@@ -258,7 +260,7 @@ for (const [name, padding] of [
       assert.ok(traffic.requests < 50, `${traffic.requests} requests`)
       const [{ id }] = (await tx.query('select max(id) - 100 as id from history')).rows
       if (collides) await cluster.connect(1).query('insert into history values ($1, 0)', [id])
-      await (collides ? assert.rejects(tx.commit(), { sqlstate: '40001' }) : tx.commit())
+      await (collides ? assert.rejects(tx.commit(), { sqlstate: '23505' }) : tx.commit())
     }
     assert.deepEqual(await cluster.connect(2).sql`select count(*)::int from history`, [{ count: 601 }])
   })

@@ -18,6 +18,7 @@ import type { OpenedCluster } from './cluster.ts'
 
 const requestMs = 10_000
 const sweepMs = 500
+const maxGrantedKeys = 10_000
 const pauseMs = 20
 /** Time for gateways to take their locks again after the lead has moved. */
 const graceMicros = 1_500_000
@@ -45,8 +46,6 @@ interface Held {
   /** Requests under way. */
   pending: number
   leader: number
-  /** Another session has got it meanwhile. */
-  lost: boolean
 }
 
 export class AdvisoryLocks {
@@ -58,6 +57,10 @@ export class AdvisoryLocks {
   readonly #wanted = new Map<string, Held>()
   /** As leader: what was asked for since the sweep began. An answer about these may be of the past. */
   readonly #renewed = new Set<string>()
+  /** As leader: the keys granted in this term, or undefined once they are too many. A late holder has lost such a lock. */
+  #granted: Set<string> | undefined
+  /** Runs when another session may have had a lock that this one holds. */
+  onLost: (session: number) => void = () => {}
   #ledSince = 0
   /** In which this node leads; 0: it does not. */
   #term = 0
@@ -85,7 +88,7 @@ export class AdvisoryLocks {
     const lock = { session, key, mode }
     const name = nameOf(lock)
     let held = this.#wanted.get(name)
-    if (held === undefined) this.#wanted.set(name, (held = { lock, count: 0, pending: 0, leader: 0, lost: false }))
+    if (held === undefined) this.#wanted.set(name, (held = { lock, count: 0, pending: 0, leader: 0 }))
     const withdraw = () => this.#letGo(held)
     signal.addEventListener('abort', withdraw)
     held.pending++
@@ -167,9 +170,10 @@ export class AdvisoryLocks {
       throw new DbError('object_not_in_prerequisite_state', 'this node is not the advisory lock leader')
     this.#renewed.add(nameOf(lock))
     if (advisory.holds(owner, key, mode)) return true
-    if (act === 'again') return advisory.tryAcquire(owner, key, mode)
+    if (act === 'again') return this.#granted?.has(key) === false && advisory.tryAcquire(owner, key, mode)
     if (host.now() - this.#ledSince < graceMicros && this.#opened.membership.members.length > 1)
       throw new DbError('object_not_in_prerequisite_state', 'sessions are reacquiring their advisory locks')
+    if (this.#granted !== undefined && this.#granted.add(key).size > maxGrantedKeys) this.#granted = undefined
     if (act === 'try') return advisory.tryAcquire(owner, key, mode)
     if (advisory.acquire(owner, key, mode)) return true
     // Requests that were repeated share it.
@@ -192,6 +196,7 @@ export class AdvisoryLocks {
     const term = replica?.serving ? replica.raft.term : 0
     if (term === this.#term) return
     this.#term = term
+    this.#granted = new Set()
     this.#ledSince = host.now()
     const why = 'the advisory lock leader has changed'
     // A release would grant the lock to a waiter, although its holder takes it again at the new leader.
@@ -254,8 +259,9 @@ export class AdvisoryLocks {
       // Who does not answer may be followed by another, which does not wait for long.
       const kept = await this.#ask(leader, { act: 'again', locks: all.map(({ lock }) => lock) }, sweepMs)
       for (const [i, held] of all.entries()) {
-        if (!kept[i] && !held.lost) store.io.log.warn('advisory-lock-lost', { ...held.lock })
-        held.lost = !kept[i]
+        if (kept[i] || held.count === 0) continue
+        store.io.log.warn('advisory-lock-lost', { ...held.lock })
+        this.onLost(held.lock.session)
       }
     } catch (error) {
       if (!(error instanceof DbError)) throw error

@@ -277,6 +277,7 @@ class Opening {
     if (this.#founds(host, identity.nodeId, known, fresh)) await this.#begin(host, store, identity.token)
     this.#store = store
     this.#membership.change({ state: 'alive' })
+    await store.tableLocks.load()
     const controller = this.#startPool(store)
     const stopHousekeeping = this.#keepHouse(store, host, routeGossip)
     const close = async () => {

@@ -271,6 +271,10 @@ export class NodeSqlCluster implements SqlCluster {
     return this.#advisory.lock(session, key, mode, wait, signal)
   }
 
+  onAdvisoryLockLost(handler: (session: number) => void): void {
+    this.#advisory.onLost = handler
+  }
+
   unlockAdvisory(session: number, key: string, mode: number): void {
     this.#advisory.unlock(session, key, mode)
   }

@@ -7,8 +7,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { END, ROW, WAIT } from '../../base/index.ts'
 import { nodeIo } from '../../io/node/index.ts'
-import type { StandaloneStore } from '../../transaction/index.ts'
-import { LockOwner } from '../../transaction/index.ts'
+import { LockOwner, type StandaloneStore, settle } from '../../transaction/index.ts'
 import { type OpenedStore, openStore } from './store.ts'
 
 const quiet = { debug() {}, info() {}, warn() {}, error() {}, child: () => quiet }
@@ -103,8 +102,11 @@ test('a key that is on its way to the log without a lock is not given twice', as
   assert.equal(insert.getLatest(key), END)
   insert.put(key, Buffer.from('inserted'))
   assert.equal(copy.commit(), WAIT)
-  assert.throws(() => insert.commit(), { code: 'serialization_failure' })
-  await copy.blocker!.ready()
-  assert.equal(get(opened, key.toString('latin1')), 'copied')
+  await settle(insert, () => insert.commit())
+  await assert.rejects(
+    settle(copy, () => copy.commit()),
+    { code: 'unique_violation' },
+  )
+  assert.equal(get(opened, key.toString('latin1')), 'inserted')
   await opened.close()
 })

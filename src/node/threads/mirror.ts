@@ -107,7 +107,7 @@ export class Mirror {
       const tx = this.#tx
       this.handOver(image)
       if (image.writes === undefined) session.sequenceRecord = session.sequences.written
-      await this.#settle(() => session.commit())
+      await this.#settle(() => session.commit(true))
       return tx.commitTimestamp
     })
   }

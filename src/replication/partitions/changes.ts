@@ -40,7 +40,7 @@ export type Change =
   | MergeRequest
   | { readonly kind: 'transfer'; readonly partition: number; readonly to: number }
   | { readonly kind: 'split'; readonly partition: number; readonly key: string }
-  | { readonly kind: 'locks'; readonly partition: number; readonly locks: string }
+  | { readonly kind: 'locks'; readonly partition: number; readonly locks: string; readonly term?: number }
 
 const changeRpc = new Rpc<Change, unknown>(serviceChanges)
 
@@ -75,7 +75,11 @@ export class Changes {
     if (change.kind === 'locks') {
       this.#host.clockGuard.check()
       if (replica.damage !== undefined) throw new DbError('object_not_in_prerequisite_state', replica.damage)
-      this.#host.machine.events.importLocks(Buffer.from(change.locks, 'base64'))
+      this.#host.machine.events.importLocks(
+        replica,
+        change.term ?? replica.raft.term,
+        Buffer.from(change.locks, 'base64'),
+      )
       return undefined
     }
     if (change.kind === 'confirm') return this.#merges.serve(replica, change)
@@ -224,7 +228,12 @@ export class Changes {
     replica.frozen = true
     try {
       const locks = Buffer.from(machine.events.exportLocks(replica)).toString('base64')
-      await changeRpc.call(transport, to, { kind: 'locks', partition: replica.partition.id, locks }, transferMs)
+      await changeRpc.call(
+        transport,
+        to,
+        { kind: 'locks', partition: replica.partition.id, locks, term: replica.raft.term },
+        transferMs,
+      )
       if (!replica.serving || !replica.transfer(to)) throw notLeading(replica.partition.id)
       await until(this.#host, replica, () => replica.raft.role !== 'leader' || !replica.raft.transferring, transferMs)
       if (replica.raft.role === 'leader')

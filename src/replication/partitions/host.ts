@@ -94,6 +94,8 @@ export class Host {
   readonly keptEntries: number
   /** The number of entries that local replicas have proposed. */
   proposals = 0
+  /** Rises whenever a lease of this node may begin, end early or change its span. */
+  leaseSerial = 0
   /** The number of transactions that this node's sessions have committed. */
   transactions = 0
   /** The disk still has room for replication, but this node accepts no new rows as a leaseholder. */

@@ -22,7 +22,7 @@ export interface LeaseEvents {
   leaseLost(replica: PartitionReplica): void
   /** A cooperative transfer carries the partition's row locks to the next leaseholder. */
   exportLocks(replica: PartitionReplica): Uint8Array
-  importLocks(locks: Uint8Array): void
+  importLocks(replica: PartitionReplica, term: number, locks: Uint8Array): void
 }
 
 export interface PartitionMachine {

@@ -62,7 +62,7 @@ interface Sync {
 }
 
 export type ReplicaHost = LocalNode &
-  Pick<Host, 'clockGuard' | 'liveness' | 'keptEntries' | 'proposals' | 'sendRaft' | 'idle'> &
+  Pick<Host, 'clockGuard' | 'liveness' | 'keptEntries' | 'proposals' | 'leaseSerial' | 'sendRaft' | 'idle'> &
   Pick<Host, 'ticker' | 'entries' | 'routes' | 'snapshots' | 'readLeases' | 'readLeaseGrants' | 'onUnsettled'>
 
 export class PartitionReplica {
@@ -258,6 +258,7 @@ export class PartitionReplica {
 
   /** What was measured of the lease holds no more: a peer restarted, voters changed. */
   forgetLease(): void {
+    this.#host.leaseSerial++
     this.#host.onUnsettled()
     this.#leaseUntil = 0
     this.#ceiling = 0
@@ -343,6 +344,7 @@ export class PartitionReplica {
   }
 
   #noteChange(index: number): void {
+    this.#host.leaseSerial++
     this.#changeIndex = index
     this.#host.readLeases.revoke(this)
     this.#host.readLeaseGrants.stopClosing(this)

@@ -56,6 +56,11 @@ export class Router {
     return this.isComplete && this.#leaders.size <= 1
   }
 
+  /** The nodes that lead a partition, and 0 if one has no known leader. */
+  get leaders(): Iterable<number> {
+    return this.#leaders.keys()
+  }
+
   /** The leader of the first known partition, or 0. */
   get firstLeader(): number {
     return this.#routes[0]?.leader ?? 0

@@ -35,6 +35,7 @@ export function* withClaims(session: DdlContext, run: () => Command): Command {
   // Kept aside: when the command fails, it is the client's last savepoint that counts.
   session.savepoint('')
   const start = session.savepoints.pop()!
+  const effects = session.effects.mark
   for (;;) {
     const found = committed()
     try {
@@ -45,10 +46,14 @@ export function* withClaims(session: DdlContext, run: () => Command): Command {
       for (const key of ours.dropped)
         if (!tx.store.tables.holds(session.owner, key, accessExclusive))
           yield* granted(session, () => tx.lockTable(key, accessExclusive))
-      if (!ours.overtakenBy(new Claims(found, committed().changesSince(found)))) return result
+      if (!ours.overtakenBy(new Claims(found, committed().changesSince(found)))) {
+        session.effects.end(effects)
+        return result
+      }
     } catch (error) {
       if (!(error instanceof Outdated)) throw error
     }
+    session.effects.rewind(effects)
     session.savepoints.push({ ...start, store: { ...tx.savepoint(), overlay: start.store.overlay } })
     session.rollbackTo('')
     session.savepoints.pop()

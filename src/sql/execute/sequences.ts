@@ -18,14 +18,13 @@ import {
   type TransactionStore,
   transact,
 } from '../../transaction/index.ts'
-import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor, SequenceInfo } from '../catalog/descriptors.ts'
 import type { SqlCluster } from '../ports/cluster.ts'
 import type { BorrowedCounters } from './borrowed-counters.ts'
 import type { Execution } from './execution.ts'
 import { SequenceBlocks } from './sequence-blocks.ts'
 import { SharedCounter } from './shared-counter.ts'
-import { isDry, type SequenceValue, speculationOf } from './speculation.ts'
+import { isDry, speculationOf } from './speculation.ts'
 
 export const sequenceStorage = storageIds.sequences
 
@@ -92,10 +91,14 @@ export class Sequences {
     const info = relation.sequence!
     x.session.requireWritable('nextval()', relation)
     const { session } = x
+    const draws = session.effects.drawsOf(relation)
     const out =
-      this.borrowed?.take(session.running!.tx, relation.storage, relation, session.catalog.databaseOid) ??
-      this.#counters.get(relation.storage)?.take(Number(info.increment), Number(info.min), Number(info.max)) ??
-      (this.#cluster === undefined ? this.#nextOwn(relation, info) : this.#nextShared(x, relation))
+      draws.replay() ??
+      draws.record(
+        this.borrowed?.take(session.running!.tx, relation.storage, relation, session.catalog.databaseOid) ??
+          this.#counters.get(relation.storage)?.take(Number(info.increment), Number(info.min), Number(info.max)) ??
+          (this.#cluster === undefined ? this.#nextOwn(relation, info) : this.#nextShared(x, relation)),
+      )
     session.sequenceRecord = this.written
     const { running } = session
     if (running?.tx.batch !== undefined || this.#cluster !== undefined)
@@ -356,22 +359,6 @@ export class Sequences {
     if (state?.info === undefined || !state.called) return
     const increment = BigInt(state.info.increment)
     counter!.lendReserved(Number(state.last), Number(increment), Number((state.reserved - state.last) / increment))
-  }
-
-  /** Takes back values that an abandoned run drew, as far as no later one has been handed out. */
-  giveBack(catalog: Catalog, values: readonly SequenceValue[]): void {
-    for (const [sequence, value] of values.toReversed()) {
-      const { storage } = catalog.relationOf(sequence)
-      this.#recall(storage)
-      const state = this.#states.get(storage)
-      if (
-        state?.info === undefined ||
-        state.last - (state.called ? 0n : BigInt(state.info.increment)) !== BigInt(value)
-      )
-        continue
-      state.last = BigInt(value)
-      state.called = false
-    }
   }
 
   #reservationSize(session: Execution['session'], { storage, sequence }: RelationDescriptor): bigint {

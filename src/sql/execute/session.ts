@@ -15,6 +15,7 @@ import type { TriggerCall } from './constraints/triggers.ts'
 import type { Eval, Execution } from './execution.ts'
 import type { Writing } from './modify/row-writer.ts'
 import type { Participating } from './participant.ts'
+import type { SequenceDraws } from './sequence-draws.ts'
 import type { Sequences } from './sequences.ts'
 import type { SessionEpoch } from './session-epoch.ts'
 import type { TableAccess, Tables } from './tables.ts'
@@ -88,6 +89,7 @@ export interface ExecutionSession extends SystemSession, Participating {
   sequenceRecord: Promise<void> | undefined
   /** Registered after `currval`/`lastval` need them. */
   noteSequence(sequence: number, value: number | bigint): void
+  readonly effects: { drawsOf(sequence: RelationDescriptor): SequenceDraws }
   /** Records a read-only violation check: raises read_only_sql_transaction. */
   requireWritable(command: string, written: RelationDescriptor | undefined): void
   readonly casts: ValueCasts

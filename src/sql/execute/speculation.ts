@@ -69,7 +69,8 @@ export function guardVolatile(compute: Eval, kind: Volatility, drawable: boolean
       ;(x.draws ??= new Map()).set(compute, { value, sequences })
       return value
     } catch (error) {
-      if (error !== suspended) x.session.sequences.giveBack(x.session.catalog, sequences)
+      if (error !== suspended)
+        for (const [sequence] of sequences) x.session.effects.drawsOf(x.session.catalog.relationOf(sequence)).position--
       if (error !== abandoned && error !== deferred) throw error
       draws = false
       throw abandoned

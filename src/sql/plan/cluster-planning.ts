@@ -74,6 +74,7 @@ export function volatileCall(scope: PlanScope, call: Expr, name: string, compute
   if (!scope.builder.clustered) return compute
   let kind: Volatility = generators.test(name) ? 'generator' : /^(currval|lastval)$/.test(name) ? 'currval' : 'effect'
   if ('func' in call && scope.builder.context.names.catalog.function(call.func) !== undefined) kind = 'routine'
+  scope.builder.hasEffects ||= kind === 'effect' || kind === 'routine'
   return guardVolatile(compute, kind, scope.query.modify !== undefined && call.kind !== 'srf' && !dependsOnRow(call))
 }
 

@@ -78,6 +78,8 @@ export class PlanBuilder {
   sessionReads = 0
   /** The plan calls a volatile function, whose effects may outlast a rollback. */
   callsVolatile = false
+  /** In a cluster: it calls a volatile function that does more than generate a value. */
+  hasEffects = false
   callsNextval = false
   /** For EXPLAIN. */
   readonly widths: RowWidths | undefined

@@ -146,4 +146,6 @@ export interface SqlCluster extends FragmentHosts {
   /** Takes a cluster-wide advisory lock for a session. False when it is not free and `wait` is false, or `signal` has given it up. */
   lockAdvisory(session: number, key: string, mode: number, wait: boolean, signal: AbortSignal): Promise<boolean>
   unlockAdvisory(session: number, key: string, mode: number): void
+  /** The handler runs when another session may have had a lock that the session holds. */
+  onAdvisoryLockLost(handler: (session: number) => void): void
 }

@@ -28,6 +28,7 @@ import type { SessionAdvisoryLocks } from './transaction/advisory-locks.ts'
 import type { AsOf } from './transaction/as-of.ts'
 import type { CatalogWriter } from './transaction/catalog-writer.ts'
 import type { DeferredChecks } from './transaction/deferred-checks.ts'
+import type { EffectLog } from './transaction/effect-log.ts'
 import type { Notifications } from './transaction/notifications.ts'
 import type { Savepoint } from './transaction/savepoints.ts'
 
@@ -134,7 +135,8 @@ export interface TransactionControl extends TransactionAccess, Pick<SqlSession, 
   deferrable: boolean | undefined
   /** Set in an internal session that serves one owner, and commits as that owner. */
   commitsRestricted: boolean
-  commit(): Step
+  /** @param reliesOnLocks see `Transaction.commit`; by default `inBlock` */
+  commit(reliesOnLocks?: boolean): Step
   abort(): void
   noteSnapshotCatalog(catalog: Catalog): void
 }
@@ -192,6 +194,9 @@ export interface StatementContext
     Waiting {
   readonly role: number
   readonly procedures: RoutineRuntime
+  readonly effects: EffectLog
+  readonly portals: SessionPortals
+  readonly catalogWriter: CatalogWriter
   cancelled: DbError | undefined
   notice: Notices['notice']
   /** Returns a portal for a statement that is not a query. */

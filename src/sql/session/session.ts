@@ -15,13 +15,14 @@ import {
 } from '../../base/index.ts'
 import type { Clock, Timer } from '../../io/index.ts'
 import { type DatabaseUsage, UsageCounters } from '../../monitoring/usage-counters.ts'
-import { endWait, type Isolation, LockOwner, type Transaction } from '../../transaction/index.ts'
+import { DuplicateKey, endWait, type Isolation, LockOwner, type Transaction } from '../../transaction/index.ts'
 import { readOnlyStandby } from '../../transaction/store.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import type { Deferrable, Descriptor, Kind, RelationDescriptor, RoleDescriptor } from '../catalog/descriptors.ts'
 import { explicitPath, type NameScope, schemaName, splitPath } from '../catalog/names.ts'
 import { Rights } from '../catalog/privileges.ts'
+import { primaryKeyViolation } from '../execute/constraints/staged-keys.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
 import type { TransactionParticipant } from '../execute/participant.ts'
@@ -64,6 +65,7 @@ import { AsOf, asOfSetting } from './transaction/as-of.ts'
 import { OwnCatalog } from './transaction/catalog-overlay.ts'
 import { CatalogWriter } from './transaction/catalog-writer.ts'
 import { DeferredChecks } from './transaction/deferred-checks.ts'
+import { EffectLog } from './transaction/effect-log.ts'
 import { Notifications } from './transaction/notifications.ts'
 import type { Savepoint } from './transaction/savepoints.ts'
 import { rollBackToSavepoint, takeSavepoint } from './transaction/savepoints.ts'
@@ -139,6 +141,7 @@ export class Session implements SqlSession, CommandContext {
   readonly #usage: DatabaseUsage
   readonly #onClose = new Set<() => void>()
   readonly advisory = new SessionAdvisoryLocks(this)
+  readonly effects: EffectLog = new EffectLog(this)
 
   constructor(database: Database, processId: number, databaseOid: number, role: number, options: ConnectOptions) {
     this.database = database
@@ -259,6 +262,7 @@ export class Session implements SqlSession, CommandContext {
       .replace(/^DEBUG.*/, 'DEBUG')
     if (severity !== 'INFO' && order.indexOf(severity) < (least === 'ERROR' ? 9 : order.indexOf(least))) return
     requireFinalRun(this.tx)
+    if (!this.effects.isNewNotice(`${severity} ${message} ${fields?.detail}`)) return
     this.events.notice({
       severity,
       error: new DbError(
@@ -437,6 +441,7 @@ export class Session implements SqlSession, CommandContext {
       if (step !== END) return step
     }
     this.repetition.end()
+    this.effects.clear()
     this.notifications.deliver()
     // It has the transaction, with all that it has written.
     this.running = undefined
@@ -444,7 +449,9 @@ export class Session implements SqlSession, CommandContext {
     return END
   }
   repeat(error: unknown): boolean {
-    return this.repetition.begin(error)
+    const repeats = this.repetition.begin(error)
+    if (repeats) this.effects.rewind()
+    return repeats
   }
   finishImplicit(): Step {
     if (this.block === 'explicit') return END
@@ -539,6 +546,7 @@ export class Session implements SqlSession, CommandContext {
   transaction(): Transaction {
     if (this.tx === undefined) {
       this.database.cluster?.checkClock()
+      if (!this.repetition.isRetry) this.effects.clear()
       const isolation = this.nextIsolation ?? this.#defaultIsolation
       const readOnly = this.database.inRecovery || (this.nextReadOnly ?? this.#defaultReadOnly)
       this.tx = this.database.store.begin(this.owner, isolation, readOnly)
@@ -567,7 +575,7 @@ export class Session implements SqlSession, CommandContext {
     }
   }
 
-  commit(): Step {
+  commit(reliesOnLocks = this.inBlock): Step {
     const { tx } = this
     if (tx === undefined) {
       this.#ended(true)
@@ -583,12 +591,13 @@ export class Session implements SqlSession, CommandContext {
     let step: Step
     try {
       this.catalogWriter.prepare(tx)
-      step = tx.commit()
+      step = tx.commit(reliesOnLocks)
     } catch (error) {
       // Perhaps another node has changed a table that this one does not know of yet.
       if (error instanceof DbError && error.code === 'serialization_failure') this.database.sync?.refreshSoon()
+      const reported = error instanceof DuplicateKey ? primaryKeyViolation(this.catalog, error.key) : error
       if (tx.ended) this.#ended(false)
-      throw error
+      throw reported
     }
     if (step === WAIT) return this.#wait(tx)
     for (const participant of this.participants) if (participant.commit() === WAIT) return this.#wait(participant)
@@ -637,6 +646,7 @@ export class Session implements SqlSession, CommandContext {
     const logged = (this.tx?.commitTimestamp ?? 0) > 0
     for (const participant of this.participants) participant.end()
     if (committed && this.tx !== undefined) this.noteSeen(Math.max(this.tx.snapshot, this.tx.commitTimestamp))
+    if (committed) this.effects.clear()
     this.tx = undefined
     this.asOf.leave()
     this.types.transactionMicros = 0

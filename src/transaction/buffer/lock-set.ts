@@ -4,13 +4,11 @@
  * The first locks are kept in a map, the rest in flat memory. Once a set is `large`, the lock table consults it in place of
  * keeping an entry per row, so millions of locks cost no heap and still block only their own rows.
  */
-import { storageOfKey, type Timestamp } from '../../base/index.ts'
+import { knobs, storageOfKey, type Timestamp } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
 import { growFloats, growInts, noFloats, noInts } from './columns.ts'
 import { KeyTable } from './key-table.ts'
 import { borrowKey, keyText, textKey } from './key-text.ts'
-
-const maxMapped = 1024
 
 /** Locks are identified by dense ids. A released lock keeps its id and has mode -1. */
 export class LockSet {
@@ -32,7 +30,7 @@ export class LockSet {
     if (id === undefined) {
       const found = this.#overflow?.find(borrowKey(text), 0, text.length) ?? -1
       if (found < 0) return -1
-      id = maxMapped + found
+      id = knobs.explicitRowLocks + found
     }
     return this.#modes[id] < 0 ? -1 : id
   }
@@ -48,12 +46,12 @@ export class LockSet {
     this.#ids ??= new Map()
     let id = this.#ids.get(text)
     if (id !== undefined) return id
-    if (this.size < maxMapped) {
+    if (this.size < knobs.explicitRowLocks) {
       id = this.#texts.push(text) - 1
       this.#ids.set(text, id)
     } else {
       this.#overflow ??= new KeyTable()
-      id = maxMapped + this.#overflow.intern(borrowKey(text), 0, text.length)
+      id = knobs.explicitRowLocks + this.#overflow.intern(borrowKey(text), 0, text.length)
       if (id < this.size) return id
     }
     this.#modes = growInts(this.#modes, ++this.size)
@@ -80,20 +78,20 @@ export class LockSet {
   }
 
   text(id: number): string {
-    if (id < maxMapped) return this.#texts[id]
+    if (id < knobs.explicitRowLocks) return this.#texts[id]
     const keys = this.#overflow!
-    return keyText(keys.bytes, keys.start(id - maxMapped), keys.end(id - maxMapped))
+    return keyText(keys.bytes, keys.start(id - knobs.explicitRowLocks), keys.end(id - knobs.explicitRowLocks))
   }
 
   key(id: number): Uint8Array {
-    if (id < maxMapped) return textKey(this.#texts[id])
+    if (id < knobs.explicitRowLocks) return textKey(this.#texts[id])
     const keys = this.#overflow!
-    return copyOf(keys.bytes, keys.start(id - maxMapped), keys.end(id - maxMapped))
+    return copyOf(keys.bytes, keys.start(id - knobs.explicitRowLocks), keys.end(id - knobs.explicitRowLocks))
   }
 
   storage(id: number): number {
-    if (id < maxMapped) return storageOfKey(borrowKey(this.#texts[id]))
-    return storageOfKey(this.#overflow!.bytes, this.#overflow!.start(id - maxMapped))
+    if (id < knobs.explicitRowLocks) return storageOfKey(borrowKey(this.#texts[id]))
+    return storageOfKey(this.#overflow!.bytes, this.#overflow!.start(id - knobs.explicitRowLocks))
   }
 
   /** Whether the lock is held and its key lies in [start, end). */
@@ -102,8 +100,8 @@ export class LockSet {
   }
 
   #compare(id: number, key: Uint8Array): number {
-    return id < maxMapped
+    return id < knobs.explicitRowLocks
       ? Buffer.compare(this.key(id), key)
-      : this.#overflow!.compare(id - maxMapped, key, 0, key.length)
+      : this.#overflow!.compare(id - knobs.explicitRowLocks, key, 0, key.length)
   }
 }

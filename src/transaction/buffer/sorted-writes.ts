@@ -1,6 +1,7 @@
 /** Streams a large overlay in key order, as write sets and SSTable segments of bounded size. */
 import {
   END,
+  knobs,
   ROW,
   type Step,
   storageIds,
@@ -25,8 +26,6 @@ export interface SortedWrites {
   readonly writes: Uint8Array
 }
 
-/** Keys handled in one turn of the event loop. */
-const sliceKeys = 8192
 /** Workers build segments while the next keys are merged. */
 const maxBuilding = 4
 
@@ -59,7 +58,7 @@ class Pieces {
   fill(own: OwnWrites): Step {
     const { set } = this
     for (;;) {
-      if (++this.#seen % sliceKeys === 0) return YIELD
+      if (++this.#seen % knobs.sortedWritesSliceKeys === 0) return YIELD
       const step = own.current()
       if (step !== ROW) return step
       const { slab, keyStart, keyEnd, valueEnd } = own

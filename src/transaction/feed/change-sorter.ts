@@ -1,11 +1,9 @@
 /** Puts changes, which storage returns in key order, into timestamp order. Few changes are sorted as objects, many as records. */
-import { ROW, WAIT } from '../../base/index.ts'
+import { knobs, ROW, WAIT } from '../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import { compareKeys, ExternalSorter, RunMerge, type SortSpace } from '../../storage/index.ts'
 import { changeBytes, readChange, writeChange } from './change-codec.ts'
 import type { KeyChange } from './change-feed.ts'
-
-const maxObjectBytes = 2 * 1024 * 1024
 
 export class ChangeSorter {
   /** The changes added and not yet taken. */
@@ -34,7 +32,7 @@ export class ChangeSorter {
       this.#objects.push(change)
       this.#bytes += changeBytes(change)
     }
-    if (this.#bytes <= Math.min(this.#runBytes, maxObjectBytes)) return undefined
+    if (this.#bytes <= Math.min(this.#runBytes, knobs.feedObjectBytes)) return undefined
     const sorter = (this.#sorter ??= new ExternalSorter(this.#space, this.#runBytes))
     for (const change of this.#objects.splice(0)) {
       record.reset()

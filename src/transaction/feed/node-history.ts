@@ -2,7 +2,7 @@
  * Reads the MVCC history that one node stores: from the buffer of recent writes if that reaches back far enough, otherwise
  * from the engine. The caller ensures that no commit in the requested interval is still to be applied.
  */
-import { END, ROW, type Timestamp, WAIT } from '../../base/index.ts'
+import { END, knobs, ROW, type Timestamp, WAIT } from '../../base/index.ts'
 import { copyOf, WriteSetReader } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import { compareKeys, type Engine, type Found, type Span, snapshotTooOld } from '../../storage/index.ts'
@@ -10,8 +10,6 @@ import { changeBytes } from './change-codec.ts'
 import type { KeyChange } from './change-feed.ts'
 import { RecentWrites, type SpanUpTo, spanOf, touches } from './recent-writes.ts'
 
-/** The most versions that one request examines: a few milliseconds of work. */
-const maxExamined = 65_536
 /** A watch ends after this long, so that its subscriber notices lease moves and advances its resolved timestamp. */
 const watchMs = 1_000
 /** The buffer is dropped when no request has come for this long. */
@@ -172,7 +170,7 @@ export class NodeHistory {
           const timestamp = timestamps[i]
           // Versions above the interval do not count, or a resumed scan of a hot key would never get past them.
           if (timestamp > span.at) continue
-          const full = page.bytes >= this.pageBytes || page.examined++ >= maxExamined
+          const full = page.bytes >= this.pageBytes || page.examined++ >= knobs.feedExaminedVersions
           if (!full && timestamp <= after) continue
           const { bytes } = slabs[slab[i]]
           const key = copyOf(bytes, keyStart[i], keyEnd[i])

@@ -2,7 +2,7 @@
  * A subscription to the change feed. It advances in rounds: choose a timestamp, read all history up to it, sort that by
  * timestamp, and hand it out. Between rounds it long-polls the nodes that serve its spans.
  */
-import { assert, DbError, type Timestamp } from '../../base/index.ts'
+import { assert, DbError, knobs, type Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import type { SortSpace } from '../../storage/index.ts'
 import { compareKeys, type Span } from '../../storage/index.ts'
@@ -12,7 +12,6 @@ import { ChangeSorter } from './change-sorter.ts'
 import type { FeedSource } from './feed-source.ts'
 import type { SpanUpTo } from './recent-writes.ts'
 
-const batchBytes = 1024 * 1024
 /** The pause after repeated wake-ups without a change, as during a lease move or a large commit. */
 const backoffMs = 5
 
@@ -107,7 +106,7 @@ export class Subscription implements FeedSubscription {
       if (this.#now() >= deadline) break
     }
     const sorter = this.#sorter!
-    const changes = await sorter.take(batchBytes)
+    const changes = await sorter.take(knobs.feedBatchBytes)
     if (sorter.head !== undefined) return { changes, resolved: sorter.head.timestamp - 1, pending: sorter.size }
     this.#dropSorter()
     return { changes, resolved: this.position }

@@ -1,6 +1,6 @@
 /** The gateway's side of a read barrier (read-barrier.ts). */
 
-import type { Timestamp } from '../../base/index.ts'
+import { knobs, probe, type Timestamp } from '../../base/index.ts'
 import { waitAtMost } from '../../io/index.ts'
 import { type PartitionReplica, uncertaintyMicros } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
@@ -10,9 +10,6 @@ import type { Prepared } from './partition-state.ts'
 import { type BarrierRequest, type BarrierResponse, serveBarrier } from './read-barrier.ts'
 import { chooseTimestamp } from './requests.ts'
 import { barrierOperation } from './routing.ts'
-
-/** A replica that lags by more than this is not waited for. */
-const catchUpMs = 250
 
 export interface Barrier {
   /** The snapshot for which it holds, and the node whose clock gave it. */
@@ -35,11 +32,13 @@ interface Part {
 export async function passBarrier(transaction: ClusterTransaction, spans: readonly Span[]): Promise<Barrier> {
   const { store, current } = transaction
   if (!store.host.router.isComplete) await store.host.directory.cover(spans)
+  probe('readBarrier')
   const pieces = spans.flatMap((span) => store.splitSpan(span))
   const groups = Map.groupBy(pieces, ({ start }) => store.partitionOf(start)).values()
   const parts = Array.from(groups, (own): Part => ({ spans: own, leader: store.routing.leaderOf(own[0].start) }))
   const askAll = (asked: readonly Part[], request: Omit<BarrierRequest, 'spans'>): Promise<unknown> =>
     Promise.all(asked.map(async (part) => (part.response = await ask(transaction, part, request))))
+  if (store.leadsAll) current.chooseHere()
   let { at, chosenBy } = current
   if (chosenBy === 0) {
     // A sole leaseholder chooses, so that the transaction never meets an uncertain version.
@@ -85,13 +84,14 @@ async function caughtUp(
   const { partition, index, at } = response!
   const replica = host.closedHere(partition)?.replica
   if (replica === undefined) return undefined
-  if (replica.applied < index) await waitAtMost(host.io.tasks, catchUpMs, replica.appliedTo(index))
+  if (replica.applied < index) await waitAtMost(host.io.tasks, knobs.barrierCatchUpMs, replica.appliedTo(index))
   if (replica.applied < index) return undefined
   // The leaseholder may have installed a staged prepare whose other shares this node still lacks (early-install.ts).
   for (const span of spans)
     for (let one: Prepared | undefined; (one = leaseholder.followers.blockingSpan(span, at)) !== undefined; ) {
+      probe('barrierWaitsForPrepare')
       const isDecided = one.ready().then(() => true)
-      if (!(await waitAtMost(host.io.tasks, catchUpMs, isDecided))) return undefined
+      if (!(await waitAtMost(host.io.tasks, knobs.barrierCatchUpMs, isDecided))) return undefined
     }
   return [replica, spans]
 }

@@ -8,7 +8,7 @@
  *
  * Not here: the transaction's own writes (../cursor.ts).
  */
-import { END, maxTimestamp, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { END, knobs, maxTimestamp, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import { ByteReader } from '../../encoding/index.ts'
 import type { EngineCursor, EntryBatch, Slab, Span } from '../../storage/index.ts'
 import { slabOf } from '../../storage/index.ts'
@@ -28,12 +28,6 @@ export interface Page {
   /** A dry run has used the page, so it will be read again. */
   reused: boolean
 }
-
-/** The page size of a caller that asks for full batches. Pages are also bounded in bytes. */
-const fullPageEntries = 32_768
-const maxPartitionsAhead = 16
-/** A larger page leaves the cache once it is read. */
-const maxKeptPageBytes = 16 * 1024
 
 export function pageName({ span: { start, end }, reverse, program }: Omit<ScanItem, 'limit' | 'latest'>): string {
   const text = (bytes: Uint8Array | undefined): string =>
@@ -84,6 +78,13 @@ export class ClusterCursor implements EngineCursor {
       }
       if (this.#page !== undefined && this.#fill(Math.min(limit, batchCapacity))) return ROW
       if (this.#rest === undefined) return END
+      const { current, store } = this.#transaction
+      if (
+        !this.#latest &&
+        current.isUnproven &&
+        current.prepare(current.isLocal(store.edge(this.#rest, this.#reverse))) === WAIT
+      )
+        return WAIT
       if ((this.#openLocal(this.#rest) ?? this.#openPage(this.#rest, limit)) === WAIT) return WAIT
     }
   }
@@ -157,7 +158,7 @@ export class ClusterCursor implements EngineCursor {
     if (uncertain > 0) return snapshot.moveUp(uncertain)
     if (!this.#latest && !page.reused) snapshot.trackSpan(covered(span, resume, this.#reverse))
     page.reused ||= dry
-    if (!page.reused && entries.length > maxKeptPageBytes) cache.delete(name, entries.length)
+    if (!page.reused && entries.length > knobs.keptPageBytes) cache.delete(name, entries.length)
     this.#startPart(at, resume)
     this.#page = { entries: new ByteReader(entries), slab: slabOf(entries), start: span.start }
     return ROW
@@ -166,12 +167,13 @@ export class ClusterCursor implements EngineCursor {
   #want(span: Span, asked: number, cache: ByteCache<Page>): void {
     const { batch, store } = this.#transaction
     const reverse = this.#reverse
-    const limit = asked >= batchCapacity ? fullPageEntries : Math.min(fullPageEntries, asked * 16 ** this.#parts)
+    const limit =
+      asked >= batchCapacity ? knobs.remotePageEntries : Math.min(knobs.remotePageEntries, asked * 16 ** this.#parts)
     const item = { span, reverse, limit, latest: this.#latest, program: this.#program }
     batch.wantPage(item, cache)
-    if (limit < fullPageEntries && this.#parts === 0 && !this.#latest) return
+    if (limit < knobs.remotePageEntries && this.#parts === 0 && !this.#latest) return
     const parts = store.splitSpan(span)
-    for (const part of (reverse ? parts.reverse() : parts).slice(0, maxPartitionsAhead)) {
+    for (const part of (reverse ? parts.reverse() : parts).slice(0, knobs.partitionsAhead)) {
       const later = rest(span, reverse, part, undefined)
       if (later !== undefined && !this.#isLocal(store.edge(later, reverse)))
         batch.wantPage({ ...item, span: later }, cache)

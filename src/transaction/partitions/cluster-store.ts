@@ -7,21 +7,22 @@
  * Not here: SQL, replicas (replication/partitions).
  */
 
-import { DbError, type Timestamp } from '../../base/index.ts'
-import { serviceEnded, serviceTableLocks } from '../../cluster/index.ts'
-import { decode, encode, flag, i64, struct, text, u8 } from '../../encoding/codec.ts'
+import { DbError, knobs, probe, type Timestamp } from '../../base/index.ts'
+import { serviceEnded } from '../../cluster/index.ts'
+import { encode, i64 } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
 import type { Host, Route } from '../../replication/index.ts'
 import { type Engine, type Span, visitAll } from '../../storage/index.ts'
 import type { Traffic } from '../batched-access.ts'
 import type { NodeHistory } from '../feed/node-history.ts'
-import { endWait, LockOwner } from '../lock-table.ts'
+import { LockOwner } from '../lock-table.ts'
 import type { TransactionStore, VersionVisitor } from '../store.ts'
 import { StoreFeed } from '../store-feed.ts'
 import { StoreState } from '../store-state.ts'
 import { transact } from '../transact.ts'
 import type { Isolation } from '../transaction.ts'
+import { ClockRounds } from './clock-rounds.ts'
 import { ClusterFeedSource } from './cluster-feed-source.ts'
 import { ClusterTransaction } from './cluster-transaction.ts'
 import { DeadlockDetector, type WaitSource } from './deadlocks.ts'
@@ -29,7 +30,7 @@ import { Leaseholder } from './leaseholder.ts'
 import type { TransactionMachine } from './machine.ts'
 import { Regroup } from './misrouted.ts'
 import type { Prepared } from './partition-state.ts'
-import { latestTimestamp, type OwnerId, type ReadAnswer, type SpanCheck, undecided } from './requests.ts'
+import { latestTimestamp, type ReadAnswer, type SpanCheck, undecided } from './requests.ts'
 import { Resolution } from './resolution.ts'
 import {
   handoverOperation,
@@ -40,24 +41,16 @@ import {
   validateOperation,
 } from './routing.ts'
 import { firstScannedKey, scanEdge } from './scan-part.ts'
+import { ClusterTableLocks } from './table-locks.ts'
 
 /** How often leftovers are looked for. */
 const sweepMs = 500
-/** A prepare that is older asks for its outcome; one much older makes it certain. */
-const askAfterMicros = 1_000_000
-const giveUpAfterMicros = 4_000_000
-const tableLockMs = 60_000
-/** Chunks of a transaction that has not gone on for so long are dropped, and with them its chance to commit. */
-const chunksAfterMicros = 60_000_000
+const gossipMicros = 15_000_000
 /** A proposal that no quorum has answered for so long is of unknown outcome. */
 const unansweredMicros = 3_000_000
 
 /** The failures that `tryDelete` retries. Others, such as disk_full, would recur at once. */
 const transient = ['serialization_failure', 'connection_failure']
-
-/** A request to take a table lock. One to release all of an owner's locks ends after the session. */
-const tableLock = struct({ take: flag, session: i64, mode: u8, wait: flag, table: text })
-const tableOwner = struct({ take: flag, session: i64 })
 
 export interface ClusterStoreOptions {
   readonly io: Io
@@ -84,6 +77,8 @@ export class ClusterStore extends StoreState implements TransactionStore {
   readonly leaseholder: Leaseholder
   readonly routing: Routing
   readonly resolution: Resolution
+  readonly clockRounds: ClockRounds = new ClockRounds(this)
+  readonly tableLocks: ClusterTableLocks
   readonly nodeId: number
   readonly newTransactionId: () => number
   readonly roundTripMs: ClusterStoreOptions['roundTripMs']
@@ -96,13 +91,14 @@ export class ClusterStore extends StoreState implements TransactionStore {
   /** What is being seen to: of which transaction, in which partition. */
   readonly #sweeping = new Set<string>()
   readonly #detector: DeadlockDetector
-  readonly #tableOwners = new Map<string, { owner: LockOwner; tables: string[] }>()
+  readonly #startedMicros: number
   readonly #sweep: PeriodicTask
 
   constructor(options: ClusterStoreOptions) {
     super(options.io, options.engine, options.host.clock)
     this.history = options.machine.history
     this.host = options.host
+    this.#startedMicros = options.host.now()
     this.machine = options.machine
     this.nodeId = options.host.nodeId
     this.newTransactionId = options.newTransactionId
@@ -117,8 +113,8 @@ export class ClusterStore extends StoreState implements TransactionStore {
       if (this.versionGate.finalized && !this.host.lifecycle.stopped)
         this.resolution.background(this.routing.ask(handoverOperation, key, request))
     }
-    this.leaseholder.commits.fences.read = async (key) => (await this.#readLatest(key)).timestamp
-    options.host.transport.onRequest(serviceTableLocks, (from, body) => this.#answerTableLock(from, body))
+    this.leaseholder.commits.fences.read = async (key) => (await this.readLatest(key)).timestamp
+    this.tableLocks = new ClusterTableLocks(options.host, this.tables)
     options.host.transport.onRequest(serviceEnded, (_from, body) => this.#ended(body))
     this.#detector = new DeadlockDetector(options.host, this.waitSource())
     this.#sweep = new PeriodicTask(this.io, 'transaction recovery', sweepMs, () => this.#sweepOnce()).start()
@@ -127,11 +123,11 @@ export class ClusterStore extends StoreState implements TransactionStore {
   waitSource(): WaitSource {
     const nameOf = (owner: LockOwner) => {
       for (const [name, one] of this.leaseholder.locks.byName) if (one === owner) return name
-      for (const [name, one] of this.#tableOwners) if (one.owner === owner) return name
+      for (const [name, one] of this.tableLocks.owners) if (one === owner) return name
       return undefined
     }
     const ownersOf = (name: string) =>
-      [this.leaseholder.locks.byName.get(name), this.#tableOwners.get(name)?.owner].filter((o) => o !== undefined)
+      [this.leaseholder.locks.byName.get(name), this.tableLocks.owners.get(name)].filter((o) => o !== undefined)
     return { tables: [this.rows, this.tables], nameOf, ownersOf }
   }
 
@@ -184,10 +180,10 @@ export class ClusterStore extends StoreState implements TransactionStore {
 
   /** The node that leads the key's partition, found by asking. Raises connection_failure. */
   async findLeader(key: Uint8Array): Promise<number> {
-    return (await this.#readLatest(key)).node
+    return (await this.readLatest(key)).node
   }
 
-  #readLatest(key: Uint8Array): Promise<ReadAnswer> {
+  readLatest(key: Uint8Array): Promise<ReadAnswer> {
     return this.routing.ask(readOperation, key, { key, at: latestTimestamp, uncertainTo: 0, chosenBy: 0 })
   }
 
@@ -302,75 +298,15 @@ export class ClusterStore extends StoreState implements TransactionStore {
     )
   }
 
-  // ---- table locks
-
-  /**
-   * Takes the lock at every node that can be reached; returns the nodes that may hold it. Against the rest stand schema fences,
-   * and the check of what was scanned (`cursorRelied`).
-   */
-  async lockTableEverywhere(owner: OwnerId, table: string, mode: number, wait: boolean): Promise<number[]> {
-    const body = encode(tableLock, { take: true, session: owner.session, mode, wait, table })
-    const nodes = [...this.host.peers()].sort((a, b) => a - b)
-    const lockAt = (node: number) =>
-      this.host.transport.request(node, serviceTableLocks, body, tableLockMs).catch((error) => {
-        if (!(error instanceof DbError) || error.code !== 'connection_failure') throw error
-      })
-    try {
-      await Promise.all(nodes.map(lockAt))
-    } catch (error) {
-      this.releaseTables(nodes, owner)
-      throw error
-    }
-    return nodes
-  }
-
-  releaseTables(nodes: Iterable<number>, owner: OwnerId): void {
-    const body = encode(tableOwner, { take: false, session: owner.session })
-    for (const node of nodes) this.host.transport.request(node, serviceTableLocks, body, tableLockMs).catch(() => {})
-  }
-
-  async #answerTableLock(from: number, body: Uint8Array): Promise<Uint8Array> {
-    const { take, session } = decode(tableOwner, body)
-    const name = `${from}:${session}`
-    if (!take) {
-      this.#releaseTableOwner(name)
-      return new Uint8Array(0)
-    }
-    const { mode, wait, table } = decode(tableLock, body)
-    let held = this.#tableOwners.get(name)
-    if (held === undefined) this.#tableOwners.set(name, (held = { owner: new LockOwner(session), tables: [] }))
-    const { owner } = held
-    if (!wait) {
-      if (!this.tables.tryAcquire(owner, table, mode))
-        throw new DbError('lock_not_available', 'could not obtain lock on relation')
-    } else {
-      while (!this.tables.acquire(owner, table, mode)) {
-        await owner.waiting!.promise
-        // Released while it waited: a lock granted now would be nobody's.
-        if (this.#tableOwners.get(name) !== held) throw new DbError('query_canceled', 'the transaction has ended')
-      }
-    }
-    held.tables.push(table)
-    return new Uint8Array(0)
-  }
-
-  #releaseTableOwner(name: string): void {
-    const held = this.#tableOwners.get(name)
-    if (held === undefined) return
-    this.#tableOwners.delete(name)
-    endWait(held.owner, new DbError('query_canceled', 'the transaction has ended'))
-    for (const table of held.tables) this.tables.release(held.owner, table)
-  }
-
   #abandon(name: string): void {
-    if (this.#tableOwners.has(name)) this.onAbandoned?.()
-    this.#releaseTableOwner(name)
+    if (this.tableLocks.owners.has(name)) this.onAbandoned?.()
+    this.tableLocks.forget(name)
   }
 
   /** A node is gone: what its sessions held here is free. */
   forgetNode(node: number): void {
     this.leaseholder.locks.forgetNode(node)
-    for (const name of [...this.#tableOwners.keys()]) if (name.startsWith(`${node}:`)) this.#abandon(name)
+    for (const name of [...this.tableLocks.owners.keys()]) if (name.startsWith(`${node}:`)) this.#abandon(name)
   }
 
   // ---- leftovers
@@ -389,11 +325,13 @@ export class ClusterStore extends StoreState implements TransactionStore {
       for (const prepared of state.prepared.values()) {
         const age = now - prepared.sinceMicros
         const gone = this.#isGone(prepared.gateway)
-        if (age < askAfterMicros && !gone) continue
-        this.#once(`${prepared.transaction} in ${id}`, () => this.#recover(prepared, gone || age > giveUpAfterMicros))
+        if (age < knobs.askOutcomeAfterMicros && !gone) continue
+        this.#once(`${prepared.transaction} in ${id}`, () =>
+          this.#recover(prepared, gone || age > knobs.abortPrepareAfterMicros),
+        )
       }
       for (const { transaction, gateway, first, sinceMicros } of state.chunks.values()) {
-        const left = this.#isGone(gateway) || now - sinceMicros > chunksAfterMicros
+        const left = this.#isGone(gateway) || now - sinceMicros > knobs.abortChunksAfterMicros
         if (!left || this.leaseholder.pending.isCommittingLarge(transaction)) continue
         this.#once(`${transaction} in ${id}`, async () => {
           if (await this.#isAbandoned(gateway, transaction))
@@ -401,7 +339,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
         })
       }
       for (const record of state.records.values()) {
-        if (this.clock.last - record.timestamp < giveUpAfterMicros) continue
+        if (this.clock.last - record.timestamp < knobs.abortPrepareAfterMicros) continue
         this.#once(`${record.transaction} of ${id}`, () => this.resolution.finish(record))
       }
     }
@@ -409,7 +347,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
 
   /** Releases what messages that were lost, or leases that moved, have left locked. */
   async #releaseEnded(): Promise<void> {
-    const names = [...this.leaseholder.locks.byName.keys(), ...this.#tableOwners.keys()]
+    const names = [...this.leaseholder.locks.byName.keys(), ...this.tableLocks.owners.keys()]
     const ids = names.map((name) => name.split(':').map(Number))
     for (const [node, owners] of Map.groupBy(ids, ([gateway]) => gateway)) {
       const out = new ByteWriter(8 * owners.length)
@@ -463,6 +401,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
     const fence = overdue && (await this.#isAbandoned(gateway, transaction))
     const outcome = await this.routing.ask(outcomeOperation, anchor, { transaction, key: anchor, fence })
     if (outcome === undecided) return
+    probe('prepareRecovered')
     await this.leaseholder.commits.resolve({ transaction, timestamp: outcome, key: firstKey })
   }
 
@@ -473,7 +412,9 @@ export class ClusterStore extends StoreState implements TransactionStore {
     // Long before it would be collected.
     const told = now - own > (this.retentionMs * 1000) / 4 ? own : undefined
     const oldest = Math.min(now - this.retentionMs * 1000, own, this.#snapshots(told))
-    void this.feed.collectBefore(oldest)
+    // A node that has just started may not have heard of the other nodes' snapshots yet.
+    if (this.host.now() - this.#startedMicros > Math.min(gossipMicros, this.retentionMs * 1000))
+      void this.feed.collectBefore(oldest)
     this.host.lifecycle.reclaim()
   }
 }

@@ -7,22 +7,28 @@ import {
   assert,
   DbError,
   END,
+  knobs,
   maxSkewMicros,
   maxTimestamp,
+  probe,
   ROW,
   type Step,
   storageOfKey,
+  successor,
   type Timestamp,
   WAIT,
 } from '../../base/index.ts'
+import { uncertaintyMicros } from '../../replication/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { abandoned, type PendingUpdate } from '../batched-access.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
 import { withOwnWrites } from '../cursor.ts'
 import { type LockOwner, rowExclusive } from '../lock-table.ts'
 import {
+  conflict,
   type Isolation,
   type LockPolicy,
+  rowsEnd,
   type Savepoint,
   type ScanProgram,
   storageEnd,
@@ -32,20 +38,19 @@ import type { TransactionImage } from '../transaction-image.ts'
 import { type LatestScan, TransactionState } from '../transaction-state.ts'
 import { ClusterCursor } from './cluster-cursor.ts'
 import type { ClusterStore } from './cluster-store.ts'
+import { contestedKeyOf } from './commit-conflicts.ts'
 import { commitAcross } from './coordinator.ts'
 import { GatewayLocks } from './gateway-locks.ts'
 import { OptimisticReads } from './optimistic-reads.ts'
 import { PendingRequests } from './pending-requests.ts'
 import { RequestBatch } from './request-batch.ts'
-import { type KeyCheck, type OwnerId, requireSize } from './requests.ts'
+import { type KeyCheck, type LockAnswer, type OwnerId, requireSize, type SpanCheck } from './requests.ts'
 import { Snapshot } from './snapshot.ts'
+import { UnlockedInserts } from './unlocked-inserts.ts'
+import { confirmLocks } from './validate-locks.ts'
 
 /** Above this many, the spans that a transaction relies on widen to whole storages. */
 const maxReliedSpans = 100_000
-/** So many requests for one lock each suggest a row trigger or a loop, which no dry run can batch. */
-const manyLockRequests = 32
-/** The commit request names each deferred claim. */
-const maxDeferredClaims = 32_768
 
 interface ReliedSpan extends Span {
   readonly read: LatestScan['read']
@@ -55,13 +60,19 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   readonly ownerId: OwnerId
   readonly pending: PendingRequests = new PendingRequests(this)
   readonly batch: RequestBatch = new RequestBatch(this)
+  /** A statement restarts because of an uncertain version, so the next snapshot has to be certain. */
+  metUncertainty = false
   /** The current statement's snapshot. */
   current: Snapshot = new Snapshot(this)
   #firstSuspended: Timestamp = 0
   #hasReadStale = false
   #locks: GatewayLocks | undefined
   #optimistic: OptimisticReads | undefined
-  readonly #tableNodes = new Set<number>()
+  /** Its strong table locks by request name, with the time of the grant, and the rows that must not change from then on. */
+  #strongLocks: Map<string, { readonly at: Timestamp | undefined; rows?: SpanCheck }> | undefined
+  #inserts: UnlockedInserts | undefined
+  /** The oldest timestamp from which the commit validates a lock or a scan. Later versions must not be collected. */
+  #validatedSince: Timestamp = maxTimestamp
   readonly #fences = new Map<string, KeyCheck>()
   #relied: ReliedSpan[] = []
   readonly #onPublish: ((at: Timestamp) => Promise<void>)[] = []
@@ -81,7 +92,22 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   }
 
   get oldestSnapshot(): Timestamp {
-    return this.#firstSuspended || this.snapshot
+    const oldest = Math.min(this.#firstSuspended || this.snapshot || maxTimestamp, this.#validatedSince)
+    return oldest === maxTimestamp ? 0 : oldest
+  }
+
+  get #unlocked(): UnlockedInserts {
+    return (this.#inserts ??= new UnlockedInserts(this))
+  }
+
+  #keepHistory(since: Timestamp): void {
+    this.#validatedSince = Math.min(this.#validatedSince, since)
+  }
+
+  /** Records the response to a granted row lock. */
+  noteLockedVersion(text: string, key: Uint8Array, { at, timestamp }: LockAnswer): void {
+    this.#keepHistory(at)
+    if (this.tails !== undefined && timestamp > (this.tailOf(key)?.at ?? maxTimestamp)) this.#unlocked.locked.add(text)
   }
 
   startStatement(): void {
@@ -115,6 +141,14 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     if (optimistic === undefined) return
     this.batch.mode = 'optimistic'
     this.#access()!.adopt(optimistic)
+  }
+
+  get hasCertainSnapshot(): boolean {
+    return this.current.isCertain
+  }
+
+  fixSnapshot(now: boolean): Step {
+    return this.current.fix(now)
   }
 
   refreshSnapshot(): void {
@@ -172,22 +206,32 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   }
 
   getLocked(key: Uint8Array, mode: number): Step {
-    const first = this.isolation === 'read committed' && this.current.chosenBy === 0 && this.batch.mode === 'normal'
+    const first =
+      knobs.lockingReads &&
+      this.tails === undefined &&
+      this.isolation === 'read committed' &&
+      this.current.chosenBy === 0 &&
+      this.batch.mode === 'normal'
     if (!first || this.hasLocked(key) || this.writtenBy(key) >= 0 || this.current.isLocalWithoutReadLease(key))
       return this.get(key)
     const requested = this.pending.byName.has(`lock ${this.text(key)}`)
     if (!requested && this.#lacksHere(key)) return this.get(key)
-    if (this.lockRow(key, mode) === WAIT) return WAIT
+    if (this.#hasReadStale) throw staleReader()
+    this.#access()
+    if (this.locks.lock(key, mode, 'wait', true) === WAIT) return WAIT
     // A spare lock's response is older than the statement.
     if (!requested) return this.get(key)
     // The response is a read at the leaseholder's current time.
     const answer = this.locks.last!
     this.current.choose(answer.at, answer.node)
-    if (answer.value === undefined) this.unlockSince(this.lockCount - 1)
+    probe('lockingRead')
+    if (answer.granted && answer.value === undefined) this.unlockSince(this.lockCount - 1)
+    if (this.current.isUnproven) return this.get(key)
+    this.current.track(key, undefined)
     return this.give(answer)
   }
 
-  /** Whether this node's replica has no such row. Its lock would wait for an insert that the statement must not see. */
+  /** Whether this node's replica has no such row. A plain read may then need no request. */
   #lacksHere(key: Uint8Array): boolean {
     const { host, engine } = this.store
     return host.replicaFor(key) !== undefined && engine.get(key, maxTimestamp, this.found) === END
@@ -203,18 +247,17 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   newest(key: Uint8Array, since?: Timestamp): Timestamp {
     // An optimistic run sees one version of each key, so none is newer than its snapshot.
     if (this.#access() !== undefined || this.isMade(key)) return 0
-    const timestamp = this.locks.latest(key, since, false)?.timestamp ?? -1
-    // The caller compares it with the snapshot. Nothing is newer than a snapshot that begins now.
+    const appended = this.tails === undefined ? END : this.findAppended(key)
+    if (appended !== END) return appended === WAIT ? -1 : 0
+    // The caller compares it with the snapshot.
     if (
-      timestamp >= 0 &&
       this.isolation !== 'read committed' &&
+      this.batch.mode !== 'dry' &&
       this.current.chosenBy === 0 &&
-      this.batch.mode !== 'dry'
-    ) {
-      this.store.clock.observe(Math.max(timestamp, this.locks.last?.at ?? 0))
-      this.current.chooseHere()
-    }
-    return timestamp
+      this.fixSnapshot(true) === WAIT
+    )
+      return -1
+    return this.locks.latest(key, since, false)?.timestamp ?? -1
   }
 
   cursor(span: Span, reverse = false, program?: ScanProgram): EngineCursor {
@@ -235,6 +278,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   /** Unreachable nodes have not been locked out of the table, and may commit rows that the scan missed. */
   cursorRelied(span: Span): EngineCursor {
     const { cursor, read } = this.scanLatest(span, false)
+    this.#keepHistory(this.store.clock.next() - uncertaintyMicros)
     if (this.#relied.length >= maxReliedSpans) this.#relied = widened(this.#relied)
     if (this.batch.mode !== 'dry')
       this.#relied.push({ start: span.start, end: span.end ?? storageEnd(storageOfKey(span.start)), read })
@@ -259,13 +303,16 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   lockRow(key: Uint8Array, mode: number, policy: LockPolicy = 'wait'): Step {
     if (this.isMade(key)) return ROW
     if (this.#hasReadStale) throw staleReader()
+    const appended = this.tails === undefined ? END : this.findAppended(key)
+    if (appended !== END) return appended
     return this.#access()?.lock(key, mode) ?? this.locks.lock(key, mode, policy)
   }
 
   get defersClaims(): boolean {
     const locks = this.#locks
-    if (locks === undefined || this.#fences.size >= maxDeferredClaims) return false
-    return locks.holdsHotRow || locks.singleRequests >= manyLockRequests
+    if (locks === undefined || !knobs.deferredClaims || (this.#inserts?.claims.size ?? 0) >= knobs.maxDeferredClaims)
+      return false
+    return locks.holdsHotRow || locks.singleRequests >= knobs.manyLockRequests
   }
 
   claimAtCommit(key: Uint8Array): Step {
@@ -274,7 +321,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     if (store.leaseholder.leases.serves(key, 0) !== undefined || !current.isLocal(key)) return END
     const step = current.get(key)
     if (step !== END) return step === WAIT ? WAIT : END
-    if (this.batch.mode === 'normal') this.require(key, current.at)
+    if (this.batch.mode === 'normal') this.#unlocked.claims.set(this.text(key), current.at)
     return ROW
   }
 
@@ -286,10 +333,34 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
       // Weak modes do not conflict with each other, so only strong ones are taken on every node.
       if (mode <= rowExclusive) return wait ? this.#admit(table, mode) : ROW
     }
-    const got = this.pending.get(name, () => this.store.lockTableEverywhere(this.ownerId, table, mode, wait), 'lock')
+    if (this.#strongLocks?.has(name)) return ROW
+    const got = this.pending.get(
+      name,
+      () => this.store.tableLocks.acquire({ session: this.id, table, mode }, wait),
+      'lock',
+    )
     if (got === undefined) return WAIT
-    for (const node of got.value) this.#tableNodes.add(node)
+    ;(this.#strongLocks ??= new Map()).set(name, { at: got.value })
     return ROW
+  }
+
+  relyOnLock(table: string, mode: number, storage: number): void {
+    const lock = this.#strongLocks?.get(`table ${table} ${mode}`)
+    const start = successor(storageEnd(storage - 1))
+    if (lock?.at === undefined || this.isMade(start)) return
+    lock.rows ??= { start, end: rowsEnd(storage), at: lock.at }
+    this.#keepHistory(lock.at)
+  }
+
+  #lockedTables(): SpanCheck[] {
+    return [...(this.#strongLocks?.values() ?? [])].flatMap(({ rows }) => rows ?? [])
+  }
+
+  protected override releaseTable(table: string, mode: number): void {
+    super.releaseTable(table, mode)
+    if (mode <= rowExclusive || this.ended) return
+    this.#strongLocks?.delete(`table ${table} ${mode}`)
+    this.store.tableLocks.release({ session: this.id, table, mode })
   }
 
   #admit(table: string, mode: number): Step {
@@ -307,7 +378,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   protected releaseRows(): void {
     const { store } = this
     store.routing.release(new Set(this.#locks?.nodes).add(store.nodeId), { owner: this.ownerId, keys: undefined })
-    if (this.#tableNodes.size > 0) store.releaseTables(this.#tableNodes, this.ownerId)
+    store.tableLocks.releaseAll(this.id)
   }
 
   override savepoint(): Savepoint {
@@ -324,8 +395,10 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     this.#onPublish.push(hook)
   }
 
-  commit(): Step {
+  commit(reliesOnLocks = false): Step {
     try {
+      const holdsLocks = reliesOnLocks && !this.ended && (this.lockCount > 0 || this.#strongLocks !== undefined)
+      if (holdsLocks && this.overlay.empty && !this.pending.get('confirm', () => this.#confirmLocks())) return WAIT
       return this.#commit()
     } catch (error) {
       if (!this.ended) this.finish('aborted')
@@ -333,14 +406,22 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     }
   }
 
+  async #confirmLocks(): Promise<void> {
+    const { store } = this
+    const changed = await Promise.all(this.#lockedTables().map((rows) => store.changedSince(rows)))
+    if (changed.includes(true)) throw conflict('a node that missed its table lock has written to the table')
+    await confirmLocks(store, this.ownerId, this.rowLocks, this.locks.nodes)
+  }
+
   commitOptimistic(update?: PendingUpdate): Step {
     // Without a write nothing would validate the reads.
     if (this.overlay.empty || this.overlay.spilled || this.overlay.bytes > this.store.largeBytes) throw abandoned
     try {
-      return this.#commit(this.store.versionGate.finalized ? update : undefined)
+      return this.#commit(this.store.versionGate.finalized && knobs.hotRowUpdates ? update : undefined)
     } catch (error) {
       this.state = 'active'
       if (!(error instanceof DbError) || error.code !== 'serialization_failure') throw error
+      probe('optimisticCommitFailed')
       const keys = this.#optimistic?.checks().map(({ key }) => key) ?? []
       this.store.routing.release(this.locks.nodes, { owner: this.ownerId, keys })
       throw abandoned
@@ -367,14 +448,25 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     for (const { key } of optimistic) this.locks.noteLeaderOf(key)
     const spans = this.isolation === 'serializable' ? current.reads.spans(current.at) : []
     for (const { start, end, read } of this.#relied) spans.push({ start, end, at: read.at })
-    const timestamp = await commitAcross(store, {
-      owner: this.ownerId,
-      overlay: this.overlay,
-      locks: this.rowLocks,
-      lockNodes: this.#locks?.nodes,
-      update,
-      checks: { keys: [...this.#fences.values(), ...optimistic], spans, tails: [...(this.tails?.values() ?? [])] },
-    })
+    if (this.#strongLocks !== undefined) spans.push(...this.#lockedTables())
+    let timestamp: Timestamp = 0
+    while (timestamp === 0) {
+      const tails = (this.tails ?? this.#inserts) ? this.#unlocked.checks() : []
+      try {
+        timestamp = await commitAcross(store, {
+          owner: this.ownerId,
+          overlay: this.overlay,
+          locks: this.rowLocks,
+          lockNodes: this.#locks?.nodes,
+          update,
+          checks: { keys: [...this.#fences.values(), ...optimistic], spans, tails },
+        })
+      } catch (error) {
+        const contested = contestedKeyOf(error)
+        if (contested === undefined) throw error
+        await this.#unlocked.resolve(contested)
+      }
+    }
     store.clock.observe(timestamp)
     for (const hook of this.#onPublish) await hook(timestamp)
     return timestamp

@@ -17,6 +17,7 @@ import {
   maybe,
   optionalBlock,
   struct,
+  trailing,
   u8,
   u32,
   varint,
@@ -46,6 +47,7 @@ import type {
   SpanCheck,
   StageRequest,
   StageShare,
+  UnlockRequest,
   UpdateRequest,
   UpdateResponse,
   ValidateRequest,
@@ -135,11 +137,21 @@ const scanItem = struct<ScanItem>({ span, latest: flag, reverse: flag, limit: va
 const scanAnswer = struct<ScanAnswer>({ at: i64, uncertain: i64, entries: block, resume: maybe(span) })
 
 export const readRequest = struct<ReadRequest>({ key: block, at: i64, uncertainTo: i64, chosenBy: u32 })
-export const lockRequest = struct<LockRequest>({ owner: ownerId, transaction: i64, key: block, mode: u8, policy })
+export const lockRequest = struct<LockRequest>({
+  owner: ownerId,
+  transaction: i64,
+  key: block,
+  mode: u8,
+  policy,
+  ifExists: trailing(flag),
+})
 export const releaseRequest = struct<ReleaseRequest>({ owner: ownerId, keys: maybe(listOf(block)) })
-export const commitRequest = struct<CommitRequest>({ owner: ownerId, transaction: i64, checks, payload: block })
+export const unlockRequest = struct<UnlockRequest>({ owner: ownerId, keys: listOf(keyCheck) })
+const started = trailing(i64)
+const commitFields = { owner: ownerId, transaction: i64, checks, payload: block }
+export const commitRequest = struct<CommitRequest>({ ...commitFields, started })
 export const resolveRequest = struct<ResolveRequest>({ transaction: i64, timestamp: i64, key: block })
-export const outcomeRequest = struct<OutcomeRequest>({ transaction: i64, fence: flag, key: block })
+export const outcomeRequest = struct<OutcomeRequest>({ transaction: i64, fence: flag, key: block, started })
 
 export const batchRequest = struct<BatchRequest>({
   owner: ownerId,
@@ -184,12 +196,14 @@ export const stageRequest = struct<StageRequest>({
   participants: listOf(block),
   windowMicros: u32,
   shares: listOf(struct<StageShare>({ key: block, writes: optionalBlock, checks })),
+  started,
 })
 export const probeRequest = struct<ProbeRequest>({ transaction: i64, key: block, above: i64 })
 export const validity = struct<Validity>({ timestamp: i64, validTo: i64 })
 export const handoverRequest = struct<HandoverRequest>({ partition: u32, term: i64, key: block, locks: block })
 export const updateRequest = struct<UpdateRequest>({
-  commit: commitRequest,
+  commit: struct<Omit<CommitRequest, 'started'>>(commitFields),
   update: struct<RowUpdate>({ program: block, values: block, returnsRow: flag }),
+  started,
 })
 export const updateResponse = struct<UpdateResponse>({ timestamp: i64, row: optionalBlock })

@@ -1,17 +1,17 @@
 /** Commit-time validation at the leaseholder: a transaction's locked rows, read spans and appended keys must be unchanged. */
-import { END, maxTimestamp, ROW, successor, type Timestamp, WAIT } from '../../base/index.ts'
+import { END, knobs, maxTimestamp, ROW, successor, type Timestamp, WAIT } from '../../base/index.ts'
+import { covers } from '../../replication/index.ts'
 import type { Engine, Found, Span } from '../../storage/index.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
 import { forNoKeyUpdate } from '../lock-table.ts'
 import { conflict } from '../transaction.ts'
+import { contention, contestedInsert } from './commit-conflicts.ts'
 import { fenceBytes } from './fence-cache.ts'
 import type { Leases } from './leases.ts'
 import { mayWait, type PendingWrites } from './pending-writes.ts'
 import type { ReadHolds } from './read-holds.ts'
 import type { CommitRequest, ValidateRequest } from './requests.ts'
 import type { RowLocks } from './row-locks.ts'
-
-const manyChecks = 8
 
 export class CommitValidator {
   readonly #engine: Engine
@@ -53,7 +53,7 @@ export class CommitValidator {
       const blocking = this.#pending.blocking(text, maxTimestamp, transaction)
       if (blocking === undefined) continue
       if (wait || mayWait(transaction, blocking)) return blocking.ready()
-      throw conflict('a row that it changes is being changed by another transaction')
+      throw contention()
     }
     const held = this.#locks.heldBy(owner)
     for (const check of checks.keys) {
@@ -65,9 +65,9 @@ export class CommitValidator {
       const blocking = this.#pending.blocking(text, limit, transaction)
       if (blocking !== undefined) {
         if (wait || mayWait(transaction, blocking)) return blocking.ready()
-        throw conflict('a row that it depends on is being changed by another transaction')
+        throw contention()
       }
-      if (!optimistic && checks.keys.length > manyChecks && this.#isUntouched(key, at, limit)) continue
+      if (!optimistic && checks.keys.length > knobs.manyKeyChecks && this.#isUntouched(key, at, limit)) continue
       if (this.#engine.get(key, limit, this.#found) === WAIT) return this.#found.ready()
       if (optimistic ? this.#found.timestamp !== at : keyChanged(this.#engine, key, this.#found, at))
         throw conflict('a row that it depends on was changed by another transaction')
@@ -76,15 +76,19 @@ export class CommitValidator {
       const blocking = this.#pending.blockingSpan(span, upTo, transaction)
       if (blocking !== undefined) {
         if (wait || mayWait(transaction, blocking)) return blocking.ready()
-        throw conflict('rows that it read are being changed by another transaction')
+        throw contention()
       }
       const step = this.#engine.changed(span, span.at, upTo, this.#found)
       if (step === WAIT) return this.#found.ready()
       if (step === ROW || span.at < this.#engine.collectedBefore)
         throw conflict('rows that it read were changed by another transaction')
     }
+    for (const text of checks.tails.length > 0 ? own : []) {
+      const key = this.#locks.isWrittenByOther(owner, text) ? textKey(text) : undefined
+      if (key && checks.tails.some((tail) => tail.at < maxTimestamp && covers(tail, key))) throw contestedInsert(key)
+    }
     for (const tail of checks.tails) {
-      const pending = this.#checkTail(tail, own, upTo, transaction)
+      const pending = this.#checkTail(tail, own, upTo)
       if (pending !== undefined) return pending
     }
     return this.#holds.blocking(transaction, own, (text) => {
@@ -100,21 +104,16 @@ export class CommitValidator {
     return this.#engine.changed({ start: key, end: successor(key) }, at, upTo, this.#found) === END
   }
 
-  #checkTail(
-    tail: Span & { at: Timestamp },
-    own: readonly string[],
-    upTo: Timestamp,
-    transaction: number,
-  ): Promise<void> | undefined {
+  #checkTail(tail: Span & { at: Timestamp }, own: readonly string[], upTo: Timestamp): Promise<void> | undefined {
     const step = this.#engine.changed(tail, tail.at, upTo, this.#found)
     if (step === WAIT) return this.#found.ready()
-    if (step === END && this.#pending.blockingSpan(tail, upTo, transaction) === undefined) return undefined
+    if (step === END) return undefined
     const start = keyText(tail.start, 0, tail.start.length)
     const end = keyText(tail.end!, 0, tail.end!.length)
     for (const text of own) {
       if (text < start || text >= end) continue
       if (this.#engine.get(textKey(text), upTo, this.#found) === WAIT) return this.#found.ready()
-      if (this.#found.timestamp > tail.at) throw conflict('another transaction inserted the same key')
+      if (this.#found.timestamp > tail.at) throw contestedInsert(textKey(text))
     }
     return undefined
   }

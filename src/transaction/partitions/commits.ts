@@ -2,7 +2,7 @@
  * The leaseholder's side of commits: of one partition, and the prepare, record and resolve steps of several (staging.ts).
  * Validating, choosing the timestamp and proposing happen in one synchronous step, under a lease checked in that step.
  */
-import { maxTimestamp, storageOfKey, type Timestamp } from '../../base/index.ts'
+import { maxTimestamp, probe, storageOfKey, type Timestamp } from '../../base/index.ts'
 import { coversSpan, type PartitionReplica } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { conflict } from '../transaction.ts'
@@ -24,7 +24,9 @@ import {
 } from './entry.ts'
 import { FenceCache } from './fence-cache.ts'
 import type { Leaseholder } from './leaseholder.ts'
+import { OutcomeUnknown } from './misrouted.ts'
 import {
+  type AttemptId,
   type Checks,
   type CommitRequest,
   type OutcomeRequest,
@@ -52,8 +54,11 @@ export class Commits {
     if (isPointer(payload, writeHeader)) return await this.#at.large.commit(request)
     const { keys, first, last } = keysOf(payload, writeHeader)
     this.#at.host.replicaFor(first)?.load.noteCommit(gateway, first, last)
+    // It has no prepare that others could wait for, so its own waits cannot deadlock. An optimistic run gives way instead.
+    const isAlone = !request.checks.keys.some((check) => check.optimistic)
     for (;;) {
-      const replica = this.#at.leases.writable(first, keys)
+      const replica = this.#at.leases.writable(first, keys, request.started)
+      this.requireUnfenced(replica, request)
       const checks = this.#reachable(replica, request.checks)
       if (this.#at.host.engine.stalled) {
         await this.#at.host.engine.unstalled()
@@ -61,7 +66,7 @@ export class Commits {
       }
       const wait =
         this.fences.check(replica, request.checks) ??
-        this.#at.validator.check({ checks, owner, transaction }, keys, maxTimestamp)
+        this.#at.validator.check({ checks, owner, transaction }, keys, maxTimestamp, isAlone)
       if (wait !== undefined) {
         await wait
         continue
@@ -76,6 +81,13 @@ export class Commits {
       this.#at.locks.releaseCommitted(owner)
       return timestamp
     }
+  }
+
+  /** Throws Regroup, after which a gateway that still waits begins a new attempt. */
+  requireUnfenced(replica: PartitionReplica, attempt: AttemptId): void {
+    if (!this.#at.pending.mayBeFenced(replica, attempt)) return
+    probe('commitAfterFence')
+    throw this.#at.leases.regroup(replica)
   }
 
   /**
@@ -98,6 +110,7 @@ export class Commits {
   revokeFence(span: Span): Timestamp {
     const replica = this.#at.leases.serving(span.start, 0)
     if (!coversSpan(replica.partition, span)) throw this.#at.leases.regroup(replica)
+    probe('cachedFenceRevoked')
     this.fences.revoke(replica)
     // A lease starts above all commits of the leaseholders before.
     return 1 + Math.max(this.#at.leases.uncertainty.leaseStart, this.fences.lastUsed.get(storageOfKey(span.start)) ?? 0)
@@ -134,6 +147,7 @@ export class Commits {
       const replica = this.#at.leases.writable(first, keys)
       if (this.#at.machine.state(replica).hasOtherShare(transaction, first)) throw this.#at.leases.regroup(replica)
       this.#at.leases.inside(replica, request.checks)
+      this.requireUnfenced(replica, request)
       if (this.#at.host.engine.stalled) {
         await this.#at.host.engine.unstalled()
         continue
@@ -198,11 +212,21 @@ export class Commits {
     }
   }
 
-  /** Returns the commit timestamp, 0 if the transaction aborted, or `undecided`. */
+  /** Returns the commit timestamp, 0 if the transaction aborted, or `undecided`. Throws OutcomeUnknown if it may be forgotten. */
   async outcome(request: OutcomeRequest): Promise<Timestamp> {
+    const { key, started } = request
+    const outcome = await this.#decide(request)
+    // Recovery asks only while a prepare is unresolved, and the commit record stays for as long.
+    if (outcome !== 0 || started === undefined) return outcome
+    if (started > this.#at.machine.state(this.#at.leases.serving(key, 0)).recent.commitMark) return 0
+    probe('outcomeForgotten')
+    throw new OutcomeUnknown()
+  }
+
+  async #decide(request: OutcomeRequest): Promise<Timestamp> {
     const { transaction, key } = request
     for (;;) {
-      const replica = this.#at.leases.serving(key, 0)
+      const replica = this.#at.leases.serving(key, request.started ?? 0)
       const state = this.#at.machine.state(replica)
       const known = state.outcome(transaction)
       if (known !== undefined) return known
@@ -216,6 +240,7 @@ export class Commits {
         await flight
         continue
       }
+      probe('commitFenced')
       const entry = encodeEntry(kindFence, replica.partition.generation, anchorEntry, { transaction, anchor: key })
       const applied = await this.#at.pending.propose(replica, entry, transaction, 0, [])
       if (applied !== 'stale') return applied

@@ -8,17 +8,20 @@
  *                    ─► (nobody waits) resolve everywhere else, then forget the record
  *
  * When an answer is lost, the transaction is fenced where it would have been decided: from then on it is committed or
- * it never will be, and in that case it is committed again under another id. Only when nobody can be asked is it 40003.
+ * it never will be, and in that case it is committed again under another id. It ends with 40003 if that partition is
+ * unavailable, or may have forgotten the outcome.
  *
  * Not here: recovery of what a dead gateway left (cluster-store.ts).
  */
-import { assert, DbError, maxTimestamp, type Timestamp } from '../../base/index.ts'
+import { assert, DbError, knobs, maxTimestamp, probe, type Timestamp } from '../../base/index.ts'
+import { Backoff, equalJitter, sleep } from '../../io/index.ts'
 import type { Span } from '../../storage/index.ts'
 import type { PendingUpdate } from '../batched-access.ts'
 import type { LockSet } from '../buffer/lock-set.ts'
 import type { Overlay } from '../buffer/overlay.ts'
 import { storageEnd } from '../transaction.ts'
 import type { ClusterStore } from './cluster-store.ts'
+import { isContention } from './commit-conflicts.ts'
 import { findRoutes } from './commit-routes.ts'
 import { encodeWrite } from './entry.ts'
 import { isCachedFence } from './fence-cache.ts'
@@ -52,6 +55,7 @@ export interface Commitment {
 interface Attempt extends Commitment {
   readonly store: ClusterStore
   readonly transaction: number
+  readonly started: Timestamp
   readonly first: boolean
   /** The locks are too many for the commit or prepare requests. */
   readonly manyLocks: boolean
@@ -61,12 +65,18 @@ interface Attempt extends Commitment {
 const lockCheckBytes = 128
 /** How often partitions may split, or nodes fail, under a commit before it is given up. */
 const maxRegroups = 20
+/** How often a commit gives way to others, with pauses of up to a second. */
+const maxContentions = 1_000
 
 /** The commit timestamp. Raises serialization_failure, statement_completion_unknown, connection_failure. */
 export async function commitAcross(store: ClusterStore, commitment: Commitment): Promise<Timestamp> {
   const { owner, overlay, locks, checks, lockNodes, update } = commitment
   const manyLocks = locks.size * lockCheckBytes > store.largeBytes
-  for (let attempt = 0; ; attempt++) {
+  let backoff: Backoff | undefined
+  for (let attempt = 0, contentions = 0; ; attempt++) {
+    if (attempt > 1 || contentions > 0)
+      await sleep(store.io.tasks, (backoff ??= new Backoff(1, 1_000, equalJitter(store.io.random))).next())
+    const isLast = attempt - contentions >= maxRegroups
     const transaction = store.newTransactionId()
     store.coordinating.add(transaction)
     // A large commit uses its routes for a long time.
@@ -84,17 +94,21 @@ export async function commitAcross(store: ClusterStore, commitment: Commitment):
         update,
         store,
         transaction,
+        started: store.clock.next(),
         manyLocks,
         first,
       })
       if (timestamp > 0) return timestamp
-      if (attempt >= maxRegroups) throw notCommitted()
     } catch (error) {
-      if (!(error instanceof Regroup) || attempt >= maxRegroups) throw error
+      if (error instanceof Regroup) probe('commitRegrouped')
+      else if (!isContention(error) || checks.keys.some((check) => check.optimistic) || ++contentions > maxContentions)
+        throw error
+      else probe('commitGaveWay')
     } finally {
       store.coordinating.delete(transaction)
       store.host.directory.holds -= holds
     }
+    if (isLast) throw notCommitted()
   }
 }
 
@@ -120,11 +134,13 @@ async function tryCommit(attempt: Attempt): Promise<Timestamp> {
   assert(shares[0].writes !== undefined, 'a transaction that commits has written')
   if (!manyLocks && cachedFences.length === 0 && isOnePhase(attempt, shares)) return commitOne(attempt, shares)
   const isSmall = !manyLocks && shares.every(({ chunks }) => chunks === 0)
-  const isParallel = isSmall && attempt.first && fenced.length === 0 && store.versionGate.finalized
+  const isParallel =
+    knobs.parallelCommits && isSmall && attempt.first && fenced.length === 0 && store.versionGate.finalized
   const groups = isParallel ? groupByLeader(store, shares) : undefined
   if (groups === undefined) return commitSeveral(attempt, shares, cachedFences)
   const result = await commitInParallel(attempt, groups)
   if (typeof result === 'number') return result
+  probe('stagedIntervalsDisjoint')
   try {
     await allOf(shares.map((share) => validate(attempt, share, result.timestamp)))
   } catch (error) {
@@ -149,7 +165,7 @@ function isOnePhase({ store, first }: Attempt, [written, ...others]: readonly Sh
   if (others.length === 0) return true
   const { routing, host } = store
   const partition = host.router.find(written.key)?.partition
-  if (partition === undefined || written.chunks > 0 || !first) return false
+  if (partition === undefined || written.chunks > 0 || !first || !knobs.onePhaseChecks) return false
   return others.every(
     ({ key, writes, spans, keys }) =>
       writes === undefined &&
@@ -159,15 +175,21 @@ function isOnePhase({ store, first }: Attempt, [written, ...others]: readonly Sh
 }
 
 async function commitOne(attempt: Attempt, shares: readonly Share[]): Promise<Timestamp> {
-  const { store, owner, transaction, update } = attempt
+  const { store, owner, transaction, started, update } = attempt
   const [{ key, writes, chunks, tails }] = shares
   const keys = shares.length === 1 ? shares[0].keys : shares.flatMap((share) => share.keys)
   const spans = shares.length === 1 ? shares[0].spans : shares.flatMap((share) => share.spans)
-  const request = { owner, transaction, payload: encodeWrite(writes!), checks: { keys, spans, tails } }
+  const request = { owner, transaction, started, payload: encodeWrite(writes!), checks: { keys, spans, tails } }
   const released = (node: number): unknown => chunks === 0 && attempt.lockNodes?.delete(node)
   try {
     if (update === undefined) return await store.routing.ask(commitOperation, key, request, undefined, released)
-    const response = await store.routing.ask(updateOperation, key, { commit: request, update }, undefined, released)
+    const response = await store.routing.ask(
+      updateOperation,
+      key,
+      { commit: request, update, started },
+      undefined,
+      released,
+    )
     update.row = response.row
     return response.timestamp
   } catch (error) {
@@ -176,7 +198,8 @@ async function commitOne(attempt: Attempt, shares: readonly Share[]): Promise<Ti
       throw error
     }
   }
-  const timestamp = await store.resolution.settle(transaction, key)
+  const timestamp = await store.resolution.settle(transaction, key, started)
+  if (timestamp > 0 && update !== undefined) probe('hotRowReplyLost')
   if (timestamp > 0 && update?.returnsRow) update.row = await versionAt(store, key, timestamp)
   return timestamp
 }
@@ -197,6 +220,7 @@ async function commitSeveral(
 ): Promise<Timestamp> {
   const { store, owner, transaction } = attempt
   const { routing } = store
+  probe('twoPhaseCommit')
   const written = shares.filter((s) => s.writes !== undefined)
   // Losing the anchor leaves all participants in doubt, so it has more than one replica if any partition does.
   const isSingle = (key: Uint8Array): number => Number(store.host.router.find(key)?.nodes.length === 1)

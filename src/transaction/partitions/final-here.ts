@@ -1,11 +1,10 @@
 /** Tells whether this node's engine can serve a whole span at a snapshot, with no message and no wait. */
+
+import { knobs } from '../../base/index.ts'
 import { covers, coversSpan, type PartitionReplica } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import type { ClusterTransaction } from './cluster-transaction.ts'
 import { intersect } from './scan-part.ts'
-
-/** A span over more partitions needs a read barrier. */
-const maxCheckedPartitions = 8
 
 /** The answer holds for the engine's view at this moment. It may choose the snapshot's timestamp. */
 export function isFinalHere(transaction: ClusterTransaction, span: Span): boolean {
@@ -17,7 +16,7 @@ export function isFinalHere(transaction: ClusterTransaction, span: Span): boolea
     const part = intersect(rest, replica.partition)
     const isFinal =
       current.hasPassedBarrier(replica, part) ||
-      (checked++ < maxCheckedPartitions && isLeased(transaction, replica, part))
+      (checked++ < knobs.pinnedPartitions && isLeased(transaction, replica, part))
     if (!isFinal) return false
     if (coversSpan(replica.partition, rest)) break
     start = replica.partition.end!

@@ -4,7 +4,7 @@
  * A spare lock is granted at the leaseholder but is not yet, or no longer, among the transaction's locks. Prefetching
  * acquires spare locks, the real run takes those that it needs, and the rest are released together.
  */
-import { END, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { END, knobs, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import { abandoned } from '../batched-access.ts'
 import { textKey } from '../buffer/key-text.ts'
 import { forKeyShare } from '../lock-table.ts'
@@ -16,7 +16,6 @@ import type { WantedLock } from './request-batch.ts'
 import { type LockAnswer, type LockRequest, latestTimestamp, type Version } from './requests.ts'
 import { lockOperation, readOperation } from './routing.ts'
 
-const maxSpare = 32_768
 const absent: Version = { timestamp: 0, value: undefined }
 
 interface Spare {
@@ -32,7 +31,7 @@ export class GatewayLocks {
   quota: number | undefined
   /** Rises when spare locks are released. */
   epoch = 0
-  /** The response to the last lock that was taken. */
+  /** The response to the last lock request. */
   last: LockAnswer | undefined
   /** It has waited for a row that another transaction changed, so others are likely to be waiting for it. */
   holdsHotRow = false
@@ -73,7 +72,7 @@ export class GatewayLocks {
   end(): void {
     this.quota = undefined
     if (this.#guarded !== undefined && this.#guarded.depth >= this.#batches) this.#guarded = undefined
-    if (--this.#batches === 0 || this.#spare.size > maxSpare) this.releaseSpare()
+    if (--this.#batches === 0 || this.#spare.size > knobs.spareLocks) this.releaseSpare()
   }
 
   /** Call before a request. The node must hear of the transaction's end even if the response never arrives. */
@@ -90,7 +89,8 @@ export class GatewayLocks {
     } else if (epoch === this.epoch) this.#refused.set(text, mode)
   }
 
-  lock(key: Uint8Array, mode: number, policy: LockPolicy): Step {
+  /** @param ifExists see `LockRequest` */
+  lock(key: Uint8Array, mode: number, policy: LockPolicy, ifExists?: boolean): Step {
     const transaction = this.#transaction
     const { rowLocks, batch } = transaction
     const text = transaction.text(key)
@@ -100,24 +100,29 @@ export class GatewayLocks {
     let answer = spare !== undefined && spare.mode >= mode ? spare.answer : undefined
     if (answer === undefined && policy === 'skip' && this.#refused.get(text) === mode) return END
     if (batch.mode === 'dry') return answer === undefined ? this.#lockDry(key, text, mode) : ROW
-    answer ??= this.#acquire(key, text, mode, policy)
+    answer ??= this.#acquire(key, text, mode, policy, ifExists)
     if (answer === undefined) return WAIT
     this.nodes.add(answer.node)
-    if (!answer.granted) return END
+    if (!answer.granted) {
+      this.last = answer
+      this.#lastText = undefined
+      return END
+    }
     this.#refused.delete(text)
     if (spare !== undefined && spare.mode <= mode) this.#spare.delete(text)
     this.last = answer
     this.#lastText = text
     if (answer.node !== transaction.store.nodeId) this.#versions.set(text, answer, answer.value?.length ?? 0)
     else if (held >= 0) this.#versions.delete(text)
+    transaction.noteLockedVersion(text, key, answer)
     // An upgrade counts from now only if the weaker lock was never lost.
     const before = held < 0 ? answer.at : rowLocks.timestamp(held)
     transaction.noteRowLock(text, mode, answer.since > before ? before : answer.at)
     return ROW
   }
 
-  #request(key: Uint8Array, mode: number, policy: LockPolicy): LockRequest {
-    return { owner: this.#transaction.ownerId, transaction: this.#transaction.id, key, mode, policy }
+  #request(key: Uint8Array, mode: number, policy: LockPolicy, ifExists?: boolean): LockRequest {
+    return { owner: this.#transaction.ownerId, transaction: this.#transaction.id, key, mode, policy, ifExists }
   }
 
   #lockDry(key: Uint8Array, text: string, mode: number): Step {
@@ -129,7 +134,13 @@ export class GatewayLocks {
     return ROW
   }
 
-  #acquire(key: Uint8Array, text: string, mode: number, policy: LockPolicy): LockAnswer | undefined {
+  #acquire(
+    key: Uint8Array,
+    text: string,
+    mode: number,
+    policy: LockPolicy,
+    ifExists?: boolean,
+  ): LockAnswer | undefined {
     const { store, owner, pending, batch } = this.#transaction
     const name = `lock ${text}`
     // The lock may guard a span that was scanned without it.
@@ -141,7 +152,7 @@ export class GatewayLocks {
     if (policy === 'wait' && this.#refused.has(text)) this.releaseSpare()
     const tries = policy === 'wait' && this.#spare.size > 0
     const ask = (): Promise<LockAnswer> => {
-      const request = this.#request(new Uint8Array(key), mode, tries ? 'skip' : policy)
+      const request = this.#request(new Uint8Array(key), mode, tries ? 'skip' : policy, ifExists)
       this.noteLeaderOf(key)
       this.singleRequests++
       this.#requestMicros = store.host.now()
@@ -149,10 +160,10 @@ export class GatewayLocks {
     }
     const answer = pending.get(name, ask, 'lock')?.value
     if (answer?.granted) this.holdsHotRow ||= answer.at - answer.timestamp < store.host.now() - this.#requestMicros
-    if (answer === undefined || answer.granted || policy !== 'wait') return answer
+    if (answer === undefined || answer.at > 0 || policy !== 'wait') return answer
     // Spare locks were taken out of turn. Holding them while waiting could deadlock.
     this.releaseSpare()
-    return this.#acquire(key, text, mode, policy)
+    return this.#acquire(key, text, mode, policy, ifExists)
   }
 
   /** Returns the newest committed version, or undefined for WAIT. See `Transaction.getLatest` for `since`. */
@@ -193,7 +204,7 @@ export class GatewayLocks {
     const answer = this.#heldVersion(text, undefined)
     this.#forgetVersion(text)
     this.#spare.set(text, { mode, answer })
-    if ((last && this.#batches === 0) || this.#spare.size > maxSpare) this.releaseSpare()
+    if ((last && this.#batches === 0) || this.#spare.size > knobs.spareLocks) this.releaseSpare()
   }
 
   releaseSpare(): void {

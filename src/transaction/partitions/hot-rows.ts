@@ -4,30 +4,37 @@
  * held for the Raft round alone. Whatever else goes wrong is a conflict, after which the statement runs the normal way.
  */
 
-import { DbError, sameBytes } from '../../base/index.ts'
+import { DbError, knobs, probe, sameBytes } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
 import type { RowUpdate } from '../batched-access.ts'
 import { conflict } from '../transaction.ts'
+import type { Commits } from './commits.ts'
 import { encodeWrite, keysOf, writeHeader } from './entry.ts'
-import type { Leaseholder } from './leaseholder.ts'
+import type { LeaseHost, Leases } from './leases.ts'
 import { Misrouted } from './misrouted.ts'
 import type { LockAnswer, LockRequest, UpdateRequest, UpdateResponse } from './requests.ts'
-
-/** A commit cannot be cancelled, so a longer wait is left to the normal run. */
-const maxWaitMs = 100
+import type { RowLocks } from './row-locks.ts'
 
 const isRefusal = (error: unknown): boolean => error instanceof DbError && !(error instanceof Misrouted)
+
+interface HotRowParts {
+  readonly host: Pick<LeaseHost, 'io' | 'nodeId'>
+  readonly leases: Pick<Leases, 'origin'>
+  readonly commits: Pick<Commits, 'commit'>
+  readonly locks: RowLocks
+}
 
 export class HotRows {
   /** Returns the next version of a row, or undefined if only the gateway can tell. The SQL layer sets it. */
   run: ((update: RowUpdate, key: Uint8Array, row: Uint8Array) => Uint8Array | undefined) | undefined
-  readonly #at: Leaseholder
+  readonly #at: HotRowParts
 
-  constructor(leaseholder: Leaseholder) {
-    this.#at = leaseholder
+  constructor(parts: HotRowParts) {
+    this.#at = parts
   }
 
-  async update({ commit, update }: UpdateRequest): Promise<UpdateResponse> {
+  async update({ commit: sent, update, started }: UpdateRequest): Promise<UpdateResponse> {
+    const commit = { ...sent, started }
     const { host, leases, commits } = this.#at
     const { origin } = leases
     const { owner, transaction, checks } = commit
@@ -40,10 +47,11 @@ export class HotRows {
     if (newest.timestamp === seen.at) return { timestamp: await commits.commit(commit, origin), row: undefined }
     const row = newest.value && this.run?.(update, key, newest.value)
     if (row === undefined) throw conflict('the row was changed by another transaction')
+    probe('hotRowRecomputed')
     const writes = new WriteSetBuilder()
     writes.put(key, row)
     const current = checks.keys.map((check) => (check === seen ? { ...seen, at: newest.timestamp } : check))
-    const request = { owner, transaction, payload: encodeWrite(writes.finish(0)), checks: { ...checks, keys: current } }
+    const request = { ...commit, payload: encodeWrite(writes.finish(0)), checks: { ...checks, keys: current } }
     return { timestamp: await commits.commit(request, origin), row: update.returnsRow ? row : undefined }
   }
 
@@ -52,7 +60,7 @@ export class HotRows {
     return (
       locks.lockNow(request, locks.of(request.owner)) ??
       new Promise((done, fail) => {
-        const timer = host.io.tasks.after(maxWaitMs, () => {
+        const timer = host.io.tasks.after(knobs.hotRowWaitMs, () => {
           fail(conflict('the row is locked'))
           locks.release({ owner: request.owner, keys: undefined })
         })

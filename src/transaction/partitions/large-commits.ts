@@ -10,7 +10,7 @@
  *
  * Not here: applying (machine.ts), chunks' bytes (chunks.ts), transactions of one entry (commits.ts).
  */
-import { maxTimestamp, ROW, type Timestamp, WAIT } from '../../base/index.ts'
+import { knobs, maxTimestamp, probe, ROW, type Timestamp, WAIT } from '../../base/index.ts'
 import { stampSet, WriteSetReader } from '../../encoding/index.ts'
 import { covers, type PartitionReplica } from '../../replication/index.ts'
 import type { Found, Span } from '../../storage/index.ts'
@@ -18,15 +18,13 @@ import { KeyTable } from '../buffer/key-table.ts'
 import { keyText } from '../buffer/key-text.ts'
 import { conflict } from '../transaction.ts'
 import { type Chunk, type Chunked, chunkEntry, decodePointer, type Pointer } from './chunks.ts'
+import { contention, contestedInsert } from './commit-conflicts.ts'
 import { keyChanged } from './commit-validator.ts'
 import { encodeEntry, encodePrepare, kindChunk, stampWrite, writeHeader } from './entry.ts'
 import type { Leaseholder } from './leaseholder.ts'
 import { Misrouted } from './misrouted.ts'
 import { type Blocking, Flight, mayWait } from './pending-writes.ts'
 import type { Checks, CommitRequest, OwnerId, PrepareRequest, SpanCheck } from './requests.ts'
-
-/** Keys that are checked between two turns of the loop. */
-const sliceKeys = 512
 
 export type CommitParts = Pick<Leaseholder, 'host' | 'machine' | 'leases' | 'pending' | 'locks' | 'holds'>
 
@@ -47,6 +45,7 @@ export class LargeCommits {
       const isSecond = machine.state(replica).hasOtherShare(chunk.transaction, chunk.first)
       if (isSecond || !covers(replica.partition, chunk.low) || !covers(replica.partition, chunk.high))
         throw this.#at.leases.regroup(replica)
+      if (this.#at.pending.mayBeFenced(replica, chunk)) throw this.#at.leases.regroup(replica)
       if (engine.stalled) {
         await engine.unstalled()
         continue
@@ -106,14 +105,15 @@ export class LargeCommits {
 
   /** The timestamp at which the entry was applied, 0 when the transaction was given up, undefined: again. */
   async #attempt(
-    { owner, transaction, checks }: Pick<CommitRequest, 'owner' | 'transaction' | 'checks'>,
+    request: Omit<CommitRequest, 'payload'>,
     { first, count }: Pointer,
     entry: (replica: PartitionReplica, timestamp: Timestamp) => Uint8Array,
     waitsFor: (met: Blocking) => boolean,
   ): Promise<Timestamp | undefined> {
     const { machine, pending, host } = this.#at
     const { engine, clock } = host
-    const replica = this.#at.leases.serving(first, 0)
+    const { owner, transaction, checks, started = 0 } = request
+    const replica = this.#at.leases.serving(first, started)
     const { term } = replica.raft
     const state = machine.state(replica)
     const known = state.outcome(transaction)
@@ -146,6 +146,8 @@ export class LargeCommits {
       }
       for (let held: Promise<void> | undefined; (held = this.#at.holds.blockingChunks(chunked)); ) await held
       this.#stillServing(replica, term, first)
+      if (pending.mayBeFenced(replica, request)) return 0
+      probe('largeCommit')
       const timestamp = clock.next()
       const applied = await this.#at.pending.propose(replica, entry(replica, timestamp), transaction, timestamp, [])
       return applied === 'stale' ? undefined : applied
@@ -155,7 +157,7 @@ export class LargeCommits {
   }
 
   async #wait(met: Blocking, waitsFor: (met: Blocking) => boolean): Promise<void> {
-    if (!waitsFor(met)) throw conflict('a row that it writes or depends on is being changed by another transaction')
+    if (!waitsFor(met)) throw contention()
     await met.ready()
   }
 
@@ -199,7 +201,7 @@ export class LargeCommits {
       while (engine.get(key, maxTimestamp, found) === WAIT) await found.ready()
       if (keyChanged(engine, key, found, at))
         throw conflict('a row that it depends on was changed by another transaction')
-      if (i % sliceKeys === sliceKeys - 1) await io.tasks.yield()
+      if (i % knobs.largeCommitSliceKeys === knobs.largeCommitSliceKeys - 1) await io.tasks.yield()
     }
     for (const span of checks.spans) {
       const met = this.#at.pending.blockingSpan(span, maxTimestamp, transaction)
@@ -207,7 +209,7 @@ export class LargeCommits {
       if (span.at < engine.collectedBefore || (await this.#changed(span, found)))
         throw conflict('rows that it read were changed by another transaction')
     }
-    for (const tail of checks.tails) await this.#validateTail(tail, chunked, replica)
+    for (const tail of checks.tails) await this.#validateTail(tail, chunked, replica, owner)
     return undefined
   }
 
@@ -220,15 +222,22 @@ export class LargeCommits {
   }
 
   /** Other transactions may have appended rows too. Only the same keys conflict. Throws serialization_failure. */
-  async #validateTail(tail: SpanCheck, chunked: Chunked, replica: PartitionReplica): Promise<void> {
+  async #validateTail(tail: SpanCheck, chunked: Chunked, replica: PartitionReplica, owner: OwnerId): Promise<void> {
+    if (tail.at === maxTimestamp) return
     const changed = await this.#changed(tail, this.#at.host.engine.found())
-    if (!changed && this.#at.pending.blockingSpan(tail, maxTimestamp, chunked.transaction) === undefined) return
+    if (!changed && !this.#at.locks.hasAnyIn(tail, owner)) return
     const { start, end } = boundsOf(tail)
     for (const [number, part] of chunked.parts)
-      if (part.high >= start && part.low < end) await this.#validateRows(tail, number, chunked, replica)
+      if (part.high >= start && part.low < end) await this.#validateRows(tail, number, chunked, replica, owner)
   }
 
-  async #validateRows(tail: SpanCheck, number: number, chunked: Chunked, replica: PartitionReplica): Promise<void> {
+  async #validateRows(
+    tail: SpanCheck,
+    number: number,
+    chunked: Chunked,
+    replica: PartitionReplica,
+    owner: OwnerId,
+  ): Promise<void> {
     const { machine, host } = this.#at
     const { engine } = host
     const keys: Uint8Array[] = []
@@ -243,8 +252,8 @@ export class LargeCommits {
       const text = keyText(keys[i], 0, keys[i].length)
       if (text < start || text >= end) continue
       while (engine.get(keys[i], maxTimestamp, found) === WAIT) await found.ready()
-      if (found.timestamp > tail.at) throw conflict('another transaction inserted the same key')
-      if (i % sliceKeys === sliceKeys - 1) await host.io.tasks.yield()
+      if (found.timestamp > tail.at || this.#at.locks.isWrittenByOther(owner, text)) throw contestedInsert(keys[i])
+      if (i % knobs.largeCommitSliceKeys === knobs.largeCommitSliceKeys - 1) await host.io.tasks.yield()
     }
   }
 }

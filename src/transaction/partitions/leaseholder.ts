@@ -11,6 +11,7 @@ import { type Distance, type FollowerHost, FollowerReads } from './follower-read
 import { HotRows } from './hot-rows.ts'
 import { LargeCommits } from './large-commits.ts'
 import { LeasedReads } from './leased-reads.ts'
+import { LeasedSpans } from './leased-spans.ts'
 import { type LeaseHost, Leases } from './leases.ts'
 import { LockHandover } from './lock-handover.ts'
 import type { MachineEvents, TransactionMachine } from './machine.ts'
@@ -23,6 +24,7 @@ export class Leaseholder implements MachineEvents {
   readonly host: LeaseHost
   readonly machine: TransactionMachine
   readonly leases: Leases
+  readonly leasedSpans: LeasedSpans
   readonly pending: PendingWrites
   readonly reads: LeasedReads
   readonly followers: FollowerReads
@@ -42,6 +44,7 @@ export class Leaseholder implements MachineEvents {
     this.host = host
     this.machine = machine
     this.leases = new Leases(host)
+    this.leasedSpans = new LeasedSpans(host)
     this.pending = new PendingWrites(host, machine)
     this.reads = new LeasedReads(host, this.leases, this.pending)
     this.followers = new FollowerReads(host, machine, this, distance)
@@ -55,9 +58,6 @@ export class Leaseholder implements MachineEvents {
   }
 
   leaseAcquired(replica: PartitionReplica): void {
-    // The install entries of an earlier term may be lost.
-    const { prepared, unannounced } = this.machine.state(replica)
-    for (const one of prepared.values()) if (one.isInstalled && !one.isAnnounced) unannounced.add(one.transaction)
     this.catalogLeases.leaseAcquired(replica)
     this.leases.uncertainty.leaseStart = this.host.clock.next()
     this.handover.leaseAcquired(replica)
@@ -84,7 +84,7 @@ export class Leaseholder implements MachineEvents {
     return this.locks.export(partition)
   }
 
-  importLocks(locks: Uint8Array): void {
-    this.locks.import(locks)
+  importLocks(replica: PartitionReplica, term: number, locks: Uint8Array): void {
+    this.handover.expect(replica, term, locks)
   }
 }

@@ -20,7 +20,8 @@ import { Misrouted, Regroup } from './misrouted.ts'
 import { type Checks, chooseTimestamp, latestTimestamp, type ReadRequest } from './requests.ts'
 import { Uncertainty } from './uncertainty.ts'
 
-export type LeaseHost = LocalNode & Pick<Host, 'replicaFor' | 'router' | 'routes' | 'clockGuard' | 'liveness' | 'full'>
+export type LeaseHost = LocalNode &
+  Pick<Host, 'replicaFor' | 'router' | 'routes' | 'clockGuard' | 'liveness' | 'full' | 'leaseSerial'>
 
 export class Leases {
   /** The gateway of the request that is starting in this step. */
@@ -76,8 +77,8 @@ export class Leases {
   }
 
   /** Like `serving`, for a write to all of the keys. Throws Regroup if they are not in one partition. */
-  writable(first: Uint8Array, keys: readonly string[]): PartitionReplica {
-    const replica = this.serving(first, 0)
+  writable(first: Uint8Array, keys: readonly string[], at: Timestamp = 0): PartitionReplica {
+    const replica = this.serving(first, at)
     if (replica.frozen) throw new Misrouted(undefined)
     const { start, end } = replica.partition
     const low = keyText(start, 0, start.length)

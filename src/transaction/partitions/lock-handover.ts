@@ -1,18 +1,14 @@
 /**
- * Saves the row locks of a lease that has lapsed, so that a short stall does not abort transactions. The former leaseholder
+ * Passes row locks on when a lease is transferred, or has lapsed in a short stall. The former leaseholder
  * offers them to the next one, which may be itself. That one accepts a lock if no other leader has served in between, and
  * it has granted no lock on the row yet.
  */
-import { DbError, type Timestamp } from '../../base/index.ts'
-import type { PartitionReplica } from '../../replication/index.ts'
+import { DbError, knobs, probe, type Timestamp } from '../../base/index.ts'
+import { birthTerm, type PartitionReplica } from '../../replication/index.ts'
 import { textKey } from '../buffer/key-text.ts'
 import type { LeaseHost, Leases } from './leases.ts'
 import type { HandoverRequest } from './requests.ts'
 import type { RowLocks } from './row-locks.ts'
-
-/** A new leaseholder accepts locks for so long, or until it has granted so many. */
-const windowMicros = 3_000_000
-const maxGrants = 100_000
 
 interface Tenure {
   readonly term: number
@@ -43,16 +39,23 @@ export class LockHandover {
     const { term } = replica.raft
     const { previousTerm } = replica
     this.#terms.set(replica, term)
+    // The right side of a split keeps the locks that its left side granted here, unless another node has led it since.
+    if (previousTerm !== birthTerm) this.#locks.lose(replica.partition)
     this.#locks.grants ??= new Map()
     this.#recent.set(replica, {
       term,
       previousTerm,
       since: this.#host.clock.next(),
-      endMicros: this.#host.now() + windowMicros,
+      endMicros: this.#host.now() + knobs.lockHandoverMicros,
     })
     const saved = this.#saved.get(replica)
     this.#saved.delete(replica)
     if (saved !== undefined) this.#import(replica, saved)
+  }
+
+  /** Keeps the locks of a lease that is being transferred here. The transfer may still fail. */
+  expect(replica: PartitionReplica, term: number, locks: Uint8Array): void {
+    this.#saved.set(replica, { partition: replica.partition.id, term, key: replica.partition.start, locks })
   }
 
   /** Call before the locks are released. */
@@ -62,6 +65,7 @@ export class LockHandover {
       if (!this.#locks.hasAnyIn(partition)) return
       const locks = this.#locks.export(partition)
       const request = { partition: partition.id, term: this.#terms.get(replica)!, key: partition.start, locks }
+      probe('lapsedLeaseOffersLocks')
       this.#saved.set(replica, request)
       this.send(partition.start, request)
     } catch (error) {
@@ -78,7 +82,7 @@ export class LockHandover {
 
   /** Call periodically. */
   expire(): void {
-    const isFull = (this.#locks.grants?.size ?? 0) > maxGrants
+    const isFull = (this.#locks.grants?.size ?? 0) > knobs.lockHandoverGrants
     for (const [replica, { endMicros }] of this.#recent)
       if (isFull || endMicros <= this.#host.now()) this.#recent.delete(replica)
     if (this.#recent.size === 0) this.#locks.grants = undefined

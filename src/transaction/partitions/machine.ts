@@ -15,7 +15,7 @@
  * Not here: who may propose what (commits.ts).
  */
 
-import { assert, type HybridClock, maxTimestamp, ROW, type Timestamp, WAIT } from '../../base/index.ts'
+import { assert, type HybridClock, knobs, maxTimestamp, probe, ROW, type Timestamp, WAIT } from '../../base/index.ts'
 import { decode, encode, i64 } from '../../encoding/codec.ts'
 import { ByteWriter, WriteSetBuilder, WriteSetReader } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
@@ -58,16 +58,12 @@ import {
   stageEntry,
   writeHeader,
 } from './entry.ts'
+import { Outcomes } from './outcomes.ts'
 import { markOf, PartitionState, Prepared, prepareKey, recordKey } from './partition-state.ts'
 import { PreparedKeys } from './prepared-keys.ts'
 import { Uncertainty } from './uncertainty.ts'
 
-/** Write sets above this are applied over several turns of the loop. Bytes. */
-const slicedBytes = 128 * 1024
-/** Uncommitted chunks that a node keeps in memory besides storing them. */
-const maxKeptBytes = 192 * 1024 * 1024
-
-/** The outcomes that a merge carries over. Gateways ask for an outcome within seconds. */
+/** The outcomes in the log entry of a merge, for a replica that restarts afterwards. */
 const mergedOutcomes = 2_000
 
 /** What an entry came to. A timestamp, 0 for an aborted transaction, or that it was made for another generation. */
@@ -92,7 +88,7 @@ export class TransactionMachine implements PartitionMachine {
   readonly #staged = new StagedShares()
   events!: MachineEvents
   /** False while entries that may be uncommitted are applied, as recovery after quorum loss does. */
-  installsEarly = true
+  installsEarly: boolean = knobs.earlyInstall
 
   constructor(engine: Engine, clock: HybridClock, io: Io) {
     this.#engine = engine
@@ -120,12 +116,9 @@ export class TransactionMachine implements PartitionMachine {
     // A snapshot's versions bypass `apply`.
     this.history.recent.missed(this.#clock.last)
     const before = this.#states.get(replica)
-    const state = new PartitionState()
-    if (before !== undefined) {
-      // A snapshot: outcomes came with it.
-      state.importRecent(before.exportRecent())
-      for (const prepared of before.prepared.values()) this.#drop(before, prepared)
-    }
+    // `importState` has brought a snapshot's outcomes.
+    const state = new PartitionState(before?.recent ?? new Outcomes(this.#clock))
+    for (const prepared of before?.prepared.values() ?? []) this.#drop(before!, prepared)
     await this.#readAddressed(replica, state)
     if (before === undefined) this.#readRecent(replica, state)
     this.#states.set(replica, state)
@@ -171,19 +164,27 @@ export class TransactionMachine implements PartitionMachine {
     const last = Math.min(replica.applied, window.lastIndex())
     const generations = generationsOf(replica, first, last)
     const prepared = new Set<number>()
+    // The entries that have left the log lie below its first write, and below the recovered clock.
+    let forgotten = this.#clock.last
     for (let index = first; index <= last; index++) {
       const entry = window.entry(index)
       const merged = entry?.kind === entryData ? mergeCommitOf(entry.payload) : undefined
-      if (merged !== undefined) state.absorb(merged.outcomes, index)
+      if (merged !== undefined) {
+        state.recent.decode(merged.outcomes, index)
+        state.recent.raiseMarks(merged.timestamp)
+      }
       if (entry === undefined || entry.transactionId === 0 || entry.payload.length === 0) continue
       const { payload, transactionId } = entry
       if (payload[0] < firstMachineKind || generationOf(payload) !== generations[index - first]) continue
       if (isPrepare(payload)) prepared.add(transactionId)
       else if (state.outcome(transactionId) === undefined) {
         const timestamp = decisionOf(payload, prepared.has(transactionId))
-        if (timestamp !== undefined) state.note(transactionId, timestamp, index)
+        if (timestamp !== undefined) state.recent.note(transactionId, timestamp, index)
+        else if (payload[0] === kindRecord) state.recent.raiseMarks(decodeEntry(recordEntry, payload).timestamp)
+        if (payload[0] === kindWrite) forgotten = Math.min(forgotten, timestamp!)
       }
     }
+    state.recent.raiseMarks(forgotten)
   }
 
   apply(replica: PartitionReplica, payload: Uint8Array, transactionId: number, index: number): Applied {
@@ -228,13 +229,13 @@ export class TransactionMachine implements PartitionMachine {
   ): Promise<() => Applied> | undefined {
     const kind = payload[0]
     if (kind === kindWrite) {
-      const small = payload.length < slicedBytes && !isPointer(payload, writeHeader)
+      const small = payload.length < knobs.slicedEntryBytes && !isPointer(payload, writeHeader)
       if (small || generationOf(payload) !== replica.partition.generation) return undefined
       return this.#largeWrite(replica, payload, transactionId, index)
     }
     if (kind !== kindResolve && kind !== kindRecord) return undefined
     const prepared = this.state(replica).prepared.get(transactionId)
-    if (prepared === undefined || (prepared.chunked === undefined && prepared.writes.length < slicedBytes))
+    if (prepared === undefined || (prepared.chunked === undefined && prepared.writes.length < knobs.slicedEntryBytes))
       return undefined
     if (generationOf(payload) !== replica.partition.generation) return undefined
     const record = kind === kindRecord ? decodeEntry(recordEntry, payload) : undefined
@@ -271,7 +272,7 @@ export class TransactionMachine implements PartitionMachine {
     this.#clock.observe(timestamp)
     await this.#applyInSlices(replica, [set], new WriteSetBuilder(), timestamp, index)
     return () => {
-      if (transaction !== 0) this.state(replica).note(transaction, timestamp, index)
+      if (transaction !== 0) this.state(replica).recent.note(transaction, timestamp, index)
       return timestamp
     }
   }
@@ -292,7 +293,7 @@ export class TransactionMachine implements PartitionMachine {
       const state = this.state(replica)
       if (record !== undefined) state.records.set(transaction, record)
       if (record === undefined || prepared.staging) this.resolved.noteCommit(prepared.timestamp, timestamp)
-      state.note(transaction, timestamp, index)
+      state.recent.note(transaction, timestamp, index)
       this.#drop(state, prepared)
       return timestamp
     }
@@ -313,7 +314,7 @@ export class TransactionMachine implements PartitionMachine {
     return () => {
       const state = this.state(replica)
       state.chunks.delete(chunked.transaction)
-      state.note(chunked.transaction, timestamp, index)
+      state.recent.note(chunked.transaction, timestamp, index)
       return timestamp
     }
   }
@@ -391,7 +392,7 @@ export class TransactionMachine implements PartitionMachine {
     const timestamp = setTimestamp(set)
     this.history.recent.record(set, timestamp)
     this.#clock.observe(timestamp)
-    if (transaction !== 0) state.note(transaction, timestamp, index)
+    if (transaction !== 0) state.recent.note(transaction, timestamp, index)
     return timestamp
   }
 
@@ -411,7 +412,7 @@ export class TransactionMachine implements PartitionMachine {
     this.#engine.apply(set.finish((chunked?.timestamp ?? 0) + 1), replica.stream, index)
     this.#reclaim(replica, chunked)
     state.chunks.delete(transaction)
-    state.note(transaction, 0, index)
+    state.recent.note(transaction, 0, index)
     return 0
   }
 
@@ -435,7 +436,7 @@ export class TransactionMachine implements PartitionMachine {
     set.put(chunkKey(first, transaction, number), fields)
     this.#engine.apply(set.finish(timestamp), replica.stream, index)
     this.#clock.observe(timestamp)
-    this.#noteChunk(state, fields, timestamp, this.#keptBytes() < maxKeptBytes)
+    this.#noteChunk(state, fields, timestamp, this.#keptBytes() < knobs.keptChunkBytes)
     return timestamp
   }
 
@@ -465,7 +466,8 @@ export class TransactionMachine implements PartitionMachine {
     const prepared = this.#prepare(state, e)
     if (prepared === undefined) return this.#dropChunks(replica, state, e.transaction, index)
     this.#clock.observe(prepared.timestamp)
-    const committed = this.installsEarly && payload.length < slicedBytes ? this.#staged.add({ replica, prepared }) : []
+    const committed =
+      this.installsEarly && payload.length < knobs.slicedEntryBytes ? this.#staged.add({ replica, prepared }) : []
     const set = new WriteSetBuilder()
     set.put(prepareKey(prepared), payload.subarray(writeHeader))
     // Below its later versions, which reach up to the commit timestamp: an equal one would change a Raft snapshot in flight.
@@ -487,6 +489,7 @@ export class TransactionMachine implements PartitionMachine {
   /** Applies an entry of `by` that makes the shares' rows visible, and then writes `last`. */
   #install(shares: readonly LocalShare[], last: Uint8Array, by: PartitionReplica, index: number): void {
     if (shares.length === 0) return this.#engine.apply(last, by.stream, index)
+    probe('earlyInstall')
     const task = this.#engine.beginApply([...shares.map(({ prepared }) => prepared.writes), last], by.stream, index)
     while (!task.step(Number.MAX_SAFE_INTEGER));
     for (const { replica, prepared } of shares) {
@@ -509,7 +512,7 @@ export class TransactionMachine implements PartitionMachine {
     const prepared = state.prepared.get(transaction)
     if (prepared === undefined) {
       const known = state.outcome(transaction)
-      if (known === undefined) state.note(transaction, record === undefined ? timestamp : 0, index)
+      if (known === undefined) state.recent.note(transaction, record === undefined ? timestamp : 0, index)
       return this.#skip(replica, index, known ?? 0)
     }
     assert(timestamp === 0 || prepared.chunked === undefined, 'what chunks hold is made visible in slices')
@@ -522,7 +525,7 @@ export class TransactionMachine implements PartitionMachine {
     if (timestamp > 0) this.history.recent.record(bytes, timestamp)
     else this.#reclaim(replica, prepared.chunked)
     this.#clock.observe(at)
-    state.note(transaction, timestamp, index)
+    state.recent.note(transaction, timestamp, index)
     this.#drop(state, prepared)
     return timestamp
   }
@@ -545,7 +548,7 @@ export class TransactionMachine implements PartitionMachine {
       return this.#resolve(replica, transaction, 0, undefined, index)
     if (known === undefined && state.chunks.has(transaction))
       return this.#dropChunks(replica, state, transaction, index)
-    if (known === undefined) state.note(transaction, 0, index)
+    if (known === undefined) state.recent.note(transaction, 0, index)
     return this.#skip(replica, index, known ?? 0)
   }
 
@@ -582,40 +585,50 @@ export class TransactionMachine implements PartitionMachine {
   split(left: PartitionReplica, right: PartitionReplica | undefined): void {
     const from = this.state(left)
     assert(from.prepared.size + from.chunks.size === 0, 'a partition with unfinished transactions is not cut')
-    const state = new PartitionState()
+    const state = new PartitionState(new Outcomes(this.#clock))
     for (const [transaction, record] of from.records) {
       if (covers(left.partition, record.anchor)) continue
       from.records.delete(transaction)
       state.records.set(transaction, record)
     }
-    if (right === undefined) return
-    state.inherit(from, right.applied)
+    if (right === undefined) {
+      // After a restart the right side opens first, without the commits that the left side replays before the split.
+      for (const [{ partition }, { recent }] of this.#states)
+        if (Buffer.compare(partition.start, left.partition.end!) >= 0) recent.raiseMarks(this.#clock.last, 0)
+      return
+    }
+    state.recent.inherit(from.recent, right.applied)
     this.#states.set(right, state)
   }
 
   exportOutcomes(replica: PartitionReplica): Uint8Array {
-    return this.state(replica).exportRecent(mergedOutcomes)
+    return this.state(replica).recent.encode(mergedOutcomes)
   }
 
   merge(left: PartitionReplica, right: PartitionReplica, outcomes: Uint8Array): void {
     const [into, from] = [this.state(left), this.state(right)]
     assert(from.prepared.size + from.chunks.size === 0, 'a partition with unfinished transactions is not merged')
     for (const [transaction, record] of from.records) into.records.set(transaction, record)
-    into.absorb(outcomes, left.applied + 1)
+    into.recent.inherit(from.recent, left.applied + 1)
+    into.recent.decode(outcomes, left.applied + 1)
   }
 
   exportState(replica: PartitionReplica): Uint8Array {
     const out = new ByteWriter()
-    out.raw(this.state(replica).exportRecent())
-    out.i64(this.#engine.collectedBefore)
+    const { recent } = this.state(replica)
+    out.raw(recent.encode())
+    for (const timestamp of [this.#engine.collectedBefore, recent.commitMark, recent.abortMark]) out.i64(timestamp)
     return out.copy()
   }
 
   importState(replica: PartitionReplica, bytes: Uint8Array): void {
-    const state = this.#states.get(replica) ?? new PartitionState()
-    const rest = state.importRecent(bytes)
+    const recent = new Outcomes(this.#clock)
+    const state = this.#states.get(replica) ?? new PartitionState(recent)
+    const rest = (state.recent = recent).decode(bytes)
     // The snapshot lacks the versions that its sender has collected. An earlier release does not send its threshold.
     if (!rest.done) this.#engine.collectBefore(rest.i64())
+    if (rest.done) recent.raiseMarks(this.#clock.last)
+    else recent.raiseMarks(rest.i64(), rest.i64())
     this.#states.set(replica, state)
   }
 

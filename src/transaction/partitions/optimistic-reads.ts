@@ -2,16 +2,12 @@
  * The reads and locks of an optimistic run. It reads this node's engine, which may lag or lack the partition, and records
  * the versions that it saw. The leaseholder takes the locks and compares the versions when it commits.
  */
-import { maxTimestamp, ROW, type Step, WAIT } from '../../base/index.ts'
+import { knobs, maxTimestamp, ROW, type Step, WAIT } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
 import type { Found } from '../../storage/index.ts'
 import { abandoned } from '../batched-access.ts'
 import type { TransactionState } from '../transaction-state.ts'
 import type { KeyCheck, Version } from './requests.ts'
-
-/** A statement that touches more keys is more likely to conflict, and gains less. */
-const maxKeys = 32
-const maxWrittenBytes = 64 * 1024
 
 interface Seen extends Version {
   readonly key: Uint8Array
@@ -34,7 +30,7 @@ export class OptimisticReads {
     const text = transaction.text(key)
     let seen = this.#seen.get(text)
     if (seen !== undefined) return seen
-    if (this.#seen.size === maxKeys) throw abandoned
+    if (this.#seen.size === knobs.optimisticKeys) throw abandoned
     const found = this.#found
     const step = transaction.store.engine.get(key, maxTimestamp, found)
     if (step === WAIT) return void transaction.waitFor(found)
@@ -53,7 +49,7 @@ export class OptimisticReads {
 
   /** An optimistic run is for short statements, because it may be wasted. */
   requireShort(): void {
-    if (this.#transaction.overlay.bytes > maxWrittenBytes) throw abandoned
+    if (this.#transaction.overlay.bytes > knobs.optimisticBytes) throw abandoned
   }
 
   /** Takes over the `checks` of a run on another thread. */

@@ -1,21 +1,17 @@
 /** The gateway's side of parallel commits (docs/protocols.md): one request to each leaseholder, all in one round. */
-import type { Timestamp } from '../../base/index.ts'
+import { knobs, probe, type Timestamp } from '../../base/index.ts'
 import type { ClusterStore } from './cluster-store.ts'
 import type { RecordEntry } from './entry.ts'
 import { isCachedFence } from './fence-cache.ts'
 import { commitTimestampOf } from './partition-state.ts'
-import type { OwnerId, StageShare, Validity } from './requests.ts'
+import type { AttemptId, OwnerId, StageShare, Validity } from './requests.ts'
 import { isUnknown } from './resolution.ts'
 import { stageOperation } from './routing.ts'
 import type { Share } from './shares.ts'
 
-/** How far apart the leaseholders' timestamps may be, besides the delay of the slowest request. */
-const windowMicros = 100_000
-
-export interface ParallelAttempt {
+export interface ParallelAttempt extends AttemptId {
   readonly store: ClusterStore
   readonly owner: OwnerId
-  readonly transaction: number
   /** Nodes that may hold its locks. One that releases them with the commit is removed. */
   readonly lockNodes: Set<number> | undefined
 }
@@ -56,7 +52,7 @@ function cachingShare(
 
 /** Returns the commit timestamp, or 0 if the transaction was aborted and may be tried again. */
 export async function commitInParallel(
-  { store, owner, transaction, lockNodes }: ParallelAttempt,
+  { store, owner, transaction, started, lockNodes }: ParallelAttempt,
   groups: ReadonlyMap<number, readonly StageShare[]>,
 ): Promise<Timestamp | Unvalidated> {
   const { routing, resolution } = store
@@ -64,11 +60,12 @@ export async function commitInParallel(
   const staged = [...groups.values()].flatMap((shares) => shares.filter(({ writes }, i) => i === 0 || writes))
   const [anchor, ...participants] = staged.map(({ key }) => key)
   const slowestMs = Math.max(...[...groups.keys()].map((node) => store.roundTripMs(node) ?? 0))
-  const window = groups.size === 1 ? 0 : windowMicros + Math.ceil(slowestMs * 1000)
+  const window = groups.size === 1 ? 0 : knobs.parallelCommitWindowMicros + Math.ceil(slowestMs * 1000)
+  probe('parallelCommit')
   let responder = 0
   const results = await Promise.allSettled(
     [...groups.values()].map((shares) => {
-      const request = { owner, transaction, anchor, participants, windowMicros: window, shares }
+      const request = { owner, transaction, anchor, participants, windowMicros: window, shares, started }
       return routing.ask(stageOperation, shares[0].key, request, undefined, (node) => (responder = node))
     }),
   )
@@ -82,7 +79,7 @@ export async function commitInParallel(
   }
   const validities: Validity[] = results.flatMap((one) => (one.status === 'fulfilled' ? one.value : []))
   if (validities.length < results.length) {
-    const outcome = await resolution.settle(transaction, anchor)
+    const outcome = await resolution.settle(transaction, anchor, started)
     if (outcome === 0) resolution.abort(transaction, staged)
     return outcome
   }

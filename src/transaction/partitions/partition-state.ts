@@ -2,22 +2,19 @@
  * What a replica knows of transactions beside rows: prepares that wait for an outcome, chunks of large ones, commit
  * records that others may still ask for, and the outcomes of recent transactions.
  *
- * Prepares, chunks and records are kept in the store under addressed keys. Recent outcomes are not: they are what the last
- * `keptOutcomes` entries of the log say, so that every replica gives the same answer, restarted or not.
+ * Prepares, chunks and records are kept in the store under addressed keys. Recent outcomes are in memory (outcomes.ts).
  *
  * Not here: deciding (machine.ts), waiting for outcomes (pending-writes.ts).
  */
 import type { Timestamp } from '../../base/index.ts'
-import { ByteReader, ByteWriter, WriteSetBuilder, WriteSetReader } from '../../encoding/index.ts'
+import { ByteWriter, WriteSetBuilder, WriteSetReader } from '../../encoding/index.ts'
 import { addressedKey } from '../../replication/index.ts'
 import { keyText } from '../buffer/key-text.ts'
 import { type Chunked, chunkMark } from './chunks.ts'
 import type { AnyPrepare, RecordEntry } from './entry.ts'
+import type { Outcomes } from './outcomes.ts'
 import { Undecided } from './pending-writes.ts'
 import type { Validity } from './requests.ts'
-
-/** Entries back in the log within which a transaction's outcome is known. */
-export const keptOutcomes = 20_000
 
 const prepareMark = 0x50
 const recordMark = 0x52
@@ -43,6 +40,8 @@ export class Prepared extends Undecided {
   readonly sinceMicros: number
   /** Its install entry is applied: the stored prepare has no rows, and later writes to its keys may follow. */
   isAnnounced: boolean
+  /** The term in which this node proposed its install entry, or 0. A later term may have dropped that entry. */
+  announcedTerm = 0
 
   constructor(
     { transaction, gateway, anchor, writes, staging }: AnyPrepare,
@@ -90,26 +89,20 @@ export function commitTimestampOf(shares: readonly Validity[]): Timestamp {
 
 export class PartitionState {
   readonly prepared = new Map<number, Prepared>()
-  /** The transactions that were installed here, but for which the log may lack an install entry. */
+  /** The transactions that were installed here, and whose install entry is not applied yet. */
   readonly unannounced = new Set<number>()
   readonly records = new Map<number, RecordEntry>()
   /** Chunks of transactions that are neither prepared nor committed yet. */
   readonly chunks = new Map<number, Chunked>()
-  /** Commit timestamps (0: aborted) of transactions that recent entries decided, oldest first, with the entry's index. */
-  readonly #recent = new Map<number, { readonly timestamp: Timestamp; readonly index: number }>()
+  recent: Outcomes
 
-  note(transaction: number, timestamp: Timestamp, index: number): void {
-    this.#recent.delete(transaction)
-    this.#recent.set(transaction, { timestamp, index })
-    for (const [old, at] of this.#recent) {
-      if (index - at.index <= keptOutcomes) break
-      this.#recent.delete(old)
-    }
+  constructor(recent: Outcomes) {
+    this.recent = recent
   }
 
-  /** The commit timestamp, 0 when aborted, undefined when the last entries say nothing of it. */
+  /** Returns the commit timestamp, 0 for an abort, or undefined if the transaction is undecided or forgotten. */
   outcome(transaction: number): Timestamp | undefined {
-    return this.records.get(transaction)?.timestamp ?? this.#recent.get(transaction)?.timestamp
+    return this.records.get(transaction)?.timestamp ?? this.recent.get(transaction)
   }
 
   /** Returns undefined unless the transaction's share with this key is staged here. */
@@ -119,48 +112,10 @@ export class PartitionState {
     return { timestamp: prepared.timestamp, validTo: prepared.staging.validTo }
   }
 
-  /** Outcomes and their indexes for a snapshot, or for the left side of a merge. */
-  exportRecent(limit: number = this.#recent.size): Uint8Array {
-    const newest = [...this.#recent].slice(-limit)
-    const out = new ByteWriter(newest.length * 24 + 4)
-    out.u32(newest.length)
-    for (const [transaction, { timestamp, index }] of newest) {
-      out.i64(transaction)
-      out.i64(timestamp)
-      out.i64(index)
-    }
-    return out.copy()
-  }
-
-  /** Returns a reader of the bytes after the outcomes. */
-  importRecent(bytes: Uint8Array): ByteReader {
-    this.#recent.clear()
-    const read = new ByteReader(bytes)
-    for (let n = read.u32(); n > 0; n--) {
-      const transaction = read.i64()
-      const timestamp = read.i64()
-      this.#recent.set(transaction, { timestamp, index: read.i64() })
-    }
-    return read
-  }
-
-  /** Adds the outcomes of a merged partition, as if the entry `index` of ours had decided them. */
-  absorb(outcomes: Uint8Array, index: number): void {
-    const other = new PartitionState()
-    other.importRecent(outcomes)
-    for (const [transaction, { timestamp }] of other.#recent)
-      if (!this.#recent.has(transaction)) this.note(transaction, timestamp, index)
-  }
-
   /** Whether it holds another share of the transaction: a gateway that missed a merge sends one for each former side. */
   hasOtherShare(transaction: number, first: Uint8Array): boolean {
     const held = this.prepared.get(transaction)?.firstKey ?? this.chunks.get(transaction)?.first
     return held !== undefined && Buffer.compare(held, first) !== 0
-  }
-
-  /** What another partition's state knows of outcomes, as if the entry `index` of ours had said so. */
-  inherit(from: PartitionState, index: number): void {
-    for (const [transaction, { timestamp }] of from.#recent) this.#recent.set(transaction, { timestamp, index })
   }
 }
 

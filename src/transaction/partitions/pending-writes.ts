@@ -2,16 +2,17 @@
  * The undecided writes that reads, locks and commits of the same keys must wait for: entries that are proposed but not yet
  * applied, prepared transactions (prepared-keys.ts), and large commits from their registration to their end.
  */
-import type { Timestamp } from '../../base/index.ts'
+import { probe, type Timestamp } from '../../base/index.ts'
 import { i64 } from '../../encoding/codec.ts'
 import type { Host, Outcome, PartitionReplica } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { keyText } from '../buffer/key-text.ts'
 import type { Chunked } from './chunks.ts'
-import { encodeEntry, isPrepare, kindInstall, kindWrite } from './entry.ts'
+import { encodeEntry, isPrepare, kindFence, kindInstall, kindWrite } from './entry.ts'
 import type { Applied, TransactionMachine } from './machine.ts'
 import { Misrouted, OutcomeUnknown } from './misrouted.ts'
 import type { PreparedKeys } from './prepared-keys.ts'
+import type { AttemptId } from './requests.ts'
 
 export interface Blocking {
   readonly transaction: number
@@ -83,6 +84,7 @@ export class PendingWrites {
   readonly #inFlight = new Set<Proposal>()
   readonly #inFlightKeys = new Map<string, Proposal>()
   readonly #large = new Set<Flight<Chunked>>()
+  readonly #fences = new Set<Proposal>()
 
   constructor(host: Pick<Host, 'now'>, machine: TransactionMachine) {
     this.#host = host
@@ -162,17 +164,27 @@ export class PendingWrites {
       }
       flight.index = replica.raft.lastIndex
       this.#inFlight.add(flight)
+      if (payload[0] === kindFence) this.#fences.add(flight)
       for (const key of keys) this.#inFlightKeys.set(key, flight)
     })
   }
 
+  /** Whether a fence may have aborted the attempt. Its writes must stay out of the log: replicas forget at different times. */
+  mayBeFenced(replica: PartitionReplica, { transaction, started }: AttemptId): boolean {
+    const { recent } = this.#machine.state(replica)
+    for (const fence of this.#fences) if (fence.transaction === transaction) return true
+    return recent.get(transaction) === 0 || (started !== undefined && started <= recent.abortMark)
+  }
+
   /** Logs the early installations here, so that every replica has their rows before it applies a later write. */
   #announce(replica: PartitionReplica, force: boolean): boolean {
-    const { unannounced } = this.#machine.state(replica)
+    const { unannounced, prepared } = this.#machine.state(replica)
     for (const transaction of unannounced) {
+      const one = prepared.get(transaction)!
+      if (one.announcedTerm === replica.raft.term) continue
       const entry = encodeEntry(kindInstall, replica.partition.generation, i64, transaction)
       if (!replica.propose(entry, 0, ignore, force)) return false
-      unannounced.delete(transaction)
+      one.announcedTerm = replica.raft.term
     }
     return true
   }
@@ -185,6 +197,7 @@ export class PendingWrites {
       // A committed entry will be applied, however long that takes.
       if (one.isOverdue || one.index <= one.replica.raft.commit) continue
       one.isOverdue = true
+      probe('proposalOverdue')
       one.giveUp()
       one.wake()
     }
@@ -192,6 +205,7 @@ export class PendingWrites {
 
   #land(flight: Proposal): void {
     this.#inFlight.delete(flight)
+    this.#fences.delete(flight)
     for (const key of flight.keys) if (this.#inFlightKeys.get(key) === flight) this.#inFlightKeys.delete(key)
     flight.end()
   }

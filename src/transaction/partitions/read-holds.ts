@@ -4,7 +4,7 @@
  *
  * That bound lies a fraction of a second ahead, so a hold ends by itself and cannot deadlock. Later leaseholders start above it.
  */
-import type { Timestamp } from '../../base/index.ts'
+import { probe, type Timestamp } from '../../base/index.ts'
 import { waitAtMost } from '../../io/index.ts'
 import type { LocalNode } from '../../replication/index.ts'
 import { keyText } from '../buffer/key-text.ts'
@@ -97,6 +97,7 @@ export class ReadHolds {
   /** After the first hold's end, the clock moves past the others. Otherwise a stream of holds would starve the writer. */
   async #outwait(endMicros: number, next: () => Hold | undefined): Promise<void> {
     const host = this.#host
+    probe('readHoldBlocksWriter')
     for (let hold = next(); hold !== undefined; hold = next()) {
       if (host.now() >= endMicros) this.#outlast(hold)
       else await waitAtMost(host.io.tasks, Math.ceil((endMicros - host.now()) / 1000), hold.ended.ready())
@@ -104,6 +105,7 @@ export class ReadHolds {
   }
 
   #outlast(hold: Hold): void {
+    probe('readHoldExpired')
     this.#host.clock.observe(hold.validTo)
     this.#drop(hold)
   }

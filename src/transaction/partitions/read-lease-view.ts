@@ -4,18 +4,15 @@
  * A lease has to be valid only when the snapshot first uses it. That gives an observed timestamp: no write above it was
  * visible when the read began. From then on the snapshot relies on closed timestamps, which do not expire.
  */
-import type { Timestamp } from '../../base/index.ts'
+import { knobs, probe, type Timestamp } from '../../base/index.ts'
 import { waitAtMost } from '../../io/index.ts'
-import { covers, coversSpan, type PartitionReplica, type ReadLease } from '../../replication/index.ts'
+import { covers, coversSpan, firstKey, type PartitionReplica, type ReadLease } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { keyText } from '../buffer/key-text.ts'
 import type { Barrier } from './barrier-gateway.ts'
 import type { ClusterStore } from './cluster-store.ts'
 import type { Snapshot } from './snapshot.ts'
 import { areWritesKnown, lastWriter } from './unapplied-writes.ts'
-
-/** After waiting so long for an undecided write, the snapshot reads through the leaseholders. */
-const patienceMs = 250
 
 interface Observation {
   readonly lease: ReadLease
@@ -108,6 +105,30 @@ export class ReadLeaseView {
     return replica.applied < replica.window.lastIndex() || this.#store.machine.prepared.size > 0
   }
 
+  /** Returns a timestamp without uncertainty if this node has a lease or a read lease on every partition, and otherwise 0. */
+  bound(): Timestamp {
+    const { host, holdsAll } = this.#store
+    let isCovered = holdsAll
+    for (let key: Uint8Array | undefined = firstKey; holdsAll && key !== undefined; ) {
+      const replica = host.replicaFor(key)
+      if (replica === undefined || !covers(replica.partition, key)) return 0
+      if (replica.leaderNode !== 0 && replica.raft.role !== 'leader') host.readLeases.want(replica)
+      const lease = host.readLeases.from(replica.leaderNode)
+      if (lease?.isWhole) return this.#unlessCollected(Math.max(lease.written, lease.closed))
+      if (host.replicas.size > knobs.leaseBoundPartitions) return 0
+      isCovered &&= lease?.partitions.has(replica) || replica.holdsLease(host.clock.last)
+      key = replica.partition.end
+    }
+    if (!isCovered) return 0
+    probe('readLeasesBoundSnapshot')
+    const at = this.#commonTimestamp()
+    return Number.isFinite(at) ? this.#unlessCollected(at) : host.clock.next()
+  }
+
+  #unlessCollected(at: Timestamp): Timestamp {
+    return at < this.#store.engine.collectedBefore ? 0 : at
+  }
+
   /** For a first read from a partition that this node leads: prefers a timestamp that its read leases have closed. */
   chooseAsLeader(): void {
     const { host, oneLeader } = this.#store
@@ -134,8 +155,6 @@ export class ReadLeaseView {
     host.readLeases.want(replica)
     const lease = host.readLeases.from(leader)
     if (!lease?.partitions.has(replica) || lease.closed < Math.max(lease.written, snapshot.at)) return undefined
-    // A snapshot that tracks no reads must never meet an uncertain version.
-    if (!lease.isWhole && snapshot.chosenBy !== 0 && snapshot.isCertain) return undefined
     if (snapshot.chosenBy === 0) {
       const at = Math.min(lease.closed, Math.max(lease.written, this.#commonTimestamp()))
       if (at < host.engine.collectedBefore) return undefined
@@ -154,13 +173,15 @@ export class ReadLeaseView {
     let closed = Number.POSITIVE_INFINITY
     for (const lease of readLeases.held) {
       written = Math.max(written, lease.written)
-      closed = Math.min(closed, lease.closed)
+      // An expired lease would give a timestamp that garbage collection is about to pass.
+      if (readLeases.from(lease.leader)) closed = Math.min(closed, lease.closed)
     }
     return Math.max(written, closed)
   }
 
   async #wait(decided: Promise<void>): Promise<void> {
+    probe('readLeaseWaits')
     const isDecided = decided.then(() => true)
-    this.#hasGivenUp ||= !(await waitAtMost(this.#store.io.tasks, patienceMs, isDecided))
+    this.#hasGivenUp ||= !(await waitAtMost(this.#store.io.tasks, knobs.readLeasePatienceMs, isDecided))
   }
 }

@@ -1,21 +1,17 @@
 /** The gateway's side of batched access: collects reads, scans and locks, and sends one request to each leaseholder. */
 
-import { ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { knobs, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import { keySpan } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
-import { type BatchedAccess, deferred, type PendingUpdate, type Traffic } from '../batched-access.ts'
+import { type BatchedAccess, deferred, type PendingUpdate } from '../batched-access.ts'
 import { passBarrier } from './barrier-gateway.ts'
 import type { ByteCache } from './byte-cache.ts'
 import { type Page, pageName } from './cluster-cursor.ts'
 import type { ClusterTransaction } from './cluster-transaction.ts'
 import type { BatchRequest, LockItem, ScanItem } from './requests.ts'
-import { batchOperation, nearBatchOperation } from './routing.ts'
+import { batchOperation, type Caller, nearBatchOperation } from './routing.ts'
 import { firstScannedKey } from './scan-part.ts'
 import type { Snapshot } from './snapshot.ts'
-
-/** The responses to one fetch hold this much, plus at most one row each. Unanswered items are wanted again later. */
-const fetchBytes = 4 * 1024 * 1024
-const maxItems = 16_384
 
 interface WantedKey {
   readonly key: Uint8Array
@@ -49,7 +45,8 @@ class Wanted {
 }
 
 export class RequestBatch implements BatchedAccess {
-  readonly traffic: Traffic = { requests: 0, bytes: 0 }
+  requests = 0
+  bytes = 0
   accesses = 0
   mode: BatchedAccess['mode'] = 'normal'
   usesReadLeases: boolean
@@ -63,16 +60,24 @@ export class RequestBatch implements BatchedAccess {
     this.usesReadLeases = transaction.owner.id !== 0
   }
 
+  get traffic(): Caller {
+    return this
+  }
+
+  get snapshot(): Snapshot {
+    return this.#transaction.current
+  }
+
   get remote(): boolean {
     return this.locksRemotely && !this.#transaction.current.readsLocally(this.#transaction.statement)
   }
 
   get locksRemotely(): boolean {
-    return this.mode !== 'optimistic' && this.prefersOptimism
+    return this.mode !== 'optimistic' && !this.#transaction.store.leadsAll
   }
 
   get prefersOptimism(): boolean {
-    return !this.#transaction.store.leadsAll
+    return knobs.optimisticRuns && !this.#transaction.store.leadsAll
   }
 
   notePlainReads(): void {
@@ -83,12 +88,12 @@ export class RequestBatch implements BatchedAccess {
     const transaction = this.#transaction
     const { current, pending, store, statement } = transaction
     if (this.mode !== 'normal' || current.stale || !store.versionGate.finalized || spans.length === 0) return ROW
+    if (!pending.byName.has('barrier') && current.prepare(false) === WAIT) return WAIT
     const known =
       current.barrierOver(spans) ?? (pending.byName.has('barrier') ? undefined : current.leases?.barrier(spans))
     const passed = known ?? pending.get('barrier', () => passBarrier(transaction, spans))?.value
     if (passed === undefined) return WAIT
-    current.adopt(passed, statement)
-    return ROW
+    return current.adopt(passed, statement) ? ROW : this.passBarrier(spans)
   }
 
   shareSnapshot(spans: readonly Span[]): Timestamp | undefined {
@@ -111,7 +116,7 @@ export class RequestBatch implements BatchedAccess {
     const text = transaction.text(key)
     if (current.rows.get(text) !== undefined || current.isLocal(key) || overlay.find(key, statement) >= 0) return false
     const { reads } = (this.#wanted ??= new Wanted())
-    if (reads.size < maxItems) reads.set(text, { key, text })
+    if (reads.size < knobs.fetchItems) reads.set(text, { key, text })
     return true
   }
 
@@ -125,7 +130,7 @@ export class RequestBatch implements BatchedAccess {
     const name = pageName(item)
     if (cache.get(name) !== undefined) return false
     const { scans } = (this.#wanted ??= new Wanted())
-    if (scans.size < maxItems) scans.set(name, { ...item, name, cache })
+    if (scans.size < knobs.fetchItems) scans.set(name, { ...item, name, cache })
     return true
   }
 
@@ -142,7 +147,7 @@ export class RequestBatch implements BatchedAccess {
     const { locks } = (this.#wanted ??= new Wanted())
     let lock = locks.get(text)
     if (lock === undefined) {
-      if (locks.size >= maxItems) throw deferred
+      if (locks.size >= knobs.fetchItems) throw deferred
       locks.set(text, (lock = { key, text, mode, assumedAbsent: false }))
     }
     lock.mode = Math.max(lock.mode, mode)
@@ -173,7 +178,15 @@ export class RequestBatch implements BatchedAccess {
 
   flush(): Step {
     if (this.mode === 'dry') throw deferred
-    const { pending } = this.#transaction
+    const { pending, current } = this.#transaction
+    const wanted = this.#wanted
+    if (
+      wanted &&
+      current.isUnproven &&
+      (wanted.reads.size > 0 || [...wanted.scans.values()].some((scan) => !scan.latest)) &&
+      current.prepare(false) === WAIT
+    )
+      return WAIT
     // A caller that finds its items cached does not come back for the result, so the first one may be an earlier fetch's.
     while (this.#wanted !== undefined || pending.byName.has('batch'))
       if (pending.get('batch', () => this.#send()) === undefined) return WAIT
@@ -188,9 +201,9 @@ export class RequestBatch implements BatchedAccess {
     this.mispredicted = false
     if (!store.host.router.isComplete) await this.#findRoutes(wanted)
     const groups = this.#group(wanted, snapshot.stale)
-    const maxBytes = Math.ceil(fetchBytes / groups.length)
+    const maxBytes = Math.ceil(knobs.fetchBytes / groups.length)
     if (snapshot.chosenBy === 0 && groups.filter(readsSnapshot).length > 1) {
-      // Parallel reads need one timestamp. A single leader has to choose it, because reads are not tracked then.
+      // Parallel reads need one timestamp. That of a sole leaseholder has no uncertainty.
       if (store.oneLeader) await this.#ask(groups.splice(groups.findIndex(readsSnapshot), 1)[0], snapshot, maxBytes)
       snapshot.chooseHere()
     }

@@ -93,6 +93,8 @@ export interface LockRequest {
   readonly key: Uint8Array
   readonly mode: number
   readonly policy: 'wait' | 'nowait' | 'skip'
+  /** Refuses the lock if the row has no committed version, instead of waiting for its insert. */
+  readonly ifExists?: boolean | undefined
 }
 
 export type LockItem = Pick<LockRequest, 'key' | 'mode'>
@@ -120,7 +122,7 @@ export interface BatchAnswer {
 export interface LockAnswer {
   readonly granted: boolean
   readonly node: number
-  /** Nothing was committed to the key after `timestamp` up to `at`; whatever follows is above `at`. */
+  /** Nothing was committed to the key after `timestamp` up to `at`; whatever follows is above `at`. 0 if another transaction has the lock. */
   readonly at: Timestamp
   /** Since when the owner has had a lock on the row without a break. */
   readonly since: Timestamp
@@ -149,9 +151,15 @@ export interface Checks {
   readonly tails: readonly SpanCheck[]
 }
 
-export interface CommitRequest {
-  readonly owner: OwnerId
+/** Names one attempt to commit. */
+export interface AttemptId {
   readonly transaction: number
+  /** The gateway's clock when it began (outcomes.ts). Recovery and earlier releases give none. */
+  readonly started?: Timestamp | undefined
+}
+
+export interface CommitRequest extends AttemptId {
+  readonly owner: OwnerId
   /** A write entry (entry.ts) that lacks generation and timestamp. It is the leaseholder's from now on. */
   readonly payload: Uint8Array
   readonly checks: Checks
@@ -160,6 +168,7 @@ export interface CommitRequest {
 export interface UpdateRequest {
   readonly commit: CommitRequest
   readonly update: RowUpdate
+  readonly started: AttemptId['started']
 }
 
 export interface UpdateResponse {
@@ -186,9 +195,8 @@ export interface StageShare {
   checks: Checks
 }
 
-export interface StageRequest {
+export interface StageRequest extends AttemptId {
   readonly owner: OwnerId
-  readonly transaction: number
   readonly anchor: Uint8Array
   /** The keys of all staged shares but the anchor's, on any node. */
   readonly participants: readonly Uint8Array[]
@@ -227,8 +235,7 @@ export interface ResolveRequest {
   readonly key: Uint8Array
 }
 
-export interface OutcomeRequest {
-  readonly transaction: number
+export interface OutcomeRequest extends AttemptId {
   readonly key: Uint8Array
   /** Makes "not known" final. Without it the answer to that is `undecided`. */
   readonly fence: boolean
@@ -240,6 +247,11 @@ export interface ReleaseRequest {
   readonly owner: OwnerId
   /** Undefined: everything. */
   readonly keys: readonly Uint8Array[] | undefined
+}
+
+export interface UnlockRequest {
+  readonly owner: OwnerId
+  readonly keys: readonly KeyCheck[]
 }
 
 export interface HandoverRequest {

@@ -1,12 +1,10 @@
 /** The steps that end a commit over several partitions: its record, the resolution of its prepares, and fencing. */
-import { DbError, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, type Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import type { RecordEntry } from './entry.ts'
 import { OutcomeUnknown } from './misrouted.ts'
+import type { AttemptId } from './requests.ts'
 import { forgetOperation, outcomeOperation, type Routing, recordOperation, resolveOperation } from './routing.ts'
-
-/** How long the record of an installed transaction waits for others, with which it shares its Raft rounds. */
-const deferMs = 200
 
 export class Resolution {
   readonly #io: Io
@@ -25,7 +23,7 @@ export class Resolution {
       timestamp = await this.#routing.ask(recordOperation, record.anchor, record)
     } catch (error) {
       if (!isUnknown(error)) throw error
-      timestamp = await this.settle(record.transaction, record.anchor)
+      timestamp = await this.settle(record.transaction, record.anchor, record.timestamp)
     }
     this.background(this.finish({ ...record, timestamp }))
     return timestamp
@@ -33,7 +31,8 @@ export class Resolution {
 
   /** As `record`, but later and in the background: for a transaction whose rows are visible on all replicas without it. */
   defer(record: RecordEntry): void {
-    if (this.#deferred.push(record) === 1) this.#io.tasks.after(deferMs, () => this.recordDeferred()).unref?.()
+    if (this.#deferred.push(record) === 1)
+      this.#io.tasks.after(knobs.deferRecordMs, () => this.recordDeferred()).unref?.()
   }
 
   recordDeferred(): void {
@@ -54,9 +53,9 @@ export class Resolution {
   }
 
   /** Makes an outcome final. Returns the commit timestamp, or 0 if the transaction will never commit. */
-  async settle(transaction: number, key: Uint8Array): Promise<Timestamp> {
+  async settle(transaction: number, key: Uint8Array, started: AttemptId['started']): Promise<Timestamp> {
     try {
-      return await this.#routing.ask(outcomeOperation, key, { transaction, key, fence: true })
+      return await this.#routing.ask(outcomeOperation, key, { transaction, key, fence: true, started })
     } catch (error) {
       throw error instanceof DbError ? new OutcomeUnknown() : error
     }

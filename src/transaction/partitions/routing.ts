@@ -9,9 +9,9 @@
  * Not here: what is asked (leaseholder.ts), bytes (codec.ts).
  */
 
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs, type Timestamp } from '../../base/index.ts'
 import { RemoteFailure, serviceTransaction, type Transport } from '../../cluster/index.ts'
-import { type Codec, i64, listOf, nothing, u16, u32 } from '../../encoding/codec.ts'
+import { block, type Codec, flag, i64, listOf, maybe, nothing, u16, u32 } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter, beginMessage, endMessage } from '../../encoding/index.ts'
 import { PeriodicTask, sleep } from '../../io/index.ts'
 import { decodeRoute, encodeRoute, type Host, keySpan, nodeOfReplica } from '../../replication/index.ts'
@@ -33,6 +33,7 @@ import {
   resolveRequest,
   span,
   stageRequest,
+  unlockRequest,
   updateRequest,
   updateResponse,
   validateRequest,
@@ -40,6 +41,7 @@ import {
 } from './codec.ts'
 import { anchorEntry, recordEntry } from './entry.ts'
 import { feedRequest, feedResponse, serveClock, serveHistory, serveWatch } from './feed-service.ts'
+import { clockReading } from './leased-spans.ts'
 import type { Leaseholder } from './leaseholder.ts'
 import { Misrouted, OutcomeUnknown, Regroup } from './misrouted.ts'
 import { barrierRequest, barrierResponse, serveBarrier } from './read-barrier.ts'
@@ -54,14 +56,10 @@ const waitedMs = 1_000
 const attemptMs = 2_000
 /** How long a node that is one of several is waited for. */
 const nearMs = 1_000
-/** The timeout while the node answers heartbeats: the request may be waiting for a lock or a large commit. */
-const liveAttemptMs = 120_000
 /** How long a node is waited for that is asked though another is known to lead. */
 const guessMs = 500
 /** How often those who wait look who leads. */
 const watchMs = 100
-/** The transport lets later requests overtake a larger one, and the next may lock the same key again. */
-const maxReleaseBytes = 32 * 1024
 const pauseMs: readonly [number, number] = [5, 40]
 
 export interface Operation<Q, A> {
@@ -118,7 +116,17 @@ export const stageOperation = operation(23, stageRequest, validity, (at, r) => a
 export const probeOperation = operation(24, probeRequest, validity, (at, r) => at.staging.probe(r))
 export const handoverOperation = operation(25, handoverRequest, nothing, (at, r) => at.handover.accept(r))
 export const updateOperation = operation(26, updateRequest, updateResponse, (at, r) => at.hotRows.update(r), false)
+export const unlockOperation = operation(28, unlockRequest, flag, (at, r) => at.locks.unlock(r))
+export const clockOperation = operation(29, maybe(block), clockReading, (at, key) => at.leasedSpans.read(key))
 const releaseOperation = operation(11, releaseRequest, nothing, (at, r) => at.locks.release(r))
+
+/** A node that holds every lease appends its clock to these responses, which saves the reader a clock round. */
+const withClock = new Set([batchOperation.code, lockOperation.code, barrierOperation.code])
+
+/** A transaction's traffic, with the snapshot that the response to a request sent now can make certain. */
+export interface Caller extends Traffic {
+  readonly snapshot?: { noteBound(clock: Timestamp): void }
+}
 
 interface Wait {
   readonly key: Uint8Array
@@ -164,7 +172,7 @@ export class Routing {
     op: Operation<Q, A>,
     key: Uint8Array,
     request: Q,
-    traffic?: Traffic,
+    traffic?: Caller,
     onResponse?: (node: number) => void,
   ): Promise<A> {
     const { io, liveness, router, directory } = this.#host
@@ -179,7 +187,7 @@ export class Routing {
       let responded = false
       try {
         if (node === this.#host.nodeId) return await op.run(this.#leaseholder, request)
-        const sent = this.#askNode(op, node, request, liveness.hears(node) ? liveAttemptMs : attemptMs, traffic)
+        const sent = this.#askNode(op, node, request, liveness.hears(node) ? knobs.liveRequestMs : attemptMs, traffic)
         const answer = await this.#whileLeading(key, node, op.repeatable, sent)
         if (turn > 0) this.#noteLeader(key, node)
         onResponse?.(node)
@@ -310,7 +318,7 @@ export class Routing {
   }
 
   /** Asks one node, once; undefined when it cannot answer or does not. Raises what is raised there. */
-  async askOnce<Q, A>(op: Operation<Q, A>, node: number, request: Q, traffic: Traffic): Promise<A | undefined> {
+  async askOnce<Q, A>(op: Operation<Q, A>, node: number, request: Q, traffic?: Caller): Promise<A | undefined> {
     try {
       return await this.#askNode(op, node, request, nearMs, traffic)
     } catch (error) {
@@ -319,13 +327,8 @@ export class Routing {
     }
   }
 
-  async #askNode<Q, A>(
-    op: Operation<Q, A>,
-    node: number,
-    request: Q,
-    timeoutMs: number,
-    traffic?: Traffic,
-  ): Promise<A> {
+  async #askNode<Q, A>(op: Operation<Q, A>, node: number, request: Q, timeoutMs: number, traffic?: Caller): Promise<A> {
+    const snapshot = traffic?.snapshot
     const body = encoded(op.code, op.request, request)
     const read = new ByteReader(await this.#transport.request(node, serviceTransaction, body, timeoutMs))
     if (traffic !== undefined) {
@@ -333,7 +336,11 @@ export class Routing {
       traffic.bytes += body.length + read.bytes.length
     }
     const status = read.u8()
-    if (status === 0) return op.answer.read(read)
+    if (status === 0) {
+      const answer = op.answer.read(read)
+      if (!read.done && withClock.has(op.code)) snapshot?.noteBound(read.i64())
+      return answer
+    }
     if (status === 2) throw new Regroup(decodeRoute(read.block()))
     throw new Misrouted(read.done ? undefined : decodeRoute(read.block()))
   }
@@ -343,7 +350,9 @@ export class Routing {
     const op = operations.get(read.u8())
     if (op === undefined) throw new DbError('protocol_violation', 'unknown peer request')
     try {
-      return encoded(0, op.answer, await this.#runFor(from, op, op.request.read(read)))
+      const { leasedSpans, host } = this.#leaseholder
+      const clock = withClock.has(op.code) && leasedSpans.isWhole ? host.clock.next() : 0
+      return encoded(0, op.answer, await this.#runFor(from, op, op.request.read(read)), clock)
     } catch (error) {
       if (!(error instanceof Misrouted || error instanceof Regroup)) throw error
       const out = new ByteWriter(128)
@@ -365,7 +374,11 @@ export class Routing {
   /** Tells nodes to release locks; nobody waits for it. */
   release(nodes: ReadonlySet<number>, request: ReleaseRequest): void {
     const { owner, keys } = request
-    if (keys !== undefined && keys.length > 1 && keys.reduce((sum, key) => sum + key.length + 2, 0) > maxReleaseBytes) {
+    if (
+      keys !== undefined &&
+      keys.length > 1 &&
+      keys.reduce((sum, key) => sum + key.length + 2, 0) > knobs.releaseBytes
+    ) {
       this.release(nodes, { owner, keys: keys.slice(0, keys.length >> 1) })
       this.release(nodes, { owner, keys: keys.slice(keys.length >> 1) })
       return
@@ -377,10 +390,11 @@ export class Routing {
   }
 }
 
-function encoded<T>(tag: number, codec: Codec<T>, value: T): Uint8Array {
+function encoded<T>(tag: number, codec: Codec<T>, value: T, clock: Timestamp = 0): Uint8Array {
   const out = beginMessage()
   out.u8(tag)
   codec.write(out, value)
+  if (clock > 0) out.i64(clock)
   return endMessage(out)
 }
 

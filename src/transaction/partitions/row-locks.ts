@@ -4,21 +4,23 @@
  * An owner is named "node:transaction". Each lock records since when it has been held: a lease may lose its locks, and a
  * lock that is taken again is a new one. lock-table.ts queues the waiters.
  */
-import { DbError, maxTimestamp, ROW, type Timestamp, WAIT } from '../../base/index.ts'
+import { DbError, END, maxTimestamp, probe, ROW, type Timestamp, WAIT } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
 import { covers, type LocalNode } from '../../replication/index.ts'
 import type { Found, Span } from '../../storage/index.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
 import { LockSet } from '../buffer/lock-set.ts'
-import { endWait, forKeyShare, LockOwner, type LockTable } from '../lock-table.ts'
+import { endWait, forKeyShare, forShare, LockOwner, type LockTable } from '../lock-table.ts'
 import { conflict, rowLockNotAvailable } from '../transaction.ts'
 import type { Leases } from './leases.ts'
 import { Misrouted } from './misrouted.ts'
 import type { PendingWrites } from './pending-writes.ts'
-import type { KeyCheck, LockAnswer, LockRequest, OwnerId, ReleaseRequest } from './requests.ts'
+import type { KeyCheck, LockAnswer, LockRequest, OwnerId, ReleaseRequest, UnlockRequest } from './requests.ts'
 
 /** A lease transfer carries the partition's locks in one message. */
 const maxExportedLocks = 200_000
+
+type ExportedLock = [owner: string, key: string, modes: number, since?: Timestamp]
 
 function ownerName({ node, session }: OwnerId): string {
   return `${node}:${session}`
@@ -35,7 +37,7 @@ export class RowLocks {
   readonly #rows: LockTable
   readonly #found: Found
   readonly #owners = new Map<string, LockOwner>()
-  /** Each lock's timestamp is the start of its unbroken tenure. That of an imported lock is unknown, and maximal. */
+  /** Each lock's timestamp is the start of its unbroken tenure. It is maximal if an earlier release handed the lock over. */
   readonly #held = new Map<LockOwner, LockSet>()
 
   constructor(host: LocalNode, leases: Leases, pending: PendingWrites, rows: LockTable) {
@@ -68,7 +70,7 @@ export class RowLocks {
   /** Returns undefined if the lock cannot be granted without waiting. The caller then uses `lock`. */
   lockNow(request: LockRequest, owner: LockOwner): LockAnswer | undefined {
     const { key, mode } = request
-    if (owner.waiting !== undefined) return undefined
+    if (owner.waiting !== undefined || request.ifExists) return undefined
     const replica = this.#leases.serves(key, 0)
     if (replica === undefined || replica.frozen) return undefined
     const text = keyText(key, 0, key.length)
@@ -103,6 +105,14 @@ export class RowLocks {
         if (policy === 'skip') return notGranted(this.#host.nodeId)
         await blocking.ready()
         continue
+      }
+      if (request.ifExists && owner.waiting?.lock.key !== text) {
+        const step = this.#host.engine.get(key, maxTimestamp, this.#found)
+        if (step === END) return { ...notGranted(this.#host.nodeId), at: this.#host.clock.next() }
+        if (step === WAIT) {
+          await this.#found.ready()
+          continue
+        }
       }
       // An earlier request was cancelled or timed out, so nobody waits for its lock.
       const former = owner.waiting
@@ -168,16 +178,32 @@ export class RowLocks {
   }
 
   /**
-   * Whether a lock FOR KEY SHARE has kept the row's key since `at`: then other changes to the row do not matter. What a former
-   * leader told of may be late, when others have had the row since. Raises serialization_failure when the lock is gone: it died
-   * with a leader, and others may have relied on there being none.
+   * Whether a lock FOR KEY SHARE has been held without a break since `at`, so that other changes to the row do not matter.
+   * Throws serialization_failure if the lock is lost.
    */
   hasKept(held: LockSet | undefined, text: string, mode: number | undefined, at: Timestamp): boolean {
     if (mode === undefined) return false
     const id = held?.find(text) ?? -1
     const since = id < 0 ? undefined : held!.timestamp(id)
+    if (since === undefined) probe('rowLockLost')
     if (since === undefined) throw conflict('one of its row locks was lost in a leader change')
     return mode === forKeyShare && since <= at
+  }
+
+  /** Whether another transaction has locked the row to write it. */
+  isWrittenByOther(id: OwnerId, text: string): boolean {
+    return this.#rows.blocks(this.#owners.get(ownerName(id)), text, forShare)
+  }
+
+  /** Releases all locks of a transaction without writes, and returns true, if this node has held these without a break. */
+  unlock({ owner, keys }: UnlockRequest): boolean {
+    const held = this.heldBy(owner)
+    const areKept = keys.every(({ key, at }) => {
+      const id = held?.find(keyText(key, 0, key.length)) ?? -1
+      return id >= 0 && held!.timestamp(id) <= at && this.#leases.serves(key, 0) !== undefined
+    })
+    if (areKept) this.releaseCommitted(owner)
+    return areKept
   }
 
   release({ owner: id, keys }: ReleaseRequest): void {
@@ -238,32 +264,34 @@ export class RowLocks {
     }
   }
 
-  hasAnyIn({ start, end }: Span): boolean {
+  hasAnyIn({ start, end }: Span, except?: OwnerId): boolean {
+    const own = except && this.heldBy(except)
     for (const locks of this.#held.values())
-      for (let id = 0; id < locks.size; id++) if (locks.isHeldIn(id, start, end)) return true
+      for (let id = 0; locks !== own && id < locks.size; id++) if (locks.isHeldIn(id, start, end)) return true
     return false
   }
 
   /** Encodes a partition's locks for its next leader. Throws object_in_use if they are too many. */
   export({ start, end }: Span): Uint8Array {
-    const out: [string, string, number][] = []
+    const out: ExportedLock[] = []
     for (const [name, owner] of this.#owners) {
       const locks = this.#held.get(owner)
       for (let id = 0; locks !== undefined && id < locks.size; id++) {
         if (!locks.isHeldIn(id, start, end)) continue
-        if (out.push([name, locks.text(id), 1 << locks.mode(id)]) > maxExportedLocks) throw tooManyLocks()
+        if (out.push([name, locks.text(id), 1 << locks.mode(id), locks.timestamp(id)]) > maxExportedLocks)
+          throw tooManyLocks()
       }
     }
     return Buffer.from(JSON.stringify(out))
   }
 
-  import(locks: Uint8Array, accepts: (text: string) => boolean = () => true): void {
-    const offered = JSON.parse(Buffer.from(locks).toString()) as [string, string, number][]
-    for (const [name, text, modes] of offered.filter(([, row]) => accepts(row))) {
+  import(locks: Uint8Array, accepts: (text: string) => boolean): void {
+    const offered = JSON.parse(Buffer.from(locks).toString()) as ExportedLock[]
+    for (const [name, text, modes, since = maxTimestamp] of offered.filter(([, row]) => accepts(row))) {
       const [node, session] = name.split(':').map(Number)
       const owner = this.of({ node, session })
       for (let mode = 0; mode < 4; mode++)
-        if (modes & (1 << mode) && this.#rows.tryAcquire(owner, text, mode)) this.#hold(owner, text, mode, maxTimestamp)
+        if (modes & (1 << mode) && this.#rows.tryAcquire(owner, text, mode)) this.#hold(owner, text, mode, since)
     }
   }
 }

@@ -7,21 +7,12 @@
  * Not here: who may answer (leased-reads.ts, follower-reads.ts), going on (cluster-cursor.ts).
  */
 
-import { END, type Timestamp, WAIT } from '../../base/index.ts'
+import { END, knobs, type Timestamp, WAIT } from '../../base/index.ts'
 import { ByteWriter, copyOf } from '../../encoding/index.ts'
 import type { Router } from '../../replication/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { compareKeys } from '../../storage/index.ts'
 import { gathered, type RowProgram, type ScanAnswer, type ScanRequest } from './requests.ts'
-
-/** What one answer holds at most. */
-const scanBytes = 1024 * 1024
-/** What one answer looks at, at most, where most is filtered out: a few milliseconds of work. */
-const examinedRows = 16_384
-const examinedBytes = 4 * 1024 * 1024
-
-/** What one answer stands for, at most, in gathered entries. */
-const maxGathered = 512
 
 /** Reads a part of a request's span until an answer is full. The cursor stays the caller's to close. */
 export async function collect(
@@ -32,9 +23,9 @@ export async function collect(
   program: RowProgram | undefined,
 ): Promise<ScanAnswer> {
   const out = new ByteWriter(128)
-  const maxBytes = Math.min(scanBytes, request.maxBytes)
+  const maxBytes = Math.min(knobs.scanResponseBytes, request.maxBytes)
   const gatherer = program?.gatherer?.()
-  const limit = gatherer === undefined ? request.limit : Math.max(1, request.limit - maxGathered)
+  const limit = gatherer === undefined ? request.limit : Math.max(1, request.limit - knobs.scanGroups)
   let count = 0
   let examined = 0
   let seen = 0
@@ -55,7 +46,7 @@ export async function collect(
       seen += b.valueEnd[i] - b.keyStart[i]
       if (program !== undefined && !program.test(from, view, b.valueStart[i])) continue
       if (gatherer?.add() === true) {
-        if (gatherer.size < maxGathered) continue
+        if (gatherer.size < knobs.scanGroups) continue
         i++
         break
       }
@@ -68,8 +59,8 @@ export async function collect(
     }
     examined += i
     last = copyOf(b.slabs[b.slab[i - 1]].bytes, b.keyStart[i - 1], b.keyEnd[i - 1])
-    const full = count >= limit || (gatherer !== undefined && gatherer.size >= maxGathered)
-    more = full || out.length >= maxBytes || examined >= examinedRows || seen >= examinedBytes
+    const full = count >= limit || (gatherer !== undefined && gatherer.size >= knobs.scanGroups)
+    more = full || out.length >= maxBytes || examined >= knobs.scanExaminedRows || seen >= knobs.scanExaminedBytes
   }
   for (const value of gatherer?.finish() ?? []) {
     out.i64(gathered)

@@ -2,7 +2,7 @@
  * The server's side of batched access. Items are answered in order until the byte budget is spent. An item of a partition
  * that this node does not serve stays unanswered; if it is the first, the request is misrouted. So every response makes progress.
  */
-import { DbError, maxTimestamp } from '../../base/index.ts'
+import { DbError, knobs, maxTimestamp } from '../../base/index.ts'
 import { uncertaintyMicros } from '../../replication/index.ts'
 import { keyText } from '../buffer/key-text.ts'
 import type { LeasedReads } from './leased-reads.ts'
@@ -21,8 +21,6 @@ import {
 
 type BatchParts = Pick<Leaseholder, 'host' | 'leases' | 'pending' | 'reads' | 'locks'>
 
-/** Work between two turns of the event loop, in point reads. */
-const sliceWork = 1024
 const scanWork = 16
 
 /** @param reader the leased reads, or the follower reads for a stale snapshot */
@@ -52,7 +50,7 @@ export async function serveBatch(
     if (bytesLeft <= 0 || quota <= 0) break
     const one: LockRequest = { owner, transaction: owner.session, key, mode, policy: 'skip' }
     let answer = leaseholder.locks.lockNow(one, holder!)
-    if (answer === undefined || ++work % sliceWork === 0) {
+    if (answer === undefined || ++work % knobs.batchSliceReads === 0) {
       if (answer !== undefined) await io.tasks.yield()
       answer ??= await lockAfterCommits(leaseholder, one, request.quota === undefined).catch(unanswered)
       if (leaseholder.locks.of(owner) !== holder) throw new DbError('query_canceled', 'the transaction has ended')
@@ -64,7 +62,7 @@ export async function serveBatch(
 
   for (const { key } of request.reads) {
     if (bytesLeft <= 0) break
-    if (++work % sliceWork === 0) await io.tasks.yield()
+    if (++work % knobs.batchSliceReads === 0) await io.tasks.yield()
     const one = { key, at, uncertainTo, chosenBy }
     const answer = leaseholder.reads.readNow(one) ?? (await reader.read(one).catch(unanswered))
     reads.push(answer)
@@ -73,7 +71,7 @@ export async function serveBatch(
 
   for (const item of request.scans) {
     if (bytesLeft <= 0) break
-    if (work >= sliceWork) {
+    if (work >= knobs.batchSliceReads) {
       work = 0
       await io.tasks.yield()
     }
@@ -81,7 +79,7 @@ export async function serveBatch(
     const answer = await reader.scan(one).catch(unanswered)
     scans.push(answer)
     bytesLeft -= answer?.entries.length ?? 0
-    work += item.program === undefined ? scanWork : sliceWork
+    work += item.program === undefined ? scanWork : knobs.batchSliceReads
   }
   return { at, node, locks, reads, scans }
 }

@@ -1,5 +1,5 @@
 /** Divides a commit's writes and checks by partition. Large write sets are sent ahead in chunks as they are divided. */
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
 import { isSegment } from '../../storage/index.ts'
 import { addToWriteSet, type Overlay } from '../buffer/overlay.ts'
@@ -20,9 +20,6 @@ export interface Share extends Checks {
   readonly spans: SpanCheck[]
   readonly tails: SpanCheck[]
 }
-
-/** Few, because other transactions use the same connections and logs. */
-const maxChunksInFlight = 3
 
 export class Shares {
   readonly #store: ClusterStore
@@ -71,7 +68,7 @@ export class Shares {
       const sent = store.routing.ask(chunkOperation, first, chunk)
       // The error is thrown when the chunk's turn comes.
       sent.catch(() => {})
-      if (inFlight.push(sent) >= maxChunksInFlight) await inFlight.shift()
+      if (inFlight.push(sent) >= knobs.chunksInFlight) await inFlight.shift()
     }
     // A partition's only piece travels with its prepare.
     const held = new Map<Share, SortedWrites>()

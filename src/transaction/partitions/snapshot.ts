@@ -4,8 +4,9 @@
  *
  * The first leaseholder that is read, or its read lease, gives the timestamp. A version slightly above it on another node may be older in
  * real time (the uncertainty interval). The snapshot then moves up to that version, if nothing it has read has changed.
+ * A reader that could not restart otherwise gets a certain snapshot before its first read: one above all leaseholders' clocks.
  */
-import { DbError, ROW, type Step, storageOfKey, type Timestamp, WAIT } from '../../base/index.ts'
+import { DbError, probe, ROW, type Step, storageOfKey, type Timestamp, WAIT } from '../../base/index.ts'
 import { coversSpan, type PartitionReplica, uncertaintyMicros } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { ReadSet, type ReadSpan } from '../read-set.ts'
@@ -20,7 +21,7 @@ import { ReadLeaseView } from './read-lease-view.ts'
 import { chooseTimestamp, type ReadAnswer } from './requests.ts'
 import { validateOperation } from './routing.ts'
 
-/** In place of a node's id: the timestamp is not a reading of any node's clock. */
+/** In place of a node's id: the timestamp is not a reading of one node's clock. */
 const chosenByLease = 0xffff_ffff
 
 export class Snapshot {
@@ -39,8 +40,12 @@ export class Snapshot {
   readonly #transaction: ClusterTransaction
   /** This node's clock when the timestamp was chosen. */
   #observed: Timestamp = 0
-  /** Some reads are missing from `reads`, so the snapshot cannot move. */
-  #untracked = false
+  /** It must be certain although its statement could restart. */
+  needsCertainty: boolean
+  /** A read or a client relies on the timestamp. */
+  #isUsed = false
+  /** At or above every commit that was acknowledged before the statement began, or 0. */
+  #bound: Timestamp = 0
   #rows: ByteCache<ReadAnswer> | undefined
   #pages: ByteCache<Page> | undefined
   /** The read barriers that were passed, and the spans that they have made final here. All hold only for `at`. */
@@ -56,6 +61,8 @@ export class Snapshot {
 
   constructor(transaction: ClusterTransaction) {
     this.#transaction = transaction
+    this.needsCertainty = transaction.metUncertainty
+    transaction.metUncertainty = false
   }
 
   get rows(): ByteCache<ReadAnswer> {
@@ -71,9 +78,59 @@ export class Snapshot {
     return this.stale || !batch.usesReadLeases ? undefined : (this.#leases ??= new ReadLeaseView(store, this))
   }
 
-  /** Nothing is uncertain while one node leads all partitions, unless a lease on only some of them gave the timestamp. */
   get isCertain(): boolean {
-    return this.#transaction.store.oneLeader && this.chosenBy !== chosenByLease
+    return this.chosenBy !== 0 && this.uncertainTo <= this.at
+  }
+
+  /** Whether it has to become certain before its first read. The node's own transactions retry instead. */
+  get isUnproven(): boolean {
+    if (this.#isUsed || this.isCertain) return false
+    const { rerunnable, owner } = this.#transaction
+    return this.needsCertainty || (!rerunnable && owner.id !== 0)
+  }
+
+  /** Takes the clock of a node that holds every lease. A transaction's snapshot begins with its first statement. */
+  noteBound(clock: Timestamp): void {
+    if (this.#transaction.statement > 0) this.#bound ||= clock
+  }
+
+  /** See `Transaction.fixSnapshot`. */
+  fix(now: boolean): Step {
+    if (this.#isUsed && !this.isCertain && !this.needsCertainty && this.#transaction.rerunnable) this.#fail()
+    this.needsCertainty = true
+    return now || this.#transaction.isolation !== 'read committed' ? this.prepare(now) : ROW
+  }
+
+  /**
+   * Call before a read: ROW or WAIT.
+   * @param now false if a request follows, whose response brings the clock of a sole leaseholder
+   */
+  prepare(now: boolean): Step {
+    if (!this.isUnproven) return ROW
+    const { store, pending } = this.#transaction
+    const name = `clocks ${this.#transaction.statement}`
+    let at = pending.byName.has(name) ? 0 : this.#bound || this.#ownBound() || (this.leases?.bound() ?? 0)
+    if (at === 0) {
+      if (!now && this.chosenBy === 0 && store.oneLeader && !store.leadsAll && !pending.byName.has(name)) return ROW
+      const round = pending.get(name, () => store.clockRounds.read())
+      if (round === undefined) return WAIT
+      at = round.value
+    }
+    this.#isUsed = true
+    if (at === 0) {
+      probe('snapshotStaysUncertain')
+      this.chooseHere()
+      return ROW
+    }
+    this.choose(at, chosenByLease)
+    this.#moveTo(at)
+    this.uncertainTo = this.at
+    return ROW
+  }
+
+  #ownBound(): Timestamp {
+    const { leadsAll, leaseholder, clock } = this.#transaction.store
+    return leadsAll && leaseholder.leasedSpans.isWhole ? clock.next() : 0
   }
 
   /** Sets the timestamp, unless it is set. */
@@ -81,7 +138,7 @@ export class Snapshot {
     if (this.chosenBy !== 0) return
     this.at = this.chosenAt = at
     this.chosenBy = node
-    this.uncertainTo = this.stale ? at : at + uncertaintyMicros
+    this.uncertainTo = this.stale || (this.#bound > 0 && this.#bound <= at) ? at : at + uncertaintyMicros
     const { clock, nodeId } = this.#transaction.store
     clock.observe(at)
     this.#observed = node === nodeId ? at : clock.last
@@ -89,7 +146,9 @@ export class Snapshot {
 
   chooseHere(): void {
     const { clock, nodeId } = this.#transaction.store
-    if (this.chosenBy === 0) this.choose(clock.next(), nodeId)
+    if (this.chosenBy !== 0) return
+    this.#bound ||= this.#ownBound()
+    this.choose(clock.next(), nodeId)
   }
 
   /** @param leader the node that leads all partitions, if one does: no version is uncertain then */
@@ -108,12 +167,13 @@ export class Snapshot {
     return this.#barriers?.get(spans)
   }
 
-  adopt(barrier: Barrier, statement: number): void {
-    if (barrier.chosenBy === 0) return
-    this.choose(barrier.at, barrier.chosenBy)
-    if (this.at !== barrier.at) return
+  /** Returns false if the snapshot has to become certain, and pass the barrier again. */
+  adopt(barrier: Barrier, statement: number): boolean {
+    if (barrier.chosenBy !== 0) this.choose(barrier.at, barrier.chosenBy)
+    if (barrier.chosenBy === 0 || this.at !== barrier.at) return true
+    if (this.isUnproven) return false
     if (barrier.local) this.#localStatement = statement
-    if (this.barrierOver(barrier.spans) !== undefined) return
+    if (this.barrierOver(barrier.spans) !== undefined) return true
     // Coarser reads fail a refresh more often. Only a function that reads other tables could still cause one.
     const isFirst = this.#barriers === undefined
     this.#tracksSpans =
@@ -122,6 +182,8 @@ export class Snapshot {
     this.#barriers = (this.#barriers ?? new Map()).set(barrier.spans, barrier)
     this.#final ??= new FinalSpans()
     for (const [replica, spans] of barrier.replicas) this.#final.add(replica, spans)
+    this.#isUsed = true
+    return true
   }
 
   readsLocally(statement: number): boolean {
@@ -188,6 +250,7 @@ export class Snapshot {
       return step === WAIT ? transaction.waitFor(found) : step
     }
     for (;;) {
+      if (this.isUnproven && this.prepare(this.isLocal(key)) === WAIT) return WAIT
       let step: Step
       let uncertain: Timestamp
       const isServed = this.isLocalWithoutReadLease(key)
@@ -260,10 +323,9 @@ export class Snapshot {
   }
 
   track(start: Uint8Array, end: Uint8Array | undefined): void {
-    // A stale snapshot never moves, and no write relies on it.
-    if (this.stale) return
-    if (this.#transaction.isolation !== 'serializable' && this.isCertain) this.#untracked = true
-    else this.reads.add(start, end)
+    this.#isUsed = true
+    // A certain snapshot never moves, and no write relies on a stale one.
+    if (!this.isCertain || (this.#transaction.isolation === 'serializable' && !this.stale)) this.reads.add(start, end)
   }
 
   discardReads(): void {
@@ -274,8 +336,7 @@ export class Snapshot {
 
   /** ROW: moved, read again. Throws rerunStatement or serialization_failure if an earlier read has changed. */
   moveUp(uncertain: Timestamp): Step {
-    const { store, pending } = this.#transaction
-    if (this.#untracked) this.#fail()
+    const { pending } = this.#transaction
     const to = Math.max(uncertain, this.newestUncertain)
     const spans = this.reads.spans(this.at)
     try {
@@ -285,12 +346,17 @@ export class Snapshot {
       if (error instanceof DbError && error.code === 'serialization_failure') this.#fail()
       throw error
     }
+    probe('snapshotMoved')
+    this.#moveTo(to)
+    return ROW
+  }
+
+  #moveTo(to: Timestamp): void {
     this.at = Math.max(this.at, to)
-    store.clock.observe(to)
+    this.#transaction.store.clock.observe(to)
     this.#rows = this.#pages = this.#barriers = this.#final = undefined
     this.#localStatement = -1
     this.#tracksSpans = false
-    return ROW
   }
 
   async #refresh(read: readonly ReadSpan[], upTo: Timestamp): Promise<void> {
@@ -308,6 +374,8 @@ export class Snapshot {
   }
 
   #fail(): never {
+    probe('uncertainReadRestarts')
+    this.#transaction.metUncertainty = true
     if (this.#transaction.rerunnable) throw rerunStatement
     throw conflict('rows that it read were changed within the clock uncertainty interval')
   }

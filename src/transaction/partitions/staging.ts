@@ -2,7 +2,7 @@
  * The leaseholder's side of parallel commits (docs/protocols.md): it stages all of a transaction's shares that it leads in
  * one step, and as the anchor's leaseholder it recovers the outcome from the staged prepares.
  */
-import { maxTimestamp, type Timestamp } from '../../base/index.ts'
+import { maxTimestamp, probe, type Timestamp } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
 import type { PartitionReplica } from '../../replication/index.ts'
 import { compareKeys } from '../../storage/index.ts'
@@ -60,9 +60,10 @@ export class Staging {
   }
 
   /** Throws Misrouted unless this node leads the first share, and Regroup if the gateway has misplaced another. */
-  #partsOf({ transaction, shares }: StageRequest, written: readonly (readonly string[])[]): Part[] {
+  #partsOf(request: StageRequest, written: readonly (readonly string[])[]): Part[] {
     const { leases, machine, commits } = this.#at
-    const first = leases.serving(shares[0].key, 0)
+    const { transaction, shares, started = 0 } = request
+    const first = leases.serving(shares[0].key, started)
     const replicas = new Set<PartitionReplica>()
     return shares.map((share, i) => {
       if (leases.serves(share.key, 0) === undefined) throw leases.regroup(first)
@@ -70,6 +71,7 @@ export class Staging {
       if (replicas.has(replica) || machine.state(replica).hasOtherShare(transaction, share.key))
         throw leases.regroup(replica)
       replicas.add(replica)
+      commits.requireUnfenced(replica, request)
       const checks = commits.fences.without(replica, share.checks)
       leases.inside(replica, checks)
       return { share, written: written[i], replica, checks }
@@ -153,9 +155,13 @@ export class Staging {
     const results = await Promise.allSettled(probes)
     const shares = results.flatMap((one) => (one.status === 'fulfilled' ? one.value : []))
     const committed = commitTimestampOf([{ timestamp, validTo }, ...shares])
-    if (committed > 0) await Promise.all(probes)
-    if (committed > 0) return await this.resolution.record({ transaction, timestamp: committed, anchor, participants })
+    if (committed > 0) {
+      await Promise.all(probes)
+      probe('stagedCommitRecovered')
+      return await this.resolution.record({ transaction, timestamp: committed, anchor, participants })
+    }
     if (!fence) return undecided
+    probe('stagedCommitAborted')
     // A share is also missing once it is resolved. The record then precedes this abort, which changes nothing.
     await this.#at.commits.resolve({ transaction, timestamp: 0, key: anchor })
     const outcome = await this.#at.commits.outcome({ transaction, key: anchor, fence })

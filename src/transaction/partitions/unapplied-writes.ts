@@ -1,13 +1,9 @@
 /** The writes in a follower's log that it has not applied. The leader may have made them visible already. */
-import type { Timestamp } from '../../base/index.ts'
+import { knobs, type Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
 import { entryData, type PartitionReplica } from '../../replication/index.ts'
 import { isPointer } from './chunks.ts'
 import { decodePrepare, isPrepare, keysOf, kindStage, kindWrite, writeHeader } from './entry.ts'
-
-/** A reader looks through this many entries of at most this size. Beyond that, asking the leaseholder is cheaper. */
-const maxEntries = 128
-const maxBytes = 32 * 1024
 
 interface Writes {
   readonly timestamp: Timestamp
@@ -22,7 +18,7 @@ const decoded = new WeakMap<Uint8Array, Writes>()
 /** Whether `lastWriter` may be called, and the keys of all writes up to the timestamp are known. */
 export function areWritesKnown(replica: PartitionReplica, upTo: Timestamp): boolean {
   const last = replica.window.lastIndex()
-  if (last - replica.applied > maxEntries) return false
+  if (last - replica.applied > knobs.unappliedEntries) return false
   for (let index = last; index > replica.applied; index--) {
     const { timestamp, keys } = writesAt(replica, index)
     if (keys === undefined && timestamp <= upTo) return false
@@ -47,7 +43,7 @@ function writesAt({ window }: PartitionReplica, index: number): Writes {
   if (writes !== undefined) return writes
   const set = payload[0] === kindWrite ? payload.subarray(writeHeader) : decodePrepare(payload).writes
   if (payload[0] === kindStage && new WriteSetReader(set).count === 0) return noWrites
-  const isLarge = set.length > maxBytes || isPointer(set, 0)
+  const isLarge = set.length > knobs.unappliedEntryBytes || isPointer(set, 0)
   writes = { timestamp: new WriteSetReader(set).timestamp, keys: isLarge ? undefined : keysOf(set, 0).keys }
   decoded.set(payload, writes)
   return writes

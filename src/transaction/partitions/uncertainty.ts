@@ -7,9 +7,7 @@
  *   - This node acquired the lease later.
  *   - Another node's clock gave a two-phase commit a timestamp above its prepare here.
  */
-import type { Timestamp } from '../../base/index.ts'
-
-const maxIntervals = 1024
+import { knobs, type Timestamp } from '../../base/index.ts'
 
 export class Uncertainty {
   /** When this node's newest lease began. It is above every write and prepare of the earlier leaseholders. */
@@ -28,10 +26,10 @@ export class Uncertainty {
     }
     starts.push(prepared)
     ends.push(committed)
-    if (ends.length < maxIntervals) return
+    if (ends.length < knobs.uncertainIntervals) return
     // The older half becomes one interval, which can only widen a read's uncertainty.
-    starts.splice(1, maxIntervals / 2)
-    ends.splice(0, maxIntervals / 2)
+    starts.splice(1, knobs.uncertainIntervals / 2)
+    ends.splice(0, knobs.uncertainIntervals / 2)
   }
 
   /**

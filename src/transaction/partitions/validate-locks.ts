@@ -1,15 +1,12 @@
-/** Validates more row locks than fit in a commit request, a batch at a time, after the transaction has prepared. */
-import { DbError, type Timestamp } from '../../base/index.ts'
+/** Validates the row locks that no commit request carries: those of a large transaction, or of one without writes. */
+import { DbError, knobs, probe, type Timestamp } from '../../base/index.ts'
 import type { LockSet } from '../buffer/lock-set.ts'
 import { forKeyShare, forNoKeyUpdate } from '../lock-table.ts'
 import { storageEnd } from '../transaction.ts'
 import type { ClusterStore } from './cluster-store.ts'
-import type { KeyCheck, SpanCheck, ValidateRequest } from './requests.ts'
-import { validateOperation } from './routing.ts'
-
-/** The keys of one request, which the leaseholder checks in one step. */
-const batchKeys = 4096
-const sliceLocks = 65_536
+import { isUnsupported, Regroup } from './misrouted.ts'
+import { type KeyCheck, latestTimestamp, type OwnerId, type SpanCheck, type ValidateRequest } from './requests.ts'
+import { unlockOperation, validateOperation } from './routing.ts'
 
 export function lockCheck(locks: LockSet, id: number): KeyCheck {
   return { key: locks.key(id), at: locks.timestamp(id), mode: locks.mode(id) }
@@ -22,12 +19,13 @@ export async function validateLocks(
   request: Omit<ValidateRequest, 'checks'>,
 ): Promise<void> {
   const { routing, io } = store
+  probe('manyLocksValidated')
   const validate = (keys: KeyCheck[], spans: SpanCheck[]): Promise<void> =>
     routing.ask(validateOperation, keys[0]?.key ?? spans[0].start, { ...request, checks: { keys, spans, tails: [] } })
   // One span check shows that a storage is unchanged since the first lock in it. That saves a look-up per row.
   const unchanged = new Map<number, Timestamp>()
   for (let id = 0; id < locks.size; id++) {
-    if (id % sliceLocks === 0) await io.tasks.yield()
+    if (id % knobs.validatedLocksPerTurn === 0) await io.tasks.yield()
     if (locks.mode(id) < forKeyShare) continue
     const storage = locks.storage(id)
     if (!(unchanged.get(storage)! <= locks.timestamp(id))) unchanged.set(storage, locks.timestamp(id))
@@ -41,7 +39,11 @@ export async function validateLocks(
   }
   for (let id = 0; id < locks.size; ) {
     const checks: KeyCheck[] = []
-    for (const end = Math.min(locks.size, id + sliceLocks); id < end && checks.length < batchKeys; id++) {
+    for (
+      const end = Math.min(locks.size, id + knobs.validatedLocksPerTurn);
+      id < end && checks.length < knobs.validatedLocksPerRequest;
+      id++
+    ) {
       const mode = locks.mode(id)
       if (mode < 0) continue
       if (!unchanged.has(locks.storage(id))) checks.push(lockCheck(locks, id))
@@ -50,5 +52,47 @@ export async function validateLocks(
     }
     const groups = Map.groupBy(checks, ({ key }) => store.partitionOf(key))
     await Promise.all([io.tasks.yield(), ...Array.from(groups.values(), (keys) => validate(keys, []))])
+  }
+}
+
+/**
+ * Validates the locks of a transaction that has written nothing. With one leaseholder, their release does that.
+ * Throws serialization_failure.
+ * @param nodes those that hold its locks; one that has released them is removed
+ */
+export async function confirmLocks(
+  store: ClusterStore,
+  owner: OwnerId,
+  locks: LockSet,
+  nodes: Set<number>,
+): Promise<void> {
+  const { routing } = store
+  const confirm = async (keys: readonly KeyCheck[]): Promise<unknown> =>
+    Promise.all(
+      Array.from(Map.groupBy(keys, ({ key }) => store.partitionOf(key)).values(), (own) => {
+        const request = {
+          owner,
+          transaction: 0,
+          upTo: latestTimestamp,
+          wait: true,
+          checks: { keys: own, spans: [], tails: [] },
+        }
+        return routing
+          .ask(validateOperation, own[0].key, request)
+          .catch((error: unknown) => (error instanceof Regroup ? confirm(own) : Promise.reject(error)))
+      }),
+    )
+  for (let id = 0; id < locks.size; ) {
+    const keys: KeyCheck[] = []
+    for (; id < locks.size && keys.length < knobs.validatedLocksPerRequest; id++)
+      if (locks.mode(id) >= 0) keys.push(lockCheck(locks, id))
+    if (id === locks.size && nodes.size === 1 && keys.length > 0) {
+      let responder = 0
+      const areKept = await routing
+        .ask(unlockOperation, keys[0].key, { owner, keys }, undefined, (node) => (responder = node))
+        .catch((error: unknown) => (isUnsupported(error) ? false : Promise.reject(error)))
+      if (areKept) return void nodes.delete(responder)
+    }
+    await Promise.all([confirm(keys), store.io.tasks.yield()])
   }
 }

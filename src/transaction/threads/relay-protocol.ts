@@ -27,6 +27,7 @@ export type RelayedCall =
   | readonly ['wantScan', scan: RelayedScan, limit: number]
   | readonly ['beginLocking', quota: number | undefined]
   | readonly ['endLocking' | 'forgetScans' | 'flush']
+  | readonly ['fixSnapshot', now: boolean]
   /** Drops the requests and spare locks of a statement that has failed or starts over. */
   | readonly ['forget']
 
@@ -39,6 +40,7 @@ export interface RelayRequest {
   readonly snapshot: number
   readonly isolation: Isolation
   readonly rerunnable: boolean
+  readonly needsCertainty: boolean
   /** Set in a dry run: `BatchedAccess.assumed`. */
   readonly assumed: boolean | undefined
   /** The worker's own reads at the snapshot since its last request. */
@@ -54,6 +56,7 @@ export interface RelayResponse {
   readonly step: Step | 'deferred' | 'abandoned' | 'rerun' | 'pinned'
   /** The snapshot's timestamp, or 0. */
   readonly at: Timestamp
+  readonly isCertain: boolean
   /** The version that was read or locked. For a cursor, `value` has the entries (relayed-cursor.ts). */
   readonly timestamp?: Timestamp
   readonly value?: Uint8Array | undefined

@@ -43,6 +43,7 @@ export class RelayServer {
     if (request.request !== this.#request) this.#beginRequest(request)
     tx.isolation = request.isolation
     tx.enter(request.statement, this.#snapshotOf(request))
+    tx.current.needsCertainty ||= request.needsCertainty
     for (const span of request.reads ?? []) tx.current.trackSpan(span)
     const pinned = request.pin && [{ start: storageEnd(request.pin.storage - 1), end: storageEnd(request.pin.storage) }]
     return this.#attempt(request, pinned) ?? this.#retry(request, pinned)
@@ -111,6 +112,7 @@ export class RelayServer {
     return {
       ...result,
       at: tx.snapshot,
+      isCertain: tx.hasCertainSnapshot,
       defersClaims: tx.defersClaims,
       requests: traffic.requests,
       bytes: traffic.bytes,
@@ -124,10 +126,9 @@ export class RelayServer {
     const [span] = spans
     const isHeld = tx.store.host.replicaFor(span.start) !== undefined
     if (waits && isHeld && tx.batch.passBarrier(spans) === WAIT) return { step: WAIT }
-    if (!isFinalHere(tx, span)) return undefined
+    if (tx.current.prepare(false) === WAIT) return { step: WAIT }
+    if (!isFinalHere(tx, span) || tx.current.isUnproven) return undefined
     const tracksReads = tx.isolation === 'serializable' || !tx.current.isCertain
-    // This only notes that the snapshot has untracked reads.
-    if (!tracksReads) tx.current.trackSpan(span)
     probe('relayedPinnedRead')
     return { step: 'pinned', views: this.#postedViews(), tracksReads }
   }
@@ -153,6 +154,8 @@ export class RelayServer {
         return this.#lock(textKey(call[1]), call)
       case 'next':
         return this.#next(call)
+      case 'fixSnapshot':
+        return { step: tx.fixSnapshot(call[1]) }
       case 'flush':
         return { step: tx.batch.flush() }
       default:

@@ -111,6 +111,7 @@ export class Relay {
       snapshot: snapshot.id,
       isolation,
       rerunnable,
+      needsCertainty: snapshot.needsCertainty,
       assumed,
       reads: snapshot.takeReads(),
       pin,
@@ -129,6 +130,7 @@ export class Relay {
     if (tx.ended || !this.#snapshots.has(snapshot)) return response
     if (snapshot.at !== response.at) this.#link.slot.snapshot = response.at
     snapshot.moveTo(response.at)
+    snapshot.isCertain ||= response.isCertain
     tx.defersClaims = response.defersClaims
     tx.batch.noteResponse(response)
     if (response.isLocked && (call[0] === 'lockRow' || call[0] === 'getLocked')) {

@@ -19,6 +19,9 @@ export class RelayedSnapshot {
   readonly id: number
   /** 0 until the ordering thread has chosen it. */
   at: Timestamp = 0
+  /** As in partitions/snapshot.ts. */
+  isCertain = false
+  needsCertainty = false
   readonly #store: WorkerStore
   /** Of a quiet snapshot: the view for all storages. */
   #whole: PinnedView | undefined
@@ -43,6 +46,7 @@ export class RelayedSnapshot {
     this.#store.refresh()
     if (signals.quietSerial !== serial) return false
     this.at = at
+    this.isCertain = true
     this.#whole = reader.pin()
     return true
   }

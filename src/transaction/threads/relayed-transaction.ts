@@ -100,6 +100,18 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     this.#relay.forget()
   }
 
+  get hasCertainSnapshot(): boolean {
+    return this.#relay.snapshot.isCertain
+  }
+
+  fixSnapshot(now: boolean): Step {
+    const { snapshot } = this.#relay
+    const isSettled = snapshot.isCertain || (snapshot.at === 0 ? !now : snapshot.needsCertainty)
+    if (!isSettled && this.#relay.ask('fix', ['fixSnapshot', now]) === undefined) return WAIT
+    snapshot.needsCertainty = true
+    return ROW
+  }
+
   endRequest(): void {
     this.#earlierStatements = this.statements
     this.#relay.endRequest()

@@ -1,7 +1,8 @@
 /** The uniqueness check of bulk-loaded rows. They are sorted instead of looked up, so it runs at the statement's end. */
-import { END, WAIT, YIELD } from '../../../base/index.ts'
+import { DbError, END, storageOfKey, WAIT, YIELD } from '../../../base/index.ts'
 import { copyOf } from '../../../encoding/index.ts'
 import { compareAt, type Slab } from '../../../storage/index.ts'
+import type { Catalog } from '../../catalog/catalog.ts'
 import type { Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import { LargeValueReader } from '../large-values.ts'
@@ -48,4 +49,16 @@ export function* findRepeatedRow(x: Execution, access: TableAccess): Writing<Rep
     scan.advance()
   }
   return undefined
+}
+
+/** Returns the error for a row key that turned out, at commit, to be another transaction's too. */
+export function primaryKeyViolation(catalog: Catalog, key: Uint8Array): DbError {
+  const table = [...catalog.relations()].find(({ storage, index }) => storage === storageOfKey(key) && !index)
+  const constraint = table?.indexes.map((oid) => catalog.relationOf(oid)).find(({ index }) => index!.primary)?.name
+  return new DbError('unique_violation', `duplicate key value violates unique constraint "${constraint}"`, {
+    detail: 'A concurrent transaction inserted the same key, and committed first.',
+    schema: table && catalog.schema(table.schema)?.name,
+    table: table?.name,
+    constraint,
+  })
 }

@@ -7,7 +7,7 @@
 
 import { DbError, END, knobs, ROW, type Step, WAIT } from '../../../base/index.ts'
 import { OutOfLine } from '../../../encoding/index.ts'
-import { forKeyShare, rerunStatement } from '../../../transaction/index.ts'
+import { forKeyShare, keyText, rerunStatement } from '../../../transaction/index.ts'
 import { type Eval, type Execution, type NodeDescription, Operator, patiently } from '../execution.ts'
 import { foundHasLargeValues, LargeValueReader } from '../large-values.ts'
 import { Lookahead } from '../lookahead.ts'
@@ -104,6 +104,10 @@ export interface RowLock {
   readonly recheck: Recheck
 }
 
+function rowName(keys: readonly (Uint8Array | null)[]): string {
+  return keys.map((key) => (key ? `${key.length}:${keyText(key, 0, key.length)}` : '-')).join('')
+}
+
 export class LockRows extends Operator {
   readonly input: Operator
   readonly locks: readonly RowLock[]
@@ -112,6 +116,9 @@ export class LockRows extends Operator {
   #skipped = 0
   /** The rows that earlier runs skipped. It halves with each run. */
   #skippedBefore = 0
+  /** Under READ COMMITTED: the keys of the returned rows, and after `#resume` how often each row is still to be skipped. */
+  readonly #keys: (Uint8Array | null)[] = []
+  #repeats: Map<string, number> | undefined
 
   constructor(input: Operator, locks: readonly RowLock[], clustered: boolean) {
     super()
@@ -140,6 +147,8 @@ export class LockRows extends Operator {
     this.#running = undefined
     this.#skippedBefore = Math.max(this.#skipped, this.#skippedBefore >> 1)
     this.#returned = this.#skipped = 0
+    this.#keys.length = 0
+    this.#repeats = undefined
     this.input.open(x)
   }
   next(x: Execution): Step {
@@ -148,9 +157,17 @@ export class LockRows extends Operator {
       if (this.#running === undefined) {
         const step = this.input.next(x)
         if (step !== ROW) return step
+        if (this.#repeats !== undefined && this.#isRepeat(x, this.#repeats)) continue
         this.#running = this.#lock(x)
       }
-      const result = this.#running.next()
+      let result: IteratorResult<Step, boolean>
+      try {
+        result = this.#running.next()
+      } catch (error) {
+        if (error !== rerunStatement || x.tx.rerunnable) throw error
+        this.#resume(x)
+        continue
+      }
       if (!result.done) return result.value
       this.#running = undefined
       if (!result.value) {
@@ -158,9 +175,29 @@ export class LockRows extends Operator {
         continue
       }
       this.#returned++
+      if (x.tx.isolation === 'read committed') for (const { key } of this.locks) this.#keys.push(x.r[key])
       x.volatileCalls++
       return ROW
     }
+  }
+  /** The client has rows already, so only the input restarts at a new snapshot. Returned rows are locked, and keep their keys. */
+  #resume(x: Execution): void {
+    const width = this.locks.length
+    this.#running = undefined
+    this.#repeats = new Map()
+    for (let at = 0; at < this.#keys.length; at += width) {
+      const name = rowName(this.#keys.slice(at, at + width))
+      this.#repeats.set(name, (this.#repeats.get(name) ?? 0) + 1)
+    }
+    this.input.close(x)
+    x.tx.refreshSnapshot()
+    this.input.open(x)
+  }
+  #isRepeat(x: Execution, repeats: Map<string, number>): boolean {
+    const name = rowName(this.locks.map(({ key }) => x.r[key]))
+    const left = repeats.get(name) ?? 0
+    if (left > 0) repeats.set(name, left - 1)
+    return left > 0
   }
   *#lock(x: Execution): Writing<boolean> {
     for (const l of this.locks) {
@@ -173,6 +210,7 @@ export class LockRows extends Operator {
   }
   close(x: Execution): void {
     this.#running?.return(false)
+    this.#keys.length = 0
     this.#running = undefined
     this.input.close(x)
   }

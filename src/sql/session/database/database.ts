@@ -48,6 +48,7 @@ import { terminated } from '../signals.ts'
 import { ParseQueue } from '../statements/parse-queue.ts'
 import { StatementMonitor } from '../statements/statement-monitor.ts'
 import { StatementStatistics } from '../statements/statement-statistics.ts'
+import { advisoryLockLost } from '../transaction/advisory-locks.ts'
 import type { Message } from '../transaction/notifications.ts'
 import { CatalogCopy } from './catalog-copy.ts'
 import { CatalogSync } from './catalog-sync.ts'
@@ -202,6 +203,7 @@ export class Database implements SqlDatabase {
     options.cluster?.onBroadcast(notifyTopic, ({ database, process, messages }) =>
       this.deliver(database, process, messages),
     )
+    options.cluster?.onAdvisoryLockLost((process) => this.sessions.get(process)?.events.terminate(advisoryLockLost()))
     options.cluster?.onBroadcast(usersTopic, (request: UsersRequest) => this.users(request))
     this.startedMicros = options.io.clock.wallMicros()
     this.statistics = new StatementStatistics(this.startedMicros)

@@ -13,9 +13,10 @@ import { Account } from '../../execute/execution.ts'
 import { KeptRows } from '../../execute/operators/row-store.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { Field, RowSink } from '../../session-api.ts'
-import type { Value } from '../../types/type.ts'
+import type { Type, Value } from '../../types/type.ts'
 import type { PreparedStatements, RoutineContext } from '../contexts.ts'
 import { Effects } from '../transaction/statement-undo.ts'
+import { granted } from '../transaction/table-locks.ts'
 import { lockedPlan } from './plan-locks.ts'
 import { PlanRun } from './run-plan.ts'
 import { PlainPortal } from './utility-portal.ts'
@@ -45,7 +46,9 @@ export function* openCursor(
   options: CursorOptions,
 ): Generator<Step, Cursor, void> {
   const plan = yield* lockedPlan(session, make)
-  if (options.looks !== false) session.transaction().startStatement()
+  const tx = session.transaction()
+  if (options.looks !== false) tx.startStatement()
+  yield* granted(session, () => tx.fixSnapshot(true))
   return new Cursor(session, plan, values, options)
 }
 
@@ -67,7 +70,7 @@ export class Cursor extends PlainPortal {
   /** When it was opened, microseconds since 2000. */
   readonly declaredMicros: number
   /** Rows read so far; `at` is the current one, 0 before the first. */
-  readonly rows: KeptRows
+  rows: KeptRows
   at = 0
   complete = false
   /** A loop goes over it: it outlives transactions that end meanwhile. */
@@ -80,6 +83,7 @@ export class Cursor extends PlainPortal {
   readonly #session: RoutineContext
   readonly #run: PlanRun
   readonly #writes: boolean
+  readonly #types: readonly Type[]
   readonly #slots: readonly number[]
   readonly #account: Account
   /** Takes the cursor's statement up again, and what its transaction was at meanwhile. */
@@ -104,7 +108,8 @@ export class Cursor extends PlainPortal {
     this.#slots = fields.map((f) => f.slot)
     this.fields = fields.slice(0, fields.length - this.keyed.length).map((f, i) => ({ ...f, slot: i }))
     this.#account = new Account(session)
-    this.rows = new KeptRows(fields.map((f) => f.type))
+    this.#types = fields.map((f) => f.type)
+    this.rows = new KeptRows(this.#types)
     this.#writes = plan.writes
     this.#run = new PlanRun(session, plan, values)
     this.#own = session.transaction().suspendStatement()
@@ -166,17 +171,21 @@ export class Cursor extends PlainPortal {
     if (this.#finishing === undefined) {
       this.#effects ??= new Effects(this.#session)
       try {
-        const step = this.#run.next()
+        const step = this.#run.next(this.rows.count === 0 || this.#writes)
+        if (step === ROW ? !this.#writes : step === END) this.#effects.end()
         if (step === ROW) this.#keep()
         if (step !== END) return step
       } catch (error) {
         if (error !== rerunStatement) throw error
-        if (this.rows.count > 0)
+        if (this.rows.count > 0 && !this.#writes)
           throw new DbError('serialization_failure', 'could not serialize access due to concurrent update', {
             hint: 'The transaction might succeed if retried.',
           })
         this.#effects.takeBack()
         this.#run.restart()
+        this.#tx.fixSnapshot(false)
+        this.rows.close(this.#account)
+        this.rows = new KeptRows(this.#types)
         return YIELD
       }
       this.#finishing = this.#run.finish()

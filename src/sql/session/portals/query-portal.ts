@@ -3,7 +3,7 @@
  *
  * READ COMMITTED starts over with a new snapshot when a join meets a changed row, as long as no row has left.
  */
-import { DbError, END, leaveWorker, leaveWorkerNow, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { DbError, END, knobs, leaveWorker, leaveWorkerNow, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { rerunStatement } from '../../../transaction/index.ts'
 import { runChecks } from '../../execute/constraints/checks.ts'
 import { Execution, suspended } from '../../execute/execution.ts'
@@ -11,7 +11,7 @@ import { admitStatement } from '../../execute/participant.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { Field, Portal, RowSink } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
-import { rowBytes } from '../../types/value-bytes.ts'
+import { valueBytes } from '../../types/value-bytes.ts'
 import type { CallContext, RoutineContext, StatementLifecycle } from '../contexts.ts'
 import { StatementTiming } from '../statements/statement-monitor.ts'
 import type { PreparedStatement } from '../statements/statements.ts'
@@ -23,12 +23,19 @@ import { relyOnWritten, requirePresentPolicies, requireWritable } from './plan-l
 /** Characters of a statement that takes so long to bind and to plan that others are served in between. */
 const longStatement = 10_000
 
-/** A plan that starts over only for a changed primary key holds back this much of its result, and then streams. */
-const maxHeldBytes = 4 * 1024 * 1024
-
 const tags = { select: 'SELECT', insert: 'INSERT 0', update: 'UPDATE', delete: 'DELETE', merge: 'MERGE' }
 
-type State = 'new' | 'bound' | 'locking' | 'running' | 'checking' | 'validating' | 'delivering' | 'committing' | 'done'
+type State =
+  | 'new'
+  | 'bound'
+  | 'locking'
+  | 'opening'
+  | 'running'
+  | 'checking'
+  | 'validating'
+  | 'delivering'
+  | 'committing'
+  | 'done'
 
 /** Binds the client's own statement, for a portal whose template (statements/lists.ts) has become invalid. */
 type Source = () => [PreparedStatement, readonly Value[]]
@@ -63,6 +70,10 @@ export class QueryPortal implements Portal {
   /** Rows that leave when all are there: of a change that the client takes some at a time, of a plan that may start over. */
   #kept: Value[][] | undefined
   #heldBytes = 0
+  /** The snapshot may be uncertain, so rows that leave could not be taken back. */
+  #mayBeUncertain = false
+  /** The client's row limit is reached, but the snapshot has still to be taken. */
+  #isPausing = false
   #lock = 0
   #waited = false
   #optimistic = false
@@ -161,7 +172,11 @@ export class QueryPortal implements Portal {
     const session = this.#session
     try {
       if (this.#resume !== undefined) this.#takeUp(this.#resume)
-      const step = this.#advance(sink, maxRows)
+      let step = this.#isPausing ? ROW : this.#advance(sink, maxRows)
+      if (step === ROW && this.#state === 'running' && this.#plan!.locks.length > 0 && this.#x!.tx.snapshot === 0) {
+        step = this.#fixSnapshot(true)
+        this.#isPausing = step === WAIT
+      }
       if (step === END) this.#release()
       else if (step === ROW) this.#setAside()
       // It may wait for a table lock before its execution starts.
@@ -172,6 +187,14 @@ export class QueryPortal implements Portal {
         this.#restart()
         return this.run(sink, maxRows)
       }
+      // These rows would have left before the error.
+      if (
+        this.#plan?.command === 'select' &&
+        !this.#plan.writes &&
+        !this.#plan.builder.locksRows &&
+        this.#state === 'running'
+      )
+        for (const row of this.#kept ?? []) sink.row(row)
       if (this.#rows === 0 && isLostConflict(error) && !this.#plan?.builder.callsVolatile) this.#x?.tx.discardReads()
       if (error === leaveWorker) this.#statement.leavesWorker = this.#statement.query
       // The ordering thread counts the execution.
@@ -223,17 +246,18 @@ export class QueryPortal implements Portal {
       }
       this.#start(maxRows)
     }
+    if (this.#state === 'opening' && this.#open(maxRows) === WAIT) return WAIT
     if (this.#state === 'running') {
       const { writes, fields, builder } = this.#plan!
       const keepsAll = this.#optimistic || (maxRows > 0 ? writes : builder.reruns)
       if ((keepsAll || (maxRows === 0 && builder.locksRows)) && fields !== undefined && this.#rows === 0)
         this.#kept ??= []
-      const step =
-        this.#kept === undefined ? this.#pull(sink, maxRows) : this.#pull(this.#keeping(keepsAll ? undefined : sink), 0)
+      const step = this.#pull(sink, maxRows, keepsAll)
       if (step !== END) return step
       this.#state = 'checking'
     }
     if (this.#state === 'checking') {
+      if (this.#takesTransactionSnapshot && this.#fixSnapshot(true) === WAIT) return WAIT
       const step = this.#afterStatement()
       if (step !== END) return step
       this.#state = 'validating'
@@ -263,23 +287,55 @@ export class QueryPortal implements Portal {
     return END
   }
 
-  /** @param overflow takes the rows once there are too many to hold back */
-  #keeping(overflow: RowSink | undefined): RowSink {
-    return {
-      row: (r) => {
-        const row: Value[] = []
-        for (const { slot } of this.#fields ?? this.#plan!.fields!) row[slot] = r[slot]
-        this.#kept!.push(row)
-        this.#x!.grow(48 + 16 * row.length)
-        if (overflow === undefined) return true
-        this.#heldBytes += rowBytes(row)
-        if (this.#heldBytes < maxHeldBytes) return true
-        for (const held of this.#kept!) overflow.row(held)
-        this.#kept = undefined
-        return false
-      },
-      copyOut: () => true,
+  /** Holds a row back. Returns false once the rows are too many, and have to leave or be computed again. */
+  #hold(registers: readonly Value[], keepsAll: boolean): boolean {
+    const { fields, builder } = this.#plan!
+    const row: Value[] = []
+    for (const { slot } of this.#fields ?? fields!) row[slot] = registers[slot]
+    this.#kept!.push(row)
+    if (keepsAll || builder.locksRows) this.#x!.grow(48 + 16 * row.length)
+    if (keepsAll) return true
+    this.#heldBytes += 48
+    for (const { slot } of this.#fields ?? fields!) this.#heldBytes += valueBytes(row[slot])
+    return this.#heldBytes < (builder.locksRows ? knobs.heldLockedBytes : knobs.heldResultBytes)
+  }
+
+  #stream(sink: RowSink): void {
+    const { tx } = this.#x!
+    if (this.#mayBeUncertain && tx.snapshot !== 0 && !tx.hasCertainSnapshot) this.#restart()
+    else for (const row of this.#kept!) sink.row(row)
+    this.#kept = undefined
+    if (this.#mayBeUncertain) tx.fixSnapshot(false)
+    this.#mayBeUncertain = false
+  }
+
+  /** Whether later statements will read at a snapshot that this one has not taken yet. */
+  get #takesTransactionSnapshot(): boolean {
+    const { tx } = this.#x!
+    const { inBlock, syncFollows } = this.#session
+    return tx.snapshot === 0 && tx.isolation !== 'read committed' && (inBlock || !(this.#last || syncFollows))
+  }
+
+  #fixSnapshot(now: boolean): Step {
+    const { tx } = this.#x!
+    const step = tx.fixSnapshot(now)
+    if (step === WAIT) this.#session.blocker = tx.blocker
+    return step
+  }
+
+  #open(maxRows: number): Step {
+    const x = this.#x!
+    const { operator, builder, fields, estimatedRows, writes } = this.#plan!
+    if (!x.tx.hasCertainSnapshot) {
+      const streams = fields !== undefined && (maxRows > 0 ? !writes : estimatedRows > knobs.heldResultRows)
+      const isFirst = this.#takesTransactionSnapshot
+      const needsCertainty = isFirst || streams || (builder.hasEffects && !writes)
+      this.#mayBeUncertain = !needsCertainty && x.tx.isolation === 'read committed'
+      if (needsCertainty && this.#fixSnapshot(isFirst && builder.hasEffects) === WAIT) return WAIT
     }
+    operator.open(x)
+    this.#state = 'running'
+    return ROW
   }
 
   #begin(): void {
@@ -337,8 +393,7 @@ export class QueryPortal implements Portal {
       )
       if (this.#optimistic) tx.batch.mode = 'optimistic'
     }
-    plan.operator.open(x)
-    this.#state = 'running'
+    this.#state = 'opening'
   }
 
   #endOptimism(): void {
@@ -346,7 +401,7 @@ export class QueryPortal implements Portal {
     this.#optimistic = false
   }
 
-  #pull(sink: RowSink, maxRows: number): Step {
+  #pull(sink: RowSink, maxRows: number, keepsAll: boolean): Step {
     const x = this.#x!
     const { operator, fields } = this.#plan!
     this.#session.running = x
@@ -373,14 +428,19 @@ export class QueryPortal implements Portal {
       }
       if (step === ROW) {
         if (fields === undefined) continue
-        this.#rows++
-        count++
-        const room = sink.row(this.#moved === undefined ? x.r : this.#placed(x.r, this.#moved))
-        if (maxRows > 0 && count >= maxRows) {
-          this.#reported = this.#rows
-          return ROW
+        if (this.#rows++ === 0 && this.#mayBeUncertain && !x.tx.hasCertainSnapshot) this.#kept ??= []
+        const row = this.#moved === undefined ? x.r : this.#placed(x.r, this.#moved)
+        if (this.#kept === undefined) {
+          const room = sink.row(row)
+          if (++count === maxRows) {
+            this.#reported = this.#rows
+            return ROW
+          }
+          if (!room) return YIELD
+        } else if (!this.#hold(row, keepsAll)) {
+          this.#stream(sink)
+          return YIELD
         }
-        if (!room) return YIELD
         if ((this.#rows - started) % (4 * x.pace) === 0 && x.spent) return YIELD
         continue
       }
@@ -394,7 +454,6 @@ export class QueryPortal implements Portal {
     const session = this.#session
     const tx = session.transaction()
     const x = this.#x!
-    const draws = this.#optimistic ? x.draws : undefined
     this.#endOptimism()
     this.#checks = undefined
     this.#state = 'running'
@@ -403,9 +462,10 @@ export class QueryPortal implements Portal {
     this.#effects!.takeBack()
     if (this.#kept !== undefined) this.#kept = []
     this.#rows = 0
+    this.#heldBytes = 0
     tx.refreshSnapshot()
+    if (!this.#mayBeUncertain) tx.fixSnapshot(false)
     const fresh = new Execution(this.#plan!.registers, this.#values, tx, session)
-    fresh.draws = draws
     fresh.startSlice()
     for (const reset of this.#plan!.resets) reset(fresh)
     this.#plan!.builder.running = fresh
@@ -439,6 +499,7 @@ export class QueryPortal implements Portal {
     this.#timer?.cancel()
     this.#timer = undefined
     this.#checks?.return()
+    this.#effects?.end()
     if (this.#x !== undefined && this.#rows > 0) this.#session.noteSeen(this.#x.tx.snapshot)
     const plan = this.#plan
     if (plan !== undefined) {

@@ -72,7 +72,7 @@ export class PlanRun {
   }
 
   /** As operators' `next`; what WAIT waits for is the session's blocker. Raises `rerunStatement`. */
-  next(): Step {
+  next(mayRestart = true): Step {
     const session = this.#session
     const { x } = this
     const { tx } = x
@@ -82,7 +82,7 @@ export class PlanRun {
     // Others may have run while something was waited for.
     session.running = x
     this.#plan.builder.running = x
-    if (this.isStatement) tx.rerunnable = tx.isolation === 'read committed'
+    if (this.isStatement) tx.rerunnable = mayRestart && tx.isolation === 'read committed'
     let step: Step
     try {
       step = this.#plan.operator.next(x)
@@ -139,13 +139,15 @@ export function* runPlan(
   if (looks) tx.startStatement()
   const effects = new Effects(session)
   const run = new PlanRun(session, plan, values, most)
+  // A stable function shares its caller's snapshot, so they restart together.
+  run.isStatement = looks || !tx.rerunnable
   try {
     for (;;) {
       try {
         const result = yield* rowsOf(run, fields, most)
         return { ...result, affected: run.x.affected }
       } catch (error) {
-        if (error !== rerunStatement || tx.isolation !== 'read committed') throw error
+        if (error !== rerunStatement || !run.isStatement || tx.isolation !== 'read committed') throw error
         // Nobody has seen anything of it.
         effects.takeBack()
         run.restart()
@@ -153,6 +155,7 @@ export function* runPlan(
     }
   } finally {
     run.close()
+    effects.end()
   }
 }
 

@@ -12,6 +12,7 @@ import type { Value } from '../../types/type.ts'
 import type { CommandContext } from '../contexts.ts'
 import type { Variables } from '../modules.ts'
 import { StatementTiming } from '../statements/statement-monitor.ts'
+import { granted } from '../transaction/table-locks.ts'
 import { QueryPortal } from './query-portal.ts'
 
 export interface CommandResult {
@@ -113,7 +114,7 @@ export class UtilityPortal extends PlainPortal {
     if (this.#result === undefined) {
       if (this.#command === undefined) {
         if (this.#transactional === 'inside') session.startStatement()
-        this.#command = this.#make()
+        this.#command = this.#transactional === 'inside' ? withSnapshot(session, this.#make()) : this.#make()
         this.#timer = session.limitStatement()
       }
       this.#running = true
@@ -162,6 +163,13 @@ export class UtilityPortal extends PlainPortal {
     this.#timer?.cancel()
     this.#command?.return({ tag: '' })
   }
+}
+
+/** The first command of a REPEATABLE READ transaction takes its snapshot, even if it reads nothing. */
+function* withSnapshot(session: CommandContext, command: Command): Command {
+  const tx = session.transaction()
+  if (tx.isolation !== 'read committed' && session.inBlock) yield* granted(session, () => tx.fixSnapshot(true))
+  return yield* command
 }
 
 /** EXECUTE: one portal computes the parameters, then the statement's runs. */

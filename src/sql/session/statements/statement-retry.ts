@@ -34,6 +34,10 @@ export class Repetition {
     this.#forbidden = true
   }
 
+  get isRetry(): boolean {
+    return this.#backoff.attempts > 0
+  }
+
   /** The client has its answer. */
   end(): void {
     this.#backoff.reset()

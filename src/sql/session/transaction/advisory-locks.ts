@@ -4,12 +4,14 @@
  *
  * Not here: the functions that take them (session-functions.ts), who else has them (LockTable, node/cluster/advisory-locks.ts).
  */
-import { WAIT } from '../../../base/index.ts'
+import { DbError, WAIT } from '../../../base/index.ts'
 import type { CallContext, PreparedStatements } from '../contexts.ts'
 
 interface Held {
   readonly key: string
   readonly mode: number
+  /** The value of `changes` when it was taken. */
+  readonly taken: number
 }
 
 const nameOf = (key: string, mode: number) => `${key} ${mode}`
@@ -30,6 +32,13 @@ export class SessionAdvisoryLocks {
   #asked: Request | undefined
   /** Inside a restricted operation: this many of `#kept` belong to its caller. */
   #hidden = 0
+  /** Counts the locks taken and released, for `rewind`. */
+  changes = 0
+  /** The session-level locks that this request has released. */
+  #released: (Held & { readonly released: number })[] = []
+  /** After `rewind`: the locks that the earlier run took, by `nameOf`, and those that it released. */
+  readonly #retaken = new Map<string, Held[]>()
+  #rereleased: Held[] = []
 
   constructor(session: CallContext & PreparedStatements) {
     this.#session = session
@@ -45,7 +54,8 @@ export class SessionAdvisoryLocks {
     const { database, owner, running, repetition } = this.#session
     if (!transaction) repetition.forbid()
     const { advisory } = database.store
-    if (database.cluster !== undefined) {
+    if (this.#retaken.get(nameOf(key, mode))?.pop() !== undefined) this.#count(key, mode, -1)
+    else if (database.cluster !== undefined) {
       if (!this.#ask(key, mode, wait)) return false
     } else if (!wait) {
       if (!advisory.tryAcquire(owner, key, mode)) return false
@@ -54,7 +64,7 @@ export class SessionAdvisoryLocks {
       running!.blocker = { ready: () => promise }
       running!.suspend(WAIT)
     }
-    ;(transaction ? this.#transactions : this.#kept).push({ key, mode })
+    ;(transaction ? this.#transactions : this.#kept).push({ key, mode, taken: this.changes++ })
     this.#count(key, mode, 1)
     return true
   }
@@ -109,9 +119,34 @@ export class SessionAdvisoryLocks {
   release(key: string, mode: number): boolean {
     this.#session.repetition.forbid()
     const at = this.#kept.findLastIndex((h) => h.key === key && h.mode === mode)
-    if (at < this.#hidden) return false
-    this.#letGo(this.#kept.splice(at, 1))
+    const again = this.#rereleased.findIndex((h) => h.key === key && h.mode === mode)
+    if (again < 0 && at < this.#hidden) return false
+    const [held] = again < 0 ? this.#kept.splice(at, 1) : this.#rereleased.splice(again, 1)
+    if (again < 0) this.#letGo([held])
+    this.#released.push({ ...held, released: this.changes++ })
     return true
+  }
+
+  /** Prepares for the calls since `changes` had this value to be made again. Their locks stay held until `endReplay`. */
+  rewind(changes: number): void {
+    for (const list of [this.#kept, this.#transactions])
+      while (list.length > 0 && list.at(-1)!.taken >= changes) {
+        const held = list.pop()!
+        const name = nameOf(held.key, held.mode)
+        if (this.#retaken.get(name)?.push(held) === undefined) this.#retaken.set(name, [held])
+      }
+    for (const one of this.#released) if (one.released >= changes && one.taken < changes) this.#rereleased.push(one)
+    this.#released = this.#released.filter(({ released }) => released < changes)
+  }
+
+  endReplay(): void {
+    for (const locks of this.#retaken.values()) this.#letGo(locks)
+    this.#retaken.clear()
+    this.#rereleased = []
+  }
+
+  forgetReleases(): void {
+    if (this.#released.length > 0) this.#released = []
   }
 
   /** Releases all that the session keeps. */
@@ -132,6 +167,7 @@ export class SessionAdvisoryLocks {
 
   /** Call it when the session ends. */
   end(): void {
+    this.endReplay()
     this.#hidden = 0
     this.releaseAll()
   }
@@ -154,4 +190,11 @@ export class SessionAdvisoryLocks {
       else if (left === 0) store.advisory.release(this.#session.owner, key, mode)
     }
   }
+}
+
+export function advisoryLockLost(): DbError {
+  return new DbError('admin_shutdown', 'terminating connection because one of its advisory locks was lost', {
+    detail: 'Its node was unreachable, and another session may have taken the lock meanwhile.',
+    hint: 'Connect again, and take the lock again.',
+  })
 }

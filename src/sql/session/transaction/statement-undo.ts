@@ -1,14 +1,20 @@
-/** What a statement does to its transaction, to be taken back when it starts over. Its locks stay. */
+/** The state of a session before a statement, to which a restart returns. The statement's row and table locks stay. */
 
 import { markParticipants, rollBackParticipants } from '../../execute/participant.ts'
 import type { StatementContext } from '../contexts.ts'
+import type { CatalogMark } from './catalog-writer.ts'
 import type { DeferredMark } from './deferred-checks.ts'
+import type { EffectMark } from './effect-log.ts'
 import type { Notifications } from './notifications.ts'
 
 export class Effects {
   readonly #session: StatementContext
   readonly #overlay: number
   readonly #participants: readonly number[]
+  readonly #settings: number
+  readonly #portals: number
+  readonly #catalog: CatalogMark
+  readonly #log: EffectMark
   readonly #deferred: DeferredMark
   readonly #notifications: Notifications['mark']
 
@@ -17,6 +23,10 @@ export class Effects {
     this.#session = session
     this.#overlay = session.transaction().overlay.mark
     this.#participants = markParticipants(session)
+    this.#settings = session.settings.mark
+    this.#portals = session.portals.mark
+    this.#catalog = session.catalogWriter.mark
+    this.#log = session.effects.mark
     this.#deferred = session.deferred.mark
     this.#notifications = session.notifications.mark
   }
@@ -27,5 +37,14 @@ export class Effects {
     rollBackParticipants(session, this.#participants)
     session.deferred.rollbackTo(this.#deferred)
     session.notifications.rollbackTo(this.#notifications)
+    session.settings.rollbackTo(this.#settings)
+    session.portals.rollbackTo(this.#portals)
+    if (session.catalogWriter.mark.changes > this.#catalog.changes) session.catalogWriter.rollbackTo(this.#catalog)
+    session.effects.rewind(this.#log)
+  }
+
+  /** Call when the statement can no longer restart. */
+  end(): void {
+    this.#session.effects.end(this.#log)
   }
 }

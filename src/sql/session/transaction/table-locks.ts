@@ -2,10 +2,12 @@
 import { type Step, WAIT } from '../../../base/index.ts'
 import { forUpdate, share } from '../../../transaction/index.ts'
 import { nameKey } from '../../catalog/catalog-store.ts'
+import { fenceKey } from '../../catalog/schema-fence.ts'
 import { Execution } from '../../execute/execution.ts'
 import { lock } from '../../execute/modify/row-locks.ts'
 import { forEachPrefetched } from '../../execute/prefetch.ts'
 import type { StatementContext } from '../contexts.ts'
+import { sessionOf } from '../session-lookup.ts'
 
 /** Asks the transaction for a lock until it has it. */
 export function* granted(session: StatementContext, ask: () => Step): Generator<Step, void, void> {
@@ -25,6 +27,10 @@ export function* lockTable(
   const tx = session.transaction()
   if (wait && mode > share) yield* takeTurns(session, [oid])
   yield* granted(session, () => tx.lockTable(String(oid), mode, wait))
+  // A single command validates what it scans by itself. Later statements rely on the lock alone.
+  const relation = mode >= share && session.inBlock ? session.catalog.relation(oid) : undefined
+  if (relation?.storage && !sessionOf(session.types).database.cluster?.isLost(fenceKey(relation.storage)))
+    tx.relyOnLock?.(String(oid), mode, relation.storage)
 }
 
 /**

@@ -126,6 +126,7 @@ function sequences(): void {
   const set = (s: WorkerContext, sequence: number, value: number | bigint, called: boolean): Value => {
     require(s, sequence, 'w')
     s.sequences.set({ session: s } as never, sequence, BigInt(value), called)
+    s.effects.forgetDraws(sequence)
     if (called) s.noteSequence(sequence, value)
     return value
   }

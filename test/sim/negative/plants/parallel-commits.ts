@@ -55,9 +55,9 @@ export const parallelCommitPlants: readonly Plant[] = [
     replace: 'of [])',
   }),
   install('lost-install-forgotten', 'A leader relies on an install entry of an earlier term.', /logs it again/, {
-    file: 'transaction/partitions/leaseholder.ts',
-    find: 'one.isInstalled && !one.isAnnounced',
-    replace: 'false',
+    file: 'transaction/partitions/pending-writes.ts',
+    find: 'one.announcedTerm === replica.raft.term',
+    replace: 'one.announcedTerm > 0',
   }),
   guardedBy('test/sql/distributed/failures.test.ts')(
     'barrier-ignores-prepares',

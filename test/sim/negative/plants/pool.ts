@@ -105,7 +105,11 @@ export const poolPlants: readonly Plant[] = [
     name: 'validation-reads-cold-rows',
     breaks: 'A commit reads every locked row again, and starts over at each cache miss.',
     edits: [
-      { file: 'transaction/partitions/commit-validator.ts', find: 'checks.keys.length > manyChecks', replace: 'false' },
+      {
+        file: 'transaction/partitions/commit-validator.ts',
+        find: 'checks.keys.length > knobs.manyKeyChecks',
+        replace: 'false',
+      },
     ],
     wishes: {},
     test: 'src/testing/slow-commits.test.ts',

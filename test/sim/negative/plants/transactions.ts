@@ -147,9 +147,9 @@ export const transactionPlants: readonly Plant[] = [
       },
       {
         file: 'transaction/partitions/partition-state.ts',
-        find: 'return this.records.get(transaction)?.timestamp ?? this.#recent.get(transaction)?.timestamp',
+        find: 'return this.records.get(transaction)?.timestamp ?? this.recent.get(transaction)',
         replace:
-          'return this.records.get(transaction)?.timestamp ?? (this.#recent.get(transaction)?.timestamp === 0 ? 0 : undefined)',
+          'return this.records.get(transaction)?.timestamp ?? (this.recent.get(transaction) === 0 ? 0 : undefined)',
       },
     ],
     wishes: { ...spread, faults: ['split', 'crash'], workloads: ['bank', 'lists'] },
@@ -160,7 +160,7 @@ export const transactionPlants: readonly Plant[] = [
     breaks: 'nobody remembers what became of a transaction: asked again, it is aborted',
     edits: [
       {
-        file: 'transaction/partitions/partition-state.ts',
+        file: 'transaction/partitions/outcomes.ts',
         find: 'this.#recent.set(transaction, { timestamp, index })\n    for',
         replace: 'for',
       },
@@ -174,7 +174,7 @@ export const transactionPlants: readonly Plant[] = [
     edits: [
       {
         file: coordinator,
-        find: 'timestamp = await store.resolution.settle(transaction, key)\n',
+        find: 'timestamp = await store.resolution.settle(transaction, key, started)\n',
         replace: 'timestamp = 0\n',
       },
     ],

@@ -13,6 +13,7 @@ import { hotRowPlants } from './hot-rows.ts'
 import { importPlants } from './imports.ts'
 import { leasePlants } from './leases.ts'
 import { livePlants } from './live.ts'
+import { longTransactionPlants } from './long-transactions.ts'
 import { operationPlants } from './operations.ts'
 import { parallelCommitPlants } from './parallel-commits.ts'
 import { partitionPlants } from './partitions.ts'
@@ -61,4 +62,5 @@ export const plants: readonly Plant[] = [
   ...threadPlants,
   ...scalePlants,
   ...handoverPlants,
+  ...longTransactionPlants,
 ]

@@ -1,0 +1,95 @@
+/** Bugs in outcomes, locks, snapshots and restarts, each with a directed test. */
+import type { Edit, Plant } from '../plant.ts'
+import { guardedBy } from './parallel-commits.ts'
+
+const [outcomes, locks, snapshots, restarts] = ['outcomes', 'locks', 'snapshots', 'restarts'].map((name) =>
+  guardedBy(`test/sim/transactions/${name}.test.ts`),
+)
+const edit = (file: string, find: string, replace: string): Edit => ({
+  file: `${file.includes('/') ? '' : 'transaction/partitions/'}${file}.ts`,
+  find,
+  replace,
+})
+
+export const longTransactionPlants: readonly Plant[] = [
+  outcomes(
+    'mark-lost-in-split',
+    'The right side of a split takes forgotten for aborted.',
+    /1 partitions, and its outcome is displaced/,
+    edit('outcomes', 'this.raiseMarks(from.commitMark, from.abortMark)', ''),
+  ),
+  outcomes(
+    'mark-lost-in-restart',
+    'A restarted replica takes forgotten for aborted.',
+    /1 partitions, and the partition splits/,
+    edit('machine', 'state.recent.raiseMarks(forgotten)', ''),
+    edit('machine', 'recent.raiseMarks(this.#clock.last, 0)', ';'),
+    edit('machine', 'state.recent.inherit(from.recent, right.applied)', ''),
+  ),
+  outcomes(
+    'write-after-forgotten-fence',
+    'A late request commits a second time.',
+    /fence is forgotten/,
+    edit('pending-writes', 'started <= recent.abortMark', 'false'),
+  ),
+  locks(
+    'table-locks-not-loaded',
+    'A starting node ignores table locks.',
+    /restarted node waits/,
+    edit('node/cluster/cluster', 'await store.tableLocks.load()', ''),
+  ),
+  locks(
+    'table-lock-not-validated',
+    'A holder commits after a write that missed its lock.',
+    /missed a table lock/,
+    edit('cluster-transaction', 'rows ?? []', '[]'),
+  ),
+  locks(
+    'lock-age-lost',
+    'A lease move restarts the age of a row lock.',
+    /parent’s key/,
+    edit('row-locks', 'this.#hold(owner, text, mode, since)', 'this.#hold(owner, text, mode, maxTimestamp)'),
+  ),
+  locks(
+    'lost-lock-confirmed',
+    'A transaction without writes commits after losing a lock.',
+    /only locks/,
+    edit('row-locks', 'return areKept', 'return true'),
+  ),
+  locks(
+    'advisory-lock-taken-again',
+    'A session never learns that it lost its lock.',
+    /had its advisory lock/,
+    edit('node/cluster/advisory-locks', 'this.#granted?.has(key) === false && ', ''),
+  ),
+  snapshots(
+    'clock-round-takes-lowest',
+    'A certain snapshot misses a commit.',
+    /clock is ahead/,
+    edit('clock-rounds', 'Math.max(', 'Math.min('),
+  ),
+  snapshots(
+    'cursor-snapshot-late',
+    'A cursor reads as of its first FETCH.',
+    /by DECLARE/,
+    edit('sql/session/portals/cursor', 'tx.fixSnapshot(true)', 'tx.fixSnapshot(false)'),
+  ),
+  restarts(
+    'effects-not-rewound',
+    'A restart repeats notices, locks and draws.',
+    /repeats no effect/,
+    edit('sql/session/transaction/statement-undo', 'session.effects.rewind(this.#log)', ''),
+  ),
+  restarts(
+    'append-ignores-locks',
+    'A bulk insert overtakes a locked insert.',
+    /small bulk.*cluster/,
+    edit('commit-validator', 'this.#locks.isWrittenByOther(owner, text)', 'false'),
+  ),
+  restarts(
+    'append-ignores-rows',
+    'A bulk insert overwrites a committed row.',
+    /small bulk.*standalone/,
+    edit('transaction/appends', 'if (step === END) return undefined', 'return undefined'),
+  ),
+]

@@ -171,5 +171,6 @@ export const transactionProbes = [
   'tableLockRequestRepeated',
   'twoPhaseCommit',
   'uncertainReadRestarts',
+  'uncertaintyWaitedOut',
   'unlockedInsertContested',
 ] as const

@@ -3,7 +3,8 @@
  * timestamp came from a leaseholder's clock, so none that was acknowledged before the round is above it.
  */
 import { DbError, probe, type Timestamp } from '../../base/index.ts'
-import { covers, firstKey } from '../../replication/index.ts'
+import { sleep } from '../../io/index.ts'
+import { covers, firstKey, uncertaintyMicros } from '../../replication/index.ts'
 import type { ClusterStore } from './cluster-store.ts'
 import { type ClockReading, union } from './leased-spans.ts'
 import { isUnsupported } from './misrouted.ts'
@@ -24,6 +25,17 @@ export class ClockRounds {
       if (isUnsupported(error) || (error instanceof DbError && error.code === 'connection_failure')) return 0
       throw error
     }))
+  }
+
+  /** Like `read`, but waits the uncertainty interval out if a partition is unavailable. */
+  async readOrWait(): Promise<Timestamp> {
+    const { clock, host, io, versionGate } = this.#store
+    const at = await this.read()
+    if (at > 0 || !versionGate.finalized || !host.clockGuard.trusted) return at
+    probe('uncertaintyWaitedOut')
+    const end = clock.next() + uncertaintyMicros
+    await sleep(io.tasks, uncertaintyMicros / 1000)
+    return Math.max(end, clock.next())
   }
 
   async #round(): Promise<Timestamp> {

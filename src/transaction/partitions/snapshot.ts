@@ -98,21 +98,22 @@ export class Snapshot {
   fix(now: boolean): Step {
     if (this.#isUsed && !this.isCertain && !this.needsCertainty && this.#transaction.rerunnable) this.#fail()
     this.needsCertainty = true
-    return now || this.#transaction.isolation !== 'read committed' ? this.prepare(now) : ROW
+    return now || this.#transaction.isolation !== 'read committed' ? this.prepare(now, now) : ROW
   }
 
   /**
    * Call before a read: ROW or WAIT.
    * @param now false if a request follows, whose response brings the clock of a sole leaseholder
+   * @param insists no read follows that would keep the snapshot from moving past later writes
    */
-  prepare(now: boolean): Step {
+  prepare(now: boolean, insists = false): Step {
     if (!this.isUnproven) return ROW
     const { store, pending } = this.#transaction
     const name = `clocks ${this.#transaction.statement}`
     let at = pending.byName.has(name) ? 0 : this.#bound || this.#ownBound() || (this.leases?.bound() ?? 0)
     if (at === 0) {
       if (!now && this.chosenBy === 0 && store.oneLeader && !store.leadsAll && !pending.byName.has(name)) return ROW
-      const round = pending.get(name, () => store.clockRounds.read())
+      const round = pending.get(name, () => (insists ? store.clockRounds.readOrWait() : store.clockRounds.read()))
       if (round === undefined) return WAIT
       at = round.value
     }

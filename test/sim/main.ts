@@ -2,6 +2,7 @@
  * Runs many seeds of the swarm over worker processes, one per core.
  *
  *   npm run sim -- --seeds 300 [--from 1] [--workload bank,lists] [--faults crash,cut] [--seconds 30] [--jobs 2]
+ *   npm run sim -- --full [--from 1]                       500 seeds and 100 of `everything`, which must reach every probe
  *   npm run sim -- --seed 7 [--verbose]                    replays one seed, with what its nodes said
  *   npm run sim -- --workload events --seeds 1000          event stores, which are no cluster: events/main.ts
  *   npm run sim -- --workload quorum --seeds 500           quorum tables: quorum/run.ts
@@ -18,8 +19,10 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
+import { type Probe, probesByLayer } from '../../src/base/knobs/probes.ts'
+import { testEnvironment, testFlags } from '../runner/process.ts'
 import { simulateEvents } from './events/main.ts'
-import { describe } from './history.ts'
+import { describe, type Violation } from './history.ts'
 import { simulations } from './simulations.ts'
 import { parseOptions, replayCommand, type SuiteOptions } from './swarm/options.ts'
 import { runSeed } from './swarm/run.ts'
@@ -29,6 +32,14 @@ import type { SeedOrder, SeedReport } from './swarm/seed-process.ts'
 const leastCommitted = 500
 const leastFaults = 10
 const twinEvery = 20
+const seedFlags = [
+  ...testFlags,
+  '--initial-old-space-size=700',
+  '--max-old-space-size=3000',
+  '--no-flush-bytecode',
+  '--max-semi-space-size=64',
+  '--fast-properties-soft-limit=128',
+]
 
 const words = process.argv.slice(2)
 if (words[words.indexOf('--workload') + 1] === 'events') {
@@ -64,30 +75,53 @@ async function runMany(suite: SuiteOptions): Promise<number> {
     const twice = (suite.from + i) % twinEvery === 0
     return { seed: String(suite.from + i), seconds, wishes, simulation, twice, ...leastOf(seconds) }
   })
+  if (suite.full)
+    for (const order of orders.slice(0, Math.ceil(suite.seeds / 5))) orders.push({ ...order, simulation: 'everything' })
+  const seedsByProbe = new Map<Probe, number>()
   const started = process.hrtime.bigint()
   const failed: SeedReport[] = []
   const sum = { committed: 0, faults: 0, simulatedMs: 0, seeds: 0, twins: 0 }
   const note = (report: SeedReport) => {
     sum.seeds++
+    for (const name of report.probes) seedsByProbe.set(name, (seedsByProbe.get(name) ?? 0) + 1)
     sum.committed += report.committed
     sum.faults += report.faults
     sum.simulatedMs += report.simulatedMs
     if (report.twice) sum.twins++
     if (report.violations.length > 0) failed.push(report)
     const kinds = [...new Set(report.violations.map((v) => v.kind))].join(', ')
-    const time = `${(report.simulatedMs / 1000).toFixed(0)} s in ${(report.realMs / 1000).toFixed(1)} s`
+    const time = `${(report.simulatedMs / 1000).toFixed(0)} s in ${(report.cpuMs / 1000).toFixed(1)} s of CPU`
     console.log(`[${sum.seeds}/${orders.length}] seed ${report.seed} ${kinds || 'ok'}; ${report.summary}; ${time}`)
+    if (kinds !== '') console.log(describe(onePerKind(report.violations)))
   }
   await spread(orders, suite.jobs ?? availableParallelism(), note)
   const realMs = Number(process.hrtime.bigint() - started) / 1e6
-  for (const { seed, violations } of failed.sort((a, b) => Number(a.seed) - Number(b.seed)))
-    console.log(`\n${replayCommand(seed, suite)}\n${describe(violations, 5)}`)
+  for (const { seed, simulation, violations } of failed.sort((a, b) => Number(a.seed) - Number(b.seed)))
+    console.log(`${replayCommand(seed, { ...suite, simulation })}  # ${violations[0].kind}`)
   console.log(
     `\n${sum.seeds} seeds (${sum.twins} twice): ${sum.committed} operations committed, ${sum.faults} faults; ` +
       `${(sum.simulatedMs / 1000).toFixed(0)} s simulated in ${(realMs / 1000).toFixed(0)} s, ` +
       `${(sum.simulatedMs / realMs).toFixed(1)} times as fast as real; ${failed.length} seeds failed`,
   )
-  return failed.length > 0 ? 1 : 0
+  const reachedAll = reportProbes(seedsByProbe)
+  return failed.length > 0 || (suite.full && !reachedAll) ? 1 : 0
+}
+
+/** Digits aside, a seed's violations mostly repeat each other. */
+function onePerKind(violations: readonly Violation[]): Violation[] {
+  const kinds = Map.groupBy(violations, ({ kind, message }) => kind + message.replace(/[\d.,]+/g, ''))
+  return Array.from(kinds.values(), ([first]) => first)
+}
+
+/** Prints the cluster's probes that few seeds or none reached. Returns true if all were reached. */
+function reportProbes(seedsByProbe: ReadonlyMap<Probe, number>): boolean {
+  const probes = [...probesByLayer.replication, ...probesByLayer.transaction, ...probesByLayer.gateway]
+  const unreached = probes.filter((name) => !seedsByProbe.has(name))
+  const rare = probes.filter((name) => seedsByProbe.has(name) && seedsByProbe.get(name)! < 3)
+  console.log(`${probes.length - unreached.length} of ${probes.length} probes reached`)
+  if (rare.length > 0) console.log(`Reached by fewer than three seeds: ${rare.join(', ')}`)
+  if (unreached.length > 0) console.log(`Not reached: ${unreached.join(', ')}`)
+  return unreached.length === 0
 }
 
 /** Hands orders to processes as they become free. A process that ends early has failed its seed. */
@@ -96,7 +130,10 @@ async function spread(orders: SeedOrder[], jobs: number, note: (report: SeedRepo
   const work = async () => {
     let child: ChildProcess | undefined
     for (let order = left.shift(); order !== undefined; order = left.shift()) {
-      child ??= fork(join(import.meta.dirname, 'swarm/seed-process.ts'), { execArgv: ['--max-old-space-size=3000'] })
+      child ??= fork(join(import.meta.dirname, 'swarm/seed-process.ts'), {
+        execArgv: seedFlags,
+        env: testEnvironment(),
+      })
       const report = await ask(child, order)
       if (typeof report === 'object') note(report)
       else {
@@ -109,8 +146,8 @@ async function spread(orders: SeedOrder[], jobs: number, note: (report: SeedRepo
   await Promise.all(Array.from({ length: Math.min(jobs, orders.length) }, work))
 }
 
-function nothing({ seed, twice }: SeedOrder): Omit<SeedReport, 'violations'> {
-  return { seed, summary: '', committed: 0, faults: 0, simulatedMs: 0, realMs: 0, twice }
+function nothing({ seed, simulation, twice }: SeedOrder): Omit<SeedReport, 'violations'> {
+  return { seed, simulation, probes: [], summary: '', committed: 0, faults: 0, simulatedMs: 0, cpuMs: 0, twice }
 }
 
 function ask(child: ChildProcess, order: SeedOrder): Promise<SeedReport | string> {
@@ -118,11 +155,14 @@ function ask(child: ChildProcess, order: SeedOrder): Promise<SeedReport | string
     const settle = (answer: SeedReport | string) => {
       child.off('message', settle as (message: unknown) => void)
       child.off('exit', ended)
+      clearTimeout(watchdog)
       done(answer)
     }
     const ended = (code: number | null, signal: string | null) => settle(`the process ended with ${code ?? signal}`)
     child.on('message', settle as (message: unknown) => void)
     child.on('exit', ended)
+    // A loop that lets no simulated time pass would never end.
+    const watchdog = setTimeout(() => child.kill('SIGKILL'), Math.max(30, order.seconds) * 5_000)
     child.send(order)
   })
 }

@@ -5,10 +5,11 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { probeCounts } from '../../src/base/knobs/probes.ts'
 import { SimRandom } from '../../src/testing/index.ts'
 import { scaled } from '../scale.ts'
 import { describe } from './history.ts'
-import { draw } from './swarm/draw.ts'
+import { draw, plainWishes } from './swarm/draw.ts'
 import { parseOptions, replayCommand } from './swarm/options.ts'
 import { type RunResult, runSeed } from './swarm/run.ts'
 
@@ -46,6 +47,29 @@ test('the command that replays a seed draws what the seed has drawn', () => {
   }
 })
 
+test('narrowing a seed changes none of its other choices', () => {
+  for (let seed = 0; seed < 20; seed++) {
+    const plan = (...args: string[]) => draw(new SimRandom(seed), parseOptions(args).wishes)
+    const free = plan()
+    assert.deepEqual(plan('--nodes', '3'), { ...free, nodes: { ...free.nodes, count: 3, replicas: 3 } })
+    assert.deepEqual(plan('--threads', '2'), { ...free, nodes: { ...free.nodes, threads: 2 } })
+    assert.deepEqual(plan('--faults', 'cut', '--workload', 'bank'), { ...free, faults: ['cut'], workloads: ['bank'] })
+    assert.deepEqual(plan('--knobs', ''), { ...free, knobs: {} })
+  }
+})
+
+test('sessions on worker threads run repeatably, and get no error during maintenance', async () => {
+  const workloads = ['payments', 'readers', 'cursors', 'fragments', 'long', 'swaps', 'bookings'] as const
+  const wishes = { nodes: 3, threads: 2, healthy: true, initialSplits: 6, knobs: {}, workloads }
+  const options = { seed: '1', seconds: 5, wishes, leastCommitted: 100, leastFaults: 0 }
+  probeCounts.clear()
+  const { violations, hash } = await runSeed(options)
+  assert.deepEqual(violations, [])
+  for (const name of ['relayedRequest', 'transactionLeftWorker', 'fragmentStarted', 'exclusionConflict'] as const)
+    assert.ok(probeCounts.has(name), name)
+  assert.equal((await runSeed(options)).hash, hash)
+})
+
 test('a storm of restarts does not push the hybrid clock ever further ahead', async () => {
   const { violations } = await runSeed({
     seed: '17',
@@ -54,6 +78,7 @@ test('a storm of restarts does not push the hybrid clock ever further ahead', as
     leastCommitted: 0,
     leastFaults: 0,
     wishes: {
+      ...plainWishes,
       nodes: 3,
       faults: ['split', 'storm'],
       workloads: ['large'],

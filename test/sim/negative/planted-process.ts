@@ -41,7 +41,7 @@ async function run({ wishing, seed, untilMs }: Order): Promise<Outcome> {
   if (script !== undefined) return { violations: await playAll(script) }
   if (simulation !== undefined) {
     const { simulations } = await import('../simulations.ts')
-    return { violations: (await simulations[simulation]({ seed, seconds })).violations }
+    return { violations: (await simulations[simulation]({ seed, seconds, wishes: { knobs: {} } })).violations }
   }
   if (feed) {
     const { runFeedSeed } = await import('../feed/run.ts')
@@ -52,7 +52,16 @@ async function run({ wishing, seed, untilMs }: Order): Promise<Outcome> {
     return { violations: (await runQuorumSeed({ seed, seconds, plan: quorum })).violations }
   }
   const { runSeed } = await import('../swarm/run.ts')
-  const options = { seed, seconds, wishes, untilMs, hasty: true, leastCommitted: 0, leastFaults: 0 }
+  const { plainWishes } = await import('../swarm/draw.ts')
+  const options = {
+    seed,
+    seconds,
+    wishes: { ...plainWishes, ...wishes },
+    untilMs,
+    hasty: true,
+    leastCommitted: 0,
+    leastFaults: 0,
+  }
   const { violations, simulatedMs, events } = await runSeed(options)
   const isHealed = events.some((event) => event.includes('stage-a quorum'))
   return { violations, stoppedAtMs: isHealed ? undefined : simulatedMs }

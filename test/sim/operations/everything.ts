@@ -4,12 +4,15 @@
  *   rounds of: writes and DDL during one fault, then a backup ─► all tables agree
  *     ─► perhaps `lattice recover` or a promotion, more writes, and all tables agree ─► the backup restores to the same rows
  */
-import { type DbError, nodeLocalSpaces } from '../../../src/base/index.ts'
+import { type DbError, nodeLocalSpaces, setKnobs } from '../../../src/base/index.ts'
 import { fencePrimary } from '../../../src/node/identity/fencing.ts'
 import { backupServiceOf } from '../../../src/operations/backup/backup-service.ts'
 import type { Database } from '../../../src/sql/session/database/database.ts'
 import { difference, type Span } from '../../../src/storage/index.ts'
+import { SimRandom } from '../../../src/testing/sim-random.ts'
+import { formatKnobs } from '../../knobs/configurations.ts'
 import { archive, StandbySite } from '../standby/site.ts'
+import { drawClusterKnobs, type Wishes } from '../swarm/draw.ts'
 import { LargeData } from './large-data.ts'
 import { copyTree, recover, removeTree } from './quorum-loss.ts'
 import { outcomeOf, runScenario, type Scenario } from './scenario.ts'
@@ -36,8 +39,17 @@ type Row = Record<string, any>
 const idsOf = (table: string): string => `select id from ${table} order by id`
 const listed = (rows: readonly Row[]): string => rows.map(({ id }) => id).join()
 
-export function runEverythingSeed({ seed }: { readonly seed: string }) {
-  return runScenario({ seed, encrypted: true, callTimeout: '180s' }, (scenario) => new Run(scenario).play())
+export async function runEverythingSeed({ seed, wishes }: { readonly seed: string; readonly wishes?: Wishes }) {
+  const knobs = wishes?.knobs ?? drawClusterKnobs(new SimRandom(`${seed}/knobs`))
+  setKnobs(knobs)
+  try {
+    const result = await runScenario({ seed, encrypted: true, callTimeout: '180s' }, (scenario) =>
+      new Run(scenario).play(),
+    )
+    return { ...result, events: [`knobs ${formatKnobs(knobs)}`, ...result.events] }
+  } finally {
+    setKnobs()
+  }
 }
 
 class Run {
@@ -148,6 +160,9 @@ class Run {
     const ending = cluster.random.pick([undefined, ...Object.keys(this.#endings)])
     await cluster.boot()
     await cluster.connect(1).script(schema)
+    // Each write then spans partitions, and commits in parallel on one leaseholder or several.
+    await cluster.splitAt('token')
+    await cluster.transferPartition(1, cluster.random.pick(cluster.alive))
     if (ending === 'promote') this.#standby = new StandbySite(cluster)
     this.#archive()
     await this.#standby?.start()

@@ -3,6 +3,7 @@
  *
  *   coma       a gateway stands still once a transaction of its own is prepared everywhere, and goes on in the moment in
  *              which the first participant has given it up
+ *   stall      a gateway loses the response to a commit, and pauses for seconds while the others go on committing
  *   relapse    a machine that was away loses its power again as soon as a snapshot has brought it up to date
  *   amnesia    of a leader's two followers one is cut off for so long that it wants to lead, then the leader is cut off
  *              as well and the other follower, whose promise still counts, restarts at once
@@ -17,6 +18,7 @@
 import { DbError } from '../../../src/base/index.ts'
 import { type Changes, covers, type PartitionReplica } from '../../../src/replication/index.ts'
 import type { SimRandom } from '../../../src/testing/sim-random.ts'
+import { holdsWithin, steps } from '../../wait.ts'
 import { NodeDied, type SimNode, type SimNodes } from './sim-nodes.ts'
 
 /** How long a transaction to wait for is looked for, and how often. */
@@ -24,6 +26,7 @@ const lookMs = 2_000
 const lookEveryMs = 0.5
 /** Transactions are given up after four seconds, by sweeps every half second. */
 const comaMs = 6_000
+const stallMs: readonly [number, number] = [3_000, 12_000]
 const snapshotMs = 3_000
 const lagMs = 3_000
 /** Entries. */
@@ -53,20 +56,42 @@ export class CompoundFaults {
   }
 
   async coma(): Promise<boolean> {
-    const { world } = this.#nodes
-    const wait = async (holds: () => boolean, limitMs: number) => {
-      for (const end = world.nowMicros + limitMs * 1000; !holds() && world.nowMicros < end; )
-        await this.#nodes.sleep(lookEveryMs)
-    }
     let found: Undecided | undefined
-    await wait(() => (found = [...this.#undecided().values()].find(isElsewhere)) !== undefined, lookMs)
+    await this.#watchFor(() => (found = [...this.#undecided().values()].find(isElsewhere)) !== undefined, lookMs)
     const io = this.#nodes.alive().find(({ id }) => id === found?.gateway)?.io
     if (found === undefined || io === undefined || io.paused) return false
     const { transaction, partitions } = found
     io.pause()
-    await wait(() => this.#undecided().get(transaction)?.partitions.size !== partitions.size, comaMs)
+    await this.#watchFor(() => this.#undecided().get(transaction)?.partitions.size !== partitions.size, comaMs)
     io.resume()
     return true
+  }
+
+  async stall(): Promise<boolean> {
+    const { internet } = this.#nodes.world
+    const gateway = this.#random.pick(this.#nodes.members())
+    const { io } = gateway
+    const isCommitting = (): boolean =>
+      gateway.client !== undefined && gateway.opened!.opened.store.coordinating.size > 0
+    if (!(await this.#watchFor(isCommitting, lookMs))) return false
+    const ends = this.#nodes.members().map(({ host }) => internet.block(host, gateway.host))
+    await this.#while([1, 50])
+    gateway.stalled = true
+    io.pause()
+    await this.#while(stallMs)
+    io.resume()
+    await this.#while([1, 300])
+    gateway.stalled = false
+    for (const end of ends) end()
+    return true
+  }
+
+  #watchFor(holds: () => boolean, limitMs: number): Promise<boolean> {
+    return holdsWithin(
+      limitMs,
+      holds,
+      steps(lookEveryMs, (ms) => this.#nodes.sleep(ms)),
+    )
   }
 
   /** What is prepared where it is led, by transaction. */

@@ -1,18 +1,31 @@
 /**
- * What a seed draws: topology, sizes, clocks and network, isolation, workloads, faults. Every seed leaves most of the faults
- * out, so that those it has meet each other often (swarm testing: Groce et al., 2012).
- *
- * Not here: doing any of it.
+ * Draws a seed's configuration. Each seed omits many faults, so that the remaining ones meet often (swarm testing: Groce et
+ * al., 2012). Every choice has its own generator, so overriding one changes no other.
  */
+
+import { chooseKnobs, type Knobs } from '../../../src/base/index.ts'
+import { replicationKnobs } from '../../../src/base/knobs/replication.ts'
+import { transactionKnobs } from '../../../src/base/knobs/transaction.ts'
 import type { SimRandom } from '../../../src/testing/sim-random.ts'
+import { drawKnobs } from '../../knobs/configurations.ts'
 import { type Shape, type WorkloadName, workloadNames } from '../workloads/index.ts'
-import { type FaultName, faultNames, isCompound } from './nemesis.ts'
+import { type FaultName, faultNames, isCompound, maintenance } from './nemesis.ts'
 import type { NodeOptions } from './sim-nodes.ts'
 
 /** What the command line and planted bugs decide instead of the seed. */
 export interface Wishes {
   /** Routes come from the directory. */
   readonly directory?: boolean
+  /** Heartbeats go only where they are needed. */
+  readonly sparseMesh?: boolean
+  readonly readLeases?: boolean
+  readonly threads?: number
+  readonly skewMs?: number
+  readonly initialSplits?: number
+  /** Replaces all drawn knobs. */
+  readonly knobs?: Partial<Knobs>
+  /** Only maintenance happens, so no fault explains any error. */
+  readonly healthy?: boolean
   readonly workloads?: readonly WorkloadName[]
   readonly faults?: readonly FaultName[]
   readonly isolation?: Shape['isolation']
@@ -23,6 +36,7 @@ export interface Wishes {
   readonly memtableBytes?: number
   readonly logBudgetBytes?: number
   readonly keptEntries?: number
+  /** 0 keeps the default. */
   readonly largeBytes?: number
   readonly retentionMs?: number
   readonly delayMicros?: NodeOptions['delayMicros']
@@ -40,6 +54,9 @@ export interface Plan {
   readonly clients: number
   readonly pauseMs: number
   readonly readLeases: boolean
+  /** Splits and lease transfers before the clients start. */
+  readonly initialSplits: number
+  readonly knobs: Partial<Knobs>
 }
 
 const isolations = ['read committed', 'repeatable read', 'serializable'] as const
@@ -53,71 +70,75 @@ const delays: readonly (readonly [number, number])[] = [
 /** Together the clients ask about so often, whatever their number. */
 const operationMs = 20
 
+/** Turns off the optional mechanisms, which could hide a planted bug that is not about them. */
+export const plainWishes: Wishes = {
+  directory: false,
+  sparseMesh: false,
+  readLeases: false,
+  threads: 1,
+  skewMs: 0,
+  initialSplits: 0,
+  knobs: {},
+  healthy: false,
+  largeBytes: 0,
+}
+
 export function draw(random: SimRandom, wishes: Wishes): Plan {
-  // What came later is drawn apart, so that seeds keep what they draw.
-  const more = random.fork('more')
-  const count = wishes.nodes ?? random.pick([1, 3, 3, 3, 3, 3, 5, 5, 5, 4])
-  const drawnDelay = random.pick(delays)
-  const bulkBytes = wishes.bulkBytes ?? (more.chance(0.04) ? 3_000 : 120)
-  const splitBytes = wishes.splitBytes ?? random.pick([undefined, 100_000, 200_000, 400_000])
+  const pick = <T>(name: string, values: readonly T[]): T => random.fork(name).pick(values)
+  const chance = (name: string, probability: number): boolean => random.fork(name).chance(probability)
+  const count = wishes.nodes ?? pick('nodes', [1, 3, 3, 3, 3, 3, 3, 4, 5, 5])
+  const bulkBytes = wishes.bulkBytes ?? (chance('wide rows', 0.04) ? 3_000 : 120)
+  // Small sizes make segments, memtables and logs turn over within a run. Wide rows fill even the largest.
+  const leastBytes = bulkBytes > 1_000 ? 1024 * 1024 : 0
+  const segmentBytes = Math.max(leastBytes, pick('segment', [128, 256, 1024]) * 1024)
   const nodes: NodeOptions = {
     count,
-    replicas: count === 5 && random.chance(0.4) ? 5 : 3,
-    zones: random.pick([0, 0, 2, 3]),
-    splitBytes,
-    meshNodes: random.fork('mesh').chance(0.4) && free(wishes) ? 0 : undefined,
-    cachedRoutes: (wishes.directory ?? (random.fork('directory').chance(0.25) && free(wishes))) ? 0 : undefined,
-    delayMicros: wishes.delayMicros ?? drawnDelay,
-    ...sizes(random, wishes, bulkBytes),
+    replicas: count === 5 && chance('five replicas', 0.4) ? 5 : 3,
+    zones: pick('zones', [0, 0, 2, 3]),
+    splitBytes: wishes.splitBytes ?? pick('split', [undefined, 100_000, 200_000, 400_000]),
+    meshNodes: (wishes.sparseMesh ?? chance('mesh', 0.4)) ? 0 : undefined,
+    cachedRoutes: (wishes.directory ?? chance('directory', 0.25)) ? 0 : undefined,
+    threads: wishes.threads ?? (chance('threads', 0.2) ? 2 : 1),
+    skewMs: wishes.skewMs ?? pick('skew', [0, 0, 5, 150]),
+    delayMicros: wishes.delayMicros ?? pick('delay', delays),
+    segmentBytes: wishes.segmentBytes ?? segmentBytes,
+    memtableBytes: wishes.memtableBytes ?? Math.max(leastBytes, pick('memtable', [64, 256, 1024]) * 1024),
+    logBudgetBytes: wishes.logBudgetBytes ?? pick('log budget', [undefined, 4 * segmentBytes]),
+    keptEntries: wishes.keptEntries ?? pick('kept entries', [undefined, 200, 20]),
+    retentionMs: wishes.retentionMs ?? pick('retention', [undefined, 5_000]),
+    largeBytes: (wishes.largeBytes ?? (chance('large', 0.2) ? 4_000 : 0)) || undefined,
   }
-  const isolation = random.pick(isolations)
-  const keys = 4 + random.below(20)
-  const accounts = 4 + random.below(8)
-  const shape = {
-    isolation: wishes.isolation ?? isolation,
-    keys: wishes.keys ?? keys,
-    accounts,
+  const shape: Shape = {
+    isolation: wishes.isolation ?? pick('isolation', isolations),
+    keys: wishes.keys ?? random.fork('keys').between(4, 23),
+    accounts: random.fork('accounts').between(4, 11),
     bulkBytes,
   }
-  const apart: Partial<Record<WorkloadName, SimRandom>> = {
-    snapshots: more,
-    past: random.fork('past'),
-    definitions: random.fork('definitions'),
-    renames: random.fork('renames'),
-    models: random.fork('models'),
-  }
-  const some = workloadNames.filter((name) => (apart[name] ?? random).chance(0.6))
-  const workloads = wishes.workloads ?? (some.length > 1 ? some : [...some, 'lists', 'bank'])
-  const clocks = random.fork('clocks')
-  const pool = random.fork('pool faults')
-  const sources: Partial<Record<FaultName, SimRandom>> = { wrongClock: clocks, link: pool, merge: pool, reclaim: pool }
-  const drawn = faultNames.filter((name) =>
-    isCompound(name) ? more.chance(0.2) : (sources[name] ?? random).chance(0.5),
-  )
-  const faults = wishes.faults ?? (drawn.length > 2 ? drawn : ([...drawn, 'crash', 'cut', 'pause'] as const))
-  const clients = wishes.clients ?? 4 + random.below(8)
-  const readLeases = random.fork('read leases').chance(0.75) && free(wishes)
-  return { nodes, shape, workloads, faults, clients, readLeases, pauseMs: wishes.pauseMs ?? clients * operationMs }
-}
-
-/** Planted bugs have their own wishes. */
-function free(wishes: Wishes): boolean {
-  return Object.values(wishes).every((wish) => wish === undefined)
-}
-
-/** Small ones, so that segments are recycled, memtables flushed and logs cut short within a run; big rows fill any. */
-function sizes(random: SimRandom, wishes: Wishes, bulkBytes: number): Partial<NodeOptions> {
-  const segmentBytes = random.pick([128, 256, 1024]) * 1024
-  const memtableBytes = random.pick([64, 256, 1024]) * 1024
-  const least = bulkBytes > 1_000 ? 1024 * 1024 : 0
-  const more = random.fork('sizes')
+  // With few workloads, each has more conflicts and more partitions.
+  const share = pick('workload share', [0.12, 0.25, 0.5])
+  const some = workloadNames.filter((name) => chance(`workload ${name}`, share))
+  const isHealthy = wishes.healthy ?? chance('healthy', 0.2)
+  const drawn = faultNames.filter((name) => chance(`fault ${name}`, isCompound(name) ? 0.2 : 0.5))
+  const clients = wishes.clients ?? random.fork('clients').between(4, 11)
   return {
-    segmentBytes: wishes.segmentBytes ?? Math.max(segmentBytes, least),
-    memtableBytes: wishes.memtableBytes ?? Math.max(memtableBytes, least),
-    logBudgetBytes: wishes.logBudgetBytes ?? more.pick([undefined, 4 * Math.max(segmentBytes, least)]),
-    keptEntries: wishes.keptEntries ?? more.pick([undefined, 200, 20]),
-    retentionMs: wishes.retentionMs ?? more.pick([undefined, undefined, 5_000]),
-    // Half of what a batch writes goes in chunks then, over several partitions where they are cut.
-    largeBytes: wishes.largeBytes ?? (random.fork('large').chance(0.2) && free(wishes) ? 4_000 : undefined),
+    nodes,
+    shape,
+    workloads: wishes.workloads ?? (some.length > 1 ? some : [...new Set([...some, 'lists', 'bank'] as const)]),
+    faults: wishes.faults ?? (isHealthy ? maintenance : drawn.length > 2 ? drawn : [...drawn, 'crash', 'cut', 'pause']),
+    clients,
+    pauseMs: wishes.pauseMs ?? clients * operationMs,
+    readLeases: wishes.readLeases ?? chance('read leases', 0.75),
+    initialSplits: wishes.initialSplits ?? pick('initial splits', [0, 3, 6]),
+    knobs: wishes.knobs ?? drawClusterKnobs(random.fork('knobs')),
   }
+}
+
+/** One seed in four keeps the defaults. Knobs outside the cluster's layers have other tests, and get a smaller share. */
+export function drawClusterKnobs(random: SimRandom): Knobs {
+  const share = random.pick([0, 0.15, 0.3, 0.5])
+  const seed = random.below(2 ** 32)
+  const [many, few] = [drawKnobs(seed, share), drawKnobs(seed, share / 4)]
+  return chooseKnobs(
+    (_, name) => (name in replicationKnobs || name in transactionKnobs ? many : few)[name as keyof Knobs],
+  )
 }

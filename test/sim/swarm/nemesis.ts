@@ -8,10 +8,11 @@
  *
  * Not here: what must hold afterwards.
  */
-import { DbError } from '../../../src/base/index.ts'
+import { DbError, storageOfKey } from '../../../src/base/index.ts'
 import type { Changes, PartitionReplica } from '../../../src/replication/index.ts'
 import type { Engine } from '../../../src/storage/index.ts'
 import type { SimRandom } from '../../../src/testing/sim-random.ts'
+import type { Disruption } from '../checkers/errors.ts'
 import { CompoundFaults } from './compound-faults.ts'
 import { NodeDied, type SimNode, type SimNodes } from './sim-nodes.ts'
 
@@ -32,6 +33,8 @@ const machineFaults = [
   'fillDisk',
   'wrongClock',
   'link',
+  'stall',
+  'killWorker',
 ] as const
 const structuralFaults = ['transfer', 'split', 'move', 'replace', 'merge', 'reclaim'] as const
 /** Of the first lane, seldom: each makes a sequence that random ones hardly ever hit (compound-faults.ts). */
@@ -39,6 +42,9 @@ const compoundFaults = ['coma', 'relapse', 'amnesia', 'handover', 'brownout', 'h
 
 export const faultNames = [...machineFaults, ...structuralFaults, ...compoundFaults]
 export type FaultName = (typeof faultNames)[number]
+
+/** Normal operation of a healthy cluster, which explains no error. */
+export const maintenance: readonly FaultName[] = ['transfer', 'split', 'move', 'merge', 'reclaim']
 
 export function isCompound(name: FaultName): boolean {
   return (compoundFaults as readonly FaultName[]).includes(name)
@@ -52,6 +58,7 @@ const farewellMs = 8_000
 export class Nemesis {
   /** Faults done, by kind. */
   readonly counts = new Map<FaultName, number>()
+  readonly disruptions: Disruption[] = []
   stopped = false
   readonly #nodes: SimNodes
   readonly #faults: readonly FaultName[]
@@ -82,7 +89,26 @@ export class Nemesis {
       if (this.stopped) return
       const kind = this.#random.pick(kinds)
       this.#nodes.note(0, `nemesis-${kind}`)
+      using _ = maintenance.includes(kind) ? undefined : this.disrupt(kind)
       if (await this[kind]()) this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1)
+    }
+  }
+
+  /** Records a fault that lasts until the result is disposed. */
+  disrupt(fault: FaultName): Disposable {
+    const { world } = this.#nodes
+    const disruption = { fault, startMicros: world.nowMicros, endMicros: Number.POSITIVE_INFINITY }
+    this.disruptions.push(disruption)
+    return { [Symbol.dispose]: () => void (disruption.endMicros = world.nowMicros) }
+  }
+
+  /** Spreads the tables over several partitions and leaseholders. */
+  async spread(splits: number): Promise<void> {
+    for (const change of ['split', 'transfer'] as const) {
+      for (let i = 0; i < splits; i++) {
+        await this[change]()
+        await this.#nodes.sleep(50)
+      }
     }
   }
 
@@ -197,6 +223,17 @@ export class Nemesis {
     io.pause()
     await this.#while(50, 3_000)
     io.resume()
+    return true
+  }
+
+  async stall(): Promise<boolean> {
+    return await this.#compound.stall()
+  }
+
+  async killWorker(): Promise<boolean> {
+    const { io, opened, client } = this.#any()
+    if (io.dead || client === undefined || opened?.workers === undefined) return false
+    this.#random.pick(opened.workers.workers).terminate()
     return true
   }
 
@@ -338,6 +375,7 @@ export class Nemesis {
     const merged = this.#change(node, () => changesOf(node).run({ kind: 'merge', partition: partition.id, right: id }))
     if (this.#faults.includes('crash') && this.#random.chance(0.3)) {
       await this.#while(0, 40)
+      using _ = this.disrupt('crash')
       await this.crash()
     }
     return await merged
@@ -463,5 +501,8 @@ function someKey(
   } finally {
     cursor.close()
   }
-  return keys.length === 0 ? undefined : random.pick(keys)
+  // Small tables have the most conflicts, so they are split as often as large ones.
+  return keys.length === 0
+    ? undefined
+    : random.pick(random.pick([...Map.groupBy(keys, (key) => storageOfKey(key)).values()]))
 }

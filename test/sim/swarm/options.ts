@@ -2,6 +2,8 @@
  * The command line of the suite, and the command that replays a seed: words in, wishes out, and back.
  */
 import { parseArgs } from 'node:util'
+import { parseKnobs } from '../../../src/base/index.ts'
+import { formatKnobs } from '../../knobs/configurations.ts'
 import { type SimulationName, simulations } from '../simulations.ts'
 import { type Shape, type WorkloadName, workloadNames } from '../workloads/index.ts'
 import type { Wishes } from './draw.ts'
@@ -15,6 +17,8 @@ export interface SuiteOptions {
   readonly seconds: number
   readonly jobs: number | undefined
   readonly wishes: Wishes
+  /** Adds a seed of `everything` for every five of the swarm, and fails unless all probes are reached. */
+  readonly full: boolean
   readonly verbose: boolean
   /** Runs this simulation instead of the swarm. */
   readonly simulation?: SimulationName | undefined
@@ -25,7 +29,10 @@ export function parseOptions(args: readonly string[]): SuiteOptions {
   const { values } = parseArgs({
     args: [...args],
     options: {
-      seeds: { type: 'string', default: '60' },
+      seeds: { type: 'string' },
+      full: { type: 'boolean', default: false },
+      threads: { type: 'string' },
+      knobs: { type: 'string' },
       from: { type: 'string', default: '1' },
       seed: { type: 'string' },
       seconds: { type: 'string', default: '30' },
@@ -45,11 +52,14 @@ export function parseOptions(args: readonly string[]): SuiteOptions {
   }
   const isolations = ['read committed', 'repeatable read', 'serializable'] as const
   const simulation = Object.keys(simulations).find((name): name is SimulationName => name === values.workload)
-  if (simulation && (values.faults ?? values.isolation ?? values.nodes) !== undefined)
-    throw new Error(`the ${simulation} workload takes no --faults, --isolation or --nodes`)
+  if (simulation && (values.faults ?? values.isolation ?? values.nodes ?? values.threads) !== undefined)
+    throw new Error(`the ${simulation} workload takes no --faults, --isolation, --nodes or --threads`)
+  if (simulation && simulation !== 'everything' && values.knobs !== undefined)
+    throw new Error(`the ${simulation} workload takes no --knobs`)
   return {
     simulation,
-    seeds: Number(values.seeds),
+    full: values.full,
+    seeds: Number(values.seeds ?? (values.full ? 500 : 60)),
     from: Number(values.from),
     seed: values.seed,
     seconds: Number(values.seconds),
@@ -60,6 +70,8 @@ export function parseOptions(args: readonly string[]): SuiteOptions {
       faults: known<FaultName>(values.faults, faultNames, 'fault'),
       isolation: known<Shape['isolation']>(values.isolation, isolations, 'isolation')?.[0],
       nodes: values.nodes === undefined ? undefined : Number(values.nodes),
+      threads: values.threads === undefined ? undefined : Number(values.threads),
+      knobs: values.knobs === undefined ? undefined : parseKnobs(values.knobs),
     },
   }
 }
@@ -76,5 +88,7 @@ export function replayCommand(
   if (wishes.faults !== undefined) words.push(`--faults ${wishes.faults.join(',')}`)
   if (wishes.isolation !== undefined) words.push(`--isolation '${wishes.isolation}'`)
   if (wishes.nodes !== undefined) words.push(`--nodes ${wishes.nodes}`)
+  if (wishes.threads !== undefined) words.push(`--threads ${wishes.threads}`)
+  if (wishes.knobs !== undefined) words.push(`--knobs '${formatKnobs(wishes.knobs)}'`)
   return words.join(' ')
 }

@@ -7,7 +7,11 @@
  *
  * Not here: many seeds at once (main.ts).
  */
+
+import { setKnobs } from '../../../src/base/index.ts'
 import type { SimRandom } from '../../../src/testing/sim-random.ts'
+import { formatKnobs } from '../../knobs/configurations.ts'
+import { checkErrors } from '../checkers/errors.ts'
 import type { Violation } from '../history.ts'
 import { Bench, makeWorkload, type Workload } from '../workloads/index.ts'
 import { audit } from './audit.ts'
@@ -100,18 +104,21 @@ class Run {
       this.#watch.tick()
       return world.nowMicros > Math.min(limit, untilMs * 1000) || wrong()
     }
+    setKnobs(this.#plan.knobs)
     try {
       await world.run(() => this.#main(), enough)
       if (world.nowMicros > limit) this.#say('stuck', `${this.#stage}: ${[...this.#bench.pending.values()].join('; ')}`)
     } catch (error) {
       this.#say('failure', `${this.#stage}: ${error instanceof Error ? error.stack : error}`)
     } finally {
+      setKnobs()
       installed[Symbol.dispose]()
       process.off('unhandledRejection', onStray)
     }
     for (const error of strays) this.#say('stray-rejection', error instanceof Error ? error.stack! : String(error))
     for (const reason of this.#nodes.fatal) this.#say('fatal', reason)
     this.#violations.push(...this.#watch.violations)
+    this.#violations.push(...checkErrors(this.#bench.unexpected, this.#nemesis.disruptions))
     return this.#result()
   }
 
@@ -122,9 +129,11 @@ class Run {
   async #main(): Promise<void> {
     const { seconds, leastCommitted = 500, leastFaults = 10 } = this.#options
     const nodes = this.#nodes
+    nodes.note(0, 'plan', { ...this.#plan, knobs: formatKnobs(this.#plan.knobs) })
     await nodes.start()
     if (!this.#plan.readLeases) await nodes.nodes[0].client!.script('alter system set lattice.read_leases = off')
     await nodes.nodes[0].client!.script(this.#workloads.map((w) => w.setup).join('\n'))
+    await this.#nemesis.spread(this.#plan.initialSplits)
     this.#enter('chaos')
     const { nowMicros } = nodes.world
     const over = () => {
@@ -133,6 +142,7 @@ class Run {
       return passed > seconds && (enough || passed > seconds * longest)
     }
     const workers = Array.from({ length: this.#plan.clients }, (_, i) => this.#worker(i + 1))
+    workers.push(...this.#workloads.map((workload, i) => this.#slowWorker(100 + i, workload)))
     const chaos = this.#nemesis.run()
     // Whichever of them fails, fails the run at once.
     const failing = Promise.all([...workers, chaos])
@@ -171,6 +181,7 @@ class Run {
     await this.#nemesis.heal()
     await nodes.until(() => nodes.replicated() && nodes.agreeOnVoters(), quorumMs)
     const members = nodes.members()
+    using _ = this.#nemesis.disrupt('kill')
     if (members.length >= 3) nodes.crash(this.#random.pick(members), false)
     const before = this.#bench.committed
     const moving = () => this.#bench.committed > before + progress
@@ -192,13 +203,21 @@ class Run {
     }
   }
 
+  async #slowWorker(client: number, workload: Workload): Promise<void> {
+    const random = this.#random.fork(`slow ${workload.name}`)
+    while (workload.slowStep !== undefined && !this.#nemesis.stopped) {
+      await workload.slowStep({ client, node: await this.#bench.gateway(random), random })
+      await this.#nodes.sleep(random.between(50, 300))
+    }
+  }
+
   #result(): RunResult {
     const { world, events } = this.#nodes
     const { committed, errors, done } = this.#bench
     const { nodes, shape, clients } = this.#plan
     const list = (map: ReadonlyMap<string, number>) => [...map].map(([k, n]) => `${k} ${n}`).join(' ')
     const parts = [
-      `${nodes.count} nodes × ${nodes.replicas}, ${clients} clients, ${shape.isolation}`,
+      `${nodes.count} nodes × ${nodes.replicas}, ${nodes.threads} threads, ${clients} clients, ${shape.isolation}`,
       `committed ${committed} (${list(done)})`,
       `faults ${this.#nemesis.total} (${list(this.#nemesis.counts)})`,
       `refused ${list(errors) || 'none'}`,

@@ -6,6 +6,8 @@
  *
  * Not here: which seeds (main.ts).
  */
+
+import { type Probe, probeCounts } from '../../../src/base/knobs/probes.ts'
 import type { Violation } from '../history.ts'
 import { type SimulationName, simulations } from '../simulations.ts'
 import type { Wishes } from './draw.ts'
@@ -24,18 +26,21 @@ export interface SeedOrder {
 
 export interface SeedReport {
   readonly seed: string
+  readonly simulation: SimulationName | undefined
+  readonly probes: readonly Probe[]
   readonly summary: string
   readonly violations: readonly Violation[]
   readonly committed: number
   readonly faults: number
   /** Of all runs of the seed. */
   readonly simulatedMs: number
-  readonly realMs: number
+  readonly cpuMs: number
   readonly twice: boolean
 }
 
 async function carryOut(order: SeedOrder): Promise<SeedReport> {
-  const started = process.hrtime.bigint()
+  const started = process.cpuUsage()
+  probeCounts.clear()
   const run = order.simulation ? simulations[order.simulation] : runSeed
   const { seed, summary, violations, committed, faults, simulatedMs, hash } = await run(order)
   const all = [...violations]
@@ -46,8 +51,20 @@ async function carryOut(order: SeedOrder): Promise<SeedReport> {
     if (again.hash !== hash)
       all.push({ kind: 'not-repeatable', message: `one run has trace ${hash}, the next ${again.hash}`, operations: [] })
   }
-  const realMs = Number(process.hrtime.bigint() - started) / 1e6
-  return { seed, summary, violations: all, committed, faults, simulatedMs: simulated, realMs, twice: order.twice }
+  const { user, system } = process.cpuUsage(started)
+  const cpuMs = (user + system) / 1000
+  return {
+    seed,
+    simulation: order.simulation,
+    probes: [...probeCounts.keys()],
+    summary,
+    violations: all,
+    committed,
+    faults,
+    simulatedMs: simulated,
+    cpuMs,
+    twice: order.twice,
+  }
 }
 
 process.on('message', (order: SeedOrder) => {

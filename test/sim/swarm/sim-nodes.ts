@@ -6,13 +6,18 @@
  */
 import { AssertionError, DbError } from '../../../src/base/index.ts'
 import { EmbeddedChannel } from '../../../src/client/connection/embedded-channel.ts'
+import { RemoteChannel } from '../../../src/client/connection/remote-channel.ts'
 import { SessionClient } from '../../../src/client/session/session-client.ts'
 import { Decommissioning } from '../../../src/node/cluster/decommission.ts'
 import { type OpenedClusterDatabase, openClusterDatabase } from '../../../src/node/database.ts'
 import type { SimDisk } from '../../../src/testing/sim-disk.ts'
 import type { SimIo } from '../../../src/testing/sim-io.ts'
+import { SimInternet } from '../../../src/testing/sim-network.ts'
 import { SimWorld } from '../../../src/testing/sim-world.ts'
+import { PgServer } from '../../../src/wire/index.ts'
+import { parseConnectionString } from '../../../src/wire/pg-client/connection-string.ts'
 import { holdsWithin } from '../../wait.ts'
+import { replacePorts, SimThreads } from './sim-threads.ts'
 
 const cacheBytes = 2 * 1024 * 1024
 const bootMs = 30_000
@@ -37,6 +42,8 @@ export interface SimNode {
   onSnapshot: (() => void) | undefined
   /** Why its end is no surprise: a disk that was told to fail. */
   doomed: boolean
+  /** It is paused for so long that clients avoid it. */
+  stalled: boolean
   /** It was asked to leave; it may be taken out of the cluster at any time. */
   leaving: boolean
   /** It was taken out of the cluster and never comes back. */
@@ -59,12 +66,28 @@ export interface NodeOptions {
   readonly meshNodes?: number
   /** Makes even a small cluster look routes up on demand. */
   readonly cachedRoutes?: number
+  /** Above 1, sessions run on worker threads, and clients use the PostgreSQL protocol. */
+  readonly threads?: number
+  /** Wall clocks start up to this far off, in either direction. */
+  readonly skewMs?: number
   /** Localities of nodes in turn. */
   readonly zones?: number
   readonly delayMicros?: readonly [low: number, high: number]
 }
 
 export class NodeDied extends Error {}
+
+/** Worker threads serve only sockets. Clients reach them over a network of their own, which no fault touches. */
+async function serveOnLoopback(node: SimIo, { database, workers }: OpenedClusterDatabase) {
+  const loopback = new SimInternet(node.world)
+  loopback.delayMicros = [10, 50]
+  const io = replacePorts(node, { network: loopback.attach(node) })
+  await PgServer.start({ io, database, host: node.host, port: 7432, insecure: true, workers: () => workers })
+  const address = parseConnectionString(
+    `postgres://lattice@${node.host}:7432/lattice?sslmode=disable&connect_timeout=0`,
+  )
+  return () => RemoteChannel.connect(io, address)
+}
 
 export class SimNodes {
   readonly world: SimWorld
@@ -118,7 +141,7 @@ export class SimNodes {
 
   #make(): SimNode {
     const id = Math.max(0, ...this.nodes.map((node) => node.id)) + 1
-    const { zones = 0 } = this.options
+    const { zones = 0, skewMs = 0 } = this.options
     const node: SimNode = {
       id,
       host: `h${id}`,
@@ -130,10 +153,11 @@ export class SimNodes {
       client: undefined,
       died: Promise.race([]),
       kill: () => {},
-      skewMicros: 0,
+      skewMicros: this.world.random.fork(`skew ${id}`).between(-skewMs, skewMs) * 1000,
       driftPpm: 0,
       onSnapshot: undefined,
       doomed: false,
+      stalled: false,
       leaving: false,
       left: false,
     }
@@ -151,6 +175,7 @@ export class SimNodes {
 
   async boot(node: SimNode): Promise<void> {
     const io = this.world.node(node.disk, node.host)
+    Object.assign(io, { threads: new SimThreads(io) })
     node.io = io
     node.doomed = false
     io.clock.wallOffsetMicros = node.skewMicros
@@ -171,6 +196,7 @@ export class SimNodes {
         httpPort: 7480,
         insecure: true,
         cacheBytes,
+        threads: this.options.threads,
         replicas: this.options.replicas,
         meshNodes: this.options.meshNodes,
         ...(this.options.cachedRoutes !== undefined && { gossipedRoutes: 0, cachedRoutes: this.options.cachedRoutes }),
@@ -190,7 +216,9 @@ export class SimNodes {
     if (this.options.largeBytes !== undefined) store.memory.limit = 16 * store.largeBytes
     node.id = opened.opened.host.nodeId
     node.decommissioning = new Decommissioning(opened)
-    const connect = async () => new EmbeddedChannel(io, opened.database, 'lattice', 'lattice', '')
+    const connect = opened.workers
+      ? await serveOnLoopback(io, opened)
+      : async () => new EmbeddedChannel(io, opened.database, 'lattice', 'lattice', '')
     node.client = new SessionClient({ io, connect, maxSessions: 64, onClose: async () => {} })
   }
 

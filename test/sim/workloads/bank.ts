@@ -43,15 +43,19 @@ export class Bank implements Workload {
     const from = 1 + random.below(accounts)
     const to = 1 + ((from + random.below(accounts - 1)) % accounts)
     const amount = 1 + random.below(20)
-    const { times } = await this.#bench.operate(this.name, node, () =>
-      node.client!.transaction(
-        async (tx) => {
-          await tx.query('update account set balance = balance - $1 where id = $2', [amount, from])
-          await tx.query('update account set balance = balance + $1 where id = $2', [amount, to])
-          await tx.query('insert into transfer values ($1, $2)', [id, amount])
-        },
-        { isolation, retries: 0 },
-      ),
+    const { times } = await this.#bench.operate(
+      this.name,
+      node,
+      () =>
+        node.client!.transaction(
+          async (tx) => {
+            await tx.query('update account set balance = balance - $1 where id = $2', [amount, from])
+            await tx.query('update account set balance = balance + $1 where id = $2', [amount, to])
+            await tx.query('insert into transfer values ($1, $2)', [id, amount])
+          },
+          { isolation, retries: 0 },
+        ),
+      this.#bench.conflicts,
     )
     this.#transfers.push({ client, ...times, key: String(id), value: String(amount) })
   }

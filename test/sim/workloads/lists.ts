@@ -32,22 +32,26 @@ export class Lists implements Workload {
       else plan.push({ kind: 'append', key, value: this.#bench.value() })
     }
     const done: ListStep[] = []
-    const { times } = await this.#bench.operate(this.name, node, () =>
-      node.client!.transaction(
-        async (tx) => {
-          done.length = 0
-          for (const step of plan) {
-            if (step.kind === 'append') {
-              await tx.query('update lists set v = v || $1::int where k = $2', [step.value, Number(step.key)])
-              done.push(step)
-            } else {
-              const { rows } = await tx.query<{ v: number[] }>('select v from lists where k = $1', [Number(step.key)])
-              done.push({ ...step, values: rows[0].v })
+    const { times } = await this.#bench.operate(
+      this.name,
+      node,
+      () =>
+        node.client!.transaction(
+          async (tx) => {
+            done.length = 0
+            for (const step of plan) {
+              if (step.kind === 'append') {
+                await tx.query('update lists set v = v || $1::int where k = $2', [step.value, Number(step.key)])
+                done.push(step)
+              } else {
+                const { rows } = await tx.query<{ v: number[] }>('select v from lists where k = $1', [Number(step.key)])
+                done.push({ ...step, values: rows[0].v })
+              }
             }
-          }
-        },
-        { isolation, retries: 0 },
-      ),
+          },
+          { isolation, retries: 0 },
+        ),
+      isolation === 'serializable' || plan.some(({ kind }) => kind === 'append') ? this.#bench.conflicts : [],
     )
     this.#history.push({ client, ...times, steps: [...done, ...plan.slice(done.length)] })
   }

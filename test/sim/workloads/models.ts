@@ -58,19 +58,23 @@ export class Models implements Workload {
       return
     }
     const id = bench.value()
-    const { times } = await bench.operate(this.name, node, () =>
-      node.client!.transaction(
-        async (tx) => {
-          await tx.collection('parcel').insertOne({ _id: id, group })
-          await tx.kv('label').put(`${group}/${id}`, id)
-          await tx.graph('routes').addVertex('Stop', { id, place: `POINT(${group} ${id % 80})` })
-          await tx
-            .timeSeries('scan', { columns: { id: 'int4', lane: 'int4' } })
-            .insert([{ time: new Date(id), id, lane: group }])
-          await tx.graph('routes').addEdge('LEG', -1 - group, id)
-        },
-        { isolation: bench.shape.isolation, retries: 0 },
-      ),
+    const { times } = await bench.operate(
+      this.name,
+      node,
+      () =>
+        node.client!.transaction(
+          async (tx) => {
+            await tx.collection('parcel').insertOne({ _id: id, group })
+            await tx.kv('label').put(`${group}/${id}`, id)
+            await tx.graph('routes').addVertex('Stop', { id, place: `POINT(${group} ${id % 80})` })
+            await tx
+              .timeSeries('scan', { columns: { id: 'int4', lane: 'int4' } })
+              .insert([{ time: new Date(id), id, lane: group }])
+            await tx.graph('routes').addEdge('LEG', -1 - group, id)
+          },
+          { isolation: bench.shape.isolation, retries: 0 },
+        ),
+      bench.conflicts,
     )
     this.#writes.push({ client, ...times, key: String(id), value: String(group) })
   }

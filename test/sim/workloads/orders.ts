@@ -42,7 +42,7 @@ export class Orders implements Workload {
     const pick = random.below(10)
     if (pick === 0) {
       const text = 'delete from parent where id = $1 and not exists (select 1 from child c where c.parent = parent.id)'
-      await bench.operate(this.name, node, () => db.query(text, [parent]))
+      await bench.operate(this.name, node, () => db.query(text, [parent]), ['23503'])
     } else if (pick < 3) {
       const text = 'insert into parent values ($1) on conflict do nothing'
       await bench.operate(this.name, node, () => db.query(text, [parent]))
@@ -53,8 +53,11 @@ export class Orders implements Workload {
       const seat = this.#seats - random.below(3)
       if (random.below(4) === 0) this.#seats++
       const holder = bench.value()
-      const { times } = await bench.operate(this.name, node, () =>
-        db.query('insert into seat values ($1, $2)', [holder, seat]),
+      const { times } = await bench.operate(
+        this.name,
+        node,
+        () => db.query('insert into seat values ($1, $2)', [holder, seat]),
+        ['23505'],
       )
       this.#claims.push({ client, ...times, seat, holder })
     } else {
@@ -63,14 +66,22 @@ export class Orders implements Workload {
       const text = 'insert into child (mark, parent) values ($1, $2)'
       // The parent has to stay while a transaction thinks, whoever leads it meanwhile.
       const thinks = random.below(3) === 0 ? random.below(3000) : 0
-      const { times } = await bench.operate(this.name, node, () =>
-        thinks === 0
-          ? db.query(text, [mark, parent]).then(() => {})
-          : db.transaction(async (tx) => {
-              await tx.query(text, [mark, parent])
-              await bench.nodes.sleep(thinks)
-              if (thinks % 2 === 0) await tx.query('update parent set changes = changes + 1 where id = $1', [parent])
-            }),
+      const { times } = await bench.operate(
+        this.name,
+        node,
+        () =>
+          thinks === 0
+            ? db.query(text, [mark, parent]).then(() => {})
+            : db.transaction(
+                async (tx) => {
+                  await tx.query(text, [mark, parent])
+                  await bench.nodes.sleep(thinks)
+                  if (thinks % 2 === 0)
+                    await tx.query('update parent set changes = changes + 1 where id = $1', [parent])
+                },
+                { retries: 0 },
+              ),
+        ['23503'],
       )
       this.#children.push({ client, ...times, key: String(mark), value: String(parent) })
     }

@@ -25,14 +25,17 @@ export class Renames implements Workload {
     const renames = random.below(3) === 0
     const rows = renames || random.below(4) > 0 ? 1 : badge
     const rename = () =>
-      db.transaction(async (tx) => {
-        const result = await tx.query('update member set login = $1 where badge = $2', [bench.value(), badge])
-        await bench.nodes.sleep(random.below(40))
-        return result
-      })
+      db.transaction(
+        async (tx) => {
+          const result = await tx.query('update member set login = $1 where badge = $2', [bench.value(), badge])
+          await bench.nodes.sleep(random.below(40))
+          return result
+        },
+        { retries: 0 },
+      )
     const credit = () =>
       db.query(`update member set credit = credit + 1 where badge ${rows > 1 ? '<=' : '='} $1`, [badge])
-    const { times, result } = await bench.operate(this.name, node, renames ? rename : credit)
+    const { times, result } = await bench.operate(this.name, node, renames ? rename : credit, ['40P01'])
     if (!renames) this.#credited[times.status] += rows
     if (result !== undefined && result.rowCount !== rows)
       this.#violations.push({

@@ -8,6 +8,7 @@
  */
 import { DbError } from '../../../src/base/index.ts'
 import type { SimRandom } from '../../../src/testing/sim-random.ts'
+import type { UnexpectedError } from '../checkers/errors.ts'
 import type { Operation, Status, Violation } from '../history.ts'
 import { NodeDied, type SimNode, type SimNodes } from '../swarm/sim-nodes.ts'
 
@@ -33,6 +34,8 @@ export interface Workload {
   /** SQL that makes its tables. */
   readonly setup: string
   step(turn: Turn): Promise<void>
+  /** A step that takes seconds. It has a client of its own, so that the others keep their pace. */
+  slowStep?(turn: Turn): Promise<void>
   /** Once the cluster is whole and nothing goes wrong any more, while nobody else works. */
   calm?(): Promise<Violation[]>
   /** At the end: everything that must hold of what is there and of the history. */
@@ -51,6 +54,7 @@ export class Bench {
   readonly random: SimRandom
   /** By SQLSTATE: what clients were told. */
   readonly errors = new Map<string, number>()
+  readonly unexpected: UnexpectedError[] = []
   /** What has been asked and not been answered. */
   readonly pending = new Map<number, string>()
   committed = 0
@@ -65,6 +69,11 @@ export class Bench {
     this.random = random
   }
 
+  /** The SQLSTATEs that PostgreSQL may raise for writers of the same rows, at the seed's isolation level. */
+  get conflicts(): readonly string[] {
+    return this.shape.isolation === 'read committed' ? ['40P01'] : ['40P01', '40001']
+  }
+
   /** A number that nobody else gets. */
   value(): number {
     return ++this.#value
@@ -73,14 +82,27 @@ export class Bench {
   /** A gateway; waits for one when all are down. */
   async gateway(random: SimRandom = this.random): Promise<SimNode> {
     for (;;) {
-      const alive = this.nodes.alive()
+      const alive = this.nodes.alive().filter(({ stalled }) => !stalled)
       if (alive.length > 0) return alive[random.below(alive.length)]
       await this.nodes.sleep(20)
     }
   }
 
-  /** Runs an operation; its status and times. Raises what no client may ever be told. */
-  async operate<T>(name: string, node: SimNode, work: () => Promise<T>): Promise<Outcome<T>> {
+  /** Runs a step twice at once, so that the two conflict. */
+  async atTwoGateways(turn: Turn, step: (turn: Turn) => Promise<void>): Promise<void> {
+    await Promise.all([step(turn), this.gateway(turn.random).then((node) => step({ ...turn, node }))])
+  }
+
+  /**
+   * Runs an operation, and returns its status and times. Throws internal errors.
+   * @param expected the SQLSTATEs that need no fault to explain them
+   */
+  async operate<T>(
+    name: string,
+    node: SimNode,
+    work: () => Promise<T>,
+    expected: readonly string[] = [],
+  ): Promise<Outcome<T>> {
     const { world } = this.nodes
     const invokedMicros = world.nowMicros
     const index = this.#index++
@@ -95,6 +117,16 @@ export class Bench {
     } catch (error) {
       failure = error
       status = this.#statusOf(error)
+      if (error instanceof DbError && !expected.includes(error.sqlstate)) {
+        const description = `${name} at node ${node.id}: ${error.message}${error.detail ? ` (${error.detail})` : ''}`
+        this.unexpected.push({
+          index,
+          sqlstate: error.sqlstate,
+          description,
+          invokedMicros,
+          failedMicros: world.nowMicros,
+        })
+      }
     }
     this.pending.delete(index)
     const completedMicros = status === 'unknown' ? undefined : world.nowMicros
@@ -125,6 +157,7 @@ export class Bench {
     if (!(error instanceof DbError)) throw error
     this.errors.set(error.sqlstate, (this.errors.get(error.sqlstate) ?? 0) + 1)
     if (error.code === 'internal_error' || error.code === 'data_corrupted') throw error
-    return error.code === 'statement_completion_unknown' ? 'unknown' : 'failed'
+    const isDisconnected = error.message === 'the connection to the server was lost'
+    return isDisconnected || error.code === 'statement_completion_unknown' ? 'unknown' : 'failed'
   }
 }

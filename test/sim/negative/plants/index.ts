@@ -28,6 +28,7 @@ import { scalePlants } from './scale.ts'
 import { sqlPlants } from './sql.ts'
 import { storagePlants } from './storage.ts'
 import { streamPlants } from './stream.ts'
+import { swarmPlants } from './swarm.ts'
 import { threadPlants } from './threads.ts'
 import { timeSeriesPlants } from './time-series.ts'
 import { toolPlants } from './tools.ts'
@@ -61,6 +62,7 @@ export const plants: readonly Plant[] = [
   ...importPlants,
   ...threadPlants,
   ...scalePlants,
+  ...swarmPlants,
   ...handoverPlants,
   ...longTransactionPlants,
 ]

@@ -1,0 +1,22 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { checkErrors } from './errors.ts'
+
+/** The fault lasts from second 10 to second 12. */
+function isExplained(fault: string, sqlstate: string, fromSeconds: number, toSeconds: number): boolean {
+  const error = { index: 0, sqlstate, description: '', invokedMicros: fromSeconds * 1e6, failedMicros: toSeconds * 1e6 }
+  return checkErrors([error], [{ fault, startMicros: 10e6, endMicros: 12e6 }]).length === 0
+}
+
+test('a fault explains errors of operations that overlap it or its recovery', () => {
+  assert.ok(isExplained('crash', '40001', 1, 30))
+  assert.ok(isExplained('crash', '40001', 13, 14))
+  assert.ok(!isExplained('crash', '40001', 1, 9))
+  assert.ok(!isExplained('crash', '40001', 20, 21))
+})
+
+test('a fault explains only the errors that it can cause', () => {
+  assert.ok(isExplained('fillDisk', '53100', 11, 11))
+  assert.ok(!isExplained('crash', '53100', 11, 11))
+  assert.ok(!isExplained('crash', '23505', 11, 11))
+})

@@ -110,8 +110,7 @@ export class LentSession {
     }
     if (unnamed !== undefined) this.#replaceUnnamed(unnamed)
     if (block === undefined) this.mirror.discard()
-    else {
-      session.transaction()
+    else if (this.#beginMirror()) {
       session.block = 'explicit'
       if (block === 'failed') session.fail()
       else this.#continue(block.image, block.catalogSerial)
@@ -119,6 +118,18 @@ export class LentSession {
     this.#slot.clear()
     this.#returned?.()
     this.#returned = undefined
+  }
+
+  /** Ends the connection if the node refuses new transactions, as with a wrong clock. The client's block has already begun. */
+  #beginMirror(): boolean {
+    try {
+      this.#session.transaction()
+      return true
+    } catch (error) {
+      if (!(error instanceof DbError)) throw error
+      this.#session.events.terminate(error)
+      return false
+    }
   }
 
   /** The socket is gone. */

@@ -267,13 +267,16 @@ class Run {
     await outcomeOf(this.#rows(this.#scenario.cluster.random.pick(statements)))
   }
 
+  /** Reads batches until one brings nothing new. */
   async #follow(): Promise<void> {
+    const before = this.#fed.size
     const call =
       this.#position === undefined ? "lattice_changes('ledger')" : `lattice_changes('ledger', '${this.#position}')`
     for (const { change } of await this.#rows(`select to_jsonb(c) as change from ${call} c`)) {
       if (change.operation === 'resolved') this.#position = change.position
       else this.#fed.add(Number(Object.values<any>(change).find((value) => value?.id !== undefined).id))
     }
+    if (this.#fed.size > before) await this.#follow()
   }
 
   /** Returns the committed ids, joined by commas. */

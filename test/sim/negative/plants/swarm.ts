@@ -69,7 +69,13 @@ export const swarmPlants: readonly Plant[] = [
   {
     name: 'swarm-exclusion-unguarded',
     breaks: 'Writers under an exclusion constraint do not lock each other out.',
-    edits: [{ file: 'sql/execute/constraints/exclusion.ts', find: 'yield* lock(x, guard, forUpdate)', replace: '' }],
+    edits: [
+      {
+        file: 'sql/execute/constraints/exclusion.ts',
+        find: 'yield* lock(x, guardOf(e, values), forUpdate)',
+        replace: '',
+      },
+    ],
     wishes: { ...spread, workloads: ['bookings'], isolation: 'read committed' },
     guards: /^double-booking/,
     seconds: 2,

@@ -87,8 +87,6 @@ export class Lookahead extends Operator {
     this.#clear()
     const isRemote = kind === 'read' ? x.tx.batch?.remote : x.tx.batch?.locksRemotely
     this.#prefetcher = work.length > 0 && isRemote ? this.#newPrefetcher() : undefined
-    // The first row of a statement that is run again keeps its values.
-    if (kind === 'write') this.#draws[0] = x.draws
     this.#ungrouped = knobs.rowsBeforeKeyGroups + (Number.isFinite(this.rowGoal) ? this.rowGoal : 0)
     this.#windows = 0
     this.#ended = false

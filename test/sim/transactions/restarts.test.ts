@@ -8,8 +8,9 @@ import { until } from '../../wait.ts'
 import { accounts, column, sessions, start } from './sessions.ts'
 
 const effects = `${accounts}; create sequence ticket; create table card as select generate_series(0, 3) as id;
-  create function effects(k int) returns int language plpgsql as $$ begin
-    raise notice 'row %', k;
+  create function effects(k int) returns int language plpgsql as $$ declare numbers refcursor = 'numbers'; n int; begin
+    fetch numbers into n;
+    raise notice 'row %', n;
     perform pg_advisory_lock(k), set_config('app.calls', current_setting('app.calls') || '+', false);
     if k = 0 then
       assert pg_advisory_unlock(99) and currval('ticket') = 1;
@@ -26,6 +27,7 @@ for (const text of [join, `do $$ begin ${join}; end $$`])
     const notices: unknown[] = []
     app.on('notice', ({ message }) => notices.push(message))
     await app.query("set app.calls = ''; select pg_advisory_lock(99), nextval('ticket')")
+    await app.query('declare numbers cursor with hold for select generate_series(0, 9)')
     await rival.query('begin; update account set balance = 0 where id = 2')
     const update = app.query(text)
     await cluster.advance('1s')

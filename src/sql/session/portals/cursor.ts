@@ -82,6 +82,7 @@ export class Cursor extends PlainPortal {
   readonly #tx: Transaction
   readonly #session: RoutineContext
   readonly #run: PlanRun
+  readonly #plan: Plan
   readonly #writes: boolean
   readonly #types: readonly Type[]
   readonly #slots: readonly number[]
@@ -110,6 +111,7 @@ export class Cursor extends PlainPortal {
     this.#account = new Account(session)
     this.#types = fields.map((f) => f.type)
     this.rows = new KeptRows(this.#types)
+    this.#plan = plan
     this.#writes = plan.writes
     this.#run = new PlanRun(session, plan, values)
     this.#own = session.transaction().suspendStatement()
@@ -169,7 +171,7 @@ export class Cursor extends PlainPortal {
 
   #advance(): Step {
     if (this.#finishing === undefined) {
-      this.#effects ??= new Effects(this.#session)
+      this.#effects ??= new Effects(this.#session, this.#plan)
       try {
         const step = this.#run.next(this.rows.count === 0 || this.#writes)
         if (step === ROW ? !this.#writes : step === END) this.#effects.end()

@@ -379,7 +379,7 @@ export class QueryPortal implements Portal {
     this.#timing?.start(this.startedMicros)
     plan.builder.running = x
     session.running = x
-    this.#effects = new Effects(session)
+    this.#effects = new Effects(session, plan)
     for (const reset of plan.resets) reset(x)
     this.#x = x
     this.#rows = 0

@@ -137,7 +137,7 @@ export function* runPlan(
 ): Generator<Step, PlanResult, void> {
   const tx = session.transaction()
   if (looks) tx.startStatement()
-  const effects = new Effects(session)
+  const effects = new Effects(session, plan)
   const run = new PlanRun(session, plan, values, most)
   // A stable function shares its caller's snapshot, so they restart together.
   run.isStatement = looks || !tx.rerunnable

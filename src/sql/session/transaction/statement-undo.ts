@@ -1,6 +1,7 @@
 /** The state of a session before a statement, to which a restart returns. The statement's row and table locks stay. */
 
 import { markParticipants, rollBackParticipants } from '../../execute/participant.ts'
+import type { Plan } from '../../plan/plan.ts'
 import type { StatementContext } from '../contexts.ts'
 import type { CatalogMark } from './catalog-writer.ts'
 import type { DeferredMark } from './deferred-checks.ts'
@@ -15,11 +16,14 @@ export class Effects {
   readonly #portals: number
   readonly #catalog: CatalogMark
   readonly #log: EffectMark
+  readonly #cursors: (readonly [cursor: { at: unknown }, at: unknown])[] | undefined
   readonly #deferred: DeferredMark
   readonly #notifications: Notifications['mark']
 
-  /** Before the statement begins. */
-  constructor(session: StatementContext) {
+  constructor(session: StatementContext, { builder, writes }: Plan) {
+    // A function or a trigger may fetch from a cursor, which keeps its rows.
+    if (builder.callsVolatile || writes)
+      for (const [, portal] of session.portals) if ('at' in portal) (this.#cursors ??= []).push([portal, portal.at])
     this.#session = session
     this.#overlay = session.transaction().overlay.mark
     this.#participants = markParticipants(session)
@@ -40,6 +44,7 @@ export class Effects {
     session.settings.rollbackTo(this.#settings)
     session.portals.rollbackTo(this.#portals)
     if (session.catalogWriter.mark.changes > this.#catalog.changes) session.catalogWriter.rollbackTo(this.#catalog)
+    for (const [cursor, at] of this.#cursors ?? []) cursor.at = at
     session.effects.rewind(this.#log)
   }
 

@@ -14,47 +14,18 @@
  * Not here: running it (session/database/remote-programs.ts), sending it (transaction/partitions).
  */
 import { knobs, probe } from '../../base/index.ts'
-import { functionRow } from '../bind/calls.ts'
-import { mapChildren } from '../bind/scope.ts'
 import { newBuiltinOf } from '../catalog/previous-release.ts'
-import type { Eval, Execution } from '../execute/execution.ts'
+import type { Execution } from '../execute/execution.ts'
 import type { TableAccess } from '../execute/tables.ts'
 import type { Aggregate, Expr } from '../query.ts'
 import { firstUserOid } from '../types/oids.ts'
-import { plainContext } from '../types/type.ts'
 import { constantValue } from './expressions/compile.ts'
 import { exprText } from './expressions/expr-text.ts'
 import type { Condition, Rel } from './joins/rel.ts'
 import type { PlanScope } from './scope.ts'
+import { isPortable, type ProgramTarget, ProgramValues, plainTypes } from './shipped-expressions.ts'
 
-/** Types whose text, written and read with the settings below, is their value, and arrays of them. */
-export const plainTypes = new Set([
-  16, 17, 20, 21, 23, 25, 26, 700, 701, 1042, 1043, 1082, 1083, 1114, 1184, 1700, 2950, 1000, 1005, 1007, 1016, 1009,
-  1015, 1021, 1022, 1115, 1182, 1185, 1231, 2951,
-])
-const kinds = new Set([
-  'const',
-  'param',
-  'var',
-  'func',
-  'and',
-  'or',
-  'not',
-  'isnull',
-  'booltest',
-  'distinct',
-  'coalesce',
-  'nullif',
-  'minmax',
-  'relabel',
-  'anyall',
-  'collate',
-])
-
-export interface RemoteProgram {
-  readonly database: number
-  readonly table: number
-  readonly fence: number
+export interface RemoteProgram extends ProgramTarget {
   readonly tests: readonly Expr[]
   /** The type of each value and its text; null: NULL. */
   readonly values: readonly (readonly [type: number, text: string | null])[]
@@ -153,35 +124,6 @@ export class RemoteWork {
   }
 }
 
-/** The values that a program takes from the gateway's execution, as $1, $2, … */
-export class ProgramValues {
-  readonly types: number[] = []
-  readonly #evals: Eval[] = []
-  readonly #isValue: (e: Expr) => boolean
-  readonly #compile: (e: Expr) => Eval
-
-  constructor(isValue: (e: Expr) => boolean, compile: (e: Expr) => Eval) {
-    this.#isValue = isValue
-    this.#compile = compile
-  }
-
-  /** Returns the expression over entry 0, with parameters in place of its values. */
-  readonly lift = (expr: Expr): Expr => {
-    if (expr.kind === 'var') return { ...expr, entry: 0 }
-    if (!this.#isValue(expr)) return mapChildren(expr, this.lift)
-    this.#evals.push(this.#compile(expr))
-    return { kind: 'param', type: expr.type, typmod: expr.typmod, number: this.types.push(expr.type) }
-  }
-
-  texts(x: Execution): (string | null)[] {
-    const plain = plainContext(x.types)
-    return this.#evals.map((evaluate, i) => {
-      const value = evaluate(x)
-      return value === null ? null : x.types.types.type(this.types[i]).format(value, plain)
-    })
-  }
-}
-
 /** Undefined: there is no elsewhere, or other nodes know the table's columns by other numbers. */
 export function remoteWork(rel: Rel, access: TableAccess, conditions: readonly Condition[]): RemoteWork | undefined {
   if (!knobs.scanPushdown) return undefined
@@ -189,39 +131,4 @@ export function remoteWork(rel: Rel, access: TableAccess, conditions: readonly C
   if (fenceOf === undefined || names.catalog.relation(access.descriptor.oid) !== access.descriptor) return undefined
   probe('scanPushdown')
   return new RemoteWork(rel, access, conditions)
-}
-
-/** @param isValue says which further expressions the gateway evaluates itself */
-export function isPortable(scope: PlanScope, entry: number, expr: Expr, isValue?: (e: Expr) => boolean): boolean {
-  if (isValue?.(expr)) return true
-  if (!kinds.has(expr.kind) || expr.type >= firstUserOid) return false
-  switch (expr.kind) {
-    case 'const':
-      return plainTypes.has(expr.type)
-    case 'param':
-      // A value is sent without the collation of its variable.
-      return plainTypes.has(expr.type) && scope.builder.context.parameters.collationOf?.(expr.number) === undefined
-    case 'var':
-      return expr.up === 0 && expr.entry === entry && expr.column > 0
-    case 'func': {
-      const f = expr.func < firstUserOid ? functionRow(scope.builder.context, expr.func) : undefined
-      if (f?.volatility !== 'i' || expr.columns !== undefined || expr.variadic) return false
-      break
-    }
-    case 'distinct':
-    case 'nullif':
-    case 'anyall': {
-      const f = expr.func < firstUserOid ? functionRow(scope.builder.context, expr.func) : undefined
-      if (f?.volatility !== 'i') return false
-      break
-    }
-    case 'isnull':
-      if (expr.row) return false
-  }
-  let portable = true
-  mapChildren(expr, (e) => {
-    if (portable && !isPortable(scope, entry, e, isValue)) portable = false
-    return e
-  })
-  return portable
 }

@@ -11,18 +11,14 @@ import { RowWriter } from '../execute/modify/row-writer.ts'
 import { RowDecoder } from '../execute/scan/decoder.ts'
 import type { Expr } from '../query.ts'
 import type { Value } from '../types/type.ts'
-import { isInvariant } from './distributed/portable.ts'
 import { ownCollationOf } from './expressions/collation.ts'
 import { compile } from './expressions/compile.ts'
 import { standaloneWriter } from './modify/plan-modify.ts'
 import type { Plan } from './plan.ts'
-import { isPortable, ProgramValues, plainTypes } from './remote-program.ts'
 import type { PlanBuilder, PlanScope } from './scope.ts'
+import { isInvariant, isPortable, type ProgramTarget, ProgramValues, plainTypes } from './shipped-expressions.ts'
 
-export interface UpdateProgram {
-  readonly database: number
-  readonly table: number
-  readonly fence: number
+export interface UpdateProgram extends ProgramTarget {
   /** The types of $1, $2, …, whose texts travel beside the program. */
   readonly types: readonly number[]
   readonly where: Expr | undefined

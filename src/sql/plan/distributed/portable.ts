@@ -6,9 +6,7 @@
  * constants. It does the same with a scalar subquery that is not correlated, which every fragment would otherwise repeat.
  */
 
-import { functionRow } from '../../bind/calls.ts'
 import { deriveAll } from '../../bind/collation.ts'
-import type { BindContext } from '../../bind/context.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery, queryUsesLevel } from '../../bind/scope.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { isNondeterministic } from '../../catalog/collations.ts'
@@ -23,13 +21,7 @@ import { plainContext, type Type } from '../../types/type.ts'
 import { compile, typeOf } from '../expressions/compile.ts'
 import { lockList } from '../plan.ts'
 import type { PlanScope } from '../scope.ts'
-
-/** Kinds of expressions that depend on nothing but their operands and the functions that they name. */
-const pureKinds: ReadonlySet<Expr['kind']> = new Set([
-  ...(['var', 'func', 'and', 'or', 'not', 'isnull', 'booltest', 'distinct', 'case', 'casevalue', 'chain'] as const),
-  ...(['coalesce', 'nullif', 'minmax', 'array', 'rowcompare', 'relabel', 'arraycoerce', 'anyall', 'collate'] as const),
-  ...(['sublink', 'agg', 'subscript'] as const),
-])
+import { isInvariant, isPure } from '../shipped-expressions.ts'
 
 export type TableEntry = Entry & { kind: 'relation' }
 
@@ -78,19 +70,6 @@ function isPlainTable(table: RelationDescriptor | undefined): boolean {
   return (table.relkind === 'r' || table.relkind === 'm') && supports(table, 'rewrite')
 }
 
-function volatilityOf(context: BindContext, func: number): string | undefined {
-  return func < firstUserOid ? functionRow(context, func)?.volatility : undefined
-}
-
-/** Whether the gateway can evaluate it before the query starts. */
-export function isInvariant(context: BindContext, e: Expr): boolean {
-  if (e.kind === 'const' || e.kind === 'sqlvalue') return true
-  if (e.kind === 'param') return context.parameters.collationOf?.(e.number) === undefined
-  if (e.kind === 'func')
-    return 'is'.includes(volatilityOf(context, e.func) ?? 'v') && e.args.every((arg) => isInvariant(context, arg))
-  return (e.kind === 'relabel' || e.kind === 'viatext') && isInvariant(context, e.arg)
-}
-
 export function portable(scope: PlanScope, query: Query): Portable | undefined {
   const { context } = scope.builder
   const { catalog } = context.names
@@ -109,8 +88,7 @@ export function portable(scope: PlanScope, query: Query): Portable | undefined {
       if (!isEvaluated) invariants.add(e)
       return
     }
-    const funcs = 'funcs' in e ? (e.funcs ?? []) : 'func' in e ? [e.func] : []
-    holds = pureKinds.has(e.kind) && funcs.every((func) => volatilityOf(context, func) === 'i')
+    holds = isPure(context, e)
     if (e.kind === 'collate' && isFolding(e)) holds = false
     if (e.kind === 'sublink') visitSublink(e)
     forEachChild(e, visit)

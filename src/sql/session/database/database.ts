@@ -55,7 +55,6 @@ import { CatalogSync } from './catalog-sync.ts'
 import { deadStorages } from './dead-storages.ts'
 import { PasswordQueue } from './passwords.ts'
 import { RemotePrograms } from './remote-programs.ts'
-import { RemoteUpdates } from './remote-updates.ts'
 import { DiskSpill } from './spill-files.ts'
 import { within } from './within.ts'
 
@@ -192,8 +191,7 @@ export class Database implements SqlDatabase {
       sync.copy = this.#copy
       this.fenceOf = (table) => sync.fenceOf(table)
       options.cluster!.store.leaseholder.reads.compileProgram = (bytes) => programs.compile(bytes)
-      const updates = new RemoteUpdates(this)
-      options.cluster!.store.leaseholder.hotRows.run = (update, key, row) => updates.run(update, key, row)
+      options.cluster!.store.leaseholder.hotRows.run = (update, key, row) => programs.update(update, key, row)
     }
     this.jobs = new JobRunner(options.io, options.store, options.cluster)
     this.parses = new ParseQueue(options.io.tasks)

@@ -1,5 +1,5 @@
 /**
- * Programs that other nodes send along with their scans, run where the rows are: tests, and partial aggregates.
+ * Runs the programs that other nodes send: the filters and partial aggregates of scans, and updates (remote-updates.ts).
  *
  * A program is compiled once and kept by its bytes. It is run only while this node knows the table by the same definition
  * as the sender; else all rows are answered, and the sender does the testing. A row that a test raises an error for is
@@ -10,10 +10,11 @@
 
 import { DbError, TextCache } from '../../../base/index.ts'
 import { hasOutOfLine, OutOfLine } from '../../../encoding/index.ts'
-import type { RowGatherer, RowProgram } from '../../../transaction/index.ts'
+import type { RowGatherer, RowProgram, RowUpdate } from '../../../transaction/index.ts'
 import { ParameterTypes } from '../../bind/context.ts'
 import { relationEntry } from '../../bind/from.ts'
 import { emptyQuery } from '../../bind/select.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { type Eval, Execution } from '../../execute/execution.ts'
 import { type AggregateCall, keyPart } from '../../execute/operators/aggregate.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
@@ -21,19 +22,17 @@ import { planCall } from '../../plan/clauses/aggregate-plan.ts'
 import { compile, typeOf } from '../../plan/expressions/compile.ts'
 import type { Gathering, RemoteProgram } from '../../plan/remote-program.ts'
 import { PlanScope } from '../../plan/scope.ts'
+import type { ProgramTarget } from '../../plan/shipped-expressions.ts'
 import type { Query } from '../../query.ts'
 import { plainContext, type Type, type TypeContext, type Value } from '../../types/type.ts'
+import type { WorkerContext } from '../contexts.ts'
 import type { Database } from './database.ts'
 import { OwnSessions } from './internal-sessions.ts'
-
-interface Kept {
-  readonly program: RemoteProgram
-  readonly run: RowProgram
-}
+import { compileUpdate } from './remote-updates.ts'
 
 export class RemotePrograms {
   readonly #database: Database
-  readonly #kept = new TextCache<Kept>(200, 1_000_000)
+  readonly #compiled = new TextCache<{ readonly program: ProgramTarget; readonly run: unknown }>(400, 2_000_000)
   readonly #sessions: OwnSessions
 
   constructor(database: Database) {
@@ -41,70 +40,87 @@ export class RemotePrograms {
     this.#sessions = new OwnSessions(database)
   }
 
-  /** Undefined when this node cannot run it. */
+  /** Returns a scan's program, or undefined if this node cannot run it. */
   compile(bytes: Uint8Array): RowProgram | undefined {
-    const name = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
-    const known = this.#kept.get(name)
-    if (known !== undefined) return this.#current(known.program) ? known.run : undefined
-    const program = JSON.parse(Buffer.from(bytes).toString()) as RemoteProgram
-    if (!this.#current(program)) return undefined
-    try {
-      const run = this.#compile(program)
-      this.#kept.set(name, { program, run })
-      return run
-    } catch (error) {
-      if (error instanceof DbError) return undefined
-      throw error
-    }
+    return unlessFailed(() => this.#load(bytes, compileScan))
   }
 
-  #current({ database, table, fence }: RemoteProgram): boolean {
-    const { sync } = this.#database
-    return this.#database.knows(database) && sync !== undefined && sync.fenceOf(table) === fence
-  }
-
-  #compile({ database, table, tests, values, gather }: RemoteProgram): RowProgram {
-    const session = this.#sessions.of(database)
-    const { catalog } = session
-    const descriptor = catalog.relation(table)
-    if (descriptor === undefined) throw new DbError('undefined_table', `relation ${table} does not exist`)
-    const access = session.tables.access(catalog, descriptor)
-    const parameters = new ParameterTypes(values.map(([type]) => type))
-    const builder = session.planBuilder(session.bindContext('', parameters))
-    const query: Query = { ...emptyQuery(), entries: [relationEntry(descriptor, undefined)] }
-    const scope = new PlanScope(builder, query, undefined)
-    const evals = tests.map((test) => compile(scope, test).eval)
-    const groups = gather === undefined ? undefined : planGroups(scope, gather)
-    const source = scope.source(0)
-    const registers = source.kind === 'registers' ? source.byColumn : new Map<number, number>()
-    const decoder = new RowDecoder(access, [...registers.keys()], [...registers.values()])
-    const context = plainContext(session.types)
-    const constants = values.map(([type, text]) =>
-      text === null ? null : context.types.type(type).parse(text, -1, context),
+  /** Returns a row's next version, or undefined if it no longer matches, or on an error, which the gateway will raise itself. */
+  update({ program, values }: RowUpdate, key: Uint8Array, row: Uint8Array): Uint8Array | undefined {
+    return unlessFailed(() =>
+      this.#load(program, compileUpdate)?.(JSON.parse(Buffer.from(values).toString()), key, row),
     )
-    // Immutable functions ask nothing of a transaction: this one is over.
-    const tx = session.transaction()
-    session.abort()
-    const x = new Execution(builder.registers, constants, tx, session)
-    builder.running = x
-    let failed = false
-    const test = (bytes: Uint8Array, view: DataView, start: number) => {
-      failed = false
-      try {
-        decoder.decode(x.r, bytes, view, start)
-        // The gateway fetches out-of-line values, and tests the row itself.
-        failed = hasOutOfLine(bytes, start) && decoder.registers.some((r) => x.r[r] instanceof OutOfLine)
-        if (failed) return true
-        for (let i = 0; i < evals.length; i++) if (evals[i](x) !== true) return false
-        return true
-      } catch (error) {
-        if (!(error instanceof DbError)) throw error
-        failed = true
-        return true
-      }
-    }
-    return { test, gatherer: groups && (() => new Groups(x, groups, context, () => failed)) }
   }
+
+  #load<Program extends ProgramTarget, Run>(
+    bytes: Uint8Array,
+    make: (session: WorkerContext, table: RelationDescriptor, program: Program) => Run,
+  ): Run | undefined {
+    const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()
+    const known = this.#compiled.get(text)
+    const program: Program = known?.program ?? JSON.parse(text)
+    if (!this.#database.knows(program.database) || this.#database.fenceOf!(program.table) !== program.fence)
+      return undefined
+    if (known !== undefined) return known.run as Run
+    const session = this.#sessions.of(program.database)
+    const table = session.catalog.relation(program.table)
+    const run = table && make(session, table, program)
+    if (run !== undefined) this.#compiled.set(text, { program, run })
+    return run
+  }
+}
+
+function unlessFailed<T>(work: () => T): T | undefined {
+  try {
+    return work()
+  } catch (error) {
+    if (error instanceof DbError) return undefined
+    throw error
+  }
+}
+
+function compileScan(
+  session: WorkerContext,
+  descriptor: RelationDescriptor,
+  { tests, values, gather }: RemoteProgram,
+): RowProgram {
+  const { catalog } = session
+  const access = session.tables.access(catalog, descriptor)
+  const parameters = new ParameterTypes(values.map(([type]) => type))
+  const builder = session.planBuilder(session.bindContext('', parameters))
+  const query: Query = { ...emptyQuery(), entries: [relationEntry(descriptor, undefined)] }
+  const scope = new PlanScope(builder, query, undefined)
+  const evals = tests.map((test) => compile(scope, test).eval)
+  const groups = gather === undefined ? undefined : planGroups(scope, gather)
+  const source = scope.source(0)
+  const registers = source.kind === 'registers' ? source.byColumn : new Map<number, number>()
+  const decoder = new RowDecoder(access, [...registers.keys()], [...registers.values()])
+  const context = plainContext(session.types)
+  const constants = values.map(([type, text]) =>
+    text === null ? null : context.types.type(type).parse(text, -1, context),
+  )
+  // Immutable functions ask nothing of a transaction: this one is over.
+  const tx = session.transaction()
+  session.abort()
+  const x = new Execution(builder.registers, constants, tx, session)
+  builder.running = x
+  let failed = false
+  const test = (bytes: Uint8Array, view: DataView, start: number) => {
+    failed = false
+    try {
+      decoder.decode(x.r, bytes, view, start)
+      // The gateway fetches out-of-line values, and tests the row itself.
+      failed = hasOutOfLine(bytes, start) && decoder.registers.some((r) => x.r[r] instanceof OutOfLine)
+      if (failed) return true
+      for (let i = 0; i < evals.length; i++) if (evals[i](x) !== true) return false
+      return true
+    } catch (error) {
+      if (!(error instanceof DbError)) throw error
+      failed = true
+      return true
+    }
+  }
+  return { test, gatherer: groups && (() => new Groups(x, groups, context, () => failed)) }
 }
 
 interface GroupPlan {

@@ -1,0 +1,112 @@
+/**
+ * Which expressions another node computes alike, and how their values travel. Scan programs, update programs and plan
+ * fragments all ship bound expressions over immutable built-in functions. The gateway evaluates the rest, and sends it as text.
+ */
+import { functionRow } from '../bind/calls.ts'
+import type { BindContext } from '../bind/context.ts'
+import { forEachChild, mapChildren } from '../bind/scope.ts'
+import type { Eval, Execution } from '../execute/execution.ts'
+import type { Expr } from '../query.ts'
+import { firstUserOid } from '../types/oids.ts'
+import { plainContext } from '../types/type.ts'
+import type { PlanScope } from './scope.ts'
+
+/** Types whose text, written and read with the default settings, is their value, and arrays of them. */
+export const plainTypes = new Set([
+  16, 17, 20, 21, 23, 25, 26, 700, 701, 1042, 1043, 1082, 1083, 1114, 1184, 1700, 2950, 1000, 1005, 1007, 1016, 1009,
+  1015, 1021, 1022, 1115, 1182, 1185, 1231, 2951,
+])
+
+/** The kinds that a program for single rows may contain, besides columns and values. */
+const rowKinds: ReadonlySet<Expr['kind']> = new Set([
+  ...(['func', 'and', 'or', 'not', 'isnull', 'booltest', 'distinct'] as const),
+  ...(['coalesce', 'nullif', 'minmax', 'relabel', 'anyall', 'collate'] as const),
+])
+const pureKinds: ReadonlySet<Expr['kind']> = new Set([
+  ...rowKinds,
+  ...([
+    'var',
+    'case',
+    'casevalue',
+    'chain',
+    'array',
+    'rowcompare',
+    'arraycoerce',
+    'sublink',
+    'agg',
+    'subscript',
+  ] as const),
+])
+
+function volatilityOf(context: BindContext, func: number): string | undefined {
+  return func < firstUserOid ? functionRow(context, func)?.volatility : undefined
+}
+
+/** Whether the gateway can evaluate it before the query starts. */
+export function isInvariant(context: BindContext, e: Expr): boolean {
+  if (e.kind === 'const' || e.kind === 'sqlvalue') return true
+  if (e.kind === 'param') return context.parameters.collationOf?.(e.number) === undefined
+  if (e.kind === 'func')
+    return 'is'.includes(volatilityOf(context, e.func) ?? 'v') && e.args.every((arg) => isInvariant(context, arg))
+  return (e.kind === 'relabel' || e.kind === 'viatext') && isInvariant(context, e.arg)
+}
+
+/** Whether its result depends on nothing but its operands. */
+export function isPure(context: BindContext, e: Expr): boolean {
+  const funcs = 'funcs' in e ? (e.funcs ?? []) : 'func' in e ? [e.func] : []
+  return pureKinds.has(e.kind) && funcs.every((func) => volatilityOf(context, func) === 'i')
+}
+
+/**
+ * Whether it can be computed from one row of the entry.
+ * @param isValue says which further expressions the gateway evaluates itself
+ */
+export function isPortable(scope: PlanScope, entry: number, e: Expr, isValue?: (e: Expr) => boolean): boolean {
+  const { context } = scope.builder
+  if (isValue?.(e)) return true
+  if (e.type >= firstUserOid) return false
+  if (e.kind === 'const' || e.kind === 'param') return plainTypes.has(e.type) && isInvariant(context, e)
+  if (e.kind === 'var') return e.up === 0 && e.entry === entry && e.column > 0
+  if (e.kind === 'func' ? e.columns !== undefined || e.variadic : e.kind === 'isnull' && e.row) return false
+  let holds = rowKinds.has(e.kind) && isPure(context, e)
+  forEachChild(e, (child) => {
+    holds &&= isPortable(scope, entry, child, isValue)
+  })
+  return holds
+}
+
+/** Names the table of a program, and the commit as of which its gateway knows the definition. */
+export interface ProgramTarget {
+  readonly database: number
+  readonly table: number
+  readonly fence: number
+}
+
+/** The values that a program takes from the gateway's execution, as $1, $2, … */
+export class ProgramValues {
+  readonly types: number[] = []
+  readonly #evals: Eval[] = []
+  readonly #isValue: (e: Expr) => boolean
+  readonly #compile: (e: Expr) => Eval
+
+  constructor(isValue: (e: Expr) => boolean, compile: (e: Expr) => Eval) {
+    this.#isValue = isValue
+    this.#compile = compile
+  }
+
+  /** Returns the expression over entry 0, with parameters in place of its values. */
+  readonly lift = (expr: Expr): Expr => {
+    if (expr.kind === 'var') return { ...expr, entry: 0 }
+    if (!this.#isValue(expr)) return mapChildren(expr, this.lift)
+    this.#evals.push(this.#compile(expr))
+    return { kind: 'param', type: expr.type, typmod: expr.typmod, number: this.types.push(expr.type) }
+  }
+
+  texts(x: Execution): (string | null)[] {
+    const plain = plainContext(x.types)
+    return this.#evals.map((evaluate, i) => {
+      const value = evaluate(x)
+      return value === null ? null : x.types.types.type(this.types[i]).format(value, plain)
+    })
+  }
+}

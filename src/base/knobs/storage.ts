@@ -65,7 +65,7 @@ export const storageKnobs = {
   /** Uses of an incomplete selection before it is rebuilt. */
   provisionalSelectionUses: threshold(256, 1),
   /** After this many old versions of one key, a seek is likely to cost less than stepping over the rest. */
-  maxSequentialSkips: threshold(8, 1, 2),
+  maxSequentialSkips: threshold(8, 2),
   /** Time for which an unused memtable arena is kept: about the life of an idle worker. */
   idleArenaMs: threshold(30_000, 100),
   /** Blocks that a scan reads ahead. */

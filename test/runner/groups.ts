@@ -130,6 +130,7 @@ const groups: Record<string, Group> = {
   tidy: { patterns: ['test/tidy/*.test.ts'], batch: 45 },
   extended: { patterns: extended, batch: 11 },
   slow: { patterns: slow, batch: 4 },
+  knobs: { patterns: ['test/knobs/*.test.ts'], batch: 2 },
   pool: { patterns: ['test/pool/*.test.ts'], batch: 4 },
   models: { patterns: ['test/models/*.test.ts'], batch: 7 },
   engines: { patterns: ['test/engines/*.test.ts'], batch: 1 },

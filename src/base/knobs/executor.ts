@@ -147,6 +147,8 @@ export const executorKnobs = {
   firstIndexScanEntries: threshold(16, 1),
   /** Rows beyond twice its limit at which a top-N sort first drops rows. */
   topSortSpareRows: threshold(32, 1),
+  /** Caps work_mem, in bytes. */
+  maxWorkMemory: threshold(Number.POSITIVE_INFINITY, 4096, 65_536),
 }
 
 export const executorProbes = [

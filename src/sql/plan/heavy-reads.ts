@@ -71,10 +71,10 @@ export function planParallelRead(
 
 /** @param maxFirstCost replaces `knobs.heavyReadCost` for the statement's first executions */
 function lightPlan(context: BindContext, plan: Planner, maxFirstCost = knobs.heavyReadCost): Made | undefined {
+  if (!knobs.heavyReads) return plan()
   const mode = context.planning?.distribution ?? 'off'
   if (mode !== 'auto' && mode !== 'off') return undefined
   const usual = plan()
-  if (!knobs.heavyReads) return usual
   const { cost } = planEstimate(usual.planned.operator, usual.builder)
   if (cost < knobs.heavyReadCost) return usual
   const { observed } = usual.builder

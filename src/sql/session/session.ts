@@ -9,6 +9,7 @@ import {
   END,
   type ErrorCode,
   type ErrorFields,
+  knobs,
   requireOrderingThread,
   type Step,
   WAIT,
@@ -345,7 +346,7 @@ export class Session implements SqlSession, CommandContext {
     const isExempt = this.database.catalog(this.databaseOid).role(this.authenticated)?.superuser === true
     const ceiling = isExempt ? Number.POSITIVE_INFINITY : this.settings.number(memoryCeiling)
     this.statementMemory = Math.min(this.settings.number('lattice.statement_memory'), ceiling) * 1024
-    this.#workMemory = this.settings.number('work_mem') * 1024
+    this.#workMemory = Math.min(this.settings.number('work_mem') * 1024, knobs.maxWorkMemory)
     this.isReplica = this.settings.get('session_replication_role') === 'replica'
     this.#statementTimeout = this.settings.number('statement_timeout')
     this.timeouts.lock = this.settings.number('lock_timeout')

@@ -1,0 +1,16 @@
+/** The statements of the SQL scripts, from cached plans with other parameters. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { scripts } from '../sql/scripts/run-script.ts'
+import { configuration } from './configurations.ts'
+import { testMatrix } from './matrix.ts'
+import { cachedScript, compareWithFreshPlans } from './suites.ts'
+
+testMatrix(cachedScript, 'standalone', scripts, { defaults: 12, general: 0, tiny: 20, draw: 30 })
+testMatrix(cachedScript, 'gateway', scripts, { defaults: 0, general: 0, tiny: 0, draw: 60 })
+
+test('a plan that assumes a parameter is not reused for another', async () => {
+  const setup = ['create table t as select generate_series(1, 9) as id']
+  const statements = ['select id from t where true or id = -1', 'delete from t where false or id = -1']
+  assert.deepEqual(await compareWithFreshPlans('standalone', configuration('defaults'), statements, setup), [])
+})

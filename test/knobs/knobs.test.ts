@@ -1,0 +1,70 @@
+/** The registry itself: each switch controls its fast path, and values reach threads. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type Knobs, type Probe, parseKnobs, probeCounts } from '../../src/base/index.ts'
+import { replicationKnobs } from '../../src/base/knobs/replication.ts'
+import { transactionKnobs } from '../../src/base/knobs/transaction.ts'
+import { open } from '../../src/client/index.ts'
+import { nodeThreads } from '../../src/io/node/node-threads.ts'
+import { WorkerPool } from '../../src/io/node/worker-pool.ts'
+import { LearnedIndex } from '../../src/storage/lsm/learned-index.ts'
+import { configuration, defaultKnobs, drawKnobs, formatKnobs, tinyKnobs, withKnobs } from './configurations.ts'
+import { script } from './suites.ts'
+
+/** The swarm reaches the fast paths of transactions and replication. */
+const switches = Object.entries(defaultKnobs)
+  .filter(([name, value]) => value === true && !(name in transactionKnobs || name in replicationKnobs))
+  .map(([name]) => name as Probe)
+
+async function takenPaths(values: Knobs): Promise<Probe[]> {
+  probeCounts.clear()
+  assert.deepEqual(await script('standalone', values, 'fast-paths.sql'), [])
+  assert.deepEqual(await script('gateway', values, 'fast-paths.sql'), [])
+  await withKnobs(values, async () => {
+    await using db = await open(':memory:')
+    await db.script('create table t (id int primary key); set lattice.slow_query_threshold = 0')
+    await db.copyIn('copy t from stdin', [Buffer.from('1\n')])
+    for (let i = 0; i < 2; i++) await db.query('table t')
+    await using live = db.live('table t')
+    await live.next()
+    LearnedIndex.fit(Uint32Array.from({ length: 1000 }, (_, i) => 7 * i))
+  })
+  return switches.filter((name) => probeCounts.has(name))
+}
+
+test('each fast path is taken while its switch is on, and only then', async () => {
+  const taken = await takenPaths(tinyKnobs)
+  assert.deepEqual(
+    switches.filter((name) => !taken.includes(name)),
+    [],
+  )
+  assert.deepEqual(await takenPaths(configuration(`tiny,${switches.map((name) => `${name}=false`)}`)), [])
+})
+
+test('threads start with the knobs of their parent', () =>
+  withKnobs(drawKnobs(1), async () => {
+    const source = `import { knobs } from '${import.meta.resolve('../../src/base/index.ts')}'
+      export const read = () => knobs, main = (parent) => parent.calls.post(knobs)`
+    const module = `data:text/javascript,${encodeURIComponent(source)}`
+    const pool = new WorkerPool(1)
+    assert.deepEqual(await pool.run(module, 'read', undefined, []).finally(() => pool.stop()), drawKnobs(1))
+    const thread = nodeThreads.start(module, undefined)
+    const posted = await new Promise((resolve) => thread.calls.onMessage(resolve))
+    thread.terminate()
+    assert.deepEqual(posted, drawKnobs(1))
+  }))
+
+test('the text form keeps every value, and rejects mistakes', () => {
+  for (const values of [tinyKnobs, drawKnobs(2)])
+    assert.deepEqual({ ...defaultKnobs, ...parseKnobs(formatKnobs(values)) }, values)
+  for (const text of [
+    'nothing=1',
+    'toString=1',
+    'planReuse',
+    'planReuse=0',
+    'oidBlock=',
+    'oidBlock=-1',
+    'oidBlock=true',
+  ])
+    assert.throws(() => parseKnobs(text), { code: 'config_file_error' }, text)
+})

@@ -31,10 +31,15 @@ function differences(actual: readonly string[], expected: readonly string[]): st
     })
 }
 
+/** The order of RETURNING depends on the plan, and no ORDER BY can fix it. */
+function sortReturned(answer: string): string {
+  return answer.replace(/(?<=^(?:UPDATE|DELETE) \d+)(?:\n {2}.*)+/gm, (rows) => rows.split('\n').sort().join('\n'))
+}
+
 /** Compares a script's rows, tags, notices and errors with those of PostgreSQL. */
 export const script: Suite = async (server, values, name) => {
   const answers = await withKnobs(values, () => servers[server]((config, between) => answersTo(name, config, between)))
-  const comparable = (all: string[]) => all.filter((answer) => !measuresTime.test(answer))
+  const comparable = (all: string[]) => all.filter((answer) => !measuresTime.test(answer)).map(sortReturned)
   return differences(
     comparable(answers.join('\n\n').split('\n\n')),
     comparable(paragraphsOf(name.replace(/sql$/, 'out'))),

@@ -102,6 +102,16 @@ export const sqlKnobs = {
   maxCachedTextLength: threshold(10_000, 200),
   /** Longer statements do not share a plan with those that differ in literals. */
   maxSharedTextLength: threshold(2000, 150),
+  /** Estimated rows up to which a write runs optimistically. */
+  maxOptimisticRows: threshold(8, 1),
+  /** Executions that run normally after repeated failures of optimistic runs. */
+  maxOptimisticBackoff: threshold(64, 1),
+  /** A longer statement yields before and after planning. */
+  longStatementLength: threshold(10_000, 100),
+  /** The time slice of a command that is not a query. */
+  commandSliceMicros: threshold(5_000, 50),
+  /** The first delay before an autocommit statement is retried. It doubles, with jitter. */
+  firstStatementRetryMs: threshold(2, 1, 20),
 }
 
 export const sqlProbes = [

@@ -74,9 +74,6 @@ import { microsTo2000, typeContextOf } from './type-context.ts'
 
 const minWorkMemory = 4 * 1024 * 1024
 
-/** How long a command works before others have their turn. */
-const commandSliceMicros = 5_000
-
 export class Session implements SqlSession, CommandContext {
   readonly database: Database
   readonly processId: number
@@ -316,7 +313,7 @@ export class Session implements SqlSession, CommandContext {
     }
     const now = this.clock.monotonicMicros()
     if (now < this.#sliceEnd) return false
-    this.#sliceEnd = now + commandSliceMicros
+    this.#sliceEnd = now + knobs.commandSliceMicros
     return true
   }
   #sliceEnd = 0

@@ -3,7 +3,7 @@
  * commit as the only request. If anything but that commit happens, the statement runs again the normal way.
  * After its first conflict, an UPDATE of one row sends a program along, which lets the leaseholder resolve further ones.
  */
-import { DbError, type Step } from '../../../base/index.ts'
+import { DbError, knobs, type Step } from '../../../base/index.ts'
 import { abandoned, type PendingUpdate, rerunStatement } from '../../../transaction/index.ts'
 import { supports } from '../../catalog/table-traits.ts'
 import type { Execution } from '../../execute/execution.ts'
@@ -11,9 +11,6 @@ import type { Plan } from '../../plan/plan.ts'
 import { RemoteUpdate } from '../../plan/remote-update.ts'
 import type { Value } from '../../types/type.ts'
 import type { CatalogAccess, Planning, TransactionAccess, Waiting } from '../contexts.ts'
-
-const maxRows = 8
-const maxBackoff = 64
 
 /** A failed commit wastes a round trip, so a plan that conflicts sits out twice as many executions each time. */
 const backoffs = new WeakMap<Plan, { length: number; left: number }>()
@@ -31,7 +28,7 @@ export function runsOptimistically(session: TransactionAccess & CatalogAccess, p
   // Other table methods write through a participant, which always needs the normal run.
   if (!supports(session.catalog.relation(plan.query.modify.relation), 'rowLocks')) return false
   const backoff = backoffs.get(plan)
-  return plan.estimatedRows <= maxRows && (backoff === undefined || backoff.left-- <= 0)
+  return plan.estimatedRows <= knobs.maxOptimisticRows && (backoff === undefined || backoff.left-- <= 0)
 }
 
 /**
@@ -58,7 +55,7 @@ export function commitOptimistically(
     return step
   } catch (error) {
     if (!sent) throw error
-    const length = Math.min(maxBackoff, 2 * (backoffs.get(plan)?.length ?? 0.5))
+    const length = Math.min(knobs.maxOptimisticBackoff, 2 * (backoffs.get(plan)?.length ?? 0.5))
     backoffs.set(plan, { length, left: length - 1 })
     if (hot === undefined && error === abandoned) {
       const builder = session.planBuilder(session.bindContext('', plan.builder.context.parameters))

@@ -20,9 +20,6 @@ import { Effects } from '../transaction/statement-undo.ts'
 import { commitOptimistically, needsNormalRun, runsOptimistically } from './optimistic-run.ts'
 import { relyOnWritten, requirePresentPolicies, requireWritable } from './plan-locks.ts'
 
-/** Characters of a statement that takes so long to bind and to plan that others are served in between. */
-const longStatement = 10_000
-
 const tags = { select: 'SELECT', insert: 'INSERT 0', update: 'UPDATE', delete: 'DELETE', merge: 'MERGE' }
 
 type State =
@@ -227,12 +224,12 @@ export class QueryPortal implements Portal {
     this.#x?.startSlice()
     if (this.#state === 'new') {
       this.#state = 'bound'
-      if (this.#statement.text.length > longStatement) return YIELD
+      if (this.#statement.text.length > knobs.longStatementLength) return YIELD
     }
     if (this.#state === 'bound') {
       this.#begin()
       this.#state = 'locking'
-      if (this.#statement.text.length > longStatement) return YIELD
+      if (this.#statement.text.length > knobs.longStatementLength) return YIELD
     }
     if (this.#state === 'locking') {
       for (;;) {

@@ -9,13 +9,11 @@
  * Not here: binding and running anew, and taking back (session-api.ts says what drivers do).
  */
 
-import { DbError } from '../../../base/index.ts'
+import { DbError, knobs } from '../../../base/index.ts'
 import { Backoff, fullJitter, sleep } from '../../../io/index.ts'
 import type { NodeAccess, TransactionControl, Waiting } from '../contexts.ts'
 
 const mostTimes = 10
-/** Doubled every time, and drawn at random below that, so that rivals do not meet again. Milliseconds. */
-const firstPauseMs = 2
 
 export class Repetition {
   readonly #session: NodeAccess & Waiting & TransactionControl
@@ -26,7 +24,9 @@ export class Repetition {
   constructor(session: NodeAccess & Waiting & TransactionControl) {
     this.#session = session
     // The session has no database yet.
-    this.#backoff = new Backoff(firstPauseMs, Infinity, (ms) => fullJitter(session.database.io.random)(ms))
+    this.#backoff = new Backoff(knobs.firstStatementRetryMs, Infinity, (ms) =>
+      fullJitter(session.database.io.random)(ms),
+    )
   }
 
   /** The statement has done something that rolling back does not undo, or asks for the error itself. */

@@ -58,8 +58,8 @@ export const formats = {
 
   /** Write sets, row tuples, keys, index entries and sequence values. Version 2 adds binary jsonb, out-of-line values and INCLUDE columns. */
   rows: { title: 'row', current: 2, oldest: 1, media: ['disk', 'peer'] },
-  /** The entries of spatial indexes, and of hash indexes that store hashes. Version 2 adds ranges by length and collation keys. */
-  indexEntries: { title: 'index entry', current: 2, oldest: 1, media: ['disk', 'peer'] },
+  /** The entries of spatial indexes, and of hash indexes that store hashes. Version 2 adds ranges by length and collation keys, and 3 digests in exclusion keys. */
+  indexEntries: { title: 'index entry', current: 3, oldest: 1, media: ['disk', 'peer'] },
   /** Descriptors as JSON, with their bound queries and statistics. Version 3 adds publications, stream tables and system settings, and 4 privileges on built-in functions, collations and extension members. */
   catalog: { title: 'catalog', current: 4, oldest: 1, media: ['disk', 'peer'] },
   /** The CATALOG file of a cluster node. Its descriptors have the catalog format. */
@@ -88,7 +88,7 @@ export const formats = {
    * The cluster version (cluster/cluster-version.ts). A release that changes any peer format raises it, and writes the
    * new format only once that cluster version is active (version-gate.ts).
    */
-  cluster: { title: 'cluster', current: 4, oldest: 3, media: ['peer'] },
+  cluster: { title: 'cluster', current: 5, oldest: 3, media: ['peer'] },
   /** The handshake and frames between nodes. */
   peer: { title: 'peer protocol', current: 2, oldest: 2, media: ['peer'] },
   /** Version 2 adds bucket checksums, and the size, checksum and decay of entries. */

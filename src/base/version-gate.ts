@@ -6,7 +6,7 @@
  * sql/catalog/previous-release.ts holds the same list for descriptors.
  */
 import { DbError } from './error.ts'
-import { formats, storageIds } from './formats.ts'
+import { formats, formatsOn, storageIds } from './formats.ts'
 
 /** The release whose cluster version is `formats.cluster.oldest`. Replace it when that version is raised. */
 export const previousRelease = {
@@ -56,20 +56,60 @@ export const previousRelease = {
   ] as readonly string[],
 } as const
 
-export function notFinalized(feature: string): DbError {
-  return new DbError('object_not_in_prerequisite_state', `${feature} is not available until the upgrade is finalized`, {
-    detail: `It needs cluster version ${formats.cluster.current}, whose formats the previous release cannot read.`,
-    hint: 'Upgrade every node, then run "lattice upgrade finalize" or SELECT lattice_finalize_upgrade().',
-  })
+/** The release between `previousRelease` and this one. A cluster may upgrade from either. */
+export const lastRelease = {
+  commit: '486debbc',
+  clusterVersion: 4,
+  /** Where its VERSIONS file differs from this release's. */
+  diskFormats: { indexEntries: 2 } as Readonly<Record<string, number>>,
+} as const
+
+/** Returns the newest disk formats that a node writes at a cluster version. */
+export function diskFormatsAt(version: number): Readonly<Record<string, number>> {
+  if (version < lastRelease.clusterVersion) return previousRelease.diskFormats
+  const newest = Object.fromEntries([...formatsOn('disk')].map(([name, { current }]) => [name, current]))
+  return version === lastRelease.clusterVersion ? { ...newest, ...lastRelease.diskFormats } : newest
 }
 
 export class VersionGate {
-  /** Always true on a standalone node. In a cluster it becomes true once. */
-  finalized = true
+  #cell: Int32Array
 
-  /** Throws object_not_in_prerequisite_state, naming the feature, until the upgrade is finalized. */
-  check(feature: string): void {
-    if (!this.finalized) throw notFinalized(feature)
+  /** @param cell on a worker thread, the one that the ordering thread has passed to `share` */
+  constructor(cell: Int32Array = Int32Array.of(formats.cluster.current)) {
+    this.#cell = cell
+  }
+
+  /** Moves the version into memory that worker threads can read. */
+  share(cell: Int32Array): void {
+    cell[0] = this.version
+    this.#cell = cell
+  }
+
+  /** The active cluster version, which only rises. A standalone node has the newest. */
+  get version(): number {
+    return this.#cell[0]
+  }
+
+  set version(version: number) {
+    this.#cell[0] = version
+  }
+
+  /** Whether the upgrade from `previousRelease` is finalized. */
+  get finalized(): boolean {
+    return this.version >= lastRelease.clusterVersion
+  }
+
+  /** Throws object_not_in_prerequisite_state, naming the feature, until the cluster version that added it is active. */
+  check(feature: string, since: number = lastRelease.clusterVersion): void {
+    if (this.version >= since) return
+    throw new DbError(
+      'object_not_in_prerequisite_state',
+      `${feature} is not available until the upgrade is finalized`,
+      {
+        detail: `It needs cluster version ${since}, whose formats the previous release cannot read.`,
+        hint: 'Upgrade every node, then run "lattice upgrade finalize" or SELECT lattice_finalize_upgrade().',
+      },
+    )
   }
 
   /** Requires finalization for the reserved storage ids that this release adds. */

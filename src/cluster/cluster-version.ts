@@ -5,7 +5,7 @@
  * version (node/cluster/finalize-upgrade.ts). It spreads by gossip, and every node persists it before opening its version gate.
  * It never decreases, and the handshake refuses nodes that do not support it.
  */
-import { formats, VersionGate, type VersionRange } from '../base/index.ts'
+import { VersionGate, type VersionRange } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import type { IdentityFile } from './identity.ts'
 import type { Membership } from './membership.ts'
@@ -15,17 +15,22 @@ const gossipKey = 'cluster version'
 export class ClusterVersion {
   readonly supported: VersionRange
   readonly gate = new VersionGate()
-  /** Durably makes the previous release refuse this node's directory. Idempotent. */
-  readonly raiseDiskFormats: () => Promise<void>
+  /** Durably makes the releases below a cluster version refuse this node's directory. Idempotent. */
+  readonly raiseDiskFormats: (version: number) => Promise<void>
   readonly #io: Io
   readonly #file: IdentityFile
 
-  constructor(io: Io, file: IdentityFile, supported: VersionRange, raiseDiskFormats: () => Promise<void>) {
+  constructor(
+    io: Io,
+    file: IdentityFile,
+    supported: VersionRange,
+    raiseDiskFormats: (version: number) => Promise<void>,
+  ) {
     this.#io = io
     this.#file = file
     this.supported = supported
     this.raiseDiskFormats = raiseDiskFormats
-    this.gate.finalized = this.active >= formats.cluster.current
+    this.gate.version = this.active
   }
 
   /** A version below `supported.oldest` is raised at once: no node that needs it passes the handshake. */
@@ -51,10 +56,9 @@ export class ClusterVersion {
   async activate(membership: Membership, version: number): Promise<void> {
     if (version > Number(membership.info(gossipKey) ?? 0)) membership.publish(gossipKey, version, version)
     if (version === this.#file.identity.clusterVersion) return
-    const finalizes = version >= formats.cluster.current
-    if (finalizes) await this.raiseDiskFormats()
-    await this.#file.save({ clusterVersion: version })
-    if (finalizes) this.gate.finalized = true
+    await this.raiseDiskFormats(version)
+    await this.#file.save({ clusterVersion: Math.max(version, this.active) })
+    this.gate.version = Math.max(this.gate.version, version)
     this.#io.log.info('cluster-version', { version })
   }
 }

@@ -13,7 +13,7 @@
  *
  * Versions are raised before anything else is written, so an older release never reads newer bytes.
  */
-import { checkVersion, DbError, formats, formatsOn, previousRelease } from '../base/index.ts'
+import { checkVersion, DbError, diskFormatsAt, formats, formatsOn } from '../base/index.ts'
 import { type Io, readText, writeText } from '../io/index.ts'
 import { type EngineName, engineNames } from './engine-names.ts'
 import { isUnfinalized } from './unfinalized.ts'
@@ -40,8 +40,14 @@ export const storeDirectory = (directory: string): string => `${directory}/store
  * Creates a data directory or migrates an existing one. The caller holds the directory lock. Each step is atomic and
  * idempotent, so the next call resumes after a crash. Throws incompatible_format before writing anything.
  * @param engine of a new directory. Default lsm.
+ * @param clusterVersion an UNFINALIZED directory is raised only to the formats of this version
  */
-export async function openDataDirectory(io: Io, directory: string, engine: EngineName = 'lsm'): Promise<void> {
+export async function openDataDirectory(
+  io: Io,
+  directory: string,
+  engine: EngineName = 'lsm',
+  clusterVersion: number = formats.cluster.oldest,
+): Promise<void> {
   const found = await findVersions(io, directory)
   if (found === undefined) await createLayout(io, directory)
   const store = [...engineFormats].filter(([name]) => name === storeFormat(found?.engine ?? engine))
@@ -49,7 +55,7 @@ export async function openDataDirectory(io: Io, directory: string, engine: Engin
   const held = await isUnfinalized(io, directory)
   const versions = [
     ...(held ? Object.entries(found?.recorded ?? {}) : []),
-    ...(held ? Object.entries(previousRelease.diskFormats) : []).map(
+    ...(held ? Object.entries(diskFormatsAt(clusterVersion)) : []).map(
       ([name, version]) => [name, Math.max(version, found?.recorded[name] ?? 0)] as const,
     ),
     ...[...(held ? [] : diskFormats), ...store, ...features].map(([name, { current }]) => [name, current] as const),

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { formats } from '../../src/base/index.ts'
 import { type Client, open } from '../../src/client/index.ts'
 import { nodeIo } from '../../src/io/node/index.ts'
 import { openDatabase } from '../../src/node/index.ts'
@@ -47,9 +48,9 @@ test("an index gets the previous release's layout until the upgrade is finalized
   await db.script(`create table t (id int primary key, name text collate "sv-x-icu", during int4range);
     insert into t values (7, 'Örjan7', '[70,77)'), (8, 'anna', 'empty')`)
   const { versionGate } = (opened.database as Database).store
-  versionGate.finalized = false
+  versionGate.version = formats.cluster.oldest
   await db.script(create)
-  versionGate.finalized = true
+  versionGate.version = formats.cluster.current
   assert.deepEqual(await usesIndexes(db), [false, false])
   for (const query of queries) assert.deepEqual((await db.query(query)).rows, [{ id: 7 }])
   await db.script(create)

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { type TestContext, test } from 'node:test'
+import { formats } from '../../src/base/index.ts'
 import { type Client, type GeoJsonGeometry, open } from '../../src/client/index.ts'
 import { factsOf } from '../../src/sql/catalog/facts.ts'
 import { functionByOid, isImplemented } from '../../src/sql/functions/registry.ts'
@@ -321,7 +322,8 @@ test('Z coordinates and new collations wait for the end of a rolling upgrade', a
   const db = cluster.connect(2)
   await db.script('create extension postgis; create table t (g geometry)')
   const setFinalized = (finalized: boolean): void => {
-    for (const node of cluster.nodes) cluster.opened(node).opened.store.versionGate.finalized = finalized
+    for (const node of cluster.nodes)
+      cluster.opened(node).opened.store.versionGate.version = formats.cluster[finalized ? 'current' : 'oldest']
   }
   setFinalized(false)
   await db.query(`create table flat (g geometry(Point, 4326) default 'POINT(1 2)', many geography(Point)[])`)

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
+import { formats } from '../../src/base/index.ts'
 import { checkRestore } from '../../src/cli/backup/restore-check.ts'
 import { open } from '../../src/client/index.ts'
 import { nodeIo } from '../../src/io/node/index.ts'
@@ -75,13 +76,13 @@ test(
   'a checked restore accepts every kind of sound constraint and index, and finds a lost exclusion entry',
   observed(async (node) => {
     const { store } = node.opened.database as Database
-    store.versionGate.finalized = false
+    store.versionGate.version = formats.cluster.oldest
     await node.run(
       'create table earlier (during int4range, name text collate "de-x-icu")',
       'create index on earlier using gist (during)',
       'create index on earlier (name)',
     )
-    store.versionGate.finalized = true
+    store.versionGate.version = formats.cluster.current
     await node.run(
       "insert into earlier values ('[1,2)', 'Ä'), ('[1,90)', 'z')",
       'create table booking (id int primary key, during int4range, exclude using gist (during with &&))',

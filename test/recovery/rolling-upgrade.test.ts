@@ -4,20 +4,25 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { test } from 'node:test'
-import { previousRelease, version } from '../../src/base/index.ts'
+import { type TestContext, test } from 'node:test'
+import { lastRelease, previousRelease, version } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { Writers } from '../cluster/writers.ts'
+import { scaled } from '../scale.ts'
 import { until } from '../wait.ts'
 import { runRunbook } from './runbook.ts'
 
-const previousCommit = previousRelease.commit
+const last = { ...lastRelease, name: '0.1.0' }
+const releases = scaled<{ commit: string; clusterVersion: number; name: string }[]>(
+  [last],
+  [last, { commit: previousRelease.commit, clusterVersion: 3, name: '0.0.1' }],
+)
 const root = resolve(import.meta.dirname, '../..')
 
 /** Fails in a shallow clone: `git fetch --unshallow` gets the commit. */
-function checkOutPrevious(directory: string): string {
-  const archive = execFileSync('git', ['archive', previousCommit, 'bin', 'src', 'package.json'], {
+function checkOutPrevious(commit: string, directory: string): string {
+  const archive = execFileSync('git', ['archive', commit, 'bin', 'src', 'package.json'], {
     cwd: root,
     maxBuffer: 1 << 28,
   })
@@ -26,9 +31,38 @@ function checkOutPrevious(directory: string): string {
   return join(directory, 'bin/lattice')
 }
 
-test('a rolling upgrade is reversible until it is finalized', async (t) => {
+/** Runs transactions at one node, with a rival at the other. */
+async function checkTransactions(url: string, rivalUrl: string, isMixed: boolean): Promise<void> {
+  await using db = await open(url)
+  await using rival = await open(rivalUrl)
+  const [read, write] = ['select sum(n)::int from counter', 'update counter set n = n + 1']
+  for (const lock of ['lock table counter', 'select from counter for update'])
+    await db.transaction(async (tx) => {
+      await tx.query(lock)
+      await assert.rejects(rival.script(`set local lock_timeout = 50; ${write}`), { sqlstate: '55P03' }, lock)
+    })
+  for (const [first, then] of [
+    [`set transaction isolation level repeatable read; ${read}`, read],
+    [`declare c scroll cursor for ${read}; fetch c`, 'fetch first from c'],
+  ]) {
+    const { rows } = await rival.query(read)
+    await using tx = await db.begin()
+    await tx.script(first)
+    await rival.query(write)
+    const again = await tx.query(then).catch((error) => error)
+    // With a gateway or a leaseholder of an earlier release, a snapshot keeps its uncertainty interval.
+    if (isMixed && again.sqlstate === '40001') continue
+    assert.deepEqual(again.rows ?? again, rows, first)
+    await tx.commit()
+  }
+}
+
+for (const release of releases)
+  test(`a rolling upgrade from ${release.commit} is reversible until it is finalized`, (t) => upgrade(t, release))
+
+async function upgrade(t: TestContext, { commit, clusterVersion, name }: (typeof releases)[number]): Promise<void> {
   const cluster = new ProcessCluster(mkdtempSync(join(tmpdir(), 'lattice-upgrade-')))
-  const previous = checkOutPrevious(cluster.directory)
+  const previous = checkOutPrevious(commit, cluster.directory)
   const serving = new Set([1, 2, 3])
   const writers = new Writers('w', () => [...serving].map((node) => cluster.node(node).url))
   t.after(async () => {
@@ -59,18 +93,29 @@ test('a rolling upgrade is reversible until it is finalized', async (t) => {
   await query(1, 'create table w (n int primary key)')
   await query(1, 'create table q (n int primary key) with (replication = quorum)')
   await query(1, 'insert into q values (1)')
+  await query(1, 'create table counter (id int primary key, n int) with (shards = 3)')
+  await query(1, 'insert into counter select generate_series(1, 9), 0')
+  await query(1, 'create table snippet (body text, exclude using hash (body with =))')
+  const insertLong = "insert into snippet values (repeat('x', 9000))"
   const backup = `select lattice_backup('${join(cluster.directory, 'backup')}')`
   await query(1, backup)
   writers.start(3)
 
-  for (const node of [1, 2]) await restart(node, undefined)
+  for (const node of [1, 2]) {
+    await restart(node, undefined)
+    await checkTransactions(cluster.node(node).url, cluster.node(3).url, true)
+    await checkTransactions(cluster.node(3).url, cluster.node(node).url, true)
+    await assert.rejects(query(node, insertLong), { sqlstate: '55000' })
+  }
+  // The features of the active cluster version stay available.
+  if (clusterVersion === 4) await query(1, "create collation german (provider = icu, locale = 'de')")
   await assert.rejects(query(1, 'select lattice_finalize_upgrade()'), /node 3 runs an earlier release/)
   const versions = async () =>
     String((await query(1, 'select version from lattice_nodes order by node_id')).map((row) => row.version))
   await until(
     'each node to report its release',
     60_000,
-    async () => (await versions()) === `${version},${version},0.0.1`,
+    async () => (await versions()) === `${version},${version},${name}`,
   )
   await query(2, backup)
   await restart(3, undefined)
@@ -84,7 +129,13 @@ test('a rolling upgrade is reversible until it is finalized', async (t) => {
 
   const { url, httpPort } = cluster.node(2)
   const output = await runRunbook('docs/operating/upgrading.md', { URL: url, HTTP: `127.0.0.1:${httpPort}` })
-  assert.match(output['Rolling upgrades'], /cluster version 3[\s\S]*finalized at cluster version 4/)
+  assert.match(
+    output['Rolling upgrades'],
+    new RegExp(`cluster version ${clusterVersion}.*finalized at cluster version 5`, 's'),
+  )
+  await checkTransactions(url, cluster.node(3).url, false)
+  await query(1, insertLong)
+  await assert.rejects(query(3, insertLong), { sqlstate: '23P01' })
   await query(3, backup)
   await makesProgress()
   await writers.stop()
@@ -94,5 +145,5 @@ test('a rolling upgrade is reversible until it is finalized', async (t) => {
 
   await cluster.node(3).end()
   await assert.rejects(cluster.start(3, [], { launcher: previous }), /has format \d+, not format \d+|unknown format/)
-  await assert.rejects(cluster.start(4, [1], { launcher: previous }), /accepts cluster versions 4 to 4/)
-})
+  await assert.rejects(cluster.start(4, [1], { launcher: previous }), /accepts cluster versions 5 to 5/)
+}

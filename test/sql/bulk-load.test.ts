@@ -4,6 +4,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
+import { formats } from '../../src/base/index.ts'
 import { type Client, open } from '../../src/client/index.ts'
 import { SpillFile } from '../../src/storage/index.ts'
 import { LsmEngine } from '../../src/storage/lsm/lsm-engine.ts'
@@ -210,7 +211,7 @@ test('one node builds the blocks of a load, and each replica gives them the comm
   })
 
   segmentOf.resetCalls()
-  for (const call of beginning.calls) (call.this as ClusterStore).versionGate.finalized = false
+  for (const call of beginning.calls) (call.this as ClusterStore).versionGate.version = formats.cluster.oldest
   await load('early')
   assert.equal(segmentOf.callCount(), 0, 'the previous release cannot read a segment')
 })

@@ -1,12 +1,5 @@
 /** Manifests and object names (docs/formats/backup.md). A manifest is written last, so it proves that its parts exist. */
-import {
-  checkVersion,
-  formatsOn,
-  previousRelease,
-  type Timestamp,
-  type VersionGate,
-  version,
-} from '../../base/index.ts'
+import { checkVersion, diskFormatsAt, formatsOn, type Timestamp, type VersionGate, version } from '../../base/index.ts'
 import type { Section } from '../stream/entries.ts'
 import type { Positions } from '../stream/source.ts'
 
@@ -50,11 +43,8 @@ export function manifestName({ kind, after, timestamp }: Manifest): string {
 const contentFormats = [...formatsOn('disk')].filter(([, { media }]) => media.length > 1)
 
 /** Until an upgrade is finalized, the data has the previous release's formats, and that release can restore it. */
-export function writerOf({ finalized }: VersionGate): Pick<Manifest, 'formats' | 'version'> {
-  const versions = contentFormats.map(([name, { current }]) => [
-    name,
-    finalized ? current : previousRelease.diskFormats[name],
-  ])
+export function writerOf(gate: VersionGate): Pick<Manifest, 'formats' | 'version'> {
+  const versions = contentFormats.map(([name]) => [name, diskFormatsAt(gate.version)[name]])
   return { formats: Object.fromEntries(versions), version }
 }
 

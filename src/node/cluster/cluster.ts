@@ -7,13 +7,14 @@
  * Not here: SQL on top (database.ts), moving replicas (controller.ts), doors (node.ts).
  */
 
-import type { MemoryBudget } from '../../base/index.ts'
 import {
   assert,
   checkVersion,
   DbError,
   formats,
   HybridClock,
+  type MemoryBudget,
+  Mutex,
   storageIds,
   type Timestamp,
   type VersionRange,
@@ -194,10 +195,10 @@ class Opening {
     releaseStandaloneLog(log)
     const { identity } = file
     this.#clusterId = identity.clusterId
-    let raising: Promise<void> | undefined
-    const raise = () => (raising ??= raiseVersions(io, directory).finally(() => (raising = undefined)))
+    const raising = new Mutex()
+    const raise = (version: number) => raising.run(() => raiseVersions(io, directory, version))
     this.#version = new ClusterVersion(io, file, this.#supported, raise)
-    if (this.#version.gate.finalized && (await isUnfinalized(io, directory))) await raise()
+    if (this.#version.gate.finalized && (await isUnfinalized(io, directory))) await raise(this.#version.active)
     this.#allocator = new IdentifierAllocator(file)
     if (this.#allocator.size > 0) await this.#allocator.ready()
     const transport = await this.#listen(identity)

@@ -51,7 +51,7 @@ export class UpgradeFinalizer {
   async #perform({ name, target }: Step): Promise<boolean> {
     const { version, membership } = this.#cluster
     if (target > version.supported.current) return false
-    if (name === 'prepare') await version.raiseDiskFormats()
+    if (name === 'prepare') await version.raiseDiskFormats(target)
     if (name === 'activate') await version.activate(membership, Math.max(target, version.active))
     return true
   }

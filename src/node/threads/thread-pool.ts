@@ -47,6 +47,7 @@ export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwn
     this.count = count
     this.#cache = engine.shareCache(count)
     this.sessions = new WorkerSessions(store.tables, store instanceof StandaloneStore ? store.visible : 0)
+    store.versionGate.share(this.sessions.signals.clusterVersion)
     if (store instanceof StandaloneStore) store.workers = this.sessions
     this.hosts = new WorkerHosts(0, count, engine, io.clock, (worker, body) => this.exchange(worker, body))
   }

@@ -1,8 +1,8 @@
 /**
  * The shared memory through which a store's ordering thread informs its workers.
  *
- *   newest visible commit i64 │ updates posted │ catalog lease │ placement │ quiet serial │ quiet snapshot f64 × 2 │ – │
- *   contested tables × 1024, by the low bits of the oid
+ *   newest visible commit i64 │ updates posted │ catalog lease │ placement │ quiet serial │ quiet snapshot f64 × 2 │
+ *   cluster version │ – │ contested tables × 1024, by the low bits of the oid
  */
 import type { Timestamp } from '../../base/index.ts'
 import type { QuietSnapshot } from '../partitions/quiet-snapshot.ts'
@@ -12,6 +12,7 @@ const catalogLeaseWord = 3
 const placementWord = 4
 /** Odd while a quiet snapshot is valid. */
 const quietSerialWord = 5
+const clusterVersionWord = 10
 const [inClusterBit, holdsAllBit, leadsAllBit] = [1, 2, 4]
 /** The unit of the catalog lease's end. All threads of a process have the same monotonic clock. */
 const leaseUnitMicros = 100_000
@@ -46,6 +47,11 @@ export class StoreSignals {
 
   noteUpdate(): void {
     Atomics.add(this.#words, updatesWord, 1)
+  }
+
+  /** The cell of the store's version gate. */
+  get clusterVersion(): Int32Array {
+    return this.#words.subarray(clusterVersionWord, clusterVersionWord + 1)
   }
 
   get isInCluster(): boolean {

@@ -1,5 +1,5 @@
 /** A store as a worker thread sees it. It reads the engine's memory, and asks the ordering thread to lock and commit. */
-import { HybridClock, type Timestamp } from '../../base/index.ts'
+import { HybridClock, type Timestamp, VersionGate } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import type { Engine, ViewReader } from '../../storage/index.ts'
 import type { LockOwner } from '../lock-table.ts'
@@ -36,6 +36,7 @@ export class WorkerStore extends StoreState {
     super(io, reader as Partial<Engine> as Engine, new HybridClock(() => io.clock.wallMicros()))
     this.reader = reader
     this.signals = signals
+    this.versionGate = new VersionGate(signals.clusterVersion)
     this.#receiveUpdates = receiveUpdates
     this.largeBytes = this.spillBytes = Number.POSITIVE_INFINITY
   }

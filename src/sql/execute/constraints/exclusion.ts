@@ -49,7 +49,9 @@ export interface Excluding {
 
 const guardMark = 0xff
 const digestMark = 0xfe
-/** Shorter prefixes are never replaced by their digest, so that a search for them reads one span. Part of the format. */
+/** The cluster version that adds digests. */
+const digestsSince = 5
+/** Format: shorter prefixes are never replaced by their digest, so that a search for them reads one span. */
 const minDigestedBytes = 1024
 const nothing = new Uint8Array(0)
 const scratch = new ByteWriter(64)
@@ -122,7 +124,7 @@ export function putExcluded(
   const values = excludedValues(x, writer, e, row)
   if (values === undefined) return
   const entry = entryOf(e, values, key)
-  if (entry[4] === digestMark) x.tx.store.versionGate.check('a long value under an exclusion constraint')
+  if (entry[4] === digestMark) x.tx.store.versionGate.check('a long value under an exclusion constraint', digestsSince)
   const out = new ByteWriter(64)
   out.u32(key.length - 4)
   out.range(key, 4, key.length)

@@ -11,6 +11,7 @@ import { handoverPlants } from './handovers.ts'
 import { historyPlants } from './history.ts'
 import { hotRowPlants } from './hot-rows.ts'
 import { importPlants } from './imports.ts'
+import { knobPlants } from './knobs.ts'
 import { leasePlants } from './leases.ts'
 import { livePlants } from './live.ts'
 import { longTransactionPlants } from './long-transactions.ts'
@@ -57,6 +58,7 @@ export const plants: readonly Plant[] = [
   ...toolPlants,
   ...timeSeriesPlants,
   ...queryPlants,
+  ...knobPlants,
   ...resultPlants,
   ...executionPlants,
   ...importPlants,

@@ -75,7 +75,7 @@ export const operationPlants: readonly Plant[] = [
     'new formats are used before every directory refuses the previous release',
     /^gate-unprepared/,
     'node/cluster/finalize-upgrade.ts',
-    "if (name === 'prepare') await version.raiseDiskFormats()",
+    "if (name === 'prepare') await version.raiseDiskFormats(target)",
     '',
   ),
 ]

@@ -1,9 +1,8 @@
 /** The statements of the SQL scripts, from cached plans with other parameters. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { scripts } from '../sql/scripts/run-script.ts'
 import { configuration } from './configurations.ts'
-import { testMatrix } from './matrix.ts'
+import { scripts, testMatrix } from './matrix.ts'
 import { cachedScript, compareWithFreshPlans } from './suites.ts'
 
 testMatrix(cachedScript, 'standalone', scripts, { defaults: 12, general: 0, tiny: 20, draw: 30 })

@@ -2,11 +2,20 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sampled, scaled } from '../scale.ts'
+import { scripts as allScripts } from '../sql/scripts/run-script.ts'
 import { configuration } from './configurations.ts'
 import type { Server } from './servers.ts'
 import type { Suite } from './suites.ts'
 
 export const seed = Number(process.env.SEED ?? 1)
+
+/** Scripts with many rows, which take long under tiny thresholds. */
+const large = /^(calls-that-wait|correlated-subqueries|rules|search-cycle|transition-tables|trigrams|unaccent)\./
+
+export const scripts = scaled(
+  allScripts.filter((name) => !large.test(name)),
+  allScripts,
+)
 
 /** For each configuration, CI runs one subject in this many. 0 leaves the configuration to the release run. */
 type Strides = Record<'defaults' | 'general' | 'tiny' | 'draw', number>

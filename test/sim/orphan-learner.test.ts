@@ -14,6 +14,8 @@ function orphanIsRemoved(): Promise<boolean | undefined> {
     const leader = cluster.nodes.find((node) => replicaOf(node)?.serving)!
     const spare = cluster.nodes.find((node) => replicaOf(node) === undefined)!
     const followers = cluster.nodes.filter((node) => node !== leader && node !== spare)
+    // A move to the spare node would replace the orphan.
+    await leader.client!.query('alter system set lattice.auto_rebalance = off')
     await leader.client!.query('create table t (n int)')
     for (const { host } of followers) cluster.world.internet.cut(leader.host, host)
     // Uncommitted entries put the learner's index above the first index of the next term.

@@ -43,6 +43,8 @@ for (const text of [join, `do $$ begin ${join}; end $$`])
       true,
       false,
     ])
+    // An unlock does not wait for the node that keeps the locks.
+    await cluster.advance('100ms')
     assert.deepEqual(await column(rival, 'select pg_try_advisory_lock(k) from unnest(array[0, 1]) k'), [true, false])
   })
 

@@ -56,13 +56,28 @@ test('migrations run in numeric order, and revert in reverse', async () => {
   await assert.rejects(db.sql`select from t`, { code: 'undefined_table' })
 })
 
+test('a lone CONCURRENTLY command needs no marker', async () => {
+  await using db = await open(':memory:')
+  const migrator = await migratorOf(db, {
+    '1_table.sql': 'create table t (n int);',
+    '2_index.sql':
+      '/* online */ CREATE UNIQUE INDEX\nCONCURRENTLY t_n on t (n);\n-- down\ndrop index concurrently t_n;',
+  })
+  assert.equal(await migrator.up(), 2)
+  await assert.rejects(db.query('insert into t values (1), (1)'), { code: 'unique_violation' })
+  assert.equal(await migrator.down(), 1)
+  await db.query('insert into t values (1), (1)')
+})
+
 test('one file holds both directions, and a marked section runs outside a transaction', async () => {
   await using db = await open(':memory:', { maxSessions: 1 })
   const index = 'create index concurrently t_n on t (n);\n'
   const table = {
     '1_table.sql': "-- +goose Up\ncreate table t (n text default '\n-- down\n');\n-- +goose Down\ndrop table t;",
   }
-  await assert.rejects((await migratorOf(db, { ...table, '2_index.sql': index })).up(), { hint: /no transaction/ })
+  await assert.rejects((await migratorOf(db, { ...table, '2_index.sql': `${index}select;` })).up(), {
+    hint: /no transaction/,
+  })
   const migrator = await migratorOf(db, {
     ...table,
     '2_index.sql': `-- migrate:up transaction:false\n${index}-- migrate:down\ndrop index t_n;\nselect 1 / 0;`,

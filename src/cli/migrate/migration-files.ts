@@ -171,3 +171,10 @@ export async function createMigration(directory: string, title: string): Promise
     throw error instanceof DbError ? error : systemError(error, `create a migration in ${directory}`)
   }
 }
+
+const concurrentCommand = /^\s*(create\s+(unique\s+)?index|drop\s+index|reindex\s+\w+)\s+concurrently\b/i
+
+/** A lone CONCURRENTLY command cannot run in a transaction, and has no other statement to be atomic with. */
+export function runsInTransaction({ transactional }: Script, statements: readonly Statement[]): boolean {
+  return transactional && !(statements.length === 1 && concurrentCommand.test(keywordsOf(statements[0].text)))
+}

@@ -8,7 +8,7 @@
  */
 import { type Client, DbError, type Transaction } from '../../client/index.ts'
 import { formatError } from '../shell/error-text.ts'
-import { type Migration, type Script, type Statement, statementsOf } from './migration-files.ts'
+import { type Migration, runsInTransaction, type Script, type Statement, statementsOf } from './migration-files.ts'
 
 const table = 'public.lattice_migrations'
 const lock = `pg_catalog.hashtext('${table}')`
@@ -122,12 +122,9 @@ export class Migrator {
   }
 
   /** @param claim changes the migration's row. If it changes none, another run has done the work. */
-  async #run(
-    { path, transactional }: Script,
-    statements: readonly Statement[],
-    claim: string,
-    values: unknown[],
-  ): Promise<void> {
+  async #run(script: Script, statements: readonly Statement[], claim: string, values: unknown[]): Promise<void> {
+    const { path } = script
+    const transactional = runsInTransaction(script, statements)
     let running: Statement | undefined
     let committing = false
     const body = async (tx: Transaction): Promise<void> => {

@@ -133,6 +133,8 @@ export const transactionKnobs = {
   heldResultRows: threshold(1_000, 1),
   /** A SELECT with a locking clause holds back this much of its result, so that it can restart. */
   heldLockedBytes: threshold(4 * 1024 * 1024, 64),
+  /** Catalog versions that are kept for worker threads, besides those that their snapshots have claimed. */
+  recentCatalogs: threshold(4096, 16),
 }
 
 export const transactionProbes = [

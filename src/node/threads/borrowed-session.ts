@@ -179,10 +179,12 @@ export class BorrowedSession implements SessionLink {
   }
 
   rested(): Promise<void> {
-    return this.#outbox.blocked ? this.#outbox.drained() : this.#worker.io.tasks.yield()
+    return this.#outbox.blocked && !this.#output.isFull ? this.#outbox.drained() : this.#worker.io.tasks.yield()
   }
 
   resume(): Step {
+    if (this.#output.isFull && this.#tx?.ended === false && !this.#tx.committing)
+      return this.interrupted(leaveWorkerNow)
     return this.#advance(this.#conversation.resume())
   }
 

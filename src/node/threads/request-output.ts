@@ -4,12 +4,14 @@
  */
 import type { Socket } from '../../io/index.ts'
 
-/** A longer response streams, and its request can no longer be taken back. */
+/** A request with a longer response moves to the ordering thread, unless it is certain to stay here. */
 const maxHeldBytes = 4 * 1024 * 1024
 
 export class RequestOutput implements Pick<Socket, 'write' | 'onDrain'> {
   /** Whether the client has a part of the running request's response. */
   isStreaming = false
+  /** Whether the held response has reached its limit. */
+  isFull = false
   /** Calls to the ordering thread that the next response must follow. */
   #awaited = 0
   #finished: Uint8Array[] = []
@@ -28,7 +30,10 @@ export class RequestOutput implements Pick<Socket, 'write' | 'onDrain'> {
   write(bytes: Uint8Array): boolean {
     this.#running.push(bytes)
     this.#runningBytes += bytes.length
-    if (!this.isStreaming && this.#runningBytes < maxHeldBytes && !this.#mayStream()) return true
+    if (!this.isStreaming && !this.#mayStream()) {
+      this.isFull = this.#runningBytes >= maxHeldBytes
+      return !this.isFull
+    }
     this.finishRequest()
     this.isStreaming = true
     return this.release()
@@ -49,7 +54,8 @@ export class RequestOutput implements Pick<Socket, 'write' | 'onDrain'> {
 
   discardRequest(): void {
     this.#running.length = this.#runningBytes = 0
-    this.isStreaming = false
+    if (this.isFull) this.#onDrain()
+    this.isStreaming = this.isFull = false
   }
 
   after(call: Promise<unknown>): void {

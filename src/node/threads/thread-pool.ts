@@ -2,7 +2,7 @@
  * The worker threads of a node (docs/decisions/threads.md). They run sessions and the fragments of heavy queries.
  * The thread that opened the store orders the commits, and runs whatever a worker cannot.
  */
-import { DbError, probe } from '../../base/index.ts'
+import { DbError, knobs, probe } from '../../base/index.ts'
 import { Backoff, type Socket, sleep } from '../../io/index.ts'
 import { Catalog } from '../../sql/catalog/catalog.ts'
 import type { FragmentGrant, FragmentWorkers } from '../../sql/ports/cluster.ts'
@@ -17,9 +17,6 @@ import { workerStarting } from './protocol.ts'
 import type { RemoteSocket } from './remote-socket.ts'
 import { WorkerHosts } from './worker-hosts.ts'
 import { type WorkerOwner, WorkerThread } from './worker-thread.ts'
-
-/** A transaction that returns from a worker needs the catalog of its snapshot. */
-const keptCatalogs = 4096
 
 export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwner {
   readonly store: StoreState
@@ -61,7 +58,10 @@ export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwn
     this.#catalogs.set(0, database.catalogs())
     database.onInstall = (oid, changes) => {
       this.#catalogs.set(++this.#catalogSerial, database.catalogs())
-      this.#catalogs.delete(this.#catalogSerial - keptCatalogs)
+      for (const serial of this.#catalogs.keys()) {
+        if (serial > this.#catalogSerial - knobs.recentCatalogs) break
+        if (!this.sessions.keepsCatalog(serial)) this.#catalogs.delete(serial)
+      }
       const fences = database.sync?.fencesOf(changes) ?? []
       for (const worker of this.workers) worker.post({ database: oid, changes, fences })
     }

@@ -43,6 +43,6 @@ export class FastPathLocks {
     if (this.isHandedOver) return
     const { slot } = this.#link
     slot.snapshot = slot.transactionMicros = 0
-    slot.keepsSnapshot = false
+    slot.keptCatalog = -1
   }
 }

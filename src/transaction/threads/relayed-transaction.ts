@@ -82,7 +82,7 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     if (!this.mayLeave) this.#deadSpanScans = this.store.reader.deadSpanScans
     if (this.statement === 1) this.catalogSerial = this.#link.catalogSerial
     else if (this.isolation === 'read committed') this.#relay.newSnapshot()
-    this.#link.slot.keepsSnapshot = this.isolation !== 'read committed'
+    this.#link.slot.keptCatalog = this.isolation === 'read committed' ? -1 : this.catalogSerial
   }
 
   suspendStatement(): () => void {

@@ -14,7 +14,7 @@ export const sessionStates = ['idle', 'active', 'idle in transaction', 'idle in 
 
 const requestWord = 8
 const stateWord = 9
-const keepsSnapshotWord = 10
+const keptCatalogWord = 10
 const textBytesWord = 11
 const locksAt = 12
 const textAt = 4 * (locksAt + maxFastPathLocks)
@@ -54,11 +54,16 @@ export class SessionSlot {
 
   /** Whether all statements of the transaction read at that snapshot. */
   get keepsSnapshot(): boolean {
-    return this.#words[keepsSnapshotWord] === 1
+    return this.#words[keptCatalogWord] !== 0
   }
 
-  set keepsSnapshot(keeps: boolean) {
-    this.#words[keepsSnapshotWord] = Number(keeps)
+  /** The serial number of the catalog at that snapshot, or -1. */
+  get keptCatalog(): number {
+    return this.#words[keptCatalogWord] - 1
+  }
+
+  set keptCatalog(serial: number) {
+    this.#words[keptCatalogWord] = serial + 1
   }
 
   /** 0 outside a transaction. */
@@ -151,6 +156,6 @@ export class SessionSlot {
   clear(): void {
     this.clearLocks()
     this.snapshot = this.transactionMicros = this.state = this.#times[1] = 0
-    this.keepsSnapshot = false
+    this.keptCatalog = -1
   }
 }

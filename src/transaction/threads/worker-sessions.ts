@@ -87,6 +87,10 @@ export class WorkerSessions implements FastPath {
         if (!isTransferred) yield { key, mode, owner, granted: true }
   }
 
+  keepsCatalog(serial: number): boolean {
+    return [...this.#entries.values()].some(({ slot }) => slot.keptCatalog === serial)
+  }
+
   oldestSnapshot(): Timestamp {
     let oldest = Number.POSITIVE_INFINITY
     for (const { slot } of this.#entries.values()) oldest = Math.min(oldest, slot.snapshot || oldest)

@@ -69,10 +69,11 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
     const slot = this.#link?.slot
     for (let at = store.visible, again = at; ; at = again) {
       if (slot === undefined) return at
-      slot.keepsSnapshot = this.isolation !== 'read committed'
+      slot.keptCatalog = this.isolation === 'read committed' ? -1 : store.catalogSerial
       slot.snapshot = this.firstSuspended || at
       again = store.visible
       this.catalogSerial = store.catalogSerial
+      if (slot.keepsSnapshot) slot.keptCatalog = this.catalogSerial
       if (again === at) return at
     }
   }

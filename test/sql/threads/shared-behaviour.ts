@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
+import { knobs, setKnobs } from '../../../src/base/index.ts'
 import type { ThreadPool } from '../../../src/node/threads/thread-pool.ts'
 import { accounts, type connectTo } from './sessions.ts'
 
@@ -41,6 +42,33 @@ export function testSharedBehaviour(connect: (t: TestContext) => ReturnType<type
     await a.value('rollback to s')
     await a.value('commit')
     assert.deepEqual(await b.rows(`select balance from ${table} where id < 3 order by id`), [[1], [2]])
+  })
+
+  test('a snapshot leaves the worker after any number of schema changes', async (t) => {
+    const before = { ...knobs }
+    setKnobs({ ...before, recentCatalogs: 2 })
+    t.after(() => setKnobs(before))
+    const [a, b] = [await connect(t), await connect(t)]
+    const table = await accounts(a)
+    await a.value('set enable_seqscan = off')
+    await a.value('begin isolation level repeatable read')
+    await a.value(`select from ${table} where id = 1`)
+    for (let i = 0; i < 4; i++) await b.value(`create index on ${table} (balance)`)
+    const count = `select count(*)::int from ${table} where balance = 100`
+    assert.equal(await a.value(count), 10)
+    await a.value('savepoint s')
+    assert.equal(await a.value(count), 10)
+  })
+
+  test('a writer with a long response leaves the worker before the client has any of it', async (t) => {
+    const a = await connect(t)
+    const table = await accounts(a, 20)
+    const long = "id, repeat('x', 400000 + id)"
+    await a.value('begin')
+    assert.equal((await a.rows(`update ${table} set balance = balance + 1 returning ${long}`)).length, 20)
+    await a.value('commit')
+    assert.equal((await a.rows(`insert into ${table} select generate_series(21, 40), 1 returning ${long}`)).length, 20)
+    assert.equal(await a.value(`select sum(balance)::int from ${table}`), 2040)
   })
 
   test('a statement that leaves midway takes effect once', async (t) => {

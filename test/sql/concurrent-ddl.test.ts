@@ -111,7 +111,9 @@ for (const where of ['alone', 'in a cluster'])
         await using tx = await here.begin({ isolation: 'repeatable read' })
         await tx.script('set local enable_seqscan = off; table other')
         await there.query(ddl)
-        await assert.rejects(tx.query('select * from t where v = 1'), { code: 'serialization_failure' })
+        const read = tx.query('select v from t where v = 1')
+        if (ddl.startsWith('create')) assert.deepEqual((await read).rows, [{ v: 1 }])
+        else await assert.rejects(read, { code: 'serialization_failure' })
       }
     })
 

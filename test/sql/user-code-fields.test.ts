@@ -33,6 +33,7 @@ const runsAs: Readonly<Record<string, 'owner' | 'caller' | 'none'>> = {
   'Policy.check': 'caller',
   'Policy.using': 'caller',
   'PublishedTable.where': 'caller',
+  'RelationDescriptor.emptiedStorage': 'none',
   'RelationDescriptor.view': 'owner',
   'Rule.query': 'caller',
   'SqlBody.statements': 'caller',

@@ -3,6 +3,7 @@
  */
 
 import type { DbError } from '../../base/index.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { NameScope } from '../catalog/names.ts'
 import { checkSyntax } from '../parse/check-syntax.ts'
 import { characterPosition, type Node } from '../parse/parser.ts'
@@ -93,6 +94,8 @@ export interface BindContext {
   readonly transitions?: readonly TransitionName[]
   /** In a cluster: the commit that a table's definition is known as of. */
   readonly fenceOf?: (table: number) => number
+  /** Whether an index lacks entries of the transaction's snapshot, so that no plan may read it. */
+  readonly isNewerThanSnapshot?: (index: RelationDescriptor) => boolean
   /** Absent: no batches, no way disabled. */
   readonly planning?: PlanSettings
   readonly cluster?: SqlCluster

@@ -322,6 +322,8 @@ export interface RelationDescriptor extends Named {
   readonly streamName?: string
   /** The storage id of a stream table's row versions. */
   readonly versionStorage?: number
+  /** The storage replaced by the last TRUNCATE, or by a rewrite that PostgreSQL needs too. Older snapshots see no rows. */
+  readonly emptiedStorage?: number
   readonly timeSeries?: TimeSeries
   readonly options?: readonly string[]
   /** Replication mode and its parameters, from WITH (…). */

@@ -37,3 +37,13 @@ export function raiseFences(tx: Transaction, catalog: Catalog, table: RelationDe
     if (index?.index?.build !== undefined) raiseFence(tx, index.storage)
   }
 }
+
+/** Fields that a writer may miss without harm to the stored rows. */
+const unfencedFields = new Set(['acl', 'statisticsObjects'])
+
+/** Whether writes that were planned on one descriptor are valid under the other. */
+export function sameForWriters(before: RelationDescriptor, after: RelationDescriptor): boolean {
+  const text = (relation: RelationDescriptor): string =>
+    JSON.stringify(relation, (field, value) => (unfencedFields.has(field) ? undefined : value))
+  return text(before) === text(after)
+}

@@ -11,7 +11,7 @@
  */
 
 import { type Step, WAIT, YIELD } from '../../base/index.ts'
-import { accessExclusive, accessShare, keyText, textKey } from '../../transaction/index.ts'
+import { accessExclusive, accessShare, keyText, share, textKey } from '../../transaction/index.ts'
 import { usesOf } from '../bind/dependencies.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import { descriptorKey, nameKey } from '../catalog/catalog-store.ts'
@@ -46,6 +46,7 @@ export function* withClaims(session: DdlContext, run: () => Command): Command {
       for (const key of ours.dropped)
         if (!tx.store.tables.holds(session.owner, key, accessExclusive))
           yield* granted(session, () => tx.lockTable(key, accessExclusive))
+      yield* awaitFencedWriters(session, found)
       if (!ours.overtakenBy(new Claims(found, committed().changesSince(found)))) {
         session.effects.end(effects)
         return result
@@ -59,6 +60,18 @@ export function* withClaims(session: DdlContext, run: () => Command): Command {
     session.savepoints.pop()
     yield YIELD
     session.startStatement()
+  }
+}
+
+/** A raised schema fence would abort the open writers of its table. */
+function* awaitFencedWriters(session: DdlContext, committed: Catalog): Generator<Step, void, void> {
+  const tx = session.transaction()
+  const tables = session.catalogWriter.fencedWithoutLock
+  for (const oid of tables) {
+    tables.delete(oid)
+    const isShared = (committed.relation(oid)?.persistence ?? 't') !== 't'
+    if (isShared && tx.store.tables.modesOf(tx.owner, String(oid)) < 1 << share)
+      yield* granted(session, () => tx.lockTable(String(oid), share))
   }
 }
 

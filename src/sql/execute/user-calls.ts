@@ -22,8 +22,11 @@ export class UserCalls {
 
   /** Throws if the transaction reads the past. Takes a body's `PlanBuilder.policyReadsRows`. */
   readonly requirePresent: (filter: string | undefined) => void
+  /** Call before a body's statement that may restart. */
+  readonly markEffects: () => { takeBack(): void; end(): void }
 
-  constructor(requirePresent: UserCalls['requirePresent']) {
+  constructor(requirePresent: UserCalls['requirePresent'], markEffects: UserCalls['markEffects']) {
+    this.markEffects = markEffects
     this.requirePresent = requirePresent
   }
 

@@ -73,7 +73,9 @@ export function makePlan(
   }
   const onlyReads = query.command === 'select' && locks.length > 0 && locks.every((l) => l.mode === accessShare)
   const planRead = context.cluster !== undefined ? planClusterRead : context.hosts && planParallelRead
-  const { builder, planned } = planRead && onlyReads ? planRead(context, locks, plan, setUpFragment) : plan()
+  // Fragments are planned by other sessions, which know only the present catalog.
+  const mayDistribute = planRead && onlyReads && (setUpFragment !== undefined || !readsNewerStorage(context, locks))
+  const { builder, planned } = mayDistribute ? planRead(context, locks, plan, setUpFragment) : plan()
   // A query may have sent rows by the time that a worker runs out of values.
   if (builder.callsNextval && query.command === 'select') requireOrderingThread()
   builder.complete(planned.operator, planned.outputs)
@@ -113,6 +115,13 @@ export function isReusable({ builder }: Plan, clock: Clock): boolean {
   const now = clock.monotonicMicros()
   builder.expiresMicros = Math.min(builder.expiresMicros, now + knobs.distributedPlanMicros)
   return now < builder.expiresMicros
+}
+
+function readsNewerStorage({ names: { catalog }, isNewerThanSnapshot }: BindContext, locks: Plan['locks']): boolean {
+  return locks.some(({ key }) => {
+    const table = catalog.relation(Number(key))
+    return table && [table.oid, ...table.indexes].some((oid) => isNewerThanSnapshot?.(catalog.relationOf(oid)))
+  })
 }
 
 export function fieldsOf(context: BindContext, query: Query, outputs: readonly number[]): Field[] | undefined {

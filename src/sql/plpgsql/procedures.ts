@@ -21,6 +21,7 @@ import type { RoutineContext } from '../session/contexts.ts'
 import type { ProcedureResult, Variables } from '../session/modules.ts'
 import { columnNames } from '../session/portals/call-portal.ts'
 import { requirePresent } from '../session/portals/plan-locks.ts'
+import { Effects } from '../session/transaction/statement-undo.ts'
 import { SqlArray } from '../types/container/array.ts'
 import { type CompositeType, SqlRecord } from '../types/container/record.ts'
 import {
@@ -80,7 +81,10 @@ export class Procedures {
   readonly #explained = new WeakSet<DbError>()
   /** How many triggers are running, one for another. */
   triggerDepth = 0
-  readonly calls = new UserCalls((filter) => requirePresent(this.#session, filter))
+  readonly calls = new UserCalls(
+    (filter) => requirePresent(this.#session, filter),
+    () => new Effects(this.#session),
+  )
 
   constructor(session: RoutineContext) {
     this.#session = session

@@ -70,6 +70,7 @@ import { EffectLog } from './transaction/effect-log.ts'
 import { Notifications } from './transaction/notifications.ts'
 import type { Savepoint } from './transaction/savepoints.ts'
 import { rollBackToSavepoint, takeSavepoint } from './transaction/savepoints.ts'
+import { hasOwnSnapshot } from './transaction/snapshot-import.ts'
 import { microsTo2000, typeContextOf } from './type-context.ts'
 
 const minWorkMemory = 4 * 1024 * 1024
@@ -333,6 +334,7 @@ export class Session implements SqlSession, CommandContext {
       dependencies: [],
       notice: (m, s) => this.notice(m, s),
       fenceOf: this.database.fenceOf,
+      isNewerThanSnapshot: this.#own.isNewerThanSnapshot,
       planning: this.settings.planning,
       cluster: this.database.cluster,
       hosts: this.database.hosts,
@@ -622,6 +624,8 @@ export class Session implements SqlSession, CommandContext {
 
   noteSnapshotCatalog(catalog: Catalog): void {
     this.#own.noteSnapshot(catalog)
+    // Cached plans may use indexes that are newer than this snapshot.
+    if (catalog !== this.catalog) this.statementCache.invalidatePlans()
   }
 
   noteEstimate(operator: string, estimated: number, actual: number): void {
@@ -629,7 +633,7 @@ export class Session implements SqlSession, CommandContext {
   }
 
   requireFilled(relation: RelationDescriptor): void {
-    this.#own.requireFilled(relation)
+    this.#own.requireFilled(relation, this.processId !== 0 && hasOwnSnapshot(this.tx))
   }
 
   #ended(committed: boolean): void {

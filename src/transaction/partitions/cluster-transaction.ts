@@ -49,10 +49,13 @@ import { Snapshot } from './snapshot.ts'
 import { UnlockedInserts } from './unlocked-inserts.ts'
 import { confirmLocks } from './validate-locks.ts'
 
-/** Above this many, the spans that a transaction relies on widen to whole storages. */
-const maxReliedSpans = 100_000
+/** A commit-time check that stands in for a table lock, and ends with it. */
+interface UnderLock {
+  /** The transaction's number of table locks when the check was added. */
+  readonly tableLocks: number
+}
 
-interface ReliedSpan extends Span {
+interface ReliedSpan extends Span, UnderLock {
   readonly read: LatestScan['read']
 }
 
@@ -73,7 +76,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   #inserts: UnlockedInserts | undefined
   /** The oldest timestamp from which the commit validates a lock or a scan. Later versions must not be collected. */
   #validatedSince: Timestamp = maxTimestamp
-  readonly #fences = new Map<string, KeyCheck>()
+  readonly #fences = new Map<string, KeyCheck & UnderLock>()
   #relied: ReliedSpan[] = []
   readonly #onPublish: ((at: Timestamp) => Promise<void>)[] = []
 
@@ -191,7 +194,8 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   require(key: Uint8Array, at: Timestamp): void {
     const text = keyText(key, 0, key.length)
     // The first definition that the transaction used is the one that must still hold.
-    if (!this.#fences.has(text)) this.#fences.set(text, { key, at, mode: undefined })
+    if (!this.#fences.has(text))
+      this.#fences.set(text, { key, at, mode: undefined, tableLocks: super.savepoint().tableLocks })
   }
 
   /** Counts an access. Returns the optimistic run, if one is in progress. */
@@ -279,9 +283,9 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   cursorRelied(span: Span): EngineCursor {
     const { cursor, read } = this.scanLatest(span, false)
     this.#keepHistory(this.store.clock.next() - uncertaintyMicros)
-    if (this.#relied.length >= maxReliedSpans) this.#relied = widened(this.#relied)
+    const { tableLocks } = super.savepoint()
     if (this.batch.mode !== 'dry')
-      this.#relied.push({ start: span.start, end: span.end ?? storageEnd(storageOfKey(span.start)), read })
+      this.#relied.push({ start: span.start, end: span.end ?? storageEnd(storageOfKey(span.start)), read, tableLocks })
     return withOwnWrites(cursor, this.overlay, span, Number.POSITIVE_INFINITY, false)
   }
 
@@ -388,6 +392,8 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
 
   override rollbackTo(savepoint: Savepoint): void {
     super.rollbackTo(savepoint)
+    for (const [text, { tableLocks }] of this.#fences) if (tableLocks > savepoint.tableLocks) this.#fences.delete(text)
+    this.#relied = this.#relied.filter(({ tableLocks }) => tableLocks <= savepoint.tableLocks)
     this.forgetRequests()
   }
 
@@ -484,18 +490,6 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
       if (!this.ended) this.finish(committing.state === 'rejected' ? 'aborted' : 'committed')
     })
   }
-}
-
-/** One span per storage, as of the oldest read in it. */
-function widened(spans: readonly ReliedSpan[]): ReliedSpan[] {
-  return Array.from(
-    Map.groupBy(spans, ({ start }) => storageOfKey(start)),
-    ([storage, group]) => ({
-      start: storageEnd(storage - 1),
-      end: storageEnd(storage),
-      read: group.reduce((a, b) => (b.read.at < a.read.at ? b : a)).read,
-    }),
-  )
 }
 
 function staleReader(): DbError {

@@ -5,7 +5,7 @@
  */
 
 import { DbError, type Step } from '../../../base/index.ts'
-import { tryCoerce } from '../../bind/coerce.ts'
+import { baseType, tryCoerce } from '../../bind/coerce.ts'
 import { declaredCollation } from '../../bind/collation.ts'
 import { bindExpr } from '../../bind/expression.ts'
 import { columnsOf } from '../../bind/scope.ts'
@@ -42,7 +42,7 @@ import { requireComparable, saved } from './constraints.ts'
 import { requireOutsideKey } from './partitions.ts'
 import { forgetStatisticsOf } from './statistics.ts'
 import { refuseSelfHolding, requireNoHolders, viewsOfField } from './stored-rows.ts'
-import { checkRows, rewriteWith, rowExpression } from './table-rewrite.ts'
+import { checkRows, emptiedStorageOf, rewriteWith, rowExpression } from './table-rewrite.ts'
 
 /** Whether a trigger is about the column, by UPDATE OF or WHEN. */
 export function readsColumn(t: TriggerDescriptor, column: number): boolean {
@@ -81,7 +81,9 @@ export function* alterTypes(
   if (yield* isEmpty(session, table)) return void saved(session, retyped)
   const plans = new Map(computed.map((c) => [c.column.number, rowExpression(session, table, c.value!)]))
   const layout = retyped.columns.filter((c) => !c.dropped).map((c) => c.number)
-  yield* rewriteWith(session, table, { ...retyped, layouts: [layout] }, (values) => {
+  const empties = computed.some(({ column }) => postgresRewrites(session, table.columns[column.number - 1], column))
+  const emptiedStorage = empties ? emptiedStorageOf(session, table) : table.emptiedStorage
+  yield* rewriteWith(session, table, { ...retyped, layouts: [layout], emptiedStorage }, (values) => {
     const out = [...values]
     for (const [number, plan] of plans) out[number - 1] = plan(values)
     return out
@@ -290,4 +292,10 @@ function retypeDependents(
       : c,
   )
   return { ...after, constraints }
+}
+
+/** False where PostgreSQL may keep the stored rows: between strings, timestamps or other relatives that are not numbers. */
+function postgresRewrites(session: DdlContext, before: Column, after: Column): boolean {
+  const [from, to] = [before, after].map(({ type }) => session.types.types.type(baseType(contextOf(session), type)))
+  return from.oid !== to.oid && (from.category !== to.category || from.category === 'N')
 }

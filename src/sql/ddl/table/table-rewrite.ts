@@ -25,7 +25,7 @@ export function* recompute(
   value: Expr,
 ): Generator<Step, void, void> {
   const plan = rowExpression(session, before, value)
-  yield* rewriteWith(session, before, after, (values) => {
+  yield* rewriteWith(session, before, { ...after, emptiedStorage: emptiedStorageOf(session, before) }, (values) => {
     const out = [...values]
     out[column - 1] = plan(values)
     return out
@@ -115,4 +115,9 @@ export function* checkRows(session: DdlContext, table: RelationDescriptor, c: Co
     rows.push(values) < knobs.prefetchWindowRows ? undefined : check(),
   )
   yield* check()
+}
+
+/** Returns the table's next `emptiedStorage`. The version gate rejects that field until an upgrade is finalized. */
+export function emptiedStorageOf(session: DdlContext, table: RelationDescriptor): number | undefined {
+  return session.database.store.versionGate.finalized ? table.storage : table.emptiedStorage
 }

@@ -33,6 +33,7 @@ import { expandShards } from './hash-shards.ts'
 import { joinParents, NewColumns, openParents, refuseTwice } from './inheritance.ts'
 import { type Like, likeChecks, likeColumns, likeIndexes } from './like.ts'
 import { createPartition, partitioningOf } from './partitions.ts'
+import { emptiedStorageOf } from './table-rewrite.ts'
 import { typedDefinition } from './typed-tables.ts'
 
 export const tableCommands: CommandTable = {
@@ -270,7 +271,10 @@ function* truncate(session: DdlContext, node: any): Command {
       if (tables.some((t) => t.oid === r.sequence?.ownedTable)) requireRelationOwner(session, r)
   const triggered = tables.filter((t) => t.triggers !== undefined)
   for (const table of triggered) yield* runStatementTriggers(session, table, 'before')
-  for (const table of tables) emptyTable(session, session.catalog.relationOf(table.oid), node.restart_seqs === true)
+  for (const { oid } of tables) {
+    const table = session.catalog.relationOf(oid)
+    emptyTable(session, { ...table, emptiedStorage: emptiedStorageOf(session, table) }, node.restart_seqs === true)
+  }
   yield* storageReplaced(session, tables)
   for (const table of triggered) yield* runStatementTriggers(session, table, 'after')
   return { tag: 'TRUNCATE TABLE' }

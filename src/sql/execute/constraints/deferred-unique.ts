@@ -42,8 +42,9 @@ export function checkLater(
 /** How many rows there are now, up to two. Others who write an equal one wait for the lock. */
 function* count(x: Execution, alone: Uint8Array): Writing<number> {
   yield* lock(x, alone, forUpdate)
-  // Relied on: the lock may get lost with its node.
-  const cursor = x.tx.cursorRelied({ start: alone, end: prefixEnd(alone) })
+  // Nothing is stored under the prefix, but the tombstone fails the commit of a rival that has lost this lock.
+  x.tx.delete(alone)
+  const cursor = x.tx.cursorLatest({ start: alone, end: prefixEnd(alone) })
   let found = 0
   try {
     for (;;) {

@@ -69,7 +69,11 @@ export function referencesToRows(catalog: Catalog, table: RelationDescriptor): r
 }
 
 /** Makes a writer of a table other than the statement's own, for cascading. */
-export type WriterOf = (table: number) => RowWriter
+export interface WriterOf {
+  (table: number): RowWriter
+  /** Whether the statement locked the table for writing before it started. */
+  isLocked?(table: number): boolean
+}
 
 function keyValues(columns: readonly number[], values: readonly Value[]): Value[] {
   return columns.map((c) => values[c - 1] ?? null)
@@ -342,7 +346,7 @@ function* parentChanged(
   const now = tableWith(x, child, constraint)
   if (now === undefined) return
   // The cascade's writer was compiled before the lock was held.
-  if (cascades && now !== child && !isDry(x))
+  if (cascades && now !== child && !isDry(x) && !writerOf.isLocked?.(child.oid))
     throw new DbError('serialization_failure', 'could not serialize access due to a concurrent schema change')
   x.session.relyOn(child.oid)
   const table = x.session.tables.access(x.session.catalog, now)

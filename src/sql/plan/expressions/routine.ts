@@ -5,7 +5,7 @@
  * Not here: functions in PL/pgSQL, and those in SQL that run other commands than queries (plpgsql/procedures.ts).
  */
 import { DbError, END, ROW, requireOrderingThread, type Step, unreachable, WAIT, YIELD } from '../../../base/index.ts'
-import { rowExclusive } from '../../../transaction/index.ts'
+import { rerunStatement, rowExclusive } from '../../../transaction/index.ts'
 import { functionRow, settlePolymorphic } from '../../bind/calls.ts'
 import { baseType, canCoerce, coerce, isPolymorphic } from '../../bind/coerce.ts'
 import { type BindContext, ParameterTypes } from '../../bind/context.ts'
@@ -20,7 +20,7 @@ import { Rights } from '../../catalog/privileges.ts'
 import { runChecks } from '../../execute/constraints/checks.ts'
 import { Execution, type Operator, suspended } from '../../execute/execution.ts'
 import { termsOf } from '../../execute/session.ts'
-import { complete } from '../../execute/user-calls.ts'
+import { complete, type UserCalls } from '../../execute/user-calls.ts'
 import type { AggregateCode, FunctionCode } from '../../functions/function.ts'
 import { type Node, parse } from '../../parse/parser.ts'
 import type { Aggregate, EntryColumn, Expr, Func, Query, Target, WindowCall } from '../../query.ts'
@@ -274,7 +274,7 @@ function begin(x: Execution, f: FunctionDescriptor, s: Statement, args: readonly
 }
 
 /**
- * Runs the body, handing on what its statements wait for; calls `row` for each row of the last until it answers false.
+ * Runs the body, and returns up to `limit` rows of its last statement.
  *
  * @param begun the first statement, when it has begun already.
  */
@@ -283,29 +283,38 @@ function* run(
   f: FunctionDescriptor,
   body: Body,
   args: readonly Value[],
-  row: (s: Statement, inner: Execution) => boolean,
+  rowOf: (s: Statement, inner: Execution) => Value,
+  limit: number,
   begun?: Begun,
-): Generator<Step, void, void> {
+): Generator<Step, Value[], void> {
   if (begun === undefined) {
     // Recursion may take as long as a scan.
     if (x.depth > 0) yield YIELD
     yield* body.prepare(x)
   }
   const { statements } = body
+  const rows: Value[] = []
+  let effects: ReturnType<UserCalls['markEffects']> | undefined
   for (let i = 0; i < statements.length; i++) {
     const s = statements[i]
-    let wanted = i === statements.length - 1
     const waits = i === 0 && begun !== undefined
     const resume = x.tx.suspendStatement()
+    // If the caller cannot restart, as in COPY, a trigger or a streaming query, this statement restarts alone.
+    const restarts = isOwnStatement(f, s) && !x.tx.rerunnable && x.tx.isolation === 'read committed'
+    if (restarts) effects ??= x.session.procedures.calls.markEffects()
+    let isRestarting = false
     const inner = waits ? begun.inner : begin(x, f, s, args)
     try {
       if (s.writes !== undefined)
         x.session.requireWritable(s.writes.command.toUpperCase(), x.session.catalog.relation(s.writes.relation))
-      for (let step: Step = waits ? begun.step : next(s, inner); step !== END; step = next(s, inner)) {
+      for (
+        let step: Step = waits ? begun.step : next(s, inner, restarts);
+        step !== END;
+        step = next(s, inner, restarts)
+      ) {
         if (step === ROW) {
-          if (!wanted || row(s, inner)) continue
-          if (!s.writes) break
-          wanted = false
+          if (i === statements.length - 1 && rows.length < limit) rows.push(rowOf(s, inner))
+          if (rows.length === limit && !s.writes) break
           continue
         }
         x.session.blocker = inner.blocker
@@ -314,17 +323,30 @@ function* run(
       }
       if (s.writes) yield* runChecks(inner)
     } catch (error) {
+      if (error === rerunStatement && effects !== undefined) {
+        effects.takeBack()
+        rows.length = 0
+        isRestarting = true
+        i--
+        continue
+      }
       if (s.inlined && statements.length === 1) throw error
       throw x.session.procedures.explain(error, `SQL function "${f.name}" statement ${i + 1}`)
     } finally {
       s.operator.close(inner)
       if (isOwnStatement(f, s)) resume()
+      if (!isRestarting) {
+        effects?.end()
+        effects = undefined
+      }
     }
   }
+  return rows
 }
 
-function next(s: Statement, inner: Execution): Step {
-  const { session } = inner
+function next(s: Statement, inner: Execution, restarts = false): Step {
+  const { session, tx } = inner
+  if (restarts) tx.rerunnable = true
   const { procedures, running } = session
   session.running = inner
   procedures.calls.enter(inner)
@@ -336,6 +358,7 @@ function next(s: Statement, inner: Execution): Step {
   } finally {
     session.running = running
     procedures.calls.leave()
+    if (restarts) tx.rerunnable = false
   }
 }
 
@@ -434,13 +457,7 @@ function scalarCode(scope: PlanScope, f: FunctionDescriptor, columns: readonly O
         : inner.r[s.outputs[0]]
   const whole = (x: Execution, args: readonly Value[], begun?: Begun): Value =>
     complete(x, site, function* () {
-      let result: Value = null
-      const row = (s: Statement, inner: Execution) => {
-        result = resultOf(s, inner)
-        return false
-      }
-      yield* run(x, f, body, args, row, begun)
-      return result
+      return (yield* run(x, f, body, args, resultOf, 1, begun))[0] ?? null
     })
   return (...all: any[]) => {
     const x = all[all.length - 1] as Execution
@@ -504,17 +521,13 @@ function setCode(scope: PlanScope, f: FunctionDescriptor, columns: readonly Outp
   const givesRows = isRow(scope, f)
   const body = new Body(scope, f, columns ?? resultTypes(scope, f))
   const site = {}
+  const rowOf = (s: Statement, inner: Execution): Value => {
+    const composite = s.outputs.length > 1 || columns !== undefined || givesRows
+    return composite && !s.givesRow ? record(s, inner) : inner.r[s.outputs[0]]
+  }
   return (...args: any[]) => {
     const x = args[args.length - 1] as Execution
-    return complete(x, site, function* () {
-      const rows: Value[] = []
-      yield* run(x, f, body, args.slice(0, -2), (s, inner) => {
-        const composite = s.outputs.length > 1 || columns !== undefined || givesRows
-        rows.push(composite && !s.givesRow ? record(s, inner) : inner.r[s.outputs[0]])
-        return true
-      })
-      return rows
-    })
+    return complete(x, site, () => run(x, f, body, args.slice(0, -2), rowOf, Number.POSITIVE_INFINITY))
   }
 }
 

@@ -1,6 +1,7 @@
 /** INSERT, UPDATE and DELETE: the rows to write as a plan, and the writer of the target table. */
 
 import { DbError, knobs, probe, storageOfKey } from '../../../base/index.ts'
+import { rowExclusive } from '../../../transaction/index.ts'
 import { coerce } from '../../bind/coerce.ts'
 import { relationEntry } from '../../bind/from.ts'
 import { defaultOf } from '../../bind/modify.ts'
@@ -8,6 +9,7 @@ import { conjuncts, rowKey } from '../../bind/scope.ts'
 import { emptyQuery } from '../../bind/select.ts'
 import type { IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { indexOfPart } from '../../catalog/partitions.ts'
+import type { WriterOf } from '../../execute/constraints/foreign-keys.ts'
 import { keeperFromBelow } from '../../execute/constraints/triggers.ts'
 import type { Eval } from '../../execute/execution.ts'
 import { oncePerRow, type RowEval } from '../../execute/journal.ts'
@@ -27,6 +29,7 @@ import { condition, Rel, setRel } from '../joins/rel.ts'
 import { compileAll } from '../paths/access-path.ts'
 import { byStorage, type Member, membersOf, ownColumns } from '../paths/members.ts'
 import { keyCompiler } from '../paths/partition-key.ts'
+import { lockList, type Plan } from '../plan.ts'
 import { type Planned, planFrom, planSets } from '../plan-query.ts'
 import { rowRules } from '../row-security.ts'
 import { type PlanBuilder, PlanScope } from '../scope.ts'
@@ -124,17 +127,23 @@ export function standaloneWriter(
   return { writer: makeWriter(scope, 0, access), scope }
 }
 
-export function writerOf(scope: PlanScope): (table: number) => RowWriter {
+export function writerOf(scope: PlanScope): WriterOf {
+  const { catalog } = scope.builder.context.names
   const made = new Map<number, RowWriter>()
-  return (table) => {
+  const of: WriterOf = (table) => {
     let writer = made.get(table)
     if (writer === undefined) {
-      const { catalog } = scope.builder.context.names
       writer = standaloneWriter(scope.builder, catalog.relationOf(table)).writer
       made.set(table, writer)
     }
     return writer
   }
+  let locks: Plan['locks'] | undefined
+  of.isLocked = (table) => {
+    locks ??= lockList(scope.query, catalog).locks
+    return locks.some(({ key, mode }) => key === String(table) && mode === rowExclusive)
+  }
+  return of
 }
 
 /** Writers of tables that cascading may reach must be made while planning: their registers belong to the plan. */

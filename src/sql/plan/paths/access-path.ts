@@ -222,6 +222,10 @@ function indexPaths(request: IndexRequest): Path[] {
   return access.searchable.concat(access.leadingIndex ?? [], access.exclusions).flatMap((index) => {
     const { build, predicate } = index.info
     if (build || (predicate !== undefined && !implied(rel, predicate, conditions))) return []
+    if (rel.scope.builder.context.isNewerThanSnapshot?.(index.descriptor)) {
+      rel.scope.builder.reuse = 'never'
+      return []
+    }
     const paths =
       index.info.exclusion === undefined
         ? indexPlanners.of(index.info).paths(index, request)

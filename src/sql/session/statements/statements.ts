@@ -136,7 +136,11 @@ export class StatementCache {
 
   settingChanged(name: string): void {
     const plansFallback = name === 'lattice.consistency' && this.#session.catalog.relationsWhere(hasPeers).length > 0
-    if (planSettings.has(name) || plansFallback) this.settingsVersion = ++this.#versions
+    if (planSettings.has(name) || plansFallback) this.invalidatePlans()
+  }
+
+  invalidatePlans(): void {
+    this.settingsVersion = ++this.#versions
   }
 
   /** The version of settings that a function lays over those of another version: the same for the same ones. */

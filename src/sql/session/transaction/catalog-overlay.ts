@@ -73,15 +73,24 @@ export class OwnCatalog {
     this.#pinned ??= this.#everybodys()
   }
 
-  /** Raises serialization_failure for an index or a table that others have filled after the snapshot: it would seem empty. */
-  requireFilled({ oid, name, storage, index }: RelationDescriptor): void {
+  /** Whether another transaction filled a table or index after the snapshot, at which it would seem empty. */
+  readonly isNewerThanSnapshot = ({ oid, storage, index }: RelationDescriptor): boolean => {
     const then = this.#atSnapshot
-    if (then === undefined) return
+    if (then === undefined) return false
     const before = then.relation(oid)
-    if (before?.storage === storage && (before.index?.build ?? 'filled') === 'filled') return
-    // A new table did have no rows then; what we have filled ourselves we see.
-    if (then.relation(index?.table ?? oid) === undefined || this.#everybodys().relation(oid)?.storage !== storage)
-      return
+    if (before?.storage === storage && (before.index?.build ?? 'filled') === 'filled') return false
+    // A new table had no rows at the snapshot, and a transaction sees the storages that it has filled itself.
+    return then.relation(index?.table ?? oid) !== undefined && this.#everybodys().relation(oid)?.storage === storage
+  }
+
+  /**
+   * Throws serialization_failure if a scan would miss rows of the snapshot.
+   * @param mayBeEmpty accepts a table that PostgreSQL shows as empty too
+   */
+  requireFilled(relation: RelationDescriptor, mayBeEmpty: boolean): void {
+    if (!this.isNewerThanSnapshot(relation)) return
+    const { oid, name, emptiedStorage } = relation
+    if (emptiedStorage !== this.#atSnapshot!.relation(oid)?.emptiedStorage && mayBeEmpty) return
     throw new DbError('serialization_failure', `could not serialize access due to concurrent rebuilding of "${name}"`, {
       hint: 'The transaction might succeed if retried.',
     })

@@ -1,12 +1,12 @@
 /** Transactional DDL: writes descriptors and schema fences, installs them at commit, and tracks new and dropped storages. */
 
-import { rowExclusive, type Transaction } from '../../../transaction/index.ts'
+import { rowExclusive, share, type Transaction } from '../../../transaction/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
 import { rewriteMarker } from '../../catalog/catalog-history.ts'
 import { descriptorKey, encodeDescriptor, isShared } from '../../catalog/catalog-store.ts'
 import type { Descriptor, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { newFeatureOf } from '../../catalog/previous-release.ts'
-import { fencedStorage, fenceKey, raiseFences } from '../../catalog/schema-fence.ts'
+import { fencedStorage, fenceKey, raiseFences, sameForWriters } from '../../catalog/schema-fence.ts'
 import type { Database } from '../database/database.ts'
 import type { OwnCatalog } from './catalog-overlay.ts'
 
@@ -27,6 +27,10 @@ export class CatalogWriter {
   readonly #elsewhere = new Map<number, Change[]>()
   /** The storage that each rewrite copied, by its new storage. */
   readonly #rewrites = new Map<number, number>()
+  /** Tables whose fences were raised while they could have open writers. The command then waits for those. */
+  readonly fencedWithoutLock = new Set<number>()
+  /** Tables that were changed without raising their fences. */
+  readonly #unfenced = new Set<number>()
   /** Fences in lost partitions. The commit needs them only for the storages that it does not drop. */
   readonly #lostFences: { readonly storage: number; raise(): void }[] = []
   #hooked = false
@@ -90,6 +94,12 @@ export class CatalogWriter {
       for (const [database, changes] of all) tx.onCommit(() => this.#database.install(database, changes))
       return
     }
+    // A partition that is cut off keeps confirming the old privileges (admission.ts), so the commit must reach it.
+    const committed = this.#database.catalog(this.#databaseOid)
+    for (const { kind, oid } of this.#own.changes) {
+      const storage = kind === 'relation' && this.#unfenced.has(oid) && committed.relation(oid)?.storage
+      if (storage) this.#unlessLost(storage, () => tx.require(fenceKey(storage), sync.fenceOf(oid)))
+    }
     const dropped = this.#droppedStorages
     for (const { storage, raise } of this.#lostFences) if (!dropped.includes(storage)) raise()
     tx.onPublish(async (at) => {
@@ -110,9 +120,15 @@ export class CatalogWriter {
 
   /** The schema fence rejects writes planned on an old descriptor, including our own. */
   #fence(tx: Transaction, oid: number, next: Descriptor | undefined): void {
-    for (const relation of [this.#own.current.relation(oid), next as RelationDescriptor | undefined]) {
+    const [before, after] = [this.#own.current.relation(oid), next as RelationDescriptor | undefined]
+    // GRANT and the like run beside open writers, which the fence would abort.
+    const excludesWriters = tx.store.tables.modesOf(tx.owner, String(before?.index?.table ?? oid)) >= 1 << share
+    if (!excludesWriters && before?.storage && after && sameForWriters(before, after))
+      return void this.#unfenced.add(oid)
+    for (const relation of [before, after]) {
       const table = relation?.index === undefined ? relation : this.#own.current.relation(relation.index.table)
       if (!table?.storage) continue
+      if (!excludesWriters && before && table.relkind === 'r') this.fencedWithoutLock.add(table.oid)
       const catalog = this.#own.current
       const [relied, at] = [this.#reliedStorage(table.oid), this.#database.sync!.fenceOf(table.oid)]
       if (relied) this.#unlessLost(relied, () => tx.require(fenceKey(relied), at))
@@ -150,6 +166,8 @@ export class CatalogWriter {
     if (this.#rewrites.size > 0) this.#rewrites.clear()
     this.#hooked = false
     this.#lostFences.length = 0
+    if (this.fencedWithoutLock.size > 0) this.fencedWithoutLock.clear()
+    if (this.#unfenced.size > 0) this.#unfenced.clear()
     if (made.length > 0) this.#madeStorages = []
     if (dropped.length > 0) this.#droppedStorages = []
     if (committed && dropped.length > 0) this.#database.reclaim(dropped)

@@ -13,6 +13,11 @@ export function hasImportedSnapshot(tx: Transaction): boolean {
   return imported.has(tx)
 }
 
+/** Whether it runs at REPEATABLE READ on a snapshot that it took itself. */
+export function hasOwnSnapshot(tx: Transaction | undefined): boolean {
+  return tx?.isolation === 'repeatable read' && !imported.has(tx)
+}
+
 export function requireSnapshotImport({ tx, block, savepoints }: TransactionAccess, command: string): void {
   if (block !== 'explicit' || tx?.isolation !== 'repeatable read')
     throw new DbError('feature_not_supported', `${command} must be called in a REPEATABLE READ transaction`)

@@ -20,9 +20,9 @@ export class Effects {
   readonly #deferred: DeferredMark
   readonly #notifications: Notifications['mark']
 
-  constructor(session: StatementContext, { builder, writes }: Plan) {
+  constructor(session: StatementContext, plan?: Plan) {
     // A function or a trigger may fetch from a cursor, which keeps its rows.
-    if (builder.callsVolatile || writes)
+    if (plan === undefined || plan.builder.callsVolatile || plan.writes)
       for (const [, portal] of session.portals) if ('at' in portal) (this.#cursors ??= []).push([portal, portal.at])
     this.#session = session
     this.#overlay = session.transaction().overlay.mark

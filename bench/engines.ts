@@ -3,6 +3,7 @@
  *
  *   npm run bench:engines -- [--rows 300000] [--seconds 2] [--json]
  */
+
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,6 +11,7 @@ import { join } from 'node:path'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { open } from '../src/client/index.ts'
 import { type EngineName, engineNames } from '../src/storage/index.ts'
+import { record } from './results.ts'
 import '../test/engines/bindings.ts'
 import { Options } from './report.ts'
 
@@ -80,6 +82,9 @@ if (one !== undefined) {
     for (const [row, value] of Object.entries<number>(JSON.parse(String(stdout))))
       table[row] = { ...table[row], [engine]: value }
   }
+  for (const [row, { lsm: ours, ...others }] of Object.entries(table))
+    for (const [peerName, peer] of Object.entries(others))
+      record({ row, ours, peerName, peer, ratio: row.endsWith('/s') ? ours / peer : peer / ours })
   if (options.has('json')) console.log(JSON.stringify(table))
   else console.table(table)
 }

@@ -6,11 +6,13 @@
  *
  * Every row has a number of its own. What was acknowledged has to be there at the end, what was refused must not.
  */
+
 import { mkdtempSync } from 'node:fs'
 import { connect, ProcessCluster, signal } from '../test/cluster/process-cluster.ts'
 import { type Outcome, Writers } from '../test/cluster/writers.ts'
 import { until } from '../test/wait.ts'
 import { Options } from './report.ts'
+import { record } from './results.ts'
 
 const options = new Options(process.argv.slice(2))
 const json = options.has('json')
@@ -80,6 +82,8 @@ async function run(scenario: string): Promise<void> {
     gaps.sort((a, b) => a - b)
     const [median, worst] = [gaps[gaps.length >> 1], gaps[gaps.length - 1]]
     const rows = writers.acknowledged
+    for (const [name, ours] of Object.entries({ median, worst }))
+      record({ row: `${scenario}: ${name}`, ours, unit: 'ms' })
     if (json) console.log(JSON.stringify({ bench: 'failover', scenario, kills, median, worst, lost: 0, rows }))
     say(
       `${scenario}: median ${median.toFixed(0)} ms, worst ${worst.toFixed(0)} ms, lost 0 of ${rows} acknowledged rows`,

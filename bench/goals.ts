@@ -4,6 +4,7 @@
  *
  *   node bench/run.ts goals [--only embedded,wire,threads] [--seconds 5] [--json]
  */
+
 import assert from 'node:assert/strict'
 import { globSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,6 +12,7 @@ import { join } from 'node:path'
 import { open } from '../src/client/index.ts'
 import { figure, runTool } from './outside-tool.ts'
 import { Options, Report } from './report.ts'
+import { record } from './results.ts'
 import { percentile, psql, startSystem } from './systems.ts'
 
 const options = new Options(process.argv.slice(2))
@@ -119,8 +121,10 @@ async function wire(threads: number): Promise<void> {
     const latenciesMs = lines.map((line) => Number(line.split(' ')[2]) / 1000)
     const [cpu, serial] = [system.cpuSeconds() - before[0], system.mainThreadSeconds() - before[1]]
     const projected = Math.round(lines.length / Math.max(serial, cpu / 8))
-    if (threads > 1 && clients > 1 && length === seconds)
+    if (threads > 1 && clients > 1 && length === seconds) {
+      record({ row: `${name}, projected to 8 cores`, ours: projected, unit: '/s' })
       report.note(`${name}: serial share ${Math.round((100 * serial) / cpu)} %, projected to 8 cores ${projected}/s`)
+    }
     return { perSecond: figure(output, /tps = ([\d.]+) \(without/), latenciesMs }
   })
 }

@@ -1,6 +1,8 @@
 /** Rows of a benchmark: printed as a table, or with --json one line a row. */
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { record } from './results.ts'
 
 export interface Row {
   readonly bench: string
@@ -40,6 +42,7 @@ export class Report {
     // A ratio above 1 is always in our favour.
     const ratio = r.higherIsBetter ? r.ours / r.peer : r.peer / r.ours
     const { higherIsBetter: _, ...fields } = r
+    record({ row: r.row, ours: r.ours, unit: r.unit, peerName: r.peerName, peer: r.peer, ratio })
     if (this.json) console.log(JSON.stringify({ ...fields, ratio: Number(ratio.toFixed(3)) }))
     else
       console.log(

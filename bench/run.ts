@@ -1,12 +1,13 @@
 /**
  * `npm run bench:<name>`: installs the benchmark's peers, then runs bench/<name>.ts with the arguments that follow.
- *
- * Not here: what is measured.
+ * A successful run of a command that docs/benchmarks.md shows replaces its published results.
  */
 import { spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { existsSync, mkdtempDisposableSync, readFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ensureInstalled } from '../tools/side-packages.ts'
+import { origin, pagePath, publish, readResults } from './results.ts'
 
 /** The packages of bench/package.json that each benchmark loads. */
 const peers: Record<string, readonly string[]> = {
@@ -23,6 +24,15 @@ if (!/^[a-z-]+$/.test(name) || !existsSync(program)) {
   process.exitCode = 2
 } else {
   ensureInstalled(import.meta.dirname, peers[name] ?? [])
-  process.exitCode =
-    spawnSync(process.execPath, [...process.execArgv, program, ...args], { stdio: 'inherit' }).status ?? 1
+  const [file] = [...readResults()].find(([, { command }]) => command === [name, ...args].join(' ')) ?? []
+  const run = file !== undefined && existsSync(join(import.meta.dirname, '../.git')) ? origin() : undefined
+  using scratch = mkdtempDisposableSync(join(tmpdir(), 'lattice-figures-'))
+  const env = { ...process.env, BENCH_FIGURES: join(scratch.path, 'figures') }
+  const { status } = spawnSync(process.execPath, [...process.execArgv, program, ...args], { stdio: 'inherit', env })
+  process.exitCode = status ?? 1
+  if (status === 0 && run !== undefined && existsSync(env.BENCH_FIGURES)) {
+    const lines = readFileSync(env.BENCH_FIGURES, 'utf8').trimEnd().split('\n')
+    publish(file!, { ...run, figures: lines.map((line) => JSON.parse(line)) })
+    process.stderr.write(`updated bench/results/${file} and ${pagePath}\n`)
+  }
 }

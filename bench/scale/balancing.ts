@@ -1,4 +1,5 @@
 /** How the simulated pool reacts to a hot table, unequal disks and distant regions. */
+
 import assert from 'node:assert/strict'
 import { simCluster } from '../../src/testing/index.ts'
 import {
@@ -10,6 +11,7 @@ import {
   partitionsOf,
   separate,
 } from '../../test/pool/scenario.ts'
+import { record } from '../results.ts'
 import { charge, costs, mixedOperation, readText, rows } from './cpu-model.ts'
 
 const MiB = 2 ** 20
@@ -36,6 +38,7 @@ export async function hotTable(seed: number): Promise<void> {
     console.log(
       `  10 nodes: the busiest is within 1.3× of the mean after ${seconds} s (target: 120 s), in ${partitions} partitions`,
     )
+    record({ row: 'A hot table on ten nodes is within 1.3× of the mean after', ours: Number(seconds), unit: 's' })
     console.log(`  from 120 s to 180 s: at worst ${worst.toFixed(2)}×, with ${changes.count} moves, splits or merges`)
   }
   await using cluster = await simCluster({ nodes: 3, seed, splitBytes: 64 * 1024 })
@@ -66,6 +69,8 @@ export async function disks(seed: number): Promise<void> {
   }>`select 100 * used_bytes::float8 / capacity_bytes as fill from lattice_nodes`
   const shares = fills.map(({ fill }) => fill)
   const before = (await cluster.partitionsOf('t')).length
+  record({ row: 'Disks of 1×, 2× and 4×: the emptiest', ours: Math.min(...shares), unit: '% full' })
+  record({ row: 'Disks of 1×, 2× and 4×: the fullest', ours: Math.max(...shares), unit: '% full' })
   console.log(`  disks of 1×, 2× and 4× are ${shares.map(Math.round).join(', ')} % full`)
   console.log(`  ${(Math.max(...shares) - Math.min(...shares)).toFixed(1)} points apart (target: 10)`)
   for (let id = 0; id < count; id += 1000)
@@ -78,6 +83,11 @@ export async function disks(seed: number): Promise<void> {
   })
   assert.deepEqual(await db.sql`select count(*)::int from t`, [{ count: count / 10 }])
   const after = (await cluster.partitionsOf('t')).length
+  record({
+    row: `After deleting 90 % of the rows, ${before} partitions merge into ${after}`,
+    ours: Number(seconds),
+    unit: 's',
+  })
   console.log(`  90 % of the rows deleted: ${before} partitions merged into ${after} within ${seconds} s`)
 }
 
@@ -106,10 +116,11 @@ export async function regions(seed: number): Promise<void> {
     cluster.connect(node).query(readText, [cluster.random.below(rows)]),
   )
   const local = await eventually(cluster, 300, async () => (await readMs()) < 5)
+  const after = await readMs()
+  record({ row: 'Copies spread over three undeclared regions, 70 ms apart', ours: Number(spread), unit: 's' })
+  record({ row: 'Reads in the busy region', ours: after, unit: 'ms', peerName: 'At first', peer: before })
   console.log(`  three undeclared regions, 70 ms apart: copies spread after ${spread} s`)
-  console.log(
-    `  reads in the busy region: ${before.toFixed(0)} ms, then ${(await readMs()).toFixed(1)} ms after ${local} s`,
-  )
+  console.log(`  reads in the busy region: ${before.toFixed(0)} ms, then ${after.toFixed(1)} ms after ${local} s`)
   await load.stop()
   for (const [i, group] of groups.entries()) {
     for (const node of group) await cluster.crash(node)
@@ -118,6 +129,7 @@ export async function regions(seed: number): Promise<void> {
     await cluster.until(async () => Boolean(await survivor.script(`update t set v = ${i} where id = 1`)))
     const gap = cluster.now - start
     await survivor.query(`create table after_${i} (id int)`)
+    record({ row: `Writes resume after the loss of region ${i + 1}`, ours: gap, unit: 'ms' })
     console.log(`  region ${i + 1} lost: writes resume after ${gap.toFixed(0)} ms, and DDL works`)
     await Promise.all(group.map((node) => cluster.restart(node)))
     await cluster.settle()

@@ -8,6 +8,7 @@
  * All clients connect to node 1. Every connection reads a row before and after the load. Each active one runs 80 % reads
  * and 20 % updates of its own row without pause, so it knows every result in advance.
  */
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -15,6 +16,7 @@ import { join } from 'node:path'
 import type pg from 'pg'
 import { connect, ProcessCluster } from '../../test/cluster/process-cluster.ts'
 import { Options } from '../report.ts'
+import { record } from '../results.ts'
 
 const targetMiB = 700
 /** Stays below the listen backlog. */
@@ -86,6 +88,7 @@ try {
   console.log(`${connections} connections to 1 of ${nodes} nodes, ${active} active for ${seconds} s`)
   console.log(`${statements} statements under load, all results correct`)
   console.log(`resident memory: ${empty} MiB before connecting, ${idle} MiB connected`)
+  record({ row: `Peak memory with ${connections} connections, ${active} active`, ours: peak, unit: 'MiB' })
   console.log(`peak: ${peak} MiB (target: under ${targetMiB} MiB${peak < targetMiB ? '' : ', missed'})`)
 } finally {
   await cluster.close()

@@ -4,6 +4,7 @@
  * Three nodes in this process are the directory. So many real partitions do not fit on one machine, so the first node
  * publishes routes for keys that no table uses. The measured node looks all of them up, which fills its cache.
  */
+
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempDisposableSync } from 'node:fs'
@@ -15,6 +16,7 @@ import type { OpenedClusterDatabase } from '../../src/node/database.ts'
 import { checkConfig, type RunningNode, startNode } from '../../src/node/index.ts'
 import { firstKey, type Host } from '../../src/replication/index.ts'
 import { until } from '../../test/wait.ts'
+import { record } from '../results.ts'
 import { psql } from '../systems.ts'
 import type { Usage } from './gateway-process.ts'
 
@@ -76,6 +78,12 @@ for (const count of [1_000, 100_000]) {
   const { cpuMicros, heapBytes, routes } = await ask('heap')
   const [MiB, ms] = [heapBytes / 2 ** 20, (cpuMicros - before.cpuMicros) / idleSeconds / 1000]
   figures.push([MiB, ms])
+  for (const [unit, ours] of Object.entries({
+    'cached routes': routes,
+    'MiB of heap': MiB,
+    'ms of CPU per idle second': ms,
+  }))
+    record({ row: `A directory of ${count} partitions`, ours, unit })
   console.log(
     `  ${count} partitions: ${routes} routes cached, ${MiB.toFixed(1)} MiB of heap, ${ms.toFixed(1)} ms of CPU per idle second`,
   )

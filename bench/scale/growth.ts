@@ -1,4 +1,5 @@
 /** Joins, idle traffic and throughput as the simulated cluster grows. */
+
 import assert from 'node:assert/strict'
 import { storageKey } from '../../src/cluster/index.ts'
 import { ByteWriter } from '../../src/encoding/index.ts'
@@ -6,6 +7,7 @@ import { type SimCluster, simCluster } from '../../src/testing/index.ts'
 import { SimSocket } from '../../src/testing/sim-network.ts'
 import { Outbox } from '../../src/wire/peer/outbox.ts'
 import { drive, eventually, imbalance, loadsOf } from '../../test/pool/scenario.ts'
+import { record } from '../results.ts'
 import { type Costs, charge, costs, keyRouting, mixedOperation } from './cpu-model.ts'
 
 const usualPartitionsPerNode = 4
@@ -13,6 +15,7 @@ const rowsPerPartition = 500
 
 export async function joins(seed: number): Promise<void> {
   await using cluster = await simCluster({ nodes: 100, seed, callTimeout: '600s' })
+  record({ row: '100 nodes join through one seed', ours: cluster.now / 1000, unit: 's' })
   console.log(`  100 nodes joined through one seed in ${(cluster.now / 1000).toFixed(1)} simulated seconds`)
   const ids = new Set<string>()
   for (let replaced = 0; replaced < 500; replaced += 25) {
@@ -114,6 +117,7 @@ async function idleTraffic(cluster: SimCluster): Promise<number> {
   console.log(
     `  ${nodes} nodes, idle: ${traffic}; the busiest node writes ${Math.max(...sent.values()) / seconds} times/s`,
   )
+  record({ row: `${nodes} nodes, idle`, ours: mean, unit: 'messages/s per node' })
   return mean
 }
 
@@ -155,6 +159,10 @@ async function saturate(cluster: SimCluster, model: Costs, byKey: boolean): Prom
     `  ${nodes} nodes, saturated, ${byKey ? 'routed by key' : 'any node'}: ${rate.toFixed(0)} statements/s per node`,
   )
   console.log(`    per statement: ${requests} peer requests, ${writes} socket writes, ${entries} applied entries`)
+  const row = `${nodes} nodes, ${byKey ? 'routed by key' : 'any node'}`
+  record({ row, ours: rate, unit: 'statements/s per node' })
+  record({ row, ours: Number(requests), unit: 'peer requests per statement' })
+  record({ row, ours: Number(writes), unit: 'socket writes per statement' })
   return rate
 }
 

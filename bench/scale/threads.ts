@@ -1,8 +1,10 @@
 /** Nodes with two worker threads beside nodes without. Each figure is the median of alternating rounds. */
+
 import assert from 'node:assert/strict'
 import pg from 'pg'
 import { sysbench } from '../oltp-tools.ts'
 import { figure } from '../outside-tool.ts'
+import { record } from '../results.ts'
 import { geometricMean, percentile, psql, type System, type SystemName, startSystem } from '../systems.ts'
 import { generateTpch } from '../tpch-data.ts'
 
@@ -81,14 +83,22 @@ export function tpchOnThreads(scale: number, rounds: number): Promise<void> {
     const [one, two] = times.map((each) => each.map(median))
     console.log(`  milliseconds: ${one.map((ms, i) => `Q${i + 1} ${ms.toFixed(0)}/${two[i].toFixed(0)}`).join(', ')}`)
     const [before, after] = [geometricMean(one), geometricMean(two)]
+    compare(`TPC-H at scale ${scale}: geometric mean`, 'ms', before, after)
+    record({
+      row: `TPC-H at scale ${scale}: worst query`,
+      peerName: 'One thread',
+      ratio: Math.min(...one.map((ms, i) => ms / two[i])),
+    })
     const gain = `${(before / after).toFixed(2)}× (floor 1.4×)`
     console.log(
       `  TPC-H at scale ${scale}, geometric mean: ${before.toFixed(0)} ms on one thread, ${after.toFixed(0)} ms on two, ${gain}`,
     )
     const limit = await machineLimit(systems[1].url, queries)
+    record({ row: `TPC-H at scale ${scale}: two clients, unsplit`, peerName: 'One client', ratio: limit })
     console.log(`  two clients that run the same queries unsplit get ${limit.toFixed(2)}× as much done as one`)
     for (const [i, { url }] of systems.entries()) {
       const p99 = await readsBeside(url, queries)
+      record({ row: `p99 of point reads beside it, --threads ${i + 1}`, ours: p99, unit: 'ms' })
       console.log(`  point reads beside TPC-H, --threads ${i + 1}: p99 ${p99.toFixed(1)} ms (floor 10 ms with threads)`)
     }
   })
@@ -114,6 +124,8 @@ export function sysbenchOnThreads(name: SystemName, seconds: number, rounds: num
       for (let round = 0; round <= rounds; round++)
         for (const [i, system] of systems.entries()) runs[i].push(await runSysbench(system, workload, seconds))
       const [one, two] = runs.map((all) => [0, 1, 2].map((at) => median(all.slice(1).map((run) => run[at]))))
+      compare(`${name}, ${workload}`, '/s', one[0], two[0])
+      compare(`${name}, ${workload}: CPU, serial share ${Math.round(100 * two[2])} %`, 'µs', one[1], two[1])
       console.log(
         `  sysbench ${workload}: ${one[0].toFixed(0)} a second without threads, ${two[0].toFixed(0)} with; ` +
           `CPU ${one[1].toFixed(0)} and ${two[1].toFixed(0)} µs, ${(two[1] / one[1]).toFixed(2)}× (floor 1.3×); ` +
@@ -121,4 +133,8 @@ export function sysbenchOnThreads(name: SystemName, seconds: number, rounds: num
       )
     }
   }, name)
+}
+
+function compare(row: string, unit: string, peer: number, ours: number): void {
+  record({ row, ours, unit, peerName: 'One thread', peer, ratio: unit === '/s' ? ours / peer : peer / ours })
 }

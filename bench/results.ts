@@ -1,0 +1,124 @@
+/**
+ * The published results in bench/results, and the tables that docs/benchmarks.md shows of them.
+ * Each file holds one command's latest run. `node bench/results.ts` regenerates the tables.
+ */
+import { execFileSync } from 'node:child_process'
+import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { availableParallelism, cpus, totalmem, type } from 'node:os'
+import { join } from 'node:path'
+
+export interface Figure {
+  readonly row: string
+  readonly ours?: number
+  readonly unit?: string
+  readonly peerName?: string
+  readonly peer?: number
+  /** Above 1 favours LatticeDB. */
+  readonly ratio?: number
+}
+
+interface Run {
+  readonly commit: string
+  readonly machine: string
+  /** Copied from the page that `commit` published, and not written by the benchmark. */
+  readonly transcribed?: true
+  readonly figures: readonly Figure[]
+}
+
+interface Results {
+  /** The arguments of bench/run.ts. */
+  readonly command: string
+  readonly runs: readonly Run[]
+}
+
+const checkout = join(import.meta.dirname, '..')
+export const pagePath = 'docs/benchmarks.md'
+
+/** Hands a figure to bench/run.ts, from any of the benchmark's processes. */
+export function record(figure: Figure): void {
+  const file = process.env.BENCH_FIGURES
+  const rounded = (_: string, value: unknown): unknown =>
+    typeof value !== 'number' ? value : Number.isFinite(value) ? Number(value.toPrecision(6)) : undefined
+  if (file !== undefined) appendFileSync(file, `${JSON.stringify(figure, rounded)}\n`)
+}
+
+/** Returns the results by file name. */
+export function readResults(root = checkout): Map<string, Results> {
+  const folder = join(root, 'bench/results')
+  return new Map(readdirSync(folder).map((file) => [file, JSON.parse(readFileSync(join(folder, file), 'utf8'))]))
+}
+
+/** Describes this checkout and machine. Uncommitted changes to the code add `-dirty` to the commit. */
+export function origin(): Pick<Run, 'commit' | 'machine'> {
+  const git = (...args: string[]): string => execFileSync('git', args, { cwd: checkout, encoding: 'utf8' }).trim()
+  const isDirty = git('status', '--porcelain', '--', 'src', 'bench', ':!bench/results') !== ''
+  const memory = `${Math.round(totalmem() / 2 ** 30)} GiB`
+  return {
+    commit: git('rev-parse', '--short=8', 'HEAD') + (isDirty ? '-dirty' : ''),
+    machine: `${availableParallelism()} cores of ${cpus()[0].model}, ${memory}, ${type()}, Node ${process.versions.node}`,
+  }
+}
+
+/** Replaces a file's results with the run, and regenerates the page. */
+export function publish(file: string, run: Run, root = checkout): void {
+  const { command } = readResults(root).get(file)!
+  const text = JSON.stringify({ command, runs: [run] }, undefined, 2)
+  const onePerLine = text.replace(
+    /^( {8})(\{[\s\S]*?^ {8}\})/gm,
+    (_, indent, one) => indent + one.replace(/\n */g, ' '),
+  )
+  writeFileSync(join(root, 'bench/results', file), `${onePerLine}\n`)
+  updatePage(root)
+}
+
+function updatePage(root: string): void {
+  const page = join(root, pagePath)
+  writeFileSync(page, withTables(readFileSync(page, 'utf8'), readResults(root)))
+}
+
+/** Matches a generated block, and captures the name of its file. */
+export const generatedBlock = /<!-- results: (\S+) -->[\s\S]*?<!-- end -->/g
+
+export function withTables(page: string, results: ReadonlyMap<string, Results>): string {
+  return page.replace(generatedBlock, (_, file: string) => {
+    if (!results.has(file)) throw new Error(`${pagePath} names bench/results/${file}, which does not exist`)
+    return `<!-- results: ${file} -->\n${tableOf(results.get(file)!)}\n<!-- end -->`
+  })
+}
+
+function amount(value: number | undefined, unit = ''): string {
+  if (value === undefined) return ''
+  const digits = value.toLocaleString(
+    'en',
+    value >= 100 ? { maximumFractionDigits: 0 } : { maximumSignificantDigits: 3 },
+  )
+  return unit === '' || unit.startsWith('/') ? digits + unit : `${digits} ${unit}`
+}
+
+function ratioOf({ ratio }: Figure): string {
+  const text = ratio?.toFixed(ratio < 50 ? 2 : 0) ?? ''
+  return text.startsWith('0') ? `**${text}**` : text
+}
+
+function tableOf({ command, runs }: Results): string {
+  const rows = runs.flatMap(({ figures }, i) =>
+    figures.map((figure) => [
+      figure.row.replaceAll('|', '\\|'),
+      amount(figure.ours, figure.unit),
+      [figure.peerName, amount(figure.peer, figure.unit)].filter(Boolean).join(': '),
+      ratioOf(figure),
+      runs.length > 1 ? String(i + 1) : '',
+    ]),
+  )
+  const header = ['Measurement', 'LatticeDB', 'Compared with', 'Ratio', 'Run']
+  const lines = [header, header.map(() => '---'), ...rows].map(
+    (cells) => `| ${cells.filter((_, column) => rows.some((row) => row[column] !== '')).join(' | ')} |`,
+  )
+  const origins = runs.map(
+    ({ commit, machine, transcribed }, i) =>
+      `${runs.length > 1 ? `Run ${i + 1}: commit` : 'Commit'} ${commit}${transcribed ? ' (transcribed)' : ''}, on ${machine}.`,
+  )
+  return [`\`npm run bench:${command.replace(' ', ' -- ')}\``, '', ...lines, '', ...origins].join('\n')
+}
+
+if (import.meta.main) updatePage(checkout)

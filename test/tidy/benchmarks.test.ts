@@ -1,0 +1,41 @@
+import assert from 'node:assert/strict'
+import { cpSync, mkdtempDisposableSync, readFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { generatedBlock, pagePath, publish, readResults, withTables } from '../../bench/results.ts'
+
+const root = join(import.meta.dirname, '../..')
+const page = readFileSync(join(root, pagePath), 'utf8')
+const results = readResults()
+
+test('the tables of the benchmarks are exactly those of the result files', () => {
+  assert.ok(page === withTables(page, results), 'run node bench/results.ts')
+  assert.deepEqual([...page.matchAll(generatedBlock)].map(([, file]) => file).sort(), [...results.keys()].sort())
+  assert.doesNotMatch(page.replace(generatedBlock, ''), /^\|/m)
+})
+
+test('an edited figure is detected', () => {
+  const edited = page.replace(/\*\*0\./, '**1.')
+  assert.notEqual(edited, withTables(edited, results))
+})
+
+test('every result names a script, a commit and a machine', () => {
+  const { scripts } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+  for (const [file, { command, runs }] of results) {
+    assert.ok(`bench:${command.split(' ')[0]}` in scripts && runs.length > 0, file)
+    for (const { commit, machine } of runs)
+      assert.match(`${commit} ${machine}`, /^[0-9a-f]{8,}(-dirty)? \d+ cores/, file)
+  }
+})
+
+test('a run replaces its results and its table', () => {
+  using copy = mkdtempDisposableSync(join(tmpdir(), 'lattice-results-'))
+  for (const path of [pagePath, 'bench/results']) cpSync(join(root, path), join(copy.path, path), { recursive: true })
+  const figures = [{ row: 'Reads', ours: 1234.4, unit: '/s', peerName: 'Peer', peer: 2469, ratio: 0.5 }]
+  const run = { commit: '0123abcd', machine: '4 cores', figures }
+  publish('pg.json', run, copy.path)
+  assert.deepEqual(readResults(copy.path).get('pg.json'), { command: 'pg', runs: [run] })
+  const table = '--- |\n| Reads | 1,234/s | Peer: 2,469/s | **0.50** |\n\nCommit 0123abcd, on 4 cores.'
+  assert.ok(readFileSync(join(copy.path, pagePath), 'utf8').includes(table))
+})

@@ -18,7 +18,7 @@ const scratch = mkdtempSync(join(tmpdir(), 'lattice-pack-'))
 const floor = runtime('node-22-floor')
 const old = runtime('node-20')
 const supported = scaled([floor], [floor, runtime('node-24'), pinned])
-const readme = readFileSync(join(root, 'README.md'), 'utf8')
+const readme = ['README.md', 'docs/tour/examples.md'].map((page) => readFileSync(join(root, page), 'utf8')).join('')
 const snippets = [...readme.matchAll(/^```(\w*)\n([\s\S]*?)^```/gm)].map(([, language, text]) => ({ language, text }))
 const needsPsql = { skip: spawnSync('psql', ['--version']).error && 'psql, pgbench: not installed' }
 let clone: Project
@@ -87,7 +87,9 @@ describe('the installed package', { concurrency: 2 }, () => {
     assert.equal(await clone.run('bin/lattice --version', old), `${version}\n`)
   })
 
-  test('the README runs in order, with only the ports changed', { skip: floor.skip }, async () => {
+  test('the README and its further examples run in order, with only the ports changed', {
+    skip: floor.skip,
+  }, async () => {
     const here = below(fromGit)
     const [, start, ...rest] = snippets
     await using demo = await startDemo(here, start.text.trim(), floor)

@@ -17,6 +17,15 @@ test('relative links and anchors resolve', () => {
   assert.equal(violations.length, 0, `\n${show(violations)}`)
 })
 
+test('links resolve within the published package', () => {
+  const { files } = JSON.parse(tree.read('package.json')) as { files: string[] }
+  const paths = [...tree.paths].filter((path) => files.includes(path.split('/')[0]))
+  const published = { ...tree, paths: new Set(paths) }
+  assert.ok(published.paths.has('README.md'))
+  const violations = paths.filter((path) => path.endsWith('.md')).flatMap((page) => checkLinks(page, published))
+  assert.equal(violations.length, 0, `\n${show(violations)}`)
+})
+
 test('files named in docs and comments exist', () => {
   const violations = filesLike(/\.(md|tsx?)$/).flatMap((file) => checkPaths(file, tree))
   assert.equal(violations.length, 0, `\n${show(violations)}`)

@@ -216,3 +216,17 @@ test('a column default that waited for ALTER SEQUENCE skips no value', async (t)
   assert.equal(await change.ended, 'ok')
   assert.deepEqual(await column(app, "select array[min(n), max(n), nextval('q')::int] from account"), [[100, 158, 160]])
 })
+
+test('a change with a long result follows a changed primary key', async (t) => {
+  const cluster = await start(t, accounts, { heldLockedBytes: 20_000 })
+  const [app, rival] = await sessions(cluster, 2, 3)
+  await rival.query('begin; update account set id = 30 where id = 29')
+  await app.query("begin; set work_mem = '64kB'")
+  const result = app.query("update account set balance = id returning id, repeat('x', 9000 + id) as text")
+  await cluster.advance('1s')
+  await rival.query('commit')
+  assert.deepEqual(
+    (await result).rows.map(({ id, text }) => [id, text.length]),
+    [...Array(29).keys(), 30].map((id) => [id, 9000 + id]),
+  )
+})

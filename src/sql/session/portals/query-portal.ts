@@ -3,10 +3,12 @@
  *
  * READ COMMITTED starts over with a new snapshot when a join meets a changed row, as long as no row has left.
  */
+
 import { DbError, END, knobs, leaveWorker, leaveWorkerNow, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { rerunStatement } from '../../../transaction/index.ts'
 import { runChecks } from '../../execute/constraints/checks.ts'
 import { Execution, suspended } from '../../execute/execution.ts'
+import { KeptRows } from '../../execute/operators/row-store.ts'
 import { admitStatement } from '../../execute/participant.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { Field, Portal, RowSink } from '../../session-api.ts'
@@ -40,6 +42,9 @@ type Source = () => [PreparedStatement, readonly Value[]]
 const isLostConflict = (error: unknown): boolean =>
   error instanceof DbError && (error.code === 'serialization_failure' || error.code === 'deadlock_detected')
 
+const valuesOf = (registers: readonly Value[], fields: readonly Field[]): Value[] =>
+  fields.map(({ slot }) => registers[slot])
+
 export class QueryPortal implements Portal {
   readonly copy = undefined
   tag = ''
@@ -67,6 +72,8 @@ export class QueryPortal implements Portal {
   /** Rows that leave when all are there: of a change that the client takes some at a time, of a plan that may start over. */
   #kept: Value[][] | undefined
   #heldBytes = 0
+  /** The rows after `#kept` of a change that may still restart. They spill to disk. */
+  #overflow: KeptRows | undefined
   /** The snapshot may be uncertain, so rows that leave could not be taken back. */
   #mayBeUncertain = false
   /** The client's row limit is reached, but the snapshot has still to be taken. */
@@ -272,6 +279,8 @@ export class QueryPortal implements Portal {
         if (count === maxRows) return ROW
         if (!room) return YIELD
       }
+      const step = this.#overflow === undefined ? END : this.#deliverOverflow(sink, this.#overflow)
+      if (step !== END) return step
       this.#state = 'committing'
     }
     if (this.#state === 'committing') {
@@ -297,8 +306,37 @@ export class QueryPortal implements Portal {
     return this.#heldBytes < (builder.locksRows ? knobs.heldLockedBytes : knobs.heldResultBytes)
   }
 
+  #deliverOverflow(sink: RowSink, rows: KeptRows): Step {
+    const x = this.#x!
+    const fields = this.#fields ?? this.#plan!.fields!
+    const registers: Value[] = []
+    while (this.#reported < this.#rows) {
+      const row = rows.find(x, this.#reported - this.#kept!.length)
+      if (row === undefined) return this.#awaitOverflow()
+      for (let i = 0; i < row.length; i++) registers[fields[i].slot] = row[i]
+      this.#reported++
+      if (!sink.row(registers) || (this.#reported % x.pace === 0 && x.spent)) return YIELD
+    }
+    return END
+  }
+
+  #awaitOverflow(): Step {
+    this.#session.blocker = this.#overflow
+    return WAIT
+  }
+
+  #dropOverflow(): void {
+    this.#overflow?.close(this.#x!)
+    this.#overflow = undefined
+  }
+
   #stream(sink: RowSink): void {
-    const { tx } = this.#x!
+    const { tx, session } = this.#x!
+    const { writes, builder, fields } = this.#plan!
+    if (writes && builder.locksRows && tx.isolation === 'read committed' && session.spill.available) {
+      this.#overflow = new KeptRows(fields!.map(({ type }) => type))
+      return
+    }
     if (this.#mayBeUncertain && tx.snapshot !== 0 && !tx.hasCertainSnapshot) this.#restart()
     else for (const row of this.#kept!) sink.row(row)
     this.#kept = undefined
@@ -402,6 +440,7 @@ export class QueryPortal implements Portal {
     const x = this.#x!
     const { operator, fields } = this.#plan!
     this.#session.running = x
+    if (this.#overflow?.waiting) return this.#awaitOverflow()
     let count = 0
     const started = this.#rows
     for (;;) {
@@ -434,6 +473,9 @@ export class QueryPortal implements Portal {
             return ROW
           }
           if (!room) return YIELD
+        } else if (this.#overflow !== undefined) {
+          this.#overflow.push(x, valuesOf(row, this.#fields ?? fields))
+          if (this.#overflow.overflows(x)) return this.#awaitOverflow()
         } else if (!this.#hold(row, keepsAll)) {
           this.#stream(sink)
           return YIELD
@@ -460,6 +502,7 @@ export class QueryPortal implements Portal {
     if (this.#kept !== undefined) this.#kept = []
     this.#rows = 0
     this.#heldBytes = 0
+    this.#dropOverflow()
     tx.refreshSnapshot()
     if (!this.#mayBeUncertain) tx.fixSnapshot(false)
     const fresh = new Execution(this.#plan!.registers, this.#values, tx, session)
@@ -496,6 +539,7 @@ export class QueryPortal implements Portal {
     this.#timer?.cancel()
     this.#timer = undefined
     this.#checks?.return()
+    this.#dropOverflow()
     this.#effects?.end()
     if (this.#x !== undefined && this.#rows > 0) this.#session.noteSeen(this.#x.tx.snapshot)
     const plan = this.#plan

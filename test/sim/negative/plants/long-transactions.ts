@@ -66,7 +66,7 @@ export const longTransactionPlants: readonly Plant[] = [
     'clock-round-takes-lowest',
     'A certain snapshot misses a commit.',
     /clock is ahead/,
-    edit('clock-rounds', 'Math.max(', 'Math.min('),
+    edit('clock-rounds', 'Math.max(...', 'Math.min(...'),
   ),
   snapshots(
     'cursor-snapshot-late',

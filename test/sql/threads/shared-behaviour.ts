@@ -104,6 +104,7 @@ export function testSharedBehaviour(connect: (t: TestContext) => ReturnType<type
       [a.pid, 'AccessShareLock'],
     ])
     await a.value('commit')
+    await b.value('reset lock_timeout')
     await b.value(`alter table ${table} add note text default 'new'`)
     assert.deepEqual(await a.rows(`select * from ${table} where id = 1`), [[1, 100, 'new']])
   })

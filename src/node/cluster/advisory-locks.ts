@@ -134,7 +134,10 @@ export class AdvisoryLocks {
         return granted
       } catch (error) {
         if (!(error instanceof DbError) || !passing(error)) throw error
-        if (!wait && host.now() > deadline) throw error
+        if (!wait && host.now() > deadline)
+          throw new DbError('connection_failure', `could not take the advisory lock: ${error.message}`, {
+            hint: 'Retry the statement.',
+          })
       }
       await sleep(store.io.tasks, pauseMs)
     }

@@ -7,7 +7,7 @@ import { chooseKnobs, type Knobs } from '../../../src/base/index.ts'
 import { replicationKnobs } from '../../../src/base/knobs/replication.ts'
 import { transactionKnobs } from '../../../src/base/knobs/transaction.ts'
 import type { SimRandom } from '../../../src/testing/sim-random.ts'
-import { drawKnobs } from '../../knobs/configurations.ts'
+import { defaultKnobs, drawKnobs } from '../../knobs/configurations.ts'
 import { type Shape, type WorkloadName, workloadNames } from '../workloads/index.ts'
 import { type FaultName, faultNames, isCompound, maintenance } from './nemesis.ts'
 import type { NodeOptions } from './sim-nodes.ts'
@@ -70,6 +70,10 @@ const delays: readonly (readonly [number, number])[] = [
 /** Together the clients ask about so often, whatever their number. */
 const operationMs = 20
 
+/** With tiny pages on a slow network, reading the catalog would outlast its lease. */
+const { remotePageEntries, scanResponseBytes, fetchBytes } = defaultKnobs
+const fullPages = { remotePageEntries, scanResponseBytes, fetchBytes }
+
 /** Turns off the optional mechanisms, which could hide a planted bug that is not about them. */
 export const plainWishes: Wishes = {
   directory: false,
@@ -129,7 +133,10 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
     pauseMs: wishes.pauseMs ?? clients * operationMs,
     readLeases: wishes.readLeases ?? chance('read leases', 0.75),
     initialSplits: wishes.initialSplits ?? pick('initial splits', [0, 3, 6]),
-    knobs: wishes.knobs ?? drawClusterKnobs(random.fork('knobs')),
+    knobs: wishes.knobs ?? {
+      ...drawClusterKnobs(random.fork('knobs')),
+      ...(nodes.delayMicros![1] > 10_000 && fullPages),
+    },
   }
 }
 

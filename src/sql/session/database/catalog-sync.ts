@@ -25,7 +25,7 @@ import {
   type StoredChange,
 } from '../../catalog/catalog-store.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
-import { storageSpan } from '../../execute/tables.ts'
+import { fenceKey } from '../../catalog/schema-fence.ts'
 import type { SqlCluster } from '../../ports/cluster.ts'
 import type { CatalogCopy } from './catalog-copy.ts'
 import type { Database } from './database.ts'
@@ -129,7 +129,7 @@ export class CatalogSync {
     const renewed = this.renew().then(() => false)
     const waitMs = outageMs - (io.clock.monotonicMicros() - (this.#failingSince ?? 0)) / 1000
     if (this.#catchUp !== undefined || (waitMs > 0 && (await within(io, waitMs, renewed)) !== undefined)) return renewed
-    const confirmed = this.#confirm(oid, storageSpan(storage).start).then((holds) => holds || renewed)
+    const confirmed = this.#confirm(oid, fenceKey(storage)).then((holds) => holds || renewed)
     return Promise.any([renewed, confirmed]).catch(() => renewed)
   }
 

@@ -22,7 +22,7 @@ for (const name of fixtureNames('exclusion'))
     assert.equal((await db.query(insert)).rows.length, 20)
   })
 
-test('worker threads obey the version gate', async (t) => {
+test('a node with worker threads refuses long values until the upgrade is finalized', async (t) => {
   const server = await startOurs(undefined, 2)
   t.after(() => server.close())
   await using db = await open(server.url)

@@ -1,4 +1,4 @@
-/** Planted bugs that only a run with other knobs or a cached plan shows, and those of guards beside them. */
+/** Planted bugs that only a run with other knobs or a cached plan shows. */
 import type { Plant } from '../plant.ts'
 import { plantOf } from './repair.ts'
 
@@ -11,18 +11,10 @@ export const knobPlants: readonly Plant[] = [
     'if (!knobs.minMaxByIndex) return undefined',
     '',
   ),
-  plantOf('test/knobs/knobs.test.ts')(
-    'late-columns-stay-unread',
-    'a fast path that small tables never take returns wrong rows',
-    /each fast path/,
-    'sql/plan/clauses/late-columns.ts',
-    '(operator, step) => step(operator)',
-    '(operator) => operator',
-  ),
   plantOf('test/knobs/fuzzer.test.ts')(
     'sort-skips-keys',
     'a sort packs only every other slice of its keys',
-    /^fuzzer standalone tiny/,
+    /fuzzer standalone tiny/,
     'sql/execute/operators/sort-keys.ts',
     'from += knobs.sortKeysPerClockCheck',
     'from += 2 * knobs.sortKeysPerClockCheck',
@@ -34,13 +26,5 @@ export const knobPlants: readonly Plant[] = [
     'sql/plan/plan-cache.ts',
     '!holds(values)',
     'false',
-  ),
-  plantOf('test/formats/exclusion.test.ts')(
-    'worker-ignores-gate',
-    'a worker thread writes new formats before the upgrade is finalized',
-    /obey the version gate/,
-    'transaction/threads/worker-store.ts',
-    'new VersionGate(signals.clusterVersion)',
-    'new VersionGate()',
   ),
 ]

@@ -117,7 +117,10 @@ export function* checkRows(session: DdlContext, table: RelationDescriptor, c: Co
   yield* check()
 }
 
-/** Returns the table's next `emptiedStorage`. The version gate rejects that field until an upgrade is finalized. */
+/** The cluster version that added `emptiedStorage`. */
+const emptiedStorageSince = 5
+
+/** Returns the table's next `emptiedStorage`. While it stays unchanged, older snapshots get serialization_failure. */
 export function emptiedStorageOf(session: DdlContext, table: RelationDescriptor): number | undefined {
-  return session.database.store.versionGate.finalized ? table.storage : table.emptiedStorage
+  return session.database.store.versionGate.version >= emptiedStorageSince ? table.storage : table.emptiedStorage
 }

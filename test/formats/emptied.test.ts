@@ -1,0 +1,40 @@
+/** The descriptor field `emptiedStorage` is read back, and waits for the end of a rolling upgrade. */
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { formats, lastRelease } from '../../src/base/index.ts'
+import { open } from '../../src/client/index.ts'
+import { accounts, send, sessions, start } from '../sim/transactions/sessions.ts'
+import { fixtureNames, loadFixture, writeDirectory } from './archive.ts'
+
+for (const name of fixtureNames('emptied'))
+  test(`${name}: truncated and rewritten tables`, async (t) => {
+    const directory = mkdtempSync(join(tmpdir(), 'lattice-emptied-'))
+    t.after(() => rmSync(directory, { recursive: true }))
+    writeDirectory(directory, loadFixture(name, 'emptied'))
+    await using db = await open(directory)
+    for (const table of ['truncated', 'rewritten']) {
+      assert.deepEqual((await db.query(`table ${table}`)).rows, [{ n: 1 }])
+      await using tx = await db.begin({ isolation: 'repeatable read' })
+      await tx.query('select 1')
+      await db.query(`truncate ${table}`)
+      assert.deepEqual((await tx.query(`table ${table}`)).rows, [])
+    }
+  })
+
+test('TRUNCATE marks its table only once the upgrade is finalized', async (t) => {
+  const cluster = await start(t, accounts)
+  const [reader, admin] = await sessions(cluster, 1, 1)
+  for (const [version, outcome] of [
+    [lastRelease.clusterVersion, '40001'],
+    [formats.cluster.current, 'ok'],
+  ] as const) {
+    await reader.query('begin isolation level repeatable read; select 1')
+    cluster.opened(1).opened.store.versionGate.version = version
+    await admin.query('truncate account')
+    assert.equal(await send(reader, 'table account').ended, outcome)
+    await reader.query('rollback')
+  }
+})

@@ -4,6 +4,8 @@ import { fastPath, threshold } from './knob.ts'
 export const executorKnobs = {
   /** A statement's later constraint checks and AFTER triggers are packed into blocks outside the heap. */
   maxUnpackedChecks: threshold(65_536, 0, 3),
+  /** REFRESH … CONCURRENTLY replaces the storage of a larger view, because deleted keys stay in memory until the commit. */
+  maxInPlaceRefreshRows: threshold(100_000, 2),
   checkBlockBytes: threshold(256 * 1024, 128, 1),
   /** Dry runs collect the remote reads and locks of many rows into one request. */
   dryRunPrefetch: fastPath(),
@@ -153,6 +155,7 @@ export const executorKnobs = {
 
 export const executorProbes = [
   'packedChecks',
+  'inPlaceRefresh',
   'dryRunPrefetch',
   'runtimeFilters',
   'indexOnlyScans',

@@ -1,7 +1,7 @@
 /** Views, materialized views, CREATE TABLE AS and SELECT INTO. */
 
 import type { ExecuteStmt } from '@pgsql/types'
-import { DbError, END, ROW, type Step, YIELD } from '../../base/index.ts'
+import { DbError, END, knobs, probe, ROW, type Step, YIELD } from '../../base/index.ts'
 import { commonCollation, typeCollation } from '../bind/collation.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { bindSelectNode } from '../bind/select.ts'
@@ -35,7 +35,7 @@ import {
   targetSchema,
 } from './context.ts'
 import { relationsOf } from './drop.ts'
-import { insertRow, relay, writerFor } from './index/indexes.ts'
+import { forEachRow, insertRow, relay, writerFor } from './index/indexes.ts'
 import { checkParameters, optionsOf } from './storage-parameters.ts'
 import { columnType, stripped, withObjectIds } from './table/columns.ts'
 import { saved } from './table/constraints.ts'
@@ -321,8 +321,29 @@ function* refresh(session: DdlContext, node: any, text: string): Command {
     yield* method.refresh(session, view, node.skipData === true)
     return { tag: 'REFRESH MATERIALIZED VIEW' }
   }
-  emptyTable(session, { ...view, unpopulated: node.skipData === true }, false)
-  yield* storageReplaced(session, [view])
+  if (!node.concurrent || node.skipData || !(yield* deleteInPlace(session, view))) {
+    emptyTable(session, { ...view, unpopulated: node.skipData === true }, false)
+    yield* storageReplaced(session, [view])
+  }
   if (!node.skipData) yield* fill(session, session.catalog.relationOf(view.oid), view.view!, sent(node, text))
   return { tag: 'REFRESH MATERIALIZED VIEW' }
+}
+
+/** Deletes a materialized view's rows, so that older snapshots still see them. Returns false if it needs new storage instead. */
+function* deleteInPlace(session: DdlContext, view: RelationDescriptor): Generator<Step, boolean, void> {
+  const access = session.tables.access(session.catalog, view)
+  // Without a unique index, `fill` is a bulk load. A lasting snapshot would conflict with the rows of a later refresh.
+  const hasKey = access.indexes.some(({ info }) => info.unique)
+  if (view.unpopulated || !hasKey || session.transaction().isolation !== 'read committed') return false
+  let rows = 0
+  yield* forEachRow(session, access, () => void rows++, undefined, knobs.maxInPlaceRefreshRows + 1, [])
+  if (rows > knobs.maxInPlaceRefreshRows) return false
+  probe('inPlaceRefresh')
+  // Raises the schema fence.
+  saved(session, { ...view })
+  yield* asOwner(session, view.owner, () => {
+    const { writer, x } = writerFor(session, view)
+    return forEachRow(session, access, (key, values) => relay(session, x, writer.delete(x, key, values)))
+  })
+  return true
 }

@@ -72,7 +72,7 @@ export class QueryPortal implements Portal {
   /** Rows that leave when all are there: of a change that the client takes some at a time, of a plan that may start over. */
   #kept: Value[][] | undefined
   #heldBytes = 0
-  /** The rows after `#kept` of a change that may still restart. They spill to disk. */
+  /** The rows after `#kept` of a change that may still restart. They spill to disk, if there is one. */
   #overflow: KeptRows | undefined
   /** The snapshot may be uncertain, so rows that leave could not be taken back. */
   #mayBeUncertain = false
@@ -331,9 +331,9 @@ export class QueryPortal implements Portal {
   }
 
   #stream(sink: RowSink): void {
-    const { tx, session } = this.#x!
+    const { tx } = this.#x!
     const { writes, builder, fields } = this.#plan!
-    if (writes && builder.locksRows && tx.isolation === 'read committed' && session.spill.available) {
+    if (writes && builder.locksRows && tx.isolation === 'read committed') {
       this.#overflow = new KeptRows(fields!.map(({ type }) => type))
       return
     }

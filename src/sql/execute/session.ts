@@ -13,7 +13,7 @@ import type { Check } from './constraints/checks.ts'
 import type { NamedTransition } from './constraints/transition-tables.ts'
 import type { TriggerCall } from './constraints/triggers.ts'
 import type { Eval, Execution } from './execution.ts'
-import type { Writing } from './modify/row-writer.ts'
+import type { RowWriter, Writing } from './modify/row-writer.ts'
 import type { Participating } from './participant.ts'
 import type { SequenceDraws } from './sequence-draws.ts'
 import type { Sequences } from './sequences.ts'
@@ -95,6 +95,8 @@ export interface ExecutionSession extends SystemSession, Participating {
   readonly casts: ValueCasts
   /** The default of a column, for SET DEFAULT. */
   defaultOf(table: TableAccess, column: number): Eval | undefined
+  /** Compiles a writer of the table's present definition for a running statement. */
+  compileWriter(x: Execution, table: number): RowWriter
   readonly deferredQueue: { isDeferred(constraint: Deferrable): boolean; readonly last: Check | undefined }
   /** Puts a constraint's check off to the commit; false when the constraint is not deferred now. */
   defer(constraint: Deferrable, check: (x: Execution) => Writing): boolean

@@ -25,7 +25,7 @@ import { explicitPath, type NameScope, schemaName, splitPath } from '../catalog/
 import { Rights } from '../catalog/privileges.ts'
 import { primaryKeyViolation } from '../execute/constraints/staged-keys.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
-import type { Writing } from '../execute/modify/row-writer.ts'
+import type { RowWriter, Writing } from '../execute/modify/row-writer.ts'
 import type { TransactionParticipant } from '../execute/participant.ts'
 import type { Sequences } from '../execute/sequences.ts'
 import type { Terms } from '../execute/session.ts'
@@ -35,7 +35,7 @@ import type { SpillSpace } from '../execute/spill.ts'
 import { type TableAccess, Tables } from '../execute/tables.ts'
 import type { Node } from '../parse/parser.ts'
 import { parse } from '../parse/parser.ts'
-import { compileDefault, standaloneWriter } from '../plan/modify/plan-modify.ts'
+import { compileDefault, lateWriter, standaloneWriter } from '../plan/modify/plan-modify.ts'
 import { PlanBuilder } from '../plan/scope.ts'
 import type { ConnectOptions, Portal, Prepared, Script, SessionEvents, SqlSession } from '../session-api.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
@@ -284,6 +284,10 @@ export class Session implements SqlSession, CommandContext {
     const builder = this.planBuilder(this.bindContext('', new ParameterTypes([], false)))
     const { scope } = standaloneWriter(builder, table.descriptor)
     return compileDefault(scope, table, column)
+  }
+  compileWriter(x: Execution, table: number): RowWriter {
+    const builder = this.planBuilder(this.bindContext('', new ParameterTypes([], false)))
+    return lateWriter(builder, x, this.catalog.relationOf(table))
   }
   get deferredQueue(): DeferredChecks {
     return this.deferred

@@ -230,3 +230,45 @@ test('a change with a long result follows a changed primary key', async (t) => {
     [...Array(29).keys(), 30].map((id) => [id, 9000 + id]),
   )
 })
+
+test("a cascade from a trigger's key change follows DDL on the child table", async (t) => {
+  const cluster = await start(
+    t,
+    `${accounts}; create table card (id int references account on update cascade); insert into card values (1);
+    create table log (id int);
+    create function renumber() returns trigger language plpgsql as 'begin new.id = old.id + 100; return new; end';
+    create trigger renumber before update on account for each row execute function renumber();
+    create function logged() returns trigger language plpgsql as 'begin insert into log select id from changed; return null; end'`,
+  )
+  const [app, admin] = await sessions(cluster, 2, 3)
+  await app.query('set enable_seqscan = off')
+  let id = 1
+  // The statement waits for the child's table lock, or for the parent row before it has queued the cascade.
+  for (const wait of ['', 'select from account for update']) {
+    for (const [ddl, query] of [
+      ['create index negated on card ((-id))', 'select id from card where -id = -$1::int'],
+      ['reindex table card', 'select id from card where -id = -$1::int'],
+      ['alter table card add copy int generated always as (id) stored', 'select id from card where copy = $1'],
+      ['alter table card add primary key (id)', 'select id from card where id = $1'],
+      [
+        'create table pin (id int references card on update cascade); insert into pin select id from card',
+        'select id from pin where id = $1',
+      ],
+      [
+        'create trigger logged after update on card referencing new table changed execute function logged()',
+        'select id from log where id = $1',
+      ],
+    ]) {
+      await admin.query(`begin; ${wait}; ${ddl}`)
+      const change = send(app, `begin; update account set balance = 0 where id = ${id}; commit`)
+      await cluster.advance('1s')
+      assert.equal(change.state, 'waiting', ddl)
+      await admin.query('commit')
+      assert.equal(await change.ended, 'ok', ddl)
+      id += 100
+      assert.deepEqual((await app.query(query, [id])).rows, [{ id }], ddl)
+    }
+    await admin.query(`drop table pin; drop trigger logged on card; drop index negated;
+      alter table card drop copy, drop constraint card_pkey`)
+  }
+})

@@ -72,7 +72,19 @@ export function referencesToRows(catalog: Catalog, table: RelationDescriptor): r
 export interface WriterOf {
   (table: number): RowWriter
   /** Whether the statement locked the table for writing before it started. */
-  isLocked?(table: number): boolean
+  isLocked(table: number): boolean
+  /** The catalog for which the writers are compiled. */
+  readonly catalog: Catalog
+}
+
+/** Returns the writer for a cascade. DDL may have changed a table between the statement's start and its lock. */
+function cascadeWriter(x: Execution, table: number, writerOf: WriterOf): RowWriter {
+  if (isDry(x) || writerOf.isLocked(table)) return writerOf(table)
+  let writers: Map<number, RowWriter> | undefined = x.shared.get(writerOf)
+  if (writers === undefined) x.shared.set(writerOf, (writers = new Map()))
+  if (!writers.has(table))
+    writers.set(table, writerOf.catalog === x.session.catalog ? writerOf(table) : x.session.compileWriter(x, table))
+  return writers.get(table)!
 }
 
 function keyValues(columns: readonly number[], values: readonly Value[]): Value[] {
@@ -342,15 +354,15 @@ function* parentChanged(
   const action = values === undefined ? foreign.onDelete : foreign.onUpdate
   const cascades = action !== 'a' && action !== 'r'
   if (oldKey.includes(null)) return
-  if (values !== undefined) yield* lockRelated(x, child.oid, cascades ? rowExclusive : rowShare)
+  const locksLate = cascades && !writerOf.isLocked(child.oid)
+  if (values !== undefined || locksLate) yield* lockRelated(x, child.oid, cascades ? rowExclusive : rowShare)
   const now = tableWith(x, child, constraint)
   if (now === undefined) return
-  // The cascade's writer was compiled before the lock was held.
-  if (cascades && now !== child && !isDry(x) && !writerOf.isLocked?.(child.oid))
-    throw new DbError('serialization_failure', 'could not serialize access due to a concurrent schema change')
+  // A dry run takes no table lock, so it has only the plan's writer.
+  if (locksLate && isDry(x) && now !== writerOf.catalog.relation(child.oid)) return
   x.session.relyOn(child.oid)
   const table = x.session.tables.access(x.session.catalog, now)
-  const writer = writerOf(child.oid)
+  const writer = cascades ? cascadeWriter(x, child.oid, writerOf) : undefined
   const triggers = !cascades || isDry(x) ? undefined : statementTriggers(x, ref, writerOf)
   if (triggers === undefined) return yield* eachChild(x, parent, values, ref, writerOf, oldKey, table, writer)
   const event = action === 'c' && values === undefined ? 'delete' : 'update'
@@ -366,7 +378,7 @@ function statementTriggers(x: Execution, ref: Reference, writerOf: WriterOf): Ta
     child = x.session.catalog.relationOf(child.partitionOf!.parent)
     constraint = child.constraints.find((c) => c.oid === constraint.partOf)!
   }
-  return writerOf(child.oid).options.triggers
+  return cascadeWriter(x, child.oid, writerOf).options.triggers
 }
 
 /** Refuses, or changes, the rows that have the key. */
@@ -378,7 +390,7 @@ function* eachChild(
   writerOf: WriterOf,
   oldKey: readonly Value[],
   table: TableAccess,
-  writer: RowWriter,
+  writer: RowWriter | undefined,
 ): Writing {
   const { constraint } = ref
   const action = values === undefined ? constraint.foreign!.onDelete : constraint.foreign!.onUpdate
@@ -399,7 +411,7 @@ function* eachChild(
     if (refuses) throw stillReferenced(x, parent, ref, oldKey)
     // What the snapshot does not show is not to be changed behind its back.
     if (x.tx.isolation !== 'read committed' && (yield* newest(x, key)) > x.tx.snapshot) throw concurrent('update')
-    yield* applyAction(x, table, writer, key, ref, action, values, writerOf)
+    yield* applyAction(x, table, writer!, key, ref, action, values, writerOf)
   }
   for (let known = -1; vanished.size > known; ) {
     if (known >= 0) x.tx.batch?.forgetScans()

@@ -10,8 +10,9 @@ import { emptyQuery } from '../../bind/select.ts'
 import type { IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { indexOfPart } from '../../catalog/partitions.ts'
 import type { WriterOf } from '../../execute/constraints/foreign-keys.ts'
+import { closeTransitions } from '../../execute/constraints/transition-tables.ts'
 import { keeperFromBelow } from '../../execute/constraints/triggers.ts'
-import type { Eval } from '../../execute/execution.ts'
+import type { Eval, Execution } from '../../execute/execution.ts'
 import { oncePerRow, type RowEval } from '../../execute/journal.ts'
 import type { Recheck } from '../../execute/modify/lock-rows.ts'
 import { type ChangeOptions, type ConflictAction, Delete, Insert, Update } from '../../execute/modify/modify.ts'
@@ -29,7 +30,7 @@ import { condition, Rel, setRel } from '../joins/rel.ts'
 import { compileAll } from '../paths/access-path.ts'
 import { byStorage, type Member, membersOf, ownColumns } from '../paths/members.ts'
 import { keyCompiler } from '../paths/partition-key.ts'
-import { lockList, type Plan } from '../plan.ts'
+import { lockList } from '../plan.ts'
 import { type Planned, planFrom, planSets } from '../plan-query.ts'
 import { rowRules } from '../row-security.ts'
 import { type PlanBuilder, PlanScope } from '../scope.ts'
@@ -130,7 +131,7 @@ export function standaloneWriter(
 export function writerOf(scope: PlanScope): WriterOf {
   const { catalog } = scope.builder.context.names
   const made = new Map<number, RowWriter>()
-  const of: WriterOf = (table) => {
+  const of = (table: number): RowWriter => {
     let writer = made.get(table)
     if (writer === undefined) {
       writer = standaloneWriter(scope.builder, catalog.relationOf(table)).writer
@@ -138,12 +139,26 @@ export function writerOf(scope: PlanScope): WriterOf {
     }
     return writer
   }
-  let locks: Plan['locks'] | undefined
-  of.isLocked = (table) => {
-    locks ??= lockList(scope.query, catalog).locks
-    return locks.some(({ key, mode }) => key === String(table) && mode === rowExclusive)
+  let locked: number[] | undefined
+  const isLocked = (table: number): boolean => {
+    locked ??= lockList(scope.query, catalog).locks.flatMap(({ key, mode }) =>
+      mode === rowExclusive ? Number(key) : [],
+    )
+    return locked.includes(table)
   }
-  return of
+  return Object.assign(of, { isLocked, catalog })
+}
+
+/** Compiles a writer, with an unused builder, for a running execution. Its registers follow those of the plan. */
+export function lateWriter(builder: PlanBuilder, x: Execution, relation: RelationDescriptor): RowWriter {
+  builder.registers = x.r.length
+  builder.running = x
+  const { writer } = standaloneWriter(builder, relation)
+  x.r.length = builder.registers
+  for (const reset of builder.resets) reset(x)
+  // The plan closes transition tables only if it expected some.
+  if (builder.keepsTransitions) x.tx.onEnd(() => closeTransitions(x))
+  return writer
 }
 
 /** Writers of tables that cascading may reach must be made while planning: their registers belong to the plan. */

@@ -43,11 +43,22 @@ export const importPlants: readonly Plant[] = [
     /obstacles and schema changes/,
   ),
   planted(
+    'cascade-with-stale-writer',
+    "A cascade writes by the child's definition from before its table lock.",
+    {
+      file: 'sql/execute/constraints/foreign-keys.ts',
+      find: 'writerOf.catalog === x.session.catalog',
+      replace: 'true',
+    },
+    'test/sim/transactions/no-conflicts.test.ts',
+    /follows DDL on the child table/,
+  ),
+  planted(
     'key-change-without-table-lock',
     'An UPDATE that changes a key does not lock the referencing table.',
     {
       file: 'sql/execute/constraints/foreign-keys.ts',
-      find: 'if (values !== undefined) yield* lockRelated(',
+      find: 'if (values !== undefined || locksLate) yield* lockRelated(',
       replace: 'if (false) yield* lockRelated(',
     },
     'test/sql/moving-in.test.ts',

@@ -7,6 +7,7 @@ export { type EncryptionStatus, KeyRotation } from './encryption/key-rotation.ts
 export type { Keyring } from './encryption/keyring.ts'
 export { fingerprintOf } from './encryption/keys-file.ts'
 export { type EncryptionOptions, type KeySource, openKeyring, readKeyring } from './encryption/open-keyring.ts'
+export { sealTemporary } from './encryption/sealed-file.ts'
 export * from './engine.ts'
 export { type EngineName, engineNames } from './engine-names.ts'
 export type * from './engine-view.ts'

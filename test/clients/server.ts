@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import pg from 'pg'
 import { nodeIo } from '../../src/io/node/index.ts'
 import { checkConfig, type OpenedDatabase, openDatabase, startNode } from '../../src/node/index.ts'
+import type { EncryptionOptions } from '../../src/storage/index.ts'
 import { PgServer } from '../../src/wire/index.ts'
 import { type GatewayRole, startGateway } from './cluster-server.ts'
 
@@ -51,10 +52,11 @@ export async function startMember(): Promise<TestServer> {
 export async function startOurs(
   directory: string | undefined,
   threads = Number(process.env.THREADS ?? 1),
+  encryption?: EncryptionOptions,
 ): Promise<TestServer & { readonly opened: OpenedDatabase }> {
   const io = nodeIo({ logLevel: 'warn' })
   const own = threads > 1 && directory === undefined ? mkdtempSync(join(tmpdir(), 'lattice-threads-')) : undefined
-  const opened = await openDatabase({ io, directory: directory ?? own, threads })
+  const opened = await openDatabase({ io, directory: directory ?? own, threads, encryption })
   const workers = opened.workers && (() => opened.workers)
   const server = await PgServer.start({ io, database: opened.database, host: '127.0.0.1', port: 0, workers })
   const { port } = server

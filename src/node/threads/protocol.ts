@@ -24,6 +24,7 @@ export interface WorkerInput {
   readonly cache: SharedCache
   readonly budget: MemoryBudget | undefined
   readonly temporaryDirectory: string | undefined
+  readonly encryptsSpill: boolean
   readonly catalogs: ReadonlyMap<number, readonly Change[]>
   readonly catalogSerial: number
   readonly fences: Fences

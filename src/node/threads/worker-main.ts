@@ -53,7 +53,8 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
     return peers.get(to)?.call('exchange', body) ?? Promise.reject(workerStarting(to))
   })
   if (isInCluster) hosts.holds = () => store.signals.holdsAll
-  const options = { io, store, workers: hosts, temporaryDirectory: input.temporaryDirectory }
+  const { temporaryDirectory, encryptsSpill } = input
+  const options = { io, store, workers: hosts, temporaryDirectory, encryptsSpill }
   // Statements that need more than these leave the thread.
   const database = await openWorkerDatabase(options as unknown as DatabaseOptions)
   database.loadCopy(input.catalogs)

@@ -165,7 +165,7 @@ export class Session implements SqlSession, CommandContext {
       (type: Type, text: string) => type.parse(text, -1, this.types),
     )
     this.statementCache = new StatementCache(this)
-    this.spill = new DiskSpill(database.io, database.temporaryDirectory, database.encryption?.keys)
+    this.spill = new DiskSpill(database.io, database.temporaryDirectory, database.encryptsSpill)
     this.timeouts = new SessionTimeouts(database.io.tasks, (error) => this.events.terminate(error))
     this.deferred = new DeferredChecks()
     this.participants = database.services.flatMap((service) => service.participant?.(this) ?? [])

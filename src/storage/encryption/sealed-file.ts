@@ -8,8 +8,8 @@
  */
 import type { KeyObject } from 'node:crypto'
 import { assert } from '../../base/index.ts'
-import type { File } from '../../io/index.ts'
-import { decrypt, encrypt, nonceBytes, notAuthentic, tagBytes } from './cipher.ts'
+import type { File, Random } from '../../io/index.ts'
+import { decrypt, deriveKey, encrypt, keyBytes, nonceBytes, notAuthentic, tagBytes } from './cipher.ts'
 
 export const sealedHeaderBytes = 32
 export const saltBytes = 20
@@ -51,6 +51,12 @@ export async function sealImage(
     if (page % 64 === 63) await pause()
   }
   return out
+}
+
+/** Encrypts a new, empty file under a random key that is never stored. Only the returned object can read it. */
+export function sealTemporary(file: File, random: Random): File {
+  const salt = random.bytes(saltBytes)
+  return new SealedFile(file, deriveKey(random.bytes(keyBytes), salt, 'file'), sealedHeader(0, salt), undefined)
 }
 
 /** Positions and sizes are those of the plaintext. Writes append, one at a time, and `sync` completes the file. */

@@ -68,6 +68,8 @@ interface NodeOptions {
   readonly io: Io
   /** Where statements put what their memory cannot hold; undefined: nowhere. */
   readonly temporaryDirectory?: string
+  /** Set for a worker thread of an encrypted node, which has no `encryption`. */
+  readonly encryptsSpill?: boolean
   /** The data directory, for the metrics history and a cluster node's copy of the catalog. */
   readonly directory?: string
   /** Where tables WITH (replication = local) are; undefined: there are none. */
@@ -123,6 +125,7 @@ export class Database implements SqlDatabase {
   readonly io: Io
   readonly store: TransactionStore
   readonly temporaryDirectory: string | undefined
+  readonly encryptsSpill: boolean
   readonly encryption: KeyRotation | undefined
   readonly cluster: SqlCluster | undefined
   readonly hosts: FragmentHosts | undefined
@@ -176,7 +179,8 @@ export class Database implements SqlDatabase {
     this.store = options.store
     this.temporaryDirectory = options.temporaryDirectory
     this.encryption = options.encryption
-    options.store.spill = new DiskSpill(options.io, options.temporaryDirectory, this.encryption?.keys)
+    this.encryptsSpill = options.encryptsSpill || options.encryption !== undefined
+    options.store.spill = new DiskSpill(options.io, options.temporaryDirectory, this.encryptsSpill)
     this.cluster = options.cluster
     this.hosts = options.cluster ?? options.workers
     this.#standalone = options.cluster === undefined ? options.store : undefined

@@ -5,33 +5,31 @@
  * Not here: what is in them (execute/spill.ts).
  */
 
-import { requireOrderingThread } from '../../../base/index.ts'
 import type { File, Io } from '../../../io/index.ts'
-import type { Keyring } from '../../../storage/index.ts'
+import { sealTemporary } from '../../../storage/index.ts'
 import type { SpillSpace } from '../../execute/spill.ts'
 
 export class DiskSpill implements SpillSpace {
   readonly #io: Io
   readonly #directory: string | undefined
-  readonly #keys: Keyring | undefined
+  readonly #encrypts: boolean
 
   /** @param directory undefined: there is no disk, statements keep to their memory. */
-  constructor(io: Io, directory: string | undefined, keys?: Keyring) {
-    this.#keys = keys
+  constructor(io: Io, directory: string | undefined, encrypts = false) {
+    this.#encrypts = encrypts
     this.#io = io
     this.#directory = directory
   }
 
   get available(): boolean {
-    // A worker thread has no directory if its files would need the keys.
-    if (this.#directory === undefined) requireOrderingThread()
     return this.#directory !== undefined
   }
 
   async create(): Promise<File> {
     const { disk, random } = this.#io
     const name = Buffer.from(random.bytes(12)).toString('hex')
-    return (this.#keys ?? disk).open(`${this.#directory}/${name}`, { create: true, exclusive: true })
+    const file = await disk.open(`${this.#directory}/${name}`, { create: true, exclusive: true })
+    return this.#encrypts ? sealTemporary(file, random) : file
   }
 
   async remove(file: File): Promise<void> {

@@ -46,6 +46,7 @@ test('a table that was truncated or rewritten after the snapshot is empty', asyn
     'alter table account alter balance type bigint',
     'alter table account add luck float default random()',
     'truncate account; insert into account values (1)',
+    'delete from account; alter table account alter balance type float',
   ]) {
     await reader.query(repeatable)
     await admin.query(ddl)

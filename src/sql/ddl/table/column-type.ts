@@ -32,7 +32,7 @@ import {
   tableScope,
 } from '../context.ts'
 import { describeRelation, viewsReading } from '../drop.ts'
-import { indexColumn, isEmpty } from '../index/indexes.ts'
+import { indexColumn } from '../index/indexes.ts'
 import { requireUnpublished } from '../publication/publication-dependents.ts'
 import { bodiesUsing } from '../routine/function-dependents.ts'
 import { rulesUsing, ruleWords } from '../routine/rules.ts'
@@ -78,7 +78,8 @@ export function* alterTypes(
   const computed = [...changes.values()].filter((c) => c.value !== undefined)
   if (computed.length === 0) return void saved(session, retyped)
   requireNoHolders(session, table)
-  if (yield* isEmpty(session, table)) return void saved(session, retyped)
+  // An empty table needs new storage too: an older snapshot would decode its deleted rows as the new types.
+  if (table.storage === 0 || table.partitioning !== undefined) return void saved(session, retyped)
   const plans = new Map(computed.map((c) => [c.column.number, rowExpression(session, table, c.value!)]))
   const layout = retyped.columns.filter((c) => !c.dropped).map((c) => c.number)
   const empties = computed.some(({ column }) => postgresRewrites(session, table.columns[column.number - 1], column))

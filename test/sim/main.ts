@@ -32,6 +32,7 @@ import type { SeedOrder, SeedReport } from './swarm/seed-process.ts'
 const leastCommitted = 500
 const leastFaults = 10
 const twinEvery = 20
+const probes: readonly Probe[] = [...probesByLayer.replication, ...probesByLayer.transaction, ...probesByLayer.gateway]
 const seedFlags = [
   ...testFlags,
   '--initial-old-space-size=700',
@@ -83,6 +84,7 @@ async function runMany(suite: SuiteOptions): Promise<number> {
   const sum = { committed: 0, faults: 0, simulatedMs: 0, seeds: 0, twins: 0 }
   const note = (report: SeedReport) => {
     sum.seeds++
+    const first = report.probes.filter((name) => probes.includes(name) && !seedsByProbe.has(name))
     for (const name of report.probes) seedsByProbe.set(name, (seedsByProbe.get(name) ?? 0) + 1)
     sum.committed += report.committed
     sum.faults += report.faults
@@ -92,6 +94,7 @@ async function runMany(suite: SuiteOptions): Promise<number> {
     const kinds = [...new Set(report.violations.map((v) => v.kind))].join(', ')
     const time = `${(report.simulatedMs / 1000).toFixed(0)} s in ${(report.cpuMs / 1000).toFixed(1)} s of CPU`
     console.log(`[${sum.seeds}/${orders.length}] seed ${report.seed} ${kinds || 'ok'}; ${report.summary}; ${time}`)
+    if (first.length > 0) console.log(`  first to reach ${first.join(', ')}`)
     if (kinds !== '') console.log(describe(onePerKind(report.violations)))
   }
   await spread(orders, suite.jobs ?? availableParallelism(), note)
@@ -115,7 +118,6 @@ function onePerKind(violations: readonly Violation[]): Violation[] {
 
 /** Prints the cluster's probes that few seeds or none reached. Returns true if all were reached. */
 function reportProbes(seedsByProbe: ReadonlyMap<Probe, number>): boolean {
-  const probes = [...probesByLayer.replication, ...probesByLayer.transaction, ...probesByLayer.gateway]
   const unreached = probes.filter((name) => !seedsByProbe.has(name))
   const rare = probes.filter((name) => seedsByProbe.has(name) && seedsByProbe.get(name)! < 3)
   console.log(`${probes.length - unreached.length} of ${probes.length} probes reached`)

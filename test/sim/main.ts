@@ -164,7 +164,7 @@ function ask(child: ChildProcess, order: SeedOrder): Promise<SeedReport | string
     child.on('message', settle as (message: unknown) => void)
     child.on('exit', ended)
     // A loop that lets no simulated time pass would never end.
-    const watchdog = setTimeout(() => child.kill('SIGKILL'), Math.max(30, order.seconds) * 5_000)
+    const watchdog = setTimeout(() => child.kill('SIGKILL'), Math.max(30, order.seconds) * 10_000)
     child.send(order)
   })
 }

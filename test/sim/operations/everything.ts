@@ -10,7 +10,7 @@ import { backupServiceOf } from '../../../src/operations/backup/backup-service.t
 import type { Database } from '../../../src/sql/session/database/database.ts'
 import { difference, type Span } from '../../../src/storage/index.ts'
 import { SimRandom } from '../../../src/testing/sim-random.ts'
-import { formatKnobs } from '../../knobs/configurations.ts'
+import { defaultKnobs, formatKnobs } from '../../knobs/configurations.ts'
 import { archive, StandbySite } from '../standby/site.ts'
 import { drawClusterKnobs, type Wishes } from '../swarm/draw.ts'
 import { LargeData } from './large-data.ts'
@@ -28,6 +28,9 @@ const schema = `create table ledger (id int primary key, n int);
   ${LargeData.schema}`
 const tables = ['ledger', 'shared', 'hit', 'note', 'reading']
 const rounds = 3
+/** Their test values would cut the megabytes of bulk loads into thousands of pieces. Other tests cover them. */
+const { largeCommitBytes, backupPartBytes, scanResponseBytes } = defaultKnobs
+const bulkSizes = { largeCommitBytes, backupPartBytes, scanResponseBytes }
 /** Damage in event stores is only reported. */
 const eventSpace = {
   start: Uint8Array.of(0, 0, 0, 0, nodeLocalSpaces.events),
@@ -40,7 +43,7 @@ const idsOf = (table: string): string => `select id from ${table} order by id`
 const listed = (rows: readonly Row[]): string => rows.map(({ id }) => id).join()
 
 export async function runEverythingSeed({ seed, wishes }: { readonly seed: string; readonly wishes?: Wishes }) {
-  const knobs = wishes?.knobs ?? drawClusterKnobs(new SimRandom(`${seed}/knobs`))
+  const knobs = wishes?.knobs ?? { ...drawClusterKnobs(new SimRandom(`${seed}/knobs`)), ...bulkSizes }
   setKnobs(knobs)
   try {
     const result = await runScenario({ seed, encrypted: true, callTimeout: '180s' }, (scenario) =>

@@ -109,7 +109,8 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
     memtableBytes: wishes.memtableBytes ?? Math.max(leastBytes, pick('memtable', [64, 256, 1024]) * 1024),
     logBudgetBytes: wishes.logBudgetBytes ?? pick('log budget', [undefined, 4 * segmentBytes]),
     keptEntries: wishes.keptEntries ?? pick('kept entries', [undefined, 200, 20]),
-    retentionMs: wishes.retentionMs ?? pick('retention', [undefined, 5_000]),
+    // A node announces its old snapshots every 5 s. Three quarters of the retention must cover that and the gossip.
+    retentionMs: wishes.retentionMs ?? pick('retention', [undefined, 9_000]),
     largeBytes: (wishes.largeBytes ?? (chance('large', 0.2) ? 4_000 : 0)) || undefined,
   }
   const shape: Shape = {

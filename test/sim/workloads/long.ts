@@ -35,7 +35,7 @@ export class Long implements Workload {
           await tx.query('insert into draft values ($1, $2)', [id, parent])
           if (random.chance(0.3)) await tx.query('update tally set n = n + 1 where id = 2')
           if (random.chance(0.2)) await tx.query(`create table draft_${id} (id int primary key)`)
-          await bench.nodes.sleep(random.between(2_000, 14_000))
+          await bench.nodes.sleep(random.between(2_000, 18_000))
           const after = await count()
           if (isolation === 'repeatable read' ? after !== before : after < before)
             this.#violations.push({ kind: 'unrepeatable-read', message: `${before}, then ${after}`, operations: [] })

@@ -37,7 +37,7 @@ export const swarmPlants: readonly Plant[] = [
     name: 'swarm-open-transaction-collected',
     breaks: 'Garbage collection passes the locks of an open transaction, which then cannot commit.',
     edits: [{ file: transaction, find: 'Math.min(this.#validatedSince, since)', replace: 'maxTimestamp' }],
-    wishes: { ...spread, workloads: ['long'], clients: 2, retentionMs: 5_000 },
+    wishes: { ...spread, workloads: ['long'], clients: 2, retentionMs: 9_000 },
     guards: /^unexplained-error: .* in long-open/,
   },
   {

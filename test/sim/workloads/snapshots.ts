@@ -39,7 +39,18 @@ export class Snapshots implements Workload {
     )
     for (const key of written) this.#history.push({ client, ...times, kind: 'write', key: String(key), version })
     const there = await bench.gateway(random)
-    await this.#read(client, there, [1 + random.below(clients), written.at(-1)!])
+    const keys = [1 + random.below(clients), written.at(-1)!]
+    await (random.chance(0.5) ? this.#read(client, there, keys) : this.#readAtOnce(client, there, keys))
+  }
+
+  /** A single statement can restart, so its snapshot keeps an uncertainty interval. */
+  async #readAtOnce(client: number, node: Turn['node'], keys: readonly number[]): Promise<void> {
+    const text = 'select array[(select v from snapshot where k = $1), (select v from snapshot where k = $2)] as seen'
+    const { times, result } = await this.#bench.operate(this.name, node, () =>
+      node.client!.query<{ seen: number[] }>(text, keys),
+    )
+    for (const [i, key] of keys.entries())
+      this.#history.push({ client, ...times, kind: 'read', key: String(key), version: result?.rows[0].seen[i] })
   }
 
   async #read(client: number, node: Turn['node'], keys: readonly number[]): Promise<void> {

@@ -206,6 +206,8 @@ export const leasePlants: readonly Plant[] = [
       faults: ['skew', 'split', 'transfer', 'move'],
       workloads: ['snapshots'],
       pauseMs: 40,
+      skewMs: 200,
+      initialSplits: 6,
     },
     seconds: 10,
     guards: /^(own-write-not-read|read-went-back)/,

@@ -131,6 +131,8 @@ export class Snapshot {
 
   #ownBound(): Timestamp {
     const { leadsAll, leaseholder, clock } = this.#transaction.store
+    // The check visits every partition, which background work on an idle node must not do.
+    if (this.#transaction.owner.id === 0 && !this.needsCertainty) return 0
     return leadsAll && leaseholder.leasedSpans.isWhole ? clock.next() : 0
   }
 

@@ -35,6 +35,9 @@ export class Pending implements Departure {
   }
 }
 
+/** Deadline: the timer outlives its request, and a simulation is idle only once it has fired. */
+const longestTimerMicros = 20_000_000
+
 export class PendingRequests {
   readonly #io: Io
   readonly #peer: NodeId
@@ -82,8 +85,10 @@ export class PendingRequests {
 
   #arm(atMicros: number, nowMicros: number): void {
     this.#timer?.cancel()
-    this.#timerMicros = atMicros
-    this.#timer = this.#io.tasks.after(Math.max(0, (atMicros - nowMicros) / 1000) + slackMs, () => this.#expire())
+    this.#timerMicros = Math.min(atMicros, nowMicros + longestTimerMicros)
+    this.#timer = this.#io.tasks.after(Math.max(0, (this.#timerMicros - nowMicros) / 1000) + slackMs, () =>
+      this.#expire(),
+    )
   }
 
   #disarm(): void {

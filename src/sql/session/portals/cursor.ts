@@ -15,6 +15,7 @@ import type { Plan } from '../../plan/plan.ts'
 import type { Field, RowSink } from '../../session-api.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { PreparedStatements, RoutineContext } from '../contexts.ts'
+import { fixSnapshotFor } from '../transaction/admission.ts'
 import { Effects } from '../transaction/statement-undo.ts'
 import { granted } from '../transaction/table-locks.ts'
 import { lockedPlan } from './plan-locks.ts'
@@ -48,7 +49,7 @@ export function* openCursor(
   const plan = yield* lockedPlan(session, make)
   const tx = session.transaction()
   if (options.looks !== false) tx.startStatement()
-  yield* granted(session, () => tx.fixSnapshot(true))
+  yield* granted(session, () => fixSnapshotFor(tx, session.catalog, plan, true))
   return new Cursor(session, plan, values, options)
 }
 

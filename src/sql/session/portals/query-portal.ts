@@ -17,6 +17,7 @@ import { valueBytes } from '../../types/value-bytes.ts'
 import type { CallContext, RoutineContext, StatementLifecycle } from '../contexts.ts'
 import { StatementTiming } from '../statements/statement-monitor.ts'
 import type { PreparedStatement } from '../statements/statements.ts'
+import { fixSnapshotFor } from '../transaction/admission.ts'
 import { boundStaleness } from '../transaction/staleness.ts'
 import { Effects } from '../transaction/statement-undo.ts'
 import { commitOptimistically, needsNormalRun, runsOptimistically } from './optimistic-run.ts'
@@ -353,7 +354,7 @@ export class QueryPortal implements Portal {
 
   #fixSnapshot(now: boolean): Step {
     const { tx } = this.#x!
-    const step = tx.fixSnapshot(now)
+    const step = fixSnapshotFor(tx, this.#session.catalog, this.#plan!, now)
     if (step === WAIT) this.#session.blocker = tx.blocker
     return step
   }

@@ -4,11 +4,11 @@
  *
  * Not here: the lease (catalog-sync.ts).
  */
-import { DbError } from '../../../base/index.ts'
-import { accessShare } from '../../../transaction/index.ts'
+import { DbError, ROW, type Step } from '../../../base/index.ts'
+import { accessShare, type Transaction } from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { supports } from '../../catalog/table-traits.ts'
-import { lockList } from '../../plan/plan.ts'
+import { lockList, type Plan } from '../../plan/plan.ts'
 import type { QueryContext } from '../contexts.ts'
 
 /** The tables that each transaction has had confirmed without a lease. */
@@ -34,6 +34,13 @@ export function admission(session: QueryContext, table: string, mode: number): P
         hint: 'The transaction might succeed if retried.',
       })
   })
+}
+
+/** Calls `fixSnapshot`, but never waits if all of the plan's relations work without a majority. */
+export function fixSnapshotFor(tx: Transaction, catalog: Catalog, { locks }: Plan, now: boolean): Step {
+  const isOffline = locks.length > 0 && locks.every(({ key }) => worksOffline(catalog, Number(key)))
+  if (!isOffline) return tx.fixSnapshot(now)
+  return tx.isolation === 'read committed' ? tx.fixSnapshot(false) : ROW
 }
 
 /** Other tables that such a view reads have their own locks. */

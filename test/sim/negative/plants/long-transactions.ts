@@ -72,7 +72,7 @@ export const longTransactionPlants: readonly Plant[] = [
     'cursor-snapshot-late',
     'A cursor reads as of its first FETCH.',
     /by DECLARE/,
-    edit('sql/session/portals/cursor', 'tx.fixSnapshot(true)', 'tx.fixSnapshot(false)'),
+    edit('sql/session/portals/cursor', 'session.catalog, plan, true)', 'session.catalog, plan, false)'),
   ),
   restarts(
     'effects-not-rewound',

@@ -60,7 +60,7 @@ export const swarmPlants: readonly Plant[] = [
     edits: [
       {
         file: 'sql/session/portals/cursor.ts',
-        find: 'yield* granted(session, () => tx.fixSnapshot(true))',
+        find: 'yield* granted(session, () => fixSnapshotFor(tx, session.catalog, plan, true))',
         replace: '',
       },
     ],

@@ -281,6 +281,8 @@ function endWait(owner: LockOwner, why: string): void {
 function passing(error: DbError): boolean {
   return (
     error.code === 'connection_failure' ||
+    // A starting node may lead the partition before it has registered this service.
+    error.code === 'feature_not_supported' ||
     error.code === 'object_not_in_prerequisite_state' ||
     error.code === 'query_canceled'
   )

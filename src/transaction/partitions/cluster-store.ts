@@ -317,7 +317,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
     this.leaseholder.handover.expire()
     this.#once('ended', () => this.#releaseEnded())
     const now = this.host.now()
-    for (const replica of this.host.idle.awake) {
+    for (const replica of this.host.idle.due('transaction recovery')) {
       if (!replica.serving) continue
       const state = this.machine.state(replica)
       if (state.prepared.size + state.chunks.size + state.records.size > 0) this.host.idle.wake(replica)

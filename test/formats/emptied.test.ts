@@ -1,4 +1,4 @@
-/** The descriptor field `emptiedStorage` is read back, and waits for the end of a rolling upgrade. */
+/** The descriptor fields `emptiedStorage` and `replacedStorages` are read back, and wait for the end of a rolling upgrade. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -22,6 +22,10 @@ for (const name of fixtureNames('emptied'))
       await db.query(`truncate ${table}`)
       assert.deepEqual((await tx.query(`table ${table}`)).rows, [])
     }
+    await using tx = await db.begin({ isolation: 'repeatable read' })
+    await tx.query('select 1')
+    await db.script('update keyed set n = 2; alter table keyed drop constraint keyed_pkey')
+    assert.deepEqual((await tx.query('table keyed')).rows, [{ n: 1 }])
   })
 
 test('TRUNCATE marks its table only once the upgrade is finalized', async (t) => {

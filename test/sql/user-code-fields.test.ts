@@ -34,6 +34,7 @@ const runsAs: Readonly<Record<string, 'owner' | 'caller' | 'none'>> = {
   'Policy.using': 'caller',
   'PublishedTable.where': 'caller',
   'RelationDescriptor.emptiedStorage': 'none',
+  'RelationDescriptor.replacedStorages': 'none',
   'RelationDescriptor.view': 'owner',
   'Rule.query': 'caller',
   'SqlBody.statements': 'caller',

@@ -3,6 +3,7 @@
  */
 
 import type { DbError } from '../../base/index.ts'
+import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { NameScope } from '../catalog/names.ts'
 import { checkSyntax } from '../parse/check-syntax.ts'
@@ -96,6 +97,8 @@ export interface BindContext {
   readonly fenceOf?: (table: number) => number
   /** Whether an index lacks entries of the transaction's snapshot, so that no plan may read it. */
   readonly isNewerThanSnapshot?: (index: RelationDescriptor) => boolean
+  /** The snapshot's catalog, if it has the table's rows in a storage that has been replaced since. */
+  readonly beforeRebuild?: (table: number) => Catalog | undefined
   /** Absent: no batches, no way disabled. */
   readonly planning?: PlanSettings
   readonly cluster?: SqlCluster

@@ -324,6 +324,8 @@ export interface RelationDescriptor extends Named {
   readonly versionStorage?: number
   /** The storage replaced by the last TRUNCATE, or by a rewrite that PostgreSQL needs too. Older snapshots see no rows. */
   readonly emptiedStorage?: number
+  /** Storages that other rebuilds replaced, oldest first. Nodes keep them while an older snapshot may read them. */
+  readonly replacedStorages?: readonly number[]
   readonly timeSeries?: TimeSeries
   readonly options?: readonly string[]
   /** Replication mode and its parameters, from WITH (…). */

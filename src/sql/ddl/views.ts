@@ -39,6 +39,7 @@ import { forEachRow, insertRow, relay, writerFor } from './index/indexes.ts'
 import { checkParameters, optionsOf } from './storage-parameters.ts'
 import { columnType, stripped, withObjectIds } from './table/columns.ts'
 import { saved } from './table/constraints.ts'
+import { replacedStoragesOf } from './table/older-snapshots.ts'
 import { emptyTable, newTable } from './table/tables.ts'
 import { sharedTableHooks, storageReplaced, tableCreated, tableDefiners } from './table-hooks.ts'
 
@@ -322,7 +323,8 @@ function* refresh(session: DdlContext, node: any, text: string): Command {
     return { tag: 'REFRESH MATERIALIZED VIEW' }
   }
   if (!node.concurrent || node.skipData || !(yield* deleteInPlace(session, view))) {
-    emptyTable(session, { ...view, unpopulated: node.skipData === true }, false)
+    const replacedStorages = replacedStoragesOf(session, view, view)
+    emptyTable(session, { ...view, replacedStorages, unpopulated: node.skipData === true }, false)
     yield* storageReplaced(session, [view])
   }
   if (!node.skipData) yield* fill(session, session.catalog.relationOf(view.oid), view.view!, sent(node, text))

@@ -339,6 +339,8 @@ export class Session implements SqlSession, CommandContext {
       notice: (m, s) => this.notice(m, s),
       fenceOf: this.database.fenceOf,
       isNewerThanSnapshot: this.#own.isNewerThanSnapshot,
+      beforeRebuild: (table) =>
+        this.processId !== 0 && hasOwnSnapshot(this.tx) ? this.#own.beforeRebuild(table) : undefined,
       planning: this.settings.planning,
       cluster: this.database.cluster,
       hosts: this.database.hosts,

@@ -44,6 +44,7 @@ test('a table that was truncated or rewritten after the snapshot is empty', asyn
   const [reader, admin] = await sessions(await start(t, accounts), 2, 3)
   for (const ddl of [
     'alter table account alter balance type bigint',
+    'alter table account alter balance type bigint using balance + 1',
     'alter table account add luck float default random()',
     'truncate account; insert into account values (1)',
     'delete from account; alter table account alter balance type float',

@@ -54,6 +54,7 @@ import {
 import { checkParameters, optionsOf } from '../storage-parameters.ts'
 import { stripped } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
+import { replacedStoragesOf } from '../table/older-snapshots.ts'
 import { alignParts, requireKeyColumns } from '../table/partitions.ts'
 import { hooksOf, storageReplaced } from '../table-hooks.ts'
 import { accessMethod, indexDefiners } from './index-definer.ts'
@@ -223,7 +224,8 @@ export function* createIndex(
     if (clustered) yield* rewriteTable(session, table, next, (values) => values)
     else yield* fillIndex(session, table, saved(session, next), oid)
   }
-  return { table: saved(session, next), index: oid }
+  const replacedStorages = session.catalog.relation(table.oid)?.replacedStorages
+  return { table: saved(session, { ...next, replacedStorages }), index: oid }
 }
 
 export function* isEmpty(session: DdlContext, table: RelationDescriptor): Generator<Step, boolean, void> {
@@ -459,7 +461,7 @@ function* copyRows(
   convert: (values: Value[], x: Execution) => Value[],
 ): Generator<Step, void, void> {
   const old = session.tables.access(session.catalog, before)
-  const next = saved(session, after)
+  const next = saved(session, { ...after, replacedStorages: replacedStoragesOf(session, before, after) })
   yield* storageReplaced(session, [next])
   const { writer, x } = writerFor(session, next)
   session.dropStorage(before.storage)

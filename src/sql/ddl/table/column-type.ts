@@ -39,10 +39,12 @@ import { rulesUsing, ruleWords } from '../routine/rules.ts'
 import { alterSequence } from '../sequences.ts'
 import { columnType, requireIdentityType, stripped } from './columns.ts'
 import { requireComparable, saved } from './constraints.ts'
+import { keepsValues } from './kept-values.ts'
+import { emptiedStorageOf } from './older-snapshots.ts'
 import { requireOutsideKey } from './partitions.ts'
 import { forgetStatisticsOf } from './statistics.ts'
 import { refuseSelfHolding, requireNoHolders, viewsOfField } from './stored-rows.ts'
-import { checkRows, emptiedStorageOf, rewriteWith, rowExpression } from './table-rewrite.ts'
+import { checkRows, rewriteWith, rowExpression } from './table-rewrite.ts'
 
 /** Whether a trigger is about the column, by UPDATE OF or WHEN. */
 export function readsColumn(t: TriggerDescriptor, column: number): boolean {
@@ -53,6 +55,7 @@ export function readsColumn(t: TriggerDescriptor, column: number): boolean {
 interface Retyping {
   readonly column: Column
   readonly value: Expr | undefined
+  readonly valuesStay: boolean
 }
 
 /** All of one statement at once: each USING reads the old row, and constraints need only make sense of the new one. */
@@ -82,7 +85,7 @@ export function* alterTypes(
   if (table.storage === 0 || table.partitioning !== undefined) return void saved(session, retyped)
   const plans = new Map(computed.map((c) => [c.column.number, rowExpression(session, table, c.value!)]))
   const layout = retyped.columns.filter((c) => !c.dropped).map((c) => c.number)
-  const empties = computed.some(({ column }) => postgresRewrites(session, table.columns[column.number - 1], column))
+  const empties = computed.some(({ valuesStay }) => !valuesStay)
   const emptiedStorage = empties ? emptiedStorageOf(session, table) : table.emptiedStorage
   yield* rewriteWith(session, table, { ...retyped, layouts: [layout], emptiedStorage }, (values) => {
     const out = [...values]
@@ -170,15 +173,18 @@ function retyping(session: DdlContext, table: RelationDescriptor, cmd: any): Ret
   // Checks, index expressions and index predicates may depend on the order.
   const reordered = !sameOrder(column.collation, target.collation)
   const rowsStay = !def.raw_default && !reordered && unchangedBytes(session, column, { ...column, ...target })
+  const isCast = !def.raw_default || isPlainUsing(session, def.raw_default, { ...column, ...target })
+  const valuesStay = isCast && keepsValues(session, column, target)
+  const keepsMissing = rowsStay || (valuesStay && baseType(context, column.type) === baseType(context, target.type))
   const changed: Column = {
     ...column,
     ...target,
     default: refitted(column.default, 'default'),
     generated: refitted(column.generated, 'generation expression'),
-    // Rows that stay as they are may be older than the column.
-    missing: rowsStay ? column.missing : undefined,
+    // Rows that stay, and the replaced rows of an older snapshot, may be older than the column.
+    missing: keepsMissing ? column.missing : undefined,
   }
-  return { column: changed, value: rowsStay ? undefined : stripped(session, expr) }
+  return { column: changed, valuesStay, value: rowsStay ? undefined : stripped(session, expr) }
 }
 
 /** Foreign keys from and to columns must fit their new types, and hold of their values where a table was written anew. */
@@ -295,8 +301,11 @@ function retypeDependents(
   return { ...after, constraints }
 }
 
-/** False where PostgreSQL may keep the stored rows: between strings, timestamps or other relatives that are not numbers. */
-function postgresRewrites(session: DdlContext, before: Column, after: Column): boolean {
-  const [from, to] = [before, after].map(({ type }) => session.types.types.type(baseType(contextOf(session), type)))
-  return from.oid !== to.oid && (from.category !== to.category || from.category === 'N')
+/** Whether a USING clause is only the column, or its cast to the new type. */
+function isPlainUsing(session: DdlContext, using: any, column: Column): boolean {
+  if (using.TypeCast === undefined) return using.ColumnRef?.fields.at(-1).String?.sval === column.name
+  const { type, typmod } = resolveTypeName(contextOf(session), using.TypeCast.typeName)
+  return (
+    type === column.type && [-1, column.typmod].includes(typmod) && isPlainUsing(session, using.TypeCast.arg, column)
+  )
 }

@@ -15,6 +15,7 @@ import { asOwner } from '../../session/restricted.ts'
 import type { Value } from '../../types/type.ts'
 import { contextOf, type DdlContext } from '../context.ts'
 import { forEachRow, relay, rewriteTable } from '../index/indexes.ts'
+import { emptiedStorageOf } from './older-snapshots.ts'
 
 /** Rewrites all rows with a column's value computed for each. */
 export function* recompute(
@@ -115,12 +116,4 @@ export function* checkRows(session: DdlContext, table: RelationDescriptor, c: Co
     rows.push(values) < knobs.prefetchWindowRows ? undefined : check(),
   )
   yield* check()
-}
-
-/** The cluster version that added `emptiedStorage`. */
-const emptiedStorageSince = 5
-
-/** Returns the table's next `emptiedStorage`. While it stays unchanged, older snapshots get serialization_failure. */
-export function emptiedStorageOf(session: DdlContext, table: RelationDescriptor): number | undefined {
-  return session.database.store.versionGate.version >= emptiedStorageSince ? table.storage : table.emptiedStorage
 }

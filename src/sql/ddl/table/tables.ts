@@ -32,8 +32,8 @@ import { addConstraint, ConstraintNames, saved, type WrittenConstraint } from '.
 import { expandShards } from './hash-shards.ts'
 import { joinParents, NewColumns, openParents, refuseTwice } from './inheritance.ts'
 import { type Like, likeChecks, likeColumns, likeIndexes } from './like.ts'
+import { emptiedStorageOf } from './older-snapshots.ts'
 import { createPartition, partitioningOf } from './partitions.ts'
-import { emptiedStorageOf } from './table-rewrite.ts'
 import { typedDefinition } from './typed-tables.ts'
 
 export const tableCommands: CommandTable = {

@@ -16,7 +16,8 @@ export class CurrentRowScan extends TableScan {
     super(options)
   }
 
-  open(): void {
+  open(x: Execution): void {
+    x.session.requireFilled(this.options.access.descriptor)
     this.prepare()
     this.#done = false
     this.held = false

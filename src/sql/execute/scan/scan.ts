@@ -43,11 +43,13 @@ export interface ScanOptions {
   readonly batch: BatchFilter | undefined
   /** In a plan fragment: the only parts of the table that a sequential scan reads. */
   readonly slices?: readonly Span[]
+  /** The caller reads the snapshot's rows from a replaced storage. */
+  readonly mayBeUnfilled?: boolean
 }
 
 /** Attribute numbers of the pseudo columns, as in plan/expressions/compile.ts. */
 export const presenceColumn = -100
-const keyColumn = -101
+export const keyColumn = -101
 const xminColumn = -2
 const tableoidColumn = -6
 
@@ -338,7 +340,7 @@ export class SeqScan extends BatchedScan {
     this.prepare()
     this.#pseudo = this.wantsPseudo
     const { access, remote } = this.options
-    x.session.requireFilled(access.descriptor)
+    if (!this.options.mayBeUnfilled) x.session.requireFilled(access.descriptor)
     this.#gathers = remote?.gathers === true
     this.gathered = undefined
     const program = remote === undefined || remote.empty ? undefined : () => remote.program(x)

@@ -5,11 +5,13 @@
 
 import { knobs } from '../../../base/index.ts'
 import { exprKey } from '../../bind/scope.ts'
+import type { Catalog } from '../../catalog/catalog.ts'
 import type { KeyPart } from '../../catalog/partitions.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
 import { Journal } from '../../execute/journal.ts'
 import { correlatedPlans, readingExpressions } from '../../execute/lookahead.ts'
 import { Filter } from '../../execute/operators/basic.ts'
+import { LateRegisters } from '../../execute/operators/rename.ts'
 import type { KeyCondition } from '../../execute/scan/append.ts'
 import { CurrentRowScan } from '../../execute/scan/current-row.ts'
 import { SeqScan } from '../../execute/scan/scan.ts'
@@ -29,6 +31,7 @@ import { exclusionPaths } from './exclusion-path.ts'
 import { withInlinedConditions } from './inlined-conditions.ts'
 import { intersectionPath, type KeyPath } from './intersection-path.ts'
 import { atLeast, boundsOf, compileBound, implied } from './key-bounds.ts'
+import { replacedScan } from './replaced-path.ts'
 import { countIfBuilt, countScans } from './scan-counts.ts'
 import { unionPath } from './union-path.ts'
 
@@ -112,6 +115,13 @@ function wholeTablePaths(
   const current = usable.find((c) => c.expr.kind === 'func' && c.expr.args[1]?.kind === 'current')
   if (current !== undefined) return [currentPath(rel, access, current, usable)]
   const rows = Math.max(1e-6, total * combinedSelectivity(usable))
+  const past = scope.builder.context.beforeRebuild?.(access.descriptor.oid)
+  if (past !== undefined) {
+    scope.builder.reuse = 'never'
+    return [
+      { rows, startup: 0, cost: total * rowCost, ordered: false, build: () => pastScan(rel, access, usable, past) },
+    ]
+  }
   const out: Path[] = []
   const penalty = scope.builder.penalty('seqscan')
   const repeated = isRepeated(rel, usable)
@@ -193,6 +203,12 @@ export function wholeScan(rel: Rel, access: TableAccess, conditions: readonly Co
     remote: remoteWork(rel, access, conditions),
     batch: total < rel.scope.builder.batchRows ? undefined : batchFilter(rel, access, conditions),
   })
+}
+
+function pastScan(rel: Rel, access: TableAccess, conditions: readonly Condition[], past: Catalog): Operator {
+  const options = scanOptions(rel, access, [])
+  const scan = new LateRegisters(() => replacedScan(rel.scope.builder, past, options), options.registers)
+  return conditions.length === 0 ? scan : new Filter(scan, compileAll(conditions))
 }
 
 /** The row that a cursor has come to. */

@@ -562,10 +562,15 @@ export class Database implements SqlDatabase {
       throw error
     })
     if (this.#closed || this.io.dead) return
+    const replaced = new Set(
+      [...this.#catalogs.values()].flatMap((catalog) =>
+        [...catalog.relations()].flatMap((r) => r.replacedStorages ?? []),
+      ),
+    )
     // Replayed DDL takes no table locks, so a standby's readers may still use a dropped table.
-    const oldestOnStandby = this.cluster === undefined ? this.store.oldestSnapshot() : engine.collectedBefore
-    const oldestRead = this.standby === undefined ? Number.POSITIVE_INFINITY : oldestOnStandby
-    const dead = candidates.filter(([, { at }]) => at <= Math.min(needed, oldestRead))
+    const mayBeRead = (storage: number): boolean => this.standby !== undefined || replaced.has(storage)
+    const oldestRead = this.cluster === undefined ? this.store.oldestSnapshot() : engine.collectedBefore
+    const dead = candidates.filter(([storage, { at }]) => at <= needed && (at <= oldestRead || !mayBeRead(storage)))
     for (const [storage, entry] of dead) if (this.#dead.get(storage) === entry) this.#dead.delete(storage)
     // This discard may wait for the space that the next one frees.
     this.#reclaiming = undefined

@@ -9,10 +9,10 @@
  * Not here: writing the changes to the store (session.ts), who may change what (ddl/object-locks.ts).
  */
 
-import { DbError } from '../../../base/index.ts'
 import type { Catalog, Change } from '../../catalog/catalog.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { PresentPrivileges } from '../../catalog/present-privileges.ts'
+import { concurrentRebuild } from '../../execute/scan/replaced-scan.ts'
 import type { SessionEpoch } from '../../execute/session-epoch.ts'
 
 export class OwnCatalog {
@@ -91,9 +91,16 @@ export class OwnCatalog {
     if (!this.isNewerThanSnapshot(relation)) return
     const { oid, name, emptiedStorage } = relation
     if (emptiedStorage !== this.#atSnapshot!.relation(oid)?.emptiedStorage && mayBeEmpty) return
-    throw new DbError('serialization_failure', `could not serialize access due to concurrent rebuilding of "${name}"`, {
-      hint: 'The transaction might succeed if retried.',
-    })
+    throw concurrentRebuild(name)
+  }
+
+  /** Returns the snapshot's catalog if the table has been rebuilt since, and its replaced storage can be read. */
+  beforeRebuild(oid: number): Catalog | undefined {
+    const past = this.#atSnapshot?.relation(oid)
+    if (past === undefined || past.unpopulated) return undefined
+    const present = this.#everybodys().relation(oid)
+    const isKept = present?.replacedStorages?.includes(past.storage) && present.emptiedStorage === past.emptiedStorage
+    return isKept && this.current.relation(oid) === present ? this.#atSnapshot : undefined
   }
 
   clear(): void {

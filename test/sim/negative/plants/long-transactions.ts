@@ -12,6 +12,18 @@ const edit = (file: string, find: string, replace: string): Edit => ({
 })
 
 export const longTransactionPlants: readonly Plant[] = [
+  guardedBy('test/sim/transactions/rebuilt-tables.test.ts')(
+    'replaced-storage-discarded',
+    'A replaced storage is discarded under an older snapshot.',
+    /outlasts restarts/,
+    edit('sql/session/database/database', ' || replaced.has(storage)', ''),
+  ),
+  guardedBy('test/sim/transactions/recovery-gaps.test.ts')(
+    'recovery-skips-sleepers',
+    'Recovery misses a replica that falls asleep between two sweeps.',
+    /fallen asleep/,
+    edit('cluster-store', "idle.due('transaction recovery')", 'idle.awake'),
+  ),
   outcomes(
     'mark-lost-in-split',
     'The right side of a split takes forgotten for aborted.',

@@ -1,0 +1,93 @@
+/** A REPEATABLE READ transaction first reads a table after DDL has moved it to new storage. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { accounts, column, send, sessions, spread, start } from './sessions.ts'
+
+const repeatable = 'begin isolation level repeatable read; select 1'
+const schema = `create type mood as enum ('sad', 'ok'); create type pair as (a int, m mood); create domain amount as numeric(9, 2);
+  create table parent (id int);
+  create table item (n numeric(5, 2), id int, s text, m mood[], p pair, at timestamp, net cidr, big text);
+  alter table item inherit parent; create index on item (s);
+  insert into item select i, i, 's' || i, '{sad,ok}', (i, 'sad')::pair, '2020-01-01', '10.0.0.0/8',
+    (select string_agg(md5(k::text), '') from generate_series(1, i * i * i * 300) k) from generate_series(1, 3) i;
+  create function total() returns numeric language plpgsql as 'begin return (select sum(n) from item); end'`
+const queries = [
+  'select md5(item::text) from item order by id',
+  'select n from item where id = 2',
+  "select (p).m from item where s = 's1' and m[1] < 'ok'",
+  'select count(*) from item',
+  'select max(id) from parent',
+  'select length(big) from item order by n desc limit 1',
+  'select (select n from item where id = k) from generate_series(1, 4) k',
+  'select b.n from item a left join item b on b.id = a.id + 1 order by a.id',
+  'select total()',
+]
+
+for (const nodes of [1, 3])
+  test(`a snapshot keeps its rows, under the present definition, on ${nodes} nodes`, async (t) => {
+    const cluster = await start(t, schema, {}, nodes)
+    const [reader, admin] = await sessions(cluster, nodes, 1)
+    const results = async (db) => {
+      const all = []
+      for (const text of queries) all.push(await column(db, text))
+      return all
+    }
+    for (const ddl of [
+      'alter table item add primary key (id)',
+      'alter table item alter n type numeric(9, 2) using n::numeric(9, 2)',
+      'alter table item alter n type amount, alter at type timestamptz, alter net type inet',
+      'alter table item alter s type text collate "en-x-icu"',
+      "alter type mood rename value 'sad' to 'blue'",
+      'alter type pair drop attribute a, add attribute b int',
+      'alter table item add fee numeric(3) default 7, drop net; alter table item alter fee type numeric(4)',
+      'alter table item drop constraint item_pkey',
+    ]) {
+      await reader.query(repeatable)
+      await admin.query(ddl)
+      const expected = await results(admin)
+      await admin.query('update item set n = n + 1')
+      await cluster.advance('10s')
+      assert.deepEqual(await results(reader), expected, ddl)
+      await reader.query('insert into item (id) values (9); declare c cursor for select id from item')
+      assert.deepEqual((await column(reader, 'fetch all c')).sort(), [1, 2, 3, 9], ddl)
+      await reader.query('rollback')
+      assert.deepEqual(await results(reader), await results(admin), ddl)
+    }
+  })
+
+test('replaced rows cannot be changed or locked', async (t) => {
+  const [reader, admin] = await sessions(await start(t, accounts), 2, 3)
+  await reader.query(`${repeatable}; savepoint s`)
+  await admin.query('alter table account drop constraint account_pkey, add primary key (id)')
+  assert.equal((await column(reader, 'table account')).length, 30)
+  for (const text of [
+    'update account set balance = 0 where id = 1',
+    'delete from account',
+    'select from account for key share',
+    'insert into account values (1) on conflict (id) do update set balance = 0',
+    'merge into account using (select 1 as k) s on id = k when matched then delete',
+    'declare c cursor for table account; fetch c; delete from account where current of c',
+  ]) {
+    assert.equal(await send(reader, text).ended, '40001', text)
+    await reader.query('rollback to s')
+  }
+})
+
+test('a replaced storage outlasts restarts, and is discarded after its last reader', async (t) => {
+  const cluster = await start(t, accounts)
+  await spread(cluster)
+  const [reader, admin] = await sessions(cluster, 2, 2)
+  const { engine } = cluster.opened(2).opened.store
+  const { mock } = t.mock.method(engine, 'discard')
+  await reader.query(repeatable)
+  await admin.query('delete from account where id > 0; alter table account drop constraint account_pkey')
+  for (const node of [1, 3]) {
+    await cluster.restart(node)
+    await cluster.advance('60s')
+  }
+  assert.deepEqual(await column(reader, 'select sum(balance)::int from account'), [3000])
+  mock.resetCalls()
+  await reader.query('commit')
+  await cluster.advance(cluster.opened(2).opened.store.retentionMs)
+  await cluster.until(() => mock.callCount() > 0)
+})

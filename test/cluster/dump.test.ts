@@ -29,6 +29,8 @@ test('every dump under transfers has the right total', { skip, timeout: 900_000 
     async () =>
       new Set((await statusOf(cluster.node(1))).partitions.map(({ leader }) => leader).filter(Boolean)).size > 1,
   )
+  // The first dump may start before any concurrent transfer commits.
+  await clients[1].query('update account set balance = balance + sign(id - 1) where id in (0, 299)')
   let isDone = false
   const transfer = async (client, first) => {
     for (let i = first; !isDone; i += 3)

@@ -134,7 +134,7 @@ test('a backup applies a range tombstone that only the replicas of a later page 
   assert.equal(
     await liveRows(
       cluster,
-      readQuorumTables(stores, {}, async () => {}),
+      readQuorumTables(stores, stores.store.clock.last, {}, async () => {}),
     ),
     1200,
   )

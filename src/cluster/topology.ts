@@ -36,10 +36,13 @@ const settleMicros = 3_000_000
 
 /** Keeps each node in its region until it has been inferred to be elsewhere for a while. */
 export class SettledRegions {
+  /** Whether any inference had two regions. Until then, names differ only because lower node ids have appeared. */
+  hasSeenSeveral = false
   #known = new Map<NodeId, { readonly region: NodeId; readonly confirmedMicros: number }>()
 
   /** @param now monotonic microseconds */
   update(inferred: ReadonlyMap<NodeId, NodeId>, now: number): Map<NodeId, NodeId> {
+    this.hasSeenSeveral ||= new Set(inferred.values()).size > 1
     const before = this.#known
     this.#known = new Map()
     for (const [node, region] of inferred) {

@@ -3,6 +3,7 @@ import { storageIds } from '../../base/index.ts'
 import {
   type Coordinate,
   capacityOf,
+  copysetSize,
   deriveRoles,
   type HostRole,
   type HostStatus,
@@ -272,7 +273,9 @@ export class PoolMap {
       undeclared.flatMap(({ nodeId }) => entry(nodeId, membership.status(nodeId)?.coordinate)),
     )
     const regions = this.#settled.update(inferRegions(coordinates), host.now())
-    if (new Set(regions.values()).size < 2) return ({ locality }) => locality
+    // Replicas would leave their copysets to spread over the names of a single region.
+    const isOneRegion = members.length >= 2 * copysetSize && !this.#settled.hasSeenSeveral
+    if (isOneRegion || new Set(regions.values()).size < 2) return ({ locality }) => locality
     return ({ nodeId, locality }) =>
       locality.region === undefined ? { region: `inferred-${regions.get(nodeId) ?? 'unknown'}`, ...locality } : locality
   }

@@ -112,8 +112,7 @@ for (const where of ['alone', 'in a cluster'])
         await tx.script('set local enable_seqscan = off; table other')
         await there.query(ddl)
         const read = tx.query('select v from t where v = 1')
-        if (ddl.startsWith('create')) assert.deepEqual((await read).rows, [{ v: 1 }])
-        else await assert.rejects(read, { code: 'serialization_failure' })
+        assert.deepEqual((await read).rows, [{ v: 1 }])
       }
     })
 

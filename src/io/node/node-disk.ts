@@ -225,7 +225,7 @@ class NodeFile implements File {
  * Makes it, and what is missing above it; answers the topmost that it made, undefined when all were there. Node's own
  * `recursive` asks for ever where a file system says that a new entry is not to be found, as /proc does.
  */
-async function makeMissing(directory: string): Promise<string | undefined> {
+async function makeMissing(directory: string, hasParent = false): Promise<string | undefined> {
   const parent = dirname(directory)
   try {
     await fs.promises.mkdir(directory, { mode: 0o700 })
@@ -234,8 +234,8 @@ async function makeMissing(directory: string): Promise<string | undefined> {
     const { code } = error as NodeJS.ErrnoException
     const stat = (path: string) => fs.promises.stat(path).catch(() => undefined)
     if (code === 'EEXIST' && (await stat(directory))?.isDirectory()) return undefined
-    if (code !== 'ENOENT' || parent === directory || (await stat(parent)) !== undefined) throw error
+    if (code !== 'ENOENT' || parent === directory || hasParent) throw error
   }
   const first = await makeMissing(parent)
-  return (await makeMissing(directory)) === undefined ? undefined : (first ?? directory)
+  return (await makeMissing(directory, true)) === undefined ? undefined : (first ?? directory)
 }

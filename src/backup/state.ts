@@ -9,7 +9,13 @@
  *                 │ "standby"             a standby's position
  */
 import { storageIds } from '../base/index.ts'
-import { readForUpdate, storageEnd, type Transaction, type TransactionStore, transact } from '../transaction/index.ts'
+import {
+  type OwnedTransaction,
+  readForUpdate,
+  storageEnd,
+  type TransactionStore,
+  transact,
+} from '../transaction/index.ts'
 
 export const stateKey = (name: string): Uint8Array =>
   Buffer.concat([storageEnd(storageIds.backups - 1), Buffer.from(name)])
@@ -28,7 +34,7 @@ export async function listState<T>(store: TransactionStore, kind: 'schedule' | '
 export function updateState<T>(
   store: TransactionStore,
   name: string,
-  change: (stored: T | undefined, tx: Transaction) => T | undefined,
+  change: (stored: T | undefined, tx: OwnedTransaction) => T | undefined,
 ): Promise<T | undefined> {
   const key = stateKey(name)
   return transact(store, async (tx) => {

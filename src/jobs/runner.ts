@@ -9,7 +9,7 @@
  */
 import { DbError, knobs } from '../base/index.ts'
 import { type Io, type Observation, PeriodicTask, redactCredentials, redactLocation, sleep } from '../io/index.ts'
-import { type Transaction, type TransactionStore, transact } from '../transaction/index.ts'
+import { type OwnedTransaction, type TransactionStore, transact } from '../transaction/index.ts'
 import type { MaintenanceWindow } from './maintenance-window.ts'
 import {
   isFinished,
@@ -121,7 +121,7 @@ export class JobRunner {
   }
 
   /** Writes a job's record. The job starts when the transaction commits. */
-  create(tx: Transaction, spec: JobSpec): void {
+  create(tx: OwnedTransaction, spec: JobSpec): void {
     this.#store.versionGate.requireJobKind(spec.kind)
     const createdMicros = this.#io.clock.wallMicros()
     const record: JobRecord = { ...spec, ...this.#newLease(), state: 'running', attempt: 1, createdMicros }

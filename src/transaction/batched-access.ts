@@ -1,7 +1,7 @@
 /**
  * Batched access: how a statement reads and locks many remote keys with one request per node.
  *
- * An operator that knows its keys names them with `wantRead` and `wantScan`. Any other work is done first as a dry run, in
+ * An operator that knows its keys names them with `Transaction.want`. Any other work is done first as a dry run, in
  * which the transaction records what it lacks instead of requesting it:
  *
  *   a read or scan   is recorded and throws `deferred`
@@ -11,7 +11,7 @@
  * `flush` then requests all recorded items in parallel, within a byte budget, and the real run finds them cached. The cache
  * only saves requests: whatever it lacks, the real run requests by itself.
  */
-import type { Step, Timestamp } from '../base/index.ts'
+import type { Step } from '../base/index.ts'
 import type { Span } from '../storage/index.ts'
 
 /** Thrown by a dry run that can get further after the next `flush`. */
@@ -19,11 +19,33 @@ export const deferred = Symbol('deferred')
 /** Thrown by a dry or optimistic run that has reached work which only a normal run may do. */
 export const abandoned = Symbol('abandoned')
 
-/** Requests to other nodes, and their bytes in both directions. */
-export interface Traffic {
-  requests: number
-  bytes: number
+/** The state of the current statement's run, which the executor and the transaction share. */
+export class RunState {
+  /**
+   * An optimistic run reads the local replica and takes no locks. Its commit takes the locks and checks the versions, so a
+   * short write needs one request. It must be the transaction's only work.
+   */
+  mode: 'normal' | 'dry' | 'optimistic' = 'normal'
+  /** Whether the statement's driver catches `rerunStatement`. */
+  rerunnable = false
+  /** Set when the dry run of an item assumes a lock. */
+  assumed = false
+  /** In a cluster: counts the transaction's reads, locks and writes, local ones included. */
+  accesses = 0
+  /** The transaction's requests to other nodes, and their bytes in both directions. */
+  requests = 0
+  bytes = 0
 }
+
+/** The first `limit` entries of a span. */
+export interface WantedScan {
+  readonly span: Span
+  readonly reverse?: boolean
+  readonly limit: number
+}
+
+/** A dry run's read from outside the transaction's store. It resolves to the number of bytes read. */
+export type WantedFetch = () => Promise<number>
 
 /** How to compute a row's next version from its newest one (partitions/hot-rows.ts). Only the SQL layer reads the bytes. */
 export interface RowUpdate {
@@ -38,55 +60,20 @@ export interface PendingUpdate extends RowUpdate {
   row?: Uint8Array | undefined
 }
 
+/** Collects a transaction's requests. SQL reaches it only through `Transaction.want` and prefetchers. */
 export interface BatchedAccess {
   /** Whether reads may need requests: other nodes lead partitions, and no barrier or read lease has made the statement's reads local. */
   readonly remote: boolean
   /** Whether locks, and reads of the newest versions, may need requests. */
   readonly locksRemotely: boolean
-  /** Whether an optimistic run saves round trips. */
-  readonly prefersOptimism: boolean
-  readonly traffic: Readonly<Traffic>
-  /** Counts the transaction's reads, locks and writes, local ones included. */
-  readonly accesses: number
-  /**
-   * An optimistic run reads the local replica and takes no locks. Its commit takes the locks and checks the versions, so a
-   * short write needs one request. It must be the transaction's only work.
-   */
-  mode: 'normal' | 'dry' | 'optimistic'
-  /**
-   * A snapshot under a read lease has all acknowledged writes, but its timestamp may be older than a reading of a clock. Off
-   * for callers that compare the two, and for background work, whose reads are too rare to make commits wait for this node.
-   */
-  usesReadLeases: boolean
-  /** Set when a dry run assumes a lock. The caller clears it before each row. */
-  assumed: boolean
-  /** Whether the last `flush` contradicted such an assumption. */
+  /** Whether the last `flush` contradicted a dry run's assumption. */
   readonly mispredicted: boolean
 
-  /** Records a key for `get`. Returns false if it needs no request. */
   wantRead(key: Uint8Array): boolean
-  /** Records the first `limit` entries of a span for `cursor`. Returns false if they need no request. */
-  wantScan(span: Span, reverse: boolean, limit: number): boolean
-  /** Records a read from outside the transaction's store. It resolves to the number of bytes read. */
-  wantFetch(fetch: () => Promise<number>): void
-  /** Counts such a read that was made without `flush`. */
-  countRequest(): void
+  wantScan(scan: WantedScan): boolean
+  wantFetch(fetch: WantedFetch): void
   /** Requests the recorded items: ROW or WAIT. In a dry run it throws `deferred` and leaves them to the outer batch. */
   flush(): Step
-
-  /** Says that the statement has no locking clause. Under a read lease, `remote` is then false. */
-  notePlainReads(isReadOnly: boolean): void
-  /** Lets this node's replicas of the spans serve the statement's snapshot (partitions/read-barrier.ts): ROW or WAIT. */
-  passBarrier(spans: readonly Span[]): Step
-  /**
-   * Returns the timestamp at which other nodes may read the barrier's spans for this statement, and counts them as read.
-   * Undefined if the transaction has written, or a version may be uncertain.
-   */
-  shareSnapshot(spans: readonly Span[]): Timestamp | undefined
-  /** Reads at the timestamp that another node's `shareSnapshot` returned. */
-  joinSnapshot(at: Timestamp): void
-  /** Returns the spans that the engine holds, at this moment, with every version of the snapshot. `passBarrier` adds to them. */
-  finalSpans(): Span[]
 
   /**
    * Dry runs that lock, and their real runs, go between these calls. Prefetched locks never wait for another lock. Unused
@@ -95,12 +82,6 @@ export interface BatchedAccess {
    */
   beginLocking(quota?: number): void
   endLocking(): void
-  /** Makes the next `cursorLatest` read again instead of using prefetched entries. */
+  /** Makes the next scan of the newest versions read again instead of using prefetched entries. */
   forgetScans(): void
-
-  /**
-   * Commits an optimistic run: END or WAIT. On a conflict it throws `abandoned`, and the transaction stays open.
-   * @param update lets the leaseholder compute the written row again if it has changed
-   */
-  commitOptimistic(update?: PendingUpdate): Step
 }

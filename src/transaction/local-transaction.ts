@@ -1,7 +1,6 @@
 /** The snapshots and reads of a transaction whose store is wholly in this process. They go straight to the engine. */
-import { assert, END, maxTimestamp, ROW, type Step, type Timestamp, WAIT } from '../base/index.ts'
+import { END, maxTimestamp, ROW, type Step, type Timestamp, WAIT } from '../base/index.ts'
 import type { Engine, EngineCursor, Found, Span } from '../storage/index.ts'
-import { withOwnWrites } from './cursor.ts'
 import { ReadSet } from './read-set.ts'
 import type { StoreState } from './store-state.ts'
 import { type LatestScan, TransactionState } from './transaction-state.ts'
@@ -11,7 +10,7 @@ export abstract class LocalTransaction<
   Store extends StoreState & { readonly visible: Timestamp },
 > extends TransactionState<Store> {
   readonly batch = undefined
-  readonly hasCertainSnapshot = true
+  readonly snapshotKind = 'certain'
   snapshot: Timestamp = 0
   protected engine: Pick<Engine, 'get' | 'cursor'> = this.store.engine
   protected firstSuspended: Timestamp = 0
@@ -32,8 +31,7 @@ export abstract class LocalTransaction<
     return this.store.visible
   }
 
-  startStatement(): void {
-    this.statement = ++this.statements
+  protected nextStatement(): void {
     this.reads?.keep()
     if (this.snapshot === 0 || this.isolation === 'read committed') this.snapshot = this.takeSnapshot()
   }
@@ -49,12 +47,15 @@ export abstract class LocalTransaction<
     }
   }
 
-  refreshSnapshot(): void {
-    assert(this.isolation === 'read committed', 'only a statement snapshot moves')
+  protected refreshSnapshot(): void {
     this.snapshot = this.takeSnapshot()
   }
 
   fixSnapshot(): Step {
+    return ROW
+  }
+
+  passBarrier(): Step {
     return ROW
   }
 
@@ -70,18 +71,14 @@ export abstract class LocalTransaction<
     return this.snapshot
   }
 
-  // A standalone node has no nearer replica and no peers to tell, and its table locks exclude all DDL.
+  // A standalone node has one way to read, and its table locks exclude all DDL.
   boundStaleness(): void {}
-  onPublish(): void {}
+  declare(): void {}
   require(): void {}
 
   get(key: Uint8Array): Step {
     if (this.isolation === 'serializable') (this.reads ??= new ReadSet()).add(key, undefined)
     return this.readOwn(key, this.statement) ?? this.#read(key, this.snapshot, this.found)
-  }
-
-  getLocked(key: Uint8Array): Step {
-    return this.get(key)
   }
 
   getLatest(key: Uint8Array): Step {
@@ -102,14 +99,9 @@ export abstract class LocalTransaction<
     return step === WAIT ? this.waitFor(found) : step
   }
 
-  cursor(span: Span, reverse = false): EngineCursor {
+  protected scanSnapshot(span: Span, reverse: boolean): EngineCursor {
     if (this.isolation === 'serializable') (this.reads ??= new ReadSet()).add(span.start, span.end)
-    const cursor = this.engine.cursor(span, this.snapshot, { reverse, fillCache: this.fillCache })
-    return withOwnWrites(cursor, this.overlay, span, this.statement, reverse)
-  }
-
-  cursorRelied(span: Span): EngineCursor {
-    return this.cursorLatest(span)
+    return this.engine.cursor(span, this.snapshot, { reverse, fillCache: this.fillCache })
   }
 
   protected scanLatest(span: Span, reverse: boolean): LatestScan {

@@ -44,3 +44,19 @@ export class ReadSet {
     return [...this.#spans, ...whole].map(({ start, end }) => ({ start, end, at }))
   }
 }
+
+/** "No version in (at, commit timestamp], and no foreign prepare." */
+export interface KeyCheck {
+  readonly key: Uint8Array
+  readonly at: Timestamp
+  /** In which the transaction locked the row; undefined: it relied on the key without a lock. */
+  readonly mode: number | undefined
+  /** `at` is the version that an optimistic run saw. It must be the newest, and the lock is still to be taken. */
+  readonly optimistic?: boolean
+}
+
+export interface Version {
+  /** Deletions included; 0 when there is no version. */
+  readonly timestamp: Timestamp
+  readonly value: Uint8Array | undefined
+}

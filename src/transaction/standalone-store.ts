@@ -22,7 +22,7 @@ import { readOnlyStandby, type TransactionStore, type VersionVisitor } from './s
 import { StoreFeed } from './store-feed.ts'
 import { StoreState } from './store-state.ts'
 import type { WorkerSessions } from './threads/worker-sessions.ts'
-import type { Isolation, Transaction } from './transaction.ts'
+import type { Isolation } from './transaction.ts'
 import type { TransactionState } from './transaction-state.ts'
 
 /** An entry that stands for parts: a write set's header without entries, and how many parts there are, u32. */
@@ -106,7 +106,7 @@ export class StandaloneStore extends StoreState implements TransactionStore, Sta
     return true
   }
 
-  begin(owner: LockOwner, isolation: Isolation, readOnly = false): Transaction {
+  begin(owner: LockOwner, isolation: Isolation, readOnly = false): StandaloneTransaction {
     const transaction = new StandaloneTransaction(this, owner, this.#nextTransactionId++, isolation, readOnly)
     this.active.add(transaction)
     return transaction

@@ -3,10 +3,11 @@ import { assert, END, knobs, ROW, type Step, WAIT } from '../base/index.ts'
 import { checkAppends, mayHaveAppended } from './appends.ts'
 import { addToWriteSet } from './buffer/overlay.ts'
 import { LocalTransaction } from './local-transaction.ts'
+import type { OwnedTransaction } from './owned-transaction.ts'
 import { addParts, type LoggedParts } from './parts.ts'
 import { ReadSet } from './read-set.ts'
 import type { StandaloneStore } from './standalone-store.ts'
-import { type LockPolicy, rowLockNotAvailable, type Transaction } from './transaction.ts'
+import { type ClaimPolicy, type LockPolicy, rowLockNotAvailable } from './transaction.ts'
 import type { TransactionImage } from './transaction-image.ts'
 import { checkLocks, checkReads } from './validation.ts'
 
@@ -17,7 +18,7 @@ interface Preparation {
   promise: Promise<void>
 }
 
-export class StandaloneTransaction extends LocalTransaction<StandaloneStore> implements Transaction {
+export class StandaloneTransaction extends LocalTransaction<StandaloneStore> implements OwnedTransaction {
   #preparation: Preparation | undefined
   #appendCheck: Generator<Step, void, void> | undefined
 
@@ -31,10 +32,11 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
     for (const { start, end } of image.reads) (this.reads ??= new ReadSet()).add(start, end)
   }
 
-  lockRow(key: Uint8Array, mode: number, policy: LockPolicy = 'wait'): Step {
+  lockRow(key: Uint8Array, mode: number, policy: LockPolicy | ClaimPolicy = 'wait'): Step {
+    if (policy === 'generated') return END
     if (this.isMade(key)) return ROW
     const appended = this.tails === undefined ? END : this.findAppended(key)
-    return appended === END ? this.acquireRow(key, mode, policy) : appended
+    return appended === END ? this.acquireRow(key, mode, policy === 'new' ? 'skip' : policy) : appended
   }
 
   acquireRow(key: Uint8Array, mode: number, policy: LockPolicy): Step {

@@ -13,8 +13,11 @@ import type { SpillSpace } from '../storage/index.ts'
 import { type Engine, snapshotTooOld } from '../storage/index.ts'
 import { ActiveTransactions } from './active.ts'
 import { advisoryConflicts, type LockOwner, LockTable, rowConflicts, tableConflicts } from './lock-table.ts'
-import type { Isolation, Transaction } from './transaction.ts'
+import type { OwnedTransaction } from './owned-transaction.ts'
+import type { Isolation } from './transaction.ts'
 import type { TransactionState } from './transaction-state.ts'
+
+export type StoreTransaction = OwnedTransaction & { fillCache: boolean }
 
 /** Public members are documented in store.ts. */
 export abstract class StoreState {
@@ -47,9 +50,9 @@ export abstract class StoreState {
     if (budget !== undefined) this.memory.limit = budget.transactions
   }
 
-  abstract begin(owner: LockOwner, isolation: Isolation, readOnly?: boolean): Transaction
+  abstract begin(owner: LockOwner, isolation: Isolation, readOnly?: boolean): StoreTransaction
 
-  beginAt(owner: LockOwner, timestamp: Timestamp): Transaction {
+  beginAt(owner: LockOwner, timestamp: Timestamp, fillCache = true): OwnedTransaction {
     const transaction = this.begin(owner, 'repeatable read', true)
     try {
       transaction.readAt(timestamp)
@@ -57,6 +60,7 @@ export abstract class StoreState {
       transaction.rollback()
       throw error
     }
+    transaction.fillCache = fillCache
     transaction.startStatement()
     return transaction
   }

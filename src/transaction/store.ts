@@ -5,8 +5,9 @@ import type { Io } from '../io/index.ts'
 import type { Engine, Span, SpillSpace } from '../storage/index.ts'
 import type { NodeHistory } from './feed/node-history.ts'
 import type { LockOwner, LockTable } from './lock-table.ts'
+import type { OwnedTransaction } from './owned-transaction.ts'
 import type { StoreFeed } from './store-feed.ts'
-import type { Isolation, Transaction } from './transaction.ts'
+import type { Isolation } from './transaction.ts'
 
 export type VersionVisitor = (key: Uint8Array, value: Uint8Array, timestamp: Timestamp) => void
 
@@ -22,7 +23,7 @@ export interface TransactionStore {
   readonly tables: LockTable
   readonly advisory: LockTable
   /** This node's open transactions. */
-  readonly active: Iterable<Pick<Transaction, 'id' | 'owner' | 'startMicros'>> & { readonly size: number }
+  readonly active: Iterable<Pick<OwnedTransaction, 'id' | 'owner' | 'startMicros'>> & { readonly size: number }
   /** Counts of ended transactions, for pg_stat_database and metrics. */
   readonly commits: number
   readonly rollbacks: number
@@ -44,12 +45,13 @@ export interface TransactionStore {
   /** Undefined in memory and in simulations. */
   readonly budget: MemoryBudget | undefined
 
-  begin(owner: LockOwner, isolation: Isolation, readOnly?: boolean): Transaction
+  begin(owner: LockOwner, isolation: Isolation, readOnly?: boolean): OwnedTransaction
   /**
    * Begins a read-only transaction at a past timestamp, with its first statement started. Throws snapshot_too_old, as do
    * its reads. Protect the timestamp (`feed.protect`) to read tables that may be dropped or truncated meanwhile.
+   * @param fillCache false keeps the blocks that its scans read out of the block cache
    */
-  beginAt(owner: LockOwner, timestamp: Timestamp): Transaction
+  beginAt(owner: LockOwner, timestamp: Timestamp, fillCache?: boolean): OwnedTransaction
   /** Visits the newest committed version of every key of a span, in order. Returns the snapshot that it read. */
   scan(span: Span, visit: VersionVisitor): Promise<Timestamp>
   /**

@@ -2,6 +2,7 @@
 import { ROW, type Step, WAIT } from '../base/index.ts'
 import { copyOf } from '../encoding/index.ts'
 import { forUpdate, LockOwner } from './lock-table.ts'
+import type { OwnedTransaction } from './owned-transaction.ts'
 import type { TransactionStore } from './store.ts'
 import type { Transaction } from './transaction.ts'
 
@@ -14,7 +15,7 @@ export async function settle(tx: Transaction, call: () => Step): Promise<Step> {
 }
 
 /** Runs the work in a READ COMMITTED transaction and commits it. */
-export async function transact<T>(store: TransactionStore, work: (tx: Transaction) => T | Promise<T>): Promise<T> {
+export async function transact<T>(store: TransactionStore, work: (tx: OwnedTransaction) => T | Promise<T>): Promise<T> {
   const tx = store.begin(new LockOwner(0), 'read committed')
   try {
     tx.startStatement()

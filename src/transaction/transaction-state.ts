@@ -1,5 +1,6 @@
-/** The bookkeeping that both kinds of transaction share: the write buffer, held locks, savepoints and hooks. */
+/** The bookkeeping that all kinds of transaction share: the write buffer, held locks, savepoints and hooks. */
 import {
+  assert,
   DbError,
   END,
   maxTimestamp,
@@ -12,6 +13,7 @@ import {
 } from '../base/index.ts'
 import { WriteSetBuilder, WriteSetReader } from '../encoding/index.ts'
 import { type EngineCursor, type Found, type Span, slabOf } from '../storage/index.ts'
+import { abandoned, type BatchedAccess, RunState, type WantedFetch, type WantedScan } from './batched-access.ts'
 import { growInts, noInts } from './buffer/columns.ts'
 import { compareRanges } from './buffer/key-table.ts'
 import { borrowKey, keyText } from './buffer/key-text.ts'
@@ -19,9 +21,12 @@ import { LockSet } from './buffer/lock-set.ts'
 import { addToWriteSet, Overlay, type OverlayEntry } from './buffer/overlay.ts'
 import { withOwnWrites } from './cursor.ts'
 import { forKeyShare, type LockOwner } from './lock-table.ts'
+import { OptimisticReads } from './optimistic-reads.ts'
+import type { Savepoint } from './owned-transaction.ts'
+import { Prefetcher, type PrefetchOptions, type SlicedTask } from './prefetcher.ts'
 import type { ReadSpan } from './read-set.ts'
 import type { StoreState } from './store-state.ts'
-import { type Isolation, rowsEnd, type Savepoint, storageEnd } from './transaction.ts'
+import { type Isolation, rowsEnd, type ScanOptions, type ScanProgram, storageEnd } from './transaction.ts'
 import type { TransactionImage } from './transaction-image.ts'
 
 /** A cursor over the newest committed versions, and a timestamp up to which it has seen every commit. */
@@ -32,7 +37,7 @@ export interface LatestScan {
 
 const imageWrites = new WriteSetBuilder()
 
-/** Public members are documented in transaction.ts. */
+/** Public members are documented in transaction.ts and owned-transaction.ts. */
 export abstract class TransactionState<Store extends StoreState = StoreState> {
   readonly store: Store
   readonly owner: LockOwner
@@ -48,13 +53,17 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   isMirrored = false
   blocker: { ready(): Promise<void> } | undefined
   commitTimestamp: Timestamp = 0
-  rerunnable = false
+  readonly run = new RunState()
+  /** Undefined on a standalone node, where no access is remote. */
+  abstract readonly batch: BatchedAccess | undefined
+  /** False keeps the blocks that its scans read on this node out of the block cache. */
   fillCache = true
   /** A lock's timestamp is the one after which no other transaction may have changed the row. */
   readonly rowLocks = new LockSet()
   lockCount = 0
   /** By storage: the span that was empty when the transaction claimed it. */
   tails: Map<number, ReadSpan> | undefined
+  /** The oldest timestamp that the transaction may still read at, or 0. */
   abstract readonly oldestSnapshot: Timestamp
   protected state: 'active' | 'committing' | 'committed' | 'aborted' = 'active'
   /** The highest statement number so far. */
@@ -63,8 +72,9 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   #lockOrder = noInts
   readonly #tableLocks: string[] = []
   readonly #tableModes: number[] = []
-  readonly #onCommit: (() => void)[] = []
-  readonly #onEnd: (() => void)[] = []
+  protected readonly commitHooks: ((at: Timestamp) => unknown)[] = []
+  readonly #onEnd: ((committed: boolean) => void)[] = []
+  protected optimistic: OptimisticReads | undefined
   #made: Set<number> | undefined
   #claiming: LatestScan | undefined
   #lastKey: Uint8Array | undefined
@@ -85,7 +95,12 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
 
   /** Returns false if the write is to be dropped. Throws if it is not allowed. */
   protected abstract admitsWrite(valueBytes: number): boolean
-  protected abstract scanLatest(span: Span, reverse: boolean): LatestScan
+  protected abstract nextStatement(): void
+  protected abstract refreshSnapshot(): void
+  /** @param isDryRun the nested run is the statement's own, so `discardReads` still covers its reads */
+  abstract suspendStatement(isDryRun?: boolean): () => void
+  protected abstract scanSnapshot(span: Span, reverse: boolean, program: ScanProgram | undefined): EngineCursor
+  protected abstract scanLatest(span: Span, reverse: boolean, isLocked?: boolean): LatestScan
   /** Releases a lock that has just been removed from `rowLocks`. */
   protected abstract releaseRow(text: string, mode: number, last: boolean): void
   protected abstract releaseRows(): void
@@ -102,10 +117,41 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     return this.state === 'committed' || this.state === 'aborted'
   }
 
-  put(key: Uint8Array, value: Uint8Array, valueStart = 0, valueEnd = value.length): void {
-    if (!this.store.versionGate.finalized) this.store.versionGate.requireStorage(storageOfKey(key))
-    if (this.admitsWrite(valueEnd - valueStart))
-      this.overlay.write(key, key.length, value, valueStart, valueEnd, this.statement, false)
+  startStatement(again?: 'again'): void {
+    if (again === undefined) {
+      this.statement = ++this.statements
+      return this.nextStatement()
+    }
+    assert(this.isolation === 'read committed', 'only a statement snapshot moves')
+    this.refreshSnapshot()
+  }
+
+  isRemote(access?: 'read' | 'lock'): boolean {
+    const { batch } = this
+    return batch !== undefined && (access === undefined || (access === 'read' ? batch.remote : batch.locksRemotely))
+  }
+
+  want(read: Uint8Array | WantedScan | WantedFetch): boolean {
+    const { batch } = this
+    if (batch === undefined) return false
+    if (typeof read !== 'function')
+      return batch.remote && ('span' in read ? batch.wantScan(read) : batch.wantRead(read))
+    batch.wantFetch(read)
+    return true
+  }
+
+  prefetcher<Task extends SlicedTask>(options: PrefetchOptions<Task>): Prefetcher<Task> | undefined {
+    const { requests, mode } = this.run
+    const hasReadOutside = options.external === true && requests > 0 && mode === 'normal'
+    const access = hasReadOutside ? undefined : options.locking ? 'lock' : 'read'
+    return this.isRemote(access) ? new Prefetcher(this, options) : undefined
+  }
+
+  put(key: Uint8Array, value: Uint8Array, start = 0, end = value.length, isNew = false): void {
+    const { overlay, statement, store } = this
+    if (!isNew && !store.versionGate.finalized) store.versionGate.requireStorage(storageOfKey(key))
+    if (this.admitsWrite(end - start) && !(isNew && overlay.add(key, key.length, value, start, end, statement, -1)))
+      overlay.write(key, key.length, value, start, end, statement, false)
   }
 
   delete(key: Uint8Array): void {
@@ -120,19 +166,11 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     return this.overlay.add(key, keyLength, value, 0, valueLength, this.statement, line)
   }
 
-  putNew(key: Uint8Array, keyLength: number, value: Uint8Array, valueStart: number, valueEnd: number): void {
-    const { overlay, statement } = this
-    if (
-      this.admitsWrite(valueEnd - valueStart) &&
-      !overlay.add(key, keyLength, value, valueStart, valueEnd, statement, -1)
-    )
-      overlay.write(key, keyLength, value, valueStart, valueEnd, statement, false)
-  }
-
   claimTail(storage: number): Step {
     if (this.tails?.has(storage) || this.#made?.has(storage)) return ROW
     const end = rowsEnd(storage)
     let start = successor(storageEnd(storage - 1))
+    if (this.access() !== undefined) throw abandoned
     this.#claiming ??= this.scanLatest({ start, end }, true)
     const { cursor, read } = this.#claiming
     let step: Step
@@ -174,16 +212,20 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     this.#claiming = undefined
   }
 
-  cursorLatest(span: Span, reverse = false): EngineCursor {
-    return withOwnWrites(this.scanLatest(span, reverse).cursor, this.overlay, span, Number.POSITIVE_INFINITY, reverse)
+  cursor(span: Span, { reverse = false, program, latest }: ScanOptions = {}): EngineCursor {
+    const { overlay } = this
+    if (this.access() !== undefined) throw abandoned
+    if (latest === 'again') this.batch?.forgetScans()
+    const cursor = latest
+      ? this.scanLatest(span, reverse, latest === 'locked').cursor
+      : this.scanSnapshot(span, reverse, program && !overlay.hasStorage(storageOfKey(span.start)) ? program : undefined)
+    return withOwnWrites(cursor, overlay, span, latest ? Number.POSITIVE_INFINITY : this.statement, reverse)
   }
 
-  writtenBy(key: Uint8Array): number {
-    const version = this.overlay.find(key)
-    if (version >= 0) return this.overlay.statementOf(version)
-    // The caller has just read the key, so its block is in memory.
-    const staged = this.overlay.staged(storageOfKey(key))
-    return staged?.find(key, Number.POSITIVE_INFINITY) === ROW ? staged.statement : -1
+  /** Counts an access. Returns the optimistic run, if one is in progress. */
+  protected access(): OptimisticReads | undefined {
+    this.run.accesses++
+    return this.run.mode === 'optimistic' ? (this.optimistic ??= new OptimisticReads(this)) : undefined
   }
 
   /** Reads what statements before `before` wrote to the key. Returns undefined if they did not write it. */
@@ -333,12 +375,16 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     while (this.#tableLocks.length > kept) this.releaseTable(this.#tableLocks.pop()!, this.#tableModes.pop()!)
   }
 
+  protected get tableLockCount(): number {
+    return this.#tableLocks.length
+  }
+
   savepoint(): Savepoint {
+    if (this.run.mode !== 'normal') throw abandoned
     return {
       overlay: this.overlay.mark,
       rowLocks: this.lockCount,
       tableLocks: this.#tableLocks.length,
-      hooks: this.#onCommit.length,
     }
   }
 
@@ -348,14 +394,13 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     this.overlay.rollback(savepoint.overlay)
     this.#unlockDownTo(savepoint.rowLocks)
     this.#releaseTables(savepoint.tableLocks)
-    this.#onCommit.length = savepoint.hooks
   }
 
-  onCommit(hook: () => void): void {
-    this.#onCommit.push(hook)
+  onCommit(hook: (at: Timestamp) => unknown): void {
+    this.commitHooks.push(hook)
   }
 
-  onEnd(hook: () => void): void {
+  onEnd(hook: (committed: boolean) => void): void {
     this.#onEnd.push(hook)
   }
 
@@ -366,14 +411,14 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     const counts = this.owner.id !== 0 && !this.isMirrored
     if (state === 'committed') {
       if (counts) store.commits++
-      for (const hook of this.#onCommit) hook()
+      for (const hook of this.commitHooks) hook(this.commitTimestamp)
     } else if (counts) store.rollbacks++
     this.releaseRows()
     this.#releaseTables(0)
     this.#endClaim()
     this.overlay.close()
     store.active.delete(this)
-    for (const hook of this.#onEnd) hook()
+    for (const hook of this.#onEnd) hook(state === 'committed')
   }
 
   /** Returns the key as text, cached by identity: the steps that change one row pass the same object. */

@@ -32,7 +32,7 @@ async function load({ store }: OpenedStore, { keyOf, number }: (typeof loads)[0]
   try {
     tx.startStatement()
     for (let i = 0; i < rows; i++) {
-      tx.putNew(keyOf((i * 7) % rows), 8, Buffer.alloc(100, number), 0, 100)
+      tx.put(keyOf((i * 7) % rows), Buffer.alloc(100, number), 0, 100, true)
       await tx.overlay.backlog
     }
     while (tx.commit() === WAIT) await tx.blocker!.ready()

@@ -6,7 +6,7 @@
  */
 import { DbError, knobs, storageIds, storageOfKey, type Timestamp } from '../../base/index.ts'
 import { replicasOf } from '../../replication/quorum/index.ts'
-import { type ClusterStore, LockOwner, readForUpdate, type Transaction } from '../../transaction/index.ts'
+import { type ClusterStore, LockOwner, type OwnedTransaction, readForUpdate } from '../../transaction/index.ts'
 import { settle } from '../../transaction/transact.ts'
 import { withoutNodeId } from '../stream/engine-loader.ts'
 import { EntryReader } from '../stream/entries.ts'
@@ -28,7 +28,7 @@ export class ClusterReplayer implements Replayer {
   highestStorage = 0
   readonly #target: ClusterTarget
   #stored!: StandbyPosition
-  #tx: Transaction | undefined
+  #tx: OwnedTransaction | undefined
   /** Of the primary's last transaction in `#tx`. */
   #timestamp: Timestamp = 0
   /** Set at first, because the previous replayer may have failed just after a commit. */
@@ -98,7 +98,7 @@ export class ClusterReplayer implements Replayer {
     await quorum.node.writes.writeEntries(entries, 'quorum')
   }
 
-  async #begin(): Promise<Transaction> {
+  async #begin(): Promise<OwnedTransaction> {
     const tx = (this.#tx = this.#target.store.begin(new LockOwner(0), 'read committed'))
     tx.startStatement()
     const found: StandbyPosition = JSON.parse(Buffer.from((await readForUpdate(tx, positionKey))!).toString())

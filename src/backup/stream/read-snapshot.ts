@@ -30,8 +30,7 @@ export async function* readSnapshot(stores: NodeStores, options: SnapshotOptions
 
 async function* readKeys({ store, batchBytes }: NodeStores, { at, after, pace }: SnapshotOptions) {
   const builder = new BatchBuilder('snapshot', batchBytes)
-  const transaction = store.beginAt(new LockOwner(0), at)
-  transaction.fillCache = false
+  const transaction = store.beginAt(new LockOwner(0), at, false)
   try {
     for (const span of copiedSpans) {
       const start = after !== undefined && compareKeys(after, span.start) >= 0 ? successor(after) : span.start

@@ -151,6 +151,8 @@ export const executorKnobs = {
   topSortSpareRows: threshold(32, 1),
   /** Caps work_mem, in bytes. */
   maxWorkMemory: threshold(Number.POSITIVE_INFINITY, 4096, 65_536),
+  /** Other transactions never reduce work_mem below this many bytes. */
+  minWorkMemory: threshold(4 * 1024 * 1024, 4096),
 }
 
 export const executorProbes = [

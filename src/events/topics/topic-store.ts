@@ -137,7 +137,7 @@ export class TopicStore {
     const run = () =>
       transact(this.#store, async (tx) => {
         await settle(tx, () => tx.lockRow(stateKey(name), forUpdate))
-        tx.refreshSnapshot()
+        tx.startStatement('again')
         return work(tx)
       })
     const write = this.#writes.get(name)?.then(run, run) ?? run()

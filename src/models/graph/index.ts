@@ -40,7 +40,7 @@ const create: FunctionMaker = (site, context) => (name: string | null, definitio
   if (name === null || definition === null)
     throw new DbError('null_value_not_allowed', 'a graph needs a name and a definition')
   const session = sessionOf(context)
-  requireFinalRun(session.tx)
+  requireFinalRun(session.block.tx)
   return complete(session.running!, site, () => createGraph(session, name, JSON.parse(formatJsonb(definition))))
 }
 

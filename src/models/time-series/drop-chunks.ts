@@ -115,16 +115,16 @@ class ViewSteps {
     if (!this.isForeign(view)) return { value: yield* work() }
     const spent = this.#spent.get(view.owner) ?? 0
     const began = session.clock.monotonicMicros()
-    session.savepoint('view')
+    session.block.savepoint('view')
     try {
       if (spent >= foreignLimitMs * 1000) throw new TimeLimitExceeded(foreignLimitMs)
       const value = yield* asOwner(session, view.owner, work, Math.ceil(foreignLimitMs - spent / 1000))
       releaseSavepoint(session, 'view')
       return { value }
     } catch (error) {
-      const isOurs = error instanceof Outdated || !(error instanceof DbError) || session.tx!.ended
+      const isOurs = error instanceof Outdated || !(error instanceof DbError) || session.block.tx!.ended
       if (!isOurs) session.procedures.abandon()
-      if (!isOurs) session.rollbackTo('view')
+      if (!isOurs) session.block.rollbackTo('view')
       releaseSavepoint(session, 'view')
       if (isOurs) throw error
       this.#report(view, error)

@@ -44,7 +44,7 @@ export function continuousAggregateMethod(consensus: TableMethod): TableMethod {
           hint: 'An older snapshot would undo later refreshes. Use READ COMMITTED.',
         })
       // The feed lacks the transaction's own writes.
-      if (tx.hasWritten) return yield* recompute(session, view, [allTime])
+      if (session.block.open().hasWritten) return yield* recompute(session, view, [allTime])
       const target = yield* awaited(session, session.database.store.feed.now())
       yield* recompute(session, view, (yield* backlogOf(session, view, target)).ranges)
     },

@@ -157,7 +157,7 @@ function* replaceRanges(session: DdlContext, view: RelationDescriptor, ranges: r
   for (const [from, end] of ranges) {
     const start = from < firstOpen ? firstOpen : from
     if (start >= end) continue
-    const cursor = tx.cursorLatest({ start: timeKey(view.storage, start), end: timeKey(view.storage, end) })
+    const cursor = tx.cursor({ start: timeKey(view.storage, start), end: timeKey(view.storage, end) }, { latest: true })
     yield* forEachRow(
       session,
       writer.options.access,

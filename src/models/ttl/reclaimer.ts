@@ -48,7 +48,7 @@ function* scan(
 ): Steps<[Uint8Array[], Uint8Array?]> {
   const { access } = writer.options
   const span = rowSpan(access.descriptor)
-  const cursor = x.tx.cursor({ start: start ?? span.start, end: span.end }, false)
+  const cursor = x.tx.cursor({ start: start ?? span.start, end: span.end })
   const expired: Uint8Array[] = []
   try {
     for (let rows = 0; ; ) {

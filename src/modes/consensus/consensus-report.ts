@@ -14,11 +14,11 @@ const anomaliesAt: Record<Isolation, Record<TableUse, readonly string[]>> = {
 
 export function consensusReport(session: CallContext, table: RelationDescriptor, use: TableUse): ConsistencyReport {
   const { isolation } = session.transaction()
-  const stale = use === 'read' && session.maxStaleness > 0
+  const stale = use === 'read' && session.cachedSettings.maxStaleness > 0
   const level = `${stale ? 'bounded staleness' : 'linearizable'}, ${isolation}`
   const anomalies = [
     ...anomaliesAt[isolation][use],
-    ...(stale ? [`stale read of up to ${session.maxStaleness} ms`] : []),
+    ...(stale ? [`stale read of up to ${session.cachedSettings.maxStaleness} ms`] : []),
   ]
   const reports = placesOf(session, table).map(({ leader, nodes, roundTripMs, hasReadLease }) => {
     if (use === 'read' && !stale && hasReadLease)

@@ -36,7 +36,7 @@ export class TableChanges {
 
   private constructor(session: WorkerContext, table: RelationDescriptor, origin: string) {
     this.#session = session
-    session.commitsRestricted = true
+    session.block.commitsRestricted = true
     this.#table = table
     this.#name = publishedName(session.catalog, table)
     this.#origin = origin
@@ -53,14 +53,14 @@ export class TableChanges {
       const refused: StoredEvent[] = []
       let reason: unknown
       for (const event of left) {
-        this.#session.savepoint('change')
+        this.#session.block.savepoint('change')
         try {
           await this.#apply(event)
           releaseSavepoint(this.#session, 'change')
         } catch (error) {
           if (!(error instanceof DbError) || events.length === 1) throw error
           this.#session.procedures.abandon()
-          this.#session.rollbackTo('change')
+          this.#session.block.rollbackTo('change')
           releaseSavepoint(this.#session, 'change')
           if (refused.push(event) === 1) reason = error
         }

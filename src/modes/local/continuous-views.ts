@@ -113,7 +113,7 @@ export class ContinuousViews {
     const run = () => {
       // Immutable functions ask nothing of a transaction: this one is over.
       const tx = session.transaction()
-      session.abort()
+      session.block.abort()
       return new Execution(scope.builder.registers, [], tx, session)
     }
     const columns = relation.columns.map((c) => c.name)

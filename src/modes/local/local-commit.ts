@@ -15,7 +15,7 @@ import { deltaOf, type RowStep } from '../../events/local-tables/row-step.ts'
 import { type RowAnswer, rowsViewName, stateCells } from '../../events/local-tables/rows-view.ts'
 import type { NewEvent } from '../../events/store/index.ts'
 import { newestTimestamp } from '../../replication/sync/index.ts'
-import type { Transaction } from '../../transaction/index.ts'
+import type { OwnedTransaction } from '../../transaction/index.ts'
 import type { LocalTables, OpenTable } from './local-tables.ts'
 import type { LocalWrite, LocalWrites } from './local-writes.ts'
 import { jsonType, maxEventBytes, type OutboxBatch, type OutboxEntry, parted } from './outbox.ts'
@@ -29,7 +29,7 @@ const encoder = new TextEncoder()
 export class LocalCommit {
   readonly #tables: LocalTables
   readonly #writes: LocalWrites
-  readonly #tx: Transaction
+  readonly #tx: OwnedTransaction
   readonly #publishing: PublishingSession | undefined
   readonly #turns: (() => void)[] = []
   #phase: 'new' | 'preparing' | 'prepared' | 'delivering' | 'done' = 'new'
@@ -39,7 +39,12 @@ export class LocalCommit {
   blocker: { ready(): Promise<void> } | undefined
 
   /** @param publishing whose bridged tables' changes are published; undefined: none are. */
-  constructor(tables: LocalTables, writes: LocalWrites, tx: Transaction, publishing: PublishingSession | undefined) {
+  constructor(
+    tables: LocalTables,
+    writes: LocalWrites,
+    tx: OwnedTransaction,
+    publishing: PublishingSession | undefined,
+  ) {
     this.#tables = tables
     this.#writes = writes
     this.#tx = tx

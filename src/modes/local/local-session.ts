@@ -11,7 +11,7 @@ import { DbError, END, type Step } from '../../base/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { Execution } from '../../sql/execute/execution.ts'
 import { findParticipant, type TransactionParticipant } from '../../sql/execute/participant.ts'
-import type { Transaction } from '../../transaction/index.ts'
+import type { OwnedTransaction, Transaction } from '../../transaction/index.ts'
 import type { ContinuousViews } from './continuous-views.ts'
 import { LocalCommit } from './local-commit.ts'
 import type { LocalTables, OpenTable } from './local-tables.ts'
@@ -72,7 +72,7 @@ export class LocalSession implements TransactionParticipant {
   }
 
   /** Before the transaction commits; see LocalCommit. */
-  prepare(tx: Transaction): Step {
+  prepare(tx: OwnedTransaction): Step {
     if (tx.ended) return END
     if (this.#commit === undefined) {
       const publishes = !this.applies && writesBridged(this.#session, tx)

@@ -1,10 +1,10 @@
 /**
- * Batches the lookups that a join or a correlated subquery makes into a quorum table (execute/prefetch.ts). Dry runs
+ * Batches the lookups that a join or a correlated subquery makes into a quorum table (transaction/prefetcher.ts). Dry runs
  * record their keys and partitions, one fetch reads them together, and the real runs find the rows here.
  */
 import { knobs } from '../../base/index.ts'
 import { keyName } from '../../replication/quorum/index.ts'
-import { type BatchedAccess, deferred } from '../../transaction/index.ts'
+import { deferred, type Transaction } from '../../transaction/index.ts'
 import type { Row, RowReader, RowSpan } from './row-reader.ts'
 
 const rowOverhead = 128
@@ -25,21 +25,21 @@ export class PrefetchedLookups {
   }
 
   /** Returns undefined unless all rows were prefetched. In a dry run, it records what is missing and throws `deferred`. */
-  rows(batch: BatchedAccess, lookups: readonly (Uint8Array | RowSpan)[]): Row[] | undefined {
+  rows(tx: Transaction, lookups: readonly (Uint8Array | RowSpan)[]): Row[] | undefined {
     const rows: Row[] = []
     let missing = false
     for (const lookup of lookups) {
       const isKey = lookup instanceof Uint8Array
       const name = isKey ? keyName(lookup) : `${lookup.start.length} ${keyName(lookup.start)}${keyName(lookup.end)}`
       const found = this.#found.get(name)
-      if (found === null || (found === undefined && batch.mode !== 'dry')) return undefined
+      if (found === null || (found === undefined && tx.run.mode !== 'dry')) return undefined
       if (found !== undefined) rows.push(...found)
       else if (isKey) this.#keys.set(name, lookup)
       else this.#spans.set(name, lookup)
       missing ||= found === undefined
     }
     if (!missing) return rows
-    batch.wantFetch(this.#fetch)
+    tx.want(this.#fetch)
     throw deferred
   }
 

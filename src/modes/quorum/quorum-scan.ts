@@ -1,5 +1,5 @@
 /** The operator that reads a quorum table. */
-import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { DbError, END, ROW, requireOrderingThread, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { deletion, rangeDeletion } from '../../replication/quorum/index.ts'
 import { rowKey } from '../../sql/bind/scope.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../../sql/execute/execution.ts'
@@ -126,7 +126,8 @@ export class QuorumScan extends Operator {
         return pages.length > 0 ? ROW : END
       }
       requireRealRun(x)
-      x.tx.batch?.countRequest()
+      requireOrderingThread()
+      x.tx.run.requests++
       this.#pages = pages
       this.#pending = pages.next().then(
         (page) => {
@@ -175,9 +176,9 @@ export class QuorumScan extends Operator {
   }
 
   #prefetched(x: Execution, reader: RowReader, lookups: readonly (Uint8Array | RowSpan)[]): Row[] | undefined {
-    if (x.tx.batch === undefined || (!isDry(x) && x.tx.batch.traffic.requests === 0)) return undefined
+    if (!isDry(x) && x.tx.run.requests === 0) return undefined
     if (isDry(x) && !x.shared.has(this)) x.shared.set(this, new PrefetchedLookups(reader, this.options.reverse))
-    return (x.shared.get(this) as PrefetchedLookups | undefined)?.rows(x.tx.batch, lookups)
+    return (x.shared.get(this) as PrefetchedLookups | undefined)?.rows(x.tx, lookups)
   }
 
   #warn(x: Execution, { tombstones }: RowReader): void {

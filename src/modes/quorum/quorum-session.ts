@@ -12,7 +12,13 @@ import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import { findParticipant, type Participating, type TransactionParticipant } from '../../sql/execute/participant.ts'
 import type { SqlQuorum } from '../../sql/ports/quorum.ts'
 import type { CallContext, PreparedStatements } from '../../sql/session/contexts.ts'
-import { type MutationRun, type OutboxEntry, putOutbox, type Transaction } from '../../transaction/index.ts'
+import {
+  type MutationRun,
+  type OutboxEntry,
+  type OwnedTransaction,
+  putOutbox,
+  type Transaction,
+} from '../../transaction/index.ts'
 import { WriteBuffer } from './write-buffer.ts'
 
 /** A statement outside a transaction block sends its mutations whenever they reach this size. */
@@ -63,7 +69,7 @@ export class QuorumSession implements TransactionParticipant {
   shouldFlush(x: Execution, table: number): boolean {
     return (
       this.writes.bytes > flushBytes &&
-      !this.#session.inBlock &&
+      !this.#session.block.outlastsCommand &&
       !this.tablesRead.has(table) &&
       !this.#writesElsewhere(x.tx)
     )
@@ -91,7 +97,7 @@ export class QuorumSession implements TransactionParticipant {
     return this.writes.length > 0
   }
 
-  prepare(tx: Transaction): Step {
+  prepare(tx: OwnedTransaction): Step {
     if (this.writes.length === 0 || tx.ended) return END
     this.#preparing ??= awaited(this, this.#writesElsewhere(tx) ? this.#stage(tx) : this.#send(this.writes.runs()))
     return this.#preparing.next().value ?? END
@@ -99,7 +105,7 @@ export class QuorumSession implements TransactionParticipant {
 
   commit(): Step {
     if (this.#outbox === undefined) return END
-    this.#delivering ??= awaited(this, this.#deliver(this.#outbox, this.#session.tx!.commitTimestamp))
+    this.#delivering ??= awaited(this, this.#deliver(this.#outbox, this.#session.block.tx!.commitTimestamp))
     return this.#delivering.next().value ?? END
   }
 
@@ -142,7 +148,7 @@ export class QuorumSession implements TransactionParticipant {
     }
   }
 
-  async #stage(tx: Transaction): Promise<void> {
+  async #stage(tx: OwnedTransaction): Promise<void> {
     const runs = this.writes.runs()
     await this.#checkAvailable(runs)
     if (!tx.ended) this.#outbox = putOutbox(tx, runs, Math.max(this.seen, this.quorum.node.clock.next()))

@@ -10,7 +10,7 @@ import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import { rowSpan, type TableAccess } from '../../sql/execute/tables.ts'
 import type { Value } from '../../sql/types/type.ts'
 import type { Found } from '../../storage/index.ts'
-import { LockOwner, OwnWrites, type Transaction } from '../../transaction/index.ts'
+import { LockOwner, type OwnedTransaction, OwnWrites, type Transaction } from '../../transaction/index.ts'
 
 export interface ChangeSink {
   readonly access: TableAccess
@@ -32,7 +32,7 @@ export class Publisher {
   blocker: { ready(): Promise<void> } | undefined
   readonly #tx: Transaction
   /** Reads committed data. The row locks of `#tx` keep the written rows unchanged in it. */
-  readonly #committed: Transaction
+  readonly #committed: OwnedTransaction
 
   /** Call `close` afterwards. */
   constructor(tx: Transaction) {
@@ -61,7 +61,10 @@ export class Publisher {
         keys.push(copyOf(own!.slab.bytes, own!.keyStart, own!.keyEnd))
         own!.advance()
       }
-      if (this.#committed.batch?.remote) yield* this.#prefetch(keys, sink)
+      for (const key of keys) {
+        this.#committed.want(key)
+        if (sink.companionKey !== undefined) this.#committed.want(sink.companionKey(key))
+      }
       for (const key of keys) {
         let step: Step
         while ((step = tx.getLatest(key)) === WAIT) yield this.#wait(tx)
@@ -76,15 +79,6 @@ export class Publisher {
     let step: Step
     while ((step = this.#committed.get(key)) === WAIT) yield this.#wait(this.#committed)
     return step === ROW ? this.#committed.found : undefined
-  }
-
-  *#prefetch(keys: readonly Uint8Array[], sink: ChangeSink): Writing {
-    const batch = this.#committed.batch!
-    for (const key of keys) {
-      batch.wantRead(key)
-      if (sink.companionKey !== undefined) batch.wantRead(sink.companionKey(key))
-    }
-    while (batch.flush() === WAIT) yield this.#wait(this.#committed)
   }
 
   #wait(tx: Transaction): Step {

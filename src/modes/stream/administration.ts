@@ -102,7 +102,7 @@ function parsePosition(token: string): Vector {
 
 function waitFor(session: CallContext, token: string): boolean {
   const vector = parsePosition(token)
-  if (session.tx?.isolation !== 'read committed')
+  if (session.block.tx?.isolation !== 'read committed')
     throw new DbError(
       'active_sql_transaction',
       'lattice_stream_wait() cannot advance the snapshot of this transaction',

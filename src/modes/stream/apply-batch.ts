@@ -193,7 +193,7 @@ export class ApplyBatch {
   }
 
   close(): void {
-    for (const session of this.#sessions) if (session.tx !== undefined) session.fail()
+    for (const session of this.#sessions) if (session.block.tx !== undefined) session.fail()
   }
 }
 

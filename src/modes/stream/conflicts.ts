@@ -15,7 +15,7 @@ import type { Cells } from '../../sql/system/views/relation.ts'
 import { parseJson } from '../../sql/types/json/json-parser.ts'
 import { type Jsonb, JsonObject, quoteJson } from '../../sql/types/json/jsonb.ts'
 import type { Value } from '../../sql/types/type.ts'
-import { readPage, rowExclusive, settle, type Transaction, transact } from '../../transaction/index.ts'
+import { readPage, rowExclusive, type Transaction, transact } from '../../transaction/index.ts'
 import { streamSession } from './stream-session.ts'
 import { type StreamTable, selectColumns, streamTable, streamTables, versionSpaces } from './stream-table.ts'
 import { readRow } from './table-ranges.ts'
@@ -67,11 +67,10 @@ export function listConflicts(session: QueryContext): Cells[] {
 async function readConflicts(tx: Transaction, table: StreamTable, self: number): Promise<RowState[]> {
   const { entries } = await readPage(tx, table.versionSpan(versionSpaces.conflicts), maxRows, Number.POSITIVE_INFINITY)
   const keys = entries.map(({ key }) => key.subarray(5))
-  for (const key of tx.batch?.remote ? keys : []) {
-    tx.batch!.wantRead(table.rowKey(key))
-    tx.batch!.wantRead(table.versionKey(versionSpaces.states, table.rowKey(key)))
+  for (const key of keys) {
+    tx.want(table.rowKey(key))
+    tx.want(table.versionKey(versionSpaces.states, table.rowKey(key)))
   }
-  if (tx.batch !== undefined) await settle(tx, () => tx.batch!.flush())
   const states: RowState[] = []
   for (const key of keys) states.push((await readRow(tx, table, self, key)).state)
   return states.filter(isConflict)

@@ -43,7 +43,7 @@ export const streamDefinition = {
     return { ...table, streamName: streamNameOf(session, table), versionStorage: session.newOid() }
   },
   *created(session, table, elements) {
-    session.transaction().makeStorage(table.versionStorage!)
+    session.block.open().makeStorage(table.versionStorage!)
     checkKey(session, table)
     checkPolicy(session, table)
     if (pendingKey(table) !== undefined && (declaresKey(elements) || !isRestoring(session)))
@@ -157,7 +157,7 @@ function checkAlteration(session: DdlContext, table: RelationDescriptor, { subty
   if (retypes && keyNames(table).split(',').includes(name!))
     throw unsupported('changing the type of a key column', table, recreate)
   const column = def !== undefined && 'ColumnDef' in def ? def.ColumnDef : undefined
-  if (retypes && (session as TransactionAccess).inBlock)
+  if (retypes && (session as TransactionAccess).block.outlastsCommand)
     throw new DbError(
       'active_sql_transaction',
       'ALTER COLUMN … TYPE of a stream table cannot run inside a transaction block',

@@ -101,7 +101,7 @@ class PeerFallback extends Operator {
     const stream = streamSession(x.session)
     const request = { name: this.#options.access.descriptor.streamName!, timeoutMs: stream.timeoutMs }
     if (!(yield* awaited(x, stream.cancellable(stream.service.call('awaitRecovery', request))))) return
-    if (x.tx.rerunnable) throw rerunStatement
+    if (x.tx.run.rerunnable) throw rerunStatement
     throw new DbError(
       'serialization_failure',
       'could not serialize access: the snapshot predates the recovery of this peer',
@@ -131,7 +131,7 @@ class PeerFallback extends Operator {
       found: step === ROW,
       timeoutMs: stream.timeoutMs,
     }
-    const ownWrite = x.tx.writtenBy(rowKey) >= 0
+    const ownWrite = x.tx.overlay.writtenBy(rowKey) >= 0
     const peers = ownWrite
       ? undefined
       : yield* awaited(x, stream.cancellable(stream.service.call('readFromPeers', request)))

@@ -144,10 +144,7 @@ export class RowMerger {
     const tx = this.session.transaction()
     yield* this.#applier.lock(keys)
     const stateKeys = keys.map((key) => this.table.versionKey(versionSpaces.states, key))
-    if (tx.batch?.remote) {
-      for (const key of stateKeys) tx.batch.wantRead(key)
-      while (tx.batch.flush() === WAIT) yield this.#wait()
-    }
+    for (const key of stateKeys) tx.want(key)
     const states: RowState[] = []
     for (const key of stateKeys) {
       let step: Step
@@ -222,13 +219,13 @@ export class RowMerger {
     const { table } = this
     const { session } = this.#applier
     const rows = versions.map(({ row }) => row!)
-    session.savepoint('merge')
+    session.block.savepoint('merge')
     try {
       yield* this.#applier.upsert(table.descriptor, table.numbers, [yield* mergeRows(this.#applier, table, rows)])
     } catch (error) {
       if (!(error instanceof DbError) || isTransient(error)) throw error
       session.procedures.abandon()
-      session.rollbackTo('merge')
+      session.block.rollbackTo('merge')
       session.database.io.log.warn('stream-merge-failed', { table: table.header.name, reason: error.message })
       const last = rows[rows.length - 1]
       yield* this.#applier.upsert(table.descriptor, table.fit(last.columns).known, [table.valuesOf(last)])

@@ -9,7 +9,7 @@ import { awaited } from '../../sql/execute/awaited.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import { findParticipant, type Participating, type TransactionParticipant } from '../../sql/execute/participant.ts'
 import type { CallContext, Planning } from '../../sql/session/contexts.ts'
-import type { Transaction } from '../../transaction/index.ts'
+import type { OwnedTransaction, Transaction } from '../../transaction/index.ts'
 import { Publisher, writtenTables } from '../replicate/publisher.ts'
 import { LocalWrites } from './local-writes.ts'
 import type { StreamService } from './stream-service.ts'
@@ -109,7 +109,7 @@ export class StreamSession implements TransactionParticipant {
     return this.service.inUse && writtenTables(streamTables(this.#session.catalog), tx).length > 0
   }
 
-  prepare(tx: Transaction): Step {
+  prepare(tx: OwnedTransaction): Step {
     if (this.#written === undefined) {
       if (tx.overlay.empty || tx.ended || this.onlyMerged) return END
       const tables = streamTables(this.#session.catalog)
@@ -155,7 +155,7 @@ export class StreamSession implements TransactionParticipant {
       level,
       tables: this.#published,
       timeoutMs: this.timeoutMs,
-      commit: this.#session.tx!.commitTimestamp,
+      commit: this.#session.block.tx!.commitTimestamp,
     }
     try {
       yield* this.#waiting(this.service.call('writeBarrier', request))

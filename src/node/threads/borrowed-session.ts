@@ -37,7 +37,7 @@ export interface Worker {
   reportStatistics(): void
 }
 
-const transactionStart: Savepoint = { overlay: 0, rowLocks: 0, tableLocks: 0, hooks: 0 }
+const transactionStart: Savepoint = { overlay: 0, rowLocks: 0, tableLocks: 0 }
 
 /**
  * Errors that may be this thread's own. Those of class 42 may end with DDL that is in flight, and only the ordering thread
@@ -82,7 +82,7 @@ export class BorrowedSession implements SessionLink {
     const options = { user, database: '', parameters: new Map(), client: '', isCopy: true }
     const session = (this.#session = worker.database.addSession(processId, databaseOid, role, options))
     worker.store.links.set(session.owner, this)
-    session.onText = (text, micros) => slot.noteStatement(text, micros)
+    session.latestStatement.onChange = (text, micros) => slot.noteStatement(text, micros)
     const conversation = (this.#conversation = new Conversation(session, this.#outbox, worker.io.log))
     conversation.divert = (error) => this.#divert(error)
     // The ordering thread's session reports changed settings, and its database's end.
@@ -99,7 +99,7 @@ export class BorrowedSession implements SessionLink {
   }
 
   get #tx(): BorrowedTransaction | undefined {
-    return this.#session.tx as unknown as BorrowedTransaction | undefined
+    return this.#session.block.tx as unknown as BorrowedTransaction | undefined
   }
 
   get mayStream(): boolean {
@@ -107,7 +107,7 @@ export class BorrowedSession implements SessionLink {
   }
 
   get mayAssumeLocks(): boolean {
-    return this.#session.block === 'none' && !this.#output.isStreaming
+    return !this.#session.block.isExplicit && !this.#output.isStreaming
   }
 
   get isStreaming(): boolean {
@@ -238,23 +238,23 @@ export class BorrowedSession implements SessionLink {
     const image = tx?.handOver()
     const block = status === 'I' ? undefined : status === 'E' ? 'failed' : { image: image!, catalogSerial }
     if (this.#tx !== undefined) this.#tx.isMirrored = true
-    session.abort()
+    session.block.abort()
     session.sync()
     session.timeouts.busy()
     return {
       block,
       unnamed: this.#takeUnnamed(input),
       sequences: this.#takeSequences(),
-      newestSeen: session.newestSeen,
+      newestSeen: session.block.newestSeen,
     }
   }
 
   #takeSequences(): ReturnedSession['sequences'] {
     const session = this.#session
-    const { currentValues: values, lastSequence: last } = session
+    const { values, last } = session.currvals
     if (last === undefined) return undefined
-    session.currentValues = new Map()
-    session.lastSequence = undefined
+    session.currvals.values = new Map()
+    session.currvals.last = undefined
     return { values, last }
   }
 

@@ -58,9 +58,9 @@ export class LentSession {
       options.replication ||
       session.database.inRecovery ||
       !session.reading.conforming ||
-      (session.maxStaleness > 0 && session.database.cluster !== undefined) ||
+      (session.cachedSettings.maxStaleness > 0 && session.database.cluster !== undefined) ||
       settings.explicit(asOfSetting)
-    if (isTied || session.tx !== undefined || session.onWorker !== undefined || session.closed) return
+    if (isTied || session.block.tx !== undefined || session.onWorker !== undefined || session.closed) return
     const slot = this.#slot.buffer
     const identity = { processId, databaseOid, role: session.authenticated, user: options.user, slot, messageBytes }
     const offer: SessionOffer = {
@@ -102,16 +102,16 @@ export class LentSession {
     const session = this.#session
     if (session.onWorker === undefined || session.closed) return
     session.onWorker = undefined
-    session.noteSeen(newestSeen)
+    session.block.noteSeen(newestSeen)
     if (sequences !== undefined) {
-      for (const [sequence, value] of sequences.values) session.noteSequence(sequence, value)
-      session.lastSequence = sequences.last
-      session.sequenceRecord = session.sequences.written
+      for (const [sequence, value] of sequences.values) session.currvals.note(sequence, value)
+      session.currvals.last = sequences.last
+      session.block.sequenceRecord = session.sequences.written
     }
     if (unnamed !== undefined) this.#replaceUnnamed(unnamed)
     if (block === undefined) this.mirror.discard()
     else if (this.#beginMirror()) {
-      session.block = 'explicit'
+      session.block.isExplicit = true
       if (block === 'failed') session.fail()
       else this.#continue(block.image, block.catalogSerial)
     }

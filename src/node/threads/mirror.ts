@@ -51,11 +51,11 @@ export class Mirror {
 
   /** Drops it without counting a rollback, because its statement runs again. */
   discard(): void {
-    const { tx } = this.#session
+    const { tx } = this.#session.block
     this.#server = undefined
     if (!(tx instanceof ClusterTransaction)) return
     tx.isMirrored = true
-    this.#session.abort()
+    this.#session.block.abort()
   }
 
   lockRow(text: string, mode: number): boolean {
@@ -63,7 +63,7 @@ export class Mirror {
   }
 
   unlockRow(text: string): void {
-    if (!this.#session.closed && this.#session.tx !== undefined) this.#tx.unlockRow(text)
+    if (!this.#session.closed && this.#session.block.tx !== undefined) this.#tx.unlockRow(text)
   }
 
   relay(request: RelayRequest): RelayResponse | Promise<RelayResponse> {
@@ -106,8 +106,8 @@ export class Mirror {
       if (!this.#confirm(assumptions)) return -1
       const tx = this.#tx
       this.handOver(image)
-      if (image.writes === undefined) session.sequenceRecord = session.sequences.written
-      await this.#settle(() => session.commit(true))
+      if (image.writes === undefined) session.block.sequenceRecord = session.sequences.written
+      await this.#settle(() => session.block.commit(true))
       return tx.commitTimestamp
     })
   }
@@ -121,12 +121,12 @@ export class Mirror {
       // The table locks stay with the worker, which may run the statement again.
       tx.adopt(image, commit.checks)
       try {
-        await this.#settle(() => tx.commitOptimistic(update), tx)
+        await this.#settle(() => tx.commit(false, update), tx)
       } catch (error) {
         if (error !== abandoned) throw error
         return void this.discard()
       }
-      await this.#settle(() => session.commit())
+      await this.#settle(() => session.block.commit())
       return { timestamp: tx.commitTimestamp, row: update?.row && new Uint8Array(update.row) }
     })
   }
@@ -145,13 +145,13 @@ export class Mirror {
   }
 
   finish(): void {
-    if (!this.#session.closed) this.#session.commit()
+    if (!this.#session.closed) this.#session.block.commit()
   }
 
   rollback(): void {
     const session = this.#session
     if (session.closed) return
     this.interrupt()
-    session.abort()
+    session.block.abort()
   }
 }

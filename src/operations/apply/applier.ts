@@ -62,7 +62,7 @@ export async function drive<T>(
 }
 
 export function* commit(session: WorkerContext): Writing {
-  for (let step: Step; (step = session.commit()) === WAIT; ) yield step
+  for (let step: Step; (step = session.block.commit()) === WAIT; ) yield step
 }
 
 export function qualifiedName(catalog: Catalog, object: { readonly schema: number; readonly name: string }): string {

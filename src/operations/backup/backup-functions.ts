@@ -40,7 +40,7 @@ function superuserFunction<A extends unknown[]>(
       throw new DbError('insufficient_privilege', `permission denied for function ${name}`, {
         hint: 'Use a superuser.',
       })
-    requireFinalRun(session.tx)
+    requireFinalRun(session.block.tx)
     return suspendFor(session.running!, run, () => run(session, ...(args as A)))
   })
 }

@@ -208,8 +208,7 @@ function* copyRows(session: DdlContext, job: Job, source: RestoreSource, copy: C
     const isNew = compareBytes(key, highest.get(to) ?? noKey) > 0
     if (isNew) highest.set(to, Uint8Array.from(key))
     if (value === undefined) tx.delete(key)
-    else if (isNew) tx.putNew(key, key.length, value, 0, value.length)
-    else tx.put(key, value)
+    else tx.put(key, value, 0, value.length, isNew)
     rows++
   })
   try {

@@ -22,7 +22,7 @@ const textFields = (...names: string[]): Field[] => names.map((name, slot) => te
 export function replicationPortal(session: CommandContext, text: string): Portal | undefined {
   const command = parseReplicationCommand(text)
   if (command === undefined) return undefined
-  session.requireLive()
+  session.block.requireLive()
   const portal = (fields: Field[] | undefined, run: () => Command): Portal =>
     new UtilityPortal(session, { List: {} }, text, true, 'itself', fields, run)
   switch (command.kind) {
@@ -75,7 +75,7 @@ class StartPortal extends UtilityPortal {
   }
 
   *#start(session: CommandContext, command: CommandOf<'start'>): Generator<Step, { tag: string }, void> {
-    if (session.block === 'explicit')
+    if (session.block.isExplicit)
       throw new DbError('active_sql_transaction', 'START_REPLICATION cannot run inside a transaction block')
     const options = readPgoutputOptions(command.options)
     const open = async (): Promise<void> => {

@@ -27,7 +27,7 @@ export function suspendThrough<T>(
   start: () => Generator<Step, T, void>,
 ): T {
   const x = session.running!
-  requireFinalRun(session.tx)
+  requireFinalRun(session.block.tx)
   const steps: Generator<Step, T, void> = x.shared.get(site) ?? start()
   x.shared.delete(site)
   const step = steps.next()

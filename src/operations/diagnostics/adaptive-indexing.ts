@@ -127,7 +127,7 @@ export class AdaptiveIndexing {
 
   async #inSession<T>(database: number, work: (session: WorkerContext) => Promise<T>): Promise<T> {
     const session = ownSession(this.#database, database, superuser)
-    session.monitored = false
+    session.cachedSettings.monitored = false
     this.#sessions.add(session)
     try {
       return await work(session)

@@ -148,9 +148,9 @@ export class BoundQuery {
 
   /** Runs a plan, whose tables are locked, at a new snapshot. Returns that snapshot. */
   *readLatest(plan: Plan, consumer: RowConsumer): Writing<Timestamp> {
-    const tx = this.session.transaction()
+    const tx = this.session.block.open()
     // The snapshot must not be older than the change feed's position.
-    if (tx.batch !== undefined) tx.batch.usesReadLeases = false
+    tx.declare('timed reads')
     tx.startStatement()
     yield* this.read(plan, [], tx, consumer)
     return tx.snapshot

@@ -69,10 +69,10 @@ export class LiveQueries implements DatabaseService, SubscriberHost {
 
 /** Each load takes a new snapshot in the caller's transaction, which must show neither past nor uncommitted rows. */
 function subscriberOf(session: WorkerContext): Subscriber {
-  const tx = session.transaction()
+  const tx = session.block.open()
   if (session.asOf.catalog !== undefined)
     throw new DbError('feature_not_supported', 'a live query cannot read the past', { hint: 'Reset lattice.as_of.' })
-  if (session.inBlock || tx.hasWritten || tx.isolation !== 'read committed')
+  if (session.block.outlastsCommand || tx.hasWritten || tx.isolation !== 'read committed')
     throw new DbError('active_sql_transaction', 'live queries need a READ COMMITTED statement of their own', {
       hint: 'Call the function outside transaction blocks and routines.',
     })

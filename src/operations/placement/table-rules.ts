@@ -66,7 +66,7 @@ export class TablePlacement implements DatabaseService {
     if (!store.versionGate.finalized || this.#arePlaced(rules)) return
     const own = (): readonly SpanRule[] => this.#pending.get(this.#cluster.nodeId) ?? []
     this.#announce([...own(), ...rules])
-    session.transaction().onEnd(() => this.#announce(own().filter((rule) => !rules.includes(rule))))
+    session.block.open().onEnd(() => this.#announce(own().filter((rule) => !rules.includes(rule))))
     for (let waited = 0; waited < maxWaitMs; waited += knobs.placementPollMs) {
       yield* awaited(session, sleep(io.tasks, knobs.placementPollMs))
       if (this.#arePlaced(rules)) return

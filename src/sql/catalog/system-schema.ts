@@ -22,7 +22,7 @@ export interface ColumnBound {
 /** What row sources may look at; the session layer extends it (execute/session.ts narrows it). */
 export interface SystemSession {
   /** Rows made for this catalog version, by relation oid; cleared when the catalog changes. */
-  readonly cache: Map<number, readonly (readonly Value[])[]>
+  readonly systemRows: Map<number, readonly (readonly Value[])[]>
 }
 
 export interface SystemRelation {

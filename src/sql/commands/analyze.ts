@@ -112,9 +112,9 @@ export function* analyzeTable(session: DdlContext, relation: RelationDescriptor)
 function* readOwnReplicas(session: CallContext, relation: RelationDescriptor): Generator<Step, void, void> {
   const tx = session.transaction()
   const spans = [rowSpan(relation)]
-  if (tx.batch === undefined || relation.persistence === 't' || !supports(relation, 'rewrite')) return
+  if (relation.persistence === 't' || !supports(relation, 'rewrite')) return
   if (session.database.store.engine.estimate(spans[0]).entries < sampleRows) return
-  while (tx.batch.passBarrier(spans) === WAIT) {
+  while (tx.passBarrier(spans) === WAIT) {
     session.blocker = tx.blocker
     yield WAIT
   }

@@ -28,7 +28,7 @@ function* declare(session: RoutineContext & Identity, node: any, text: string, b
   const name: string = node.portalname
   const held = (node.options & cursorHold) !== 0
   if (held) requireUnrestricted(session, 'create a cursor WITH HOLD')
-  if (!session.inBlock && !held)
+  if (!session.block.outlastsCommand && !held)
     throw new DbError('no_active_sql_transaction', 'DECLARE CURSOR can only be used in transaction blocks')
   if (session.portals.has(name)) throw new DbError('duplicate_cursor', `cursor "${name}" already exists`)
   const scroll = (node.options & cursorScroll) !== 0 || ((node.options & cursorNoScroll) !== 0 ? false : undefined)
@@ -52,7 +52,7 @@ function* declare(session: RoutineContext & Identity, node: any, text: string, b
 }
 
 function* close(session: StatementLifecycle & PreparedStatements, node: any): Command {
-  session.requireLive()
+  session.block.requireLive()
   if (node.portalname === undefined) {
     session.portals.closeAll()
     return { tag: 'CLOSE CURSOR ALL' }
@@ -65,7 +65,7 @@ function* close(session: StatementLifecycle & PreparedStatements, node: any): Co
 }
 
 export function fetchPortal(session: RoutineContext & StatementLifecycle, node: any, last: boolean): Portal {
-  session.requireLive()
+  session.block.requireLive()
   return new FetchPortal(session, cursorNamed(session, node.portalname), node, last)
 }
 
@@ -89,7 +89,7 @@ class FetchPortal extends PlainPortal {
   }
 
   run(sink: RowSink): Step {
-    this.#timer ??= this.#session.limitStatement()
+    this.#timer ??= this.#session.timeout.start()
     try {
       const step = this.#advance(sink)
       if (step === END) this.#timer?.cancel()
@@ -116,7 +116,7 @@ class FetchPortal extends PlainPortal {
       if (step === YIELD) return YIELD
     }
     this.tag = `${this.#node.ismove ? 'MOVE' : 'FETCH'} ${this.#count}`
-    return this.#last ? this.#session.finishImplicit() : END
+    return this.#last ? this.#session.block.finishImplicit() : END
   }
 
   override ready(): Promise<void> {

@@ -79,7 +79,7 @@ export function utilityPortal(
     if (entry.writes && session.transaction().readOnly) {
       throw new DbError('read_only_sql_transaction', `cannot execute ${describe(kind)} in a read-only transaction`)
     }
-    const alone = !session.inBlock && session.tx?.statement === 1
+    const alone = !session.block.outlastsCommand && session.block.tx?.statement === 1
     const special = alone ? session.database.autocommitCommands.get(kind)?.(session, inner) : undefined
     if (special !== undefined) return special
     const run = () => entry.run(session, inner, whole, bound)

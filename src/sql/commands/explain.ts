@@ -112,7 +112,7 @@ export function* explainCommand(session: DdlContext, node: any, text: string, gi
   const roots = [plan.operator, ...plan.builder.subplans.map((s) => s.plan)]
   const reads = options.buffers ? session.database.store.engine.reads : undefined
   const measured = options.analyze ? instrument(roots, session.clock, options.timing, reads) : undefined
-  const traffic = measured && session.transaction().batch?.traffic
+  const traffic = measured && session.transaction().isRemote() ? session.transaction().run : undefined
   const before = { requests: 0, bytes: 0, ...traffic }
   if (measured !== undefined) yield* runPlan(session, plan, [], values)
   const remote =

@@ -124,7 +124,7 @@ function* reindex(session: DdlContext, node: any): Command {
       continue
     }
     yield* lockRelation(session, table.oid, share, catalog)
-    session.dropStorage(index.storage)
+    session.catalogWriter.dropStorage(index.storage)
     session.change('relation', oid, { ...index, storage: session.newOid() })
     yield* storageReplaced(session, [table])
     yield* fillIndex(session, table, table, oid)

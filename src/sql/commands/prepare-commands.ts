@@ -57,7 +57,7 @@ function* deallocate(session: PreparedStatements, node: any): Command {
 function* discard(session: WorkerContext, node: any): Command {
   switch (node.target) {
     case 'DISCARD_ALL':
-      if (session.block === 'explicit')
+      if (session.block.isExplicit)
         throw new DbError('active_sql_transaction', 'DISCARD ALL cannot run inside a transaction block')
       setParameter(session, 'session_authorization', undefined, false)
       session.settings.resetAll()
@@ -65,7 +65,7 @@ function* discard(session: WorkerContext, node: any): Command {
       session.statements.clear()
       session.statementCache.forget()
       session.advisory.releaseAll()
-      session.currentValues.clear()
+      session.currvals.values.clear()
       session.notifications.unlisten(undefined)
       session.portals.closeAll()
       yield* dropTemporaryTables(session)
@@ -74,7 +74,7 @@ function* discard(session: WorkerContext, node: any): Command {
       session.statementCache.forget()
       return { tag: 'DISCARD PLANS' }
     case 'DISCARD_SEQUENCES':
-      session.currentValues.clear()
+      session.currvals.values.clear()
       return { tag: 'DISCARD SEQUENCES' }
     default:
       yield* dropTemporaryTables(session)
@@ -90,7 +90,7 @@ function* dropTemporaryTables(session: WorkerContext): Generator<Step, void, voi
     const table = session.catalog.relation(oid)
     if (table !== undefined) yield* dropRelation(session, table, true, going)
   }
-  if (session.block === 'explicit') return
+  if (session.block.isExplicit) return
   yield* committed(session)
   session.dropTemporary()
 }

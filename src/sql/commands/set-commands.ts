@@ -20,7 +20,7 @@ export const setCommands: CommandTable = {
 }
 
 function* runSet(session: CommandContext, node: any): Command {
-  session.requireLive()
+  session.block.requireLive()
   const name: string = node.name ?? ''
   if (name === 'TRANSACTION SNAPSHOT') {
     requireSnapshotImport(session, 'SET TRANSACTION SNAPSHOT')
@@ -33,7 +33,7 @@ function* runSet(session: CommandContext, node: any): Command {
     return { tag: 'RESET' }
   }
   const local = node.is_local === true
-  if (local && !session.inBlock)
+  if (local && !session.block.outlastsCommand)
     session.notice('SET LOCAL can only be used in transaction blocks', 'WARNING', { code: 'no_active_sql_transaction' })
   const value =
     node.kind === 'VAR_SET_VALUE'
@@ -56,7 +56,7 @@ function* runSet(session: CommandContext, node: any): Command {
 
 function setMulti(session: CallContext & TransactionControl, node: any, name: string): { tag: string } {
   if (name === 'TRANSACTION') {
-    if (!session.inBlock)
+    if (!session.block.outlastsCommand)
       session.notice('SET TRANSACTION can only be used in transaction blocks', 'WARNING', {
         code: 'no_active_sql_transaction',
       })
@@ -83,7 +83,7 @@ export function showFields(_session: CatalogAccess, node: any): readonly Field[]
 }
 
 function* runShow(session: CommandContext, node: any): Command {
-  session.requireLive()
+  session.block.requireLive()
   if (node.name === 'all') {
     const rows = [...session.settings.all()].map(({ facts, value }) => [facts.name, value, facts.description])
     return { tag: 'SHOW', rows: rows.sort((a, b) => (a[0].toLowerCase() < b[0].toLowerCase() ? -1 : 1)) }
@@ -95,12 +95,12 @@ function* runShow(session: CommandContext, node: any): Command {
 export function currentSetting(session: CallContext & TransactionControl, name: string): string {
   switch (name.toLowerCase()) {
     case 'transaction_isolation':
-      return session.tx?.isolation ?? session.settings.get('default_transaction_isolation')
+      return session.block.tx?.isolation ?? session.settings.get('default_transaction_isolation')
     case 'transaction_read_only':
       if (session.database.inRecovery) return 'on'
-      return (session.tx?.readOnly ?? session.settings.on('default_transaction_read_only')) ? 'on' : 'off'
+      return (session.block.tx?.readOnly ?? session.settings.on('default_transaction_read_only')) ? 'on' : 'off'
     case 'transaction_deferrable':
-      return (session.deferrable ?? session.settings.on('default_transaction_deferrable')) ? 'on' : 'off'
+      return (session.block.deferrable ?? session.settings.on('default_transaction_deferrable')) ? 'on' : 'off'
     case 'role':
       return session.role === session.sessionRole ? 'none' : session.currentUser
     case 'session_authorization':

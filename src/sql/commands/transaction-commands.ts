@@ -44,26 +44,26 @@ function* runTransaction(session: CommandContext, node: any): Command {
       return yield* commit(session, node)
     case 'TRANS_STMT_ROLLBACK': {
       requireChain(session, node, 'ROLLBACK')
-      if (session.block === 'none')
+      if (!session.block.isExplicit)
         session.notice('there is no transaction in progress', 'WARNING', { code: 'no_active_sql_transaction' })
       const chain = node.chain ? modes(session) : undefined
-      session.abort()
+      session.block.abort()
       if (chain !== undefined) again(session, chain)
       return { tag: 'ROLLBACK' }
     }
     case 'TRANS_STMT_SAVEPOINT':
       requireBlock(session, 'SAVEPOINT')
-      session.requireLive()
-      session.savepoint(node.savepoint_name)
+      session.block.requireLive()
+      session.block.savepoint(node.savepoint_name)
       return { tag: 'SAVEPOINT' }
     case 'TRANS_STMT_RELEASE':
       requireBlock(session, 'RELEASE SAVEPOINT')
-      session.requireLive()
+      session.block.requireLive()
       releaseSavepoint(session, node.savepoint_name)
       return { tag: 'RELEASE' }
     case 'TRANS_STMT_ROLLBACK_TO':
       requireBlock(session, 'ROLLBACK TO SAVEPOINT')
-      session.rollbackTo(node.savepoint_name)
+      session.block.rollbackTo(node.savepoint_name)
       return { tag: 'ROLLBACK' }
     default:
       throw new DbError('feature_not_supported', 'two-phase commit commands are not supported', {
@@ -73,20 +73,20 @@ function* runTransaction(session: CommandContext, node: any): Command {
 }
 
 function requireBlock(session: TransactionAccess, what: string): void {
-  if (session.block === 'none')
+  if (!session.block.isExplicit)
     throw new DbError('no_active_sql_transaction', `${what} can only be used in transaction blocks`)
 }
 
 function begin(session: CommandContext, node: any): { tag: string } {
-  session.requireLive()
+  session.block.requireLive()
   const tag = node.kind === 'TRANS_STMT_START' ? 'START TRANSACTION' : 'BEGIN'
-  if (session.block === 'explicit') {
+  if (session.block.isExplicit) {
     session.notice('there is already a transaction in progress', 'WARNING', { code: 'active_sql_transaction' })
     return { tag }
   }
   applyModes(session, node.options)
   session.transaction()
-  session.block = 'explicit'
+  session.block.isExplicit = true
   return { tag }
 }
 
@@ -96,12 +96,12 @@ function requireChain(session: TransactionAccess, node: any, what: string): void
 
 function* commit(session: CallContext & TransactionControl, node: any): Command {
   requireChain(session, node, 'COMMIT')
-  if (session.block === 'none') {
+  if (!session.block.isExplicit) {
     session.notice('there is no transaction in progress', 'WARNING', { code: 'no_active_sql_transaction' })
   }
   const chain = node.chain ? modes(session) : undefined
-  if (session.failed) {
-    session.abort()
+  if (session.block.failed) {
+    session.block.abort()
     if (chain !== undefined) again(session, chain)
     return { tag: 'ROLLBACK' }
   }
@@ -113,10 +113,10 @@ function* commit(session: CallContext & TransactionControl, node: any): Command 
 export function* committed(session: TransactionControl): Generator<Step, void, void> {
   for (;;) {
     try {
-      if (session.commit() === END) return
+      if (session.block.commit() === END) return
     } catch (error) {
       // A refused commit ends the block: there is nothing left to roll back.
-      session.abort()
+      session.block.abort()
       throw error
     }
     yield WAIT
@@ -134,7 +134,7 @@ export function* endWithin(
   how: { readonly commit: boolean; readonly chain: boolean },
 ): Generator<Step, void, void> {
   if (atomic) throw new DbError('invalid_transaction_termination', 'invalid transaction termination')
-  if (session.savepoints.length > 0)
+  if (session.block.savepoints.length > 0)
     throw new DbError(
       'invalid_transaction_termination',
       `cannot ${how.commit ? 'commit' : 'roll back'} while a subtransaction is active`,
@@ -150,10 +150,10 @@ export function* endWithin(
   }
   session.portals.keepHeld()
   if (how.commit) yield* committed(session)
-  else session.abort()
-  session.nextIsolation = chain?.isolation
-  session.nextReadOnly = chain?.readOnly
-  session.deferrable = chain?.deferrable
+  else session.block.abort()
+  session.block.nextIsolation = chain?.isolation
+  session.block.nextReadOnly = chain?.readOnly
+  session.block.deferrable = chain?.deferrable
   session.transaction()
 }
 
@@ -163,17 +163,17 @@ interface Modes {
   readonly deferrable: boolean | undefined
 }
 
-function modes({ tx, deferrable }: TransactionControl): Modes | undefined {
+function modes({ block: { tx, deferrable } }: TransactionControl): Modes | undefined {
   return tx === undefined ? undefined : { isolation: tx.isolation, readOnly: tx.readOnly, deferrable }
 }
 
 /** AND CHAIN: a new transaction of the same modes. */
 function again(session: TransactionControl, m: Modes): void {
-  session.nextIsolation = m.isolation
-  session.nextReadOnly = m.readOnly
-  session.deferrable = m.deferrable
+  session.block.nextIsolation = m.isolation
+  session.block.nextReadOnly = m.readOnly
+  session.block.deferrable = m.deferrable
   session.transaction()
-  session.block = 'explicit'
+  session.block.isExplicit = true
 }
 
 /** Transaction modes of BEGIN and SET TRANSACTION. */
@@ -184,35 +184,35 @@ export function applyModes(session: CallContext & TransactionControl, options: a
     const on = arg?.A_Const?.ival?.ival === 1 || value === 'on'
     if (defname === 'transaction_isolation') {
       const level = (value === 'read uncommitted' ? 'read committed' : value) as Isolation
-      session.nextIsolation = level
-      if (session.tx !== undefined) {
-        if (session.tx.statement > 0 && session.tx.isolation !== level) {
+      session.block.nextIsolation = level
+      if (session.block.tx !== undefined) {
+        if (session.block.tx.statement > 0 && session.block.tx.isolation !== level) {
           throw new DbError('active_sql_transaction', 'SET TRANSACTION ISOLATION LEVEL must be called before any query')
         }
-        session.tx.isolation = level
+        session.block.tx.isolation = level
       }
     } else if (defname === 'transaction_read_only') {
       if (!on && session.database.inRecovery) throw readOnlyStandby('a read-write transaction')
-      session.nextReadOnly = on
-      if (session.tx === undefined) continue
-      if (session.tx.readOnly && !on) requireReadWrite(session)
-      session.tx.readOnly = on
+      session.block.nextReadOnly = on
+      if (session.block.tx === undefined) continue
+      if (session.block.tx.readOnly && !on) requireReadWrite(session)
+      session.block.tx.readOnly = on
     } else if (defname === 'transaction_deferrable') {
       requireNothingRead(session)
-      session.deferrable = on
+      session.block.deferrable = on
     }
   }
 }
 
 /** A transaction that is read-only stays so once it has read, and below a savepoint that was made in it. */
 function requireReadWrite(session: TransactionAccess): void {
-  if (session.savepoints.at(-1)?.readOnly)
+  if (session.block.savepoints.at(-1)?.readOnly)
     throw new DbError('active_sql_transaction', 'cannot set transaction read-write mode inside a read-only transaction')
-  if (session.tx!.statement > 0)
+  if (session.block.tx!.statement > 0)
     throw new DbError('active_sql_transaction', 'transaction read-write mode must be set before any query')
 }
 
-function requireNothingRead({ savepoints, tx }: TransactionAccess): void {
+function requireNothingRead({ block: { savepoints, tx } }: TransactionAccess): void {
   const what = 'SET TRANSACTION [NOT] DEFERRABLE'
   if (savepoints.length > 0)
     throw new DbError('active_sql_transaction', `${what} cannot be called within a subtransaction`)
@@ -252,7 +252,7 @@ function constraintsNamed({ catalog, names }: CatalogAccess, schema: string | un
 }
 
 function* lockTables(session: StatementContext, node: any): Command {
-  if (!session.inBlock)
+  if (!session.block.outlastsCommand)
     throw new DbError('no_active_sql_transaction', 'LOCK TABLE can only be used in transaction blocks')
   for (const { RangeVar: name } of node.relations as any[]) {
     // The name may mean other tables once a lock has been waited for.

@@ -169,7 +169,7 @@ export class CopyIn implements Portal {
     const session = this.#session
     const tx = session.transaction()
     session.requireWritable('COPY FROM', this.#relation)
-    this.#timer ??= session.limitStatement()
+    this.#timer ??= session.timeout.start()
     this.#locking ??= this.#lockTables()
     if (!this.#locking.next().done) return WAIT
     session.startStatement()
@@ -311,7 +311,7 @@ export class CopyIn implements Portal {
 
   #writeRecords(): Step {
     const x = this.#x
-    const speculation = x.tx.batch && speculationOf(this.#session)
+    const speculation = x.tx.isRemote() ? speculationOf(this.#session) : undefined
     for (;;) {
       const step = this.#running?.next().value
       if (step !== undefined) {
@@ -367,7 +367,7 @@ export class CopyIn implements Portal {
     const record = writer.options.triggers === undefined ? '' : this.#record()
     const row = { values, writer, line: this.#line, record, sequences }
     // A default that reads tables must see the rows before its own.
-    const batches = x.tx.batch?.locksRemotely && x.tableCalls === 0
+    const batches = x.tx.isRemote('lock') && x.tableCalls === 0
     if (!batches && this.#queue.length === 0) this.#running = this.#write(row)
     else if (
       this.#queue.push(row) >= knobs.prefetchWindowRows ||
@@ -589,7 +589,7 @@ export class CopyIn implements Portal {
     const x = this.#x
     const { triggers } = writer.options
     let values: Value[] | undefined = given
-    for (const [sequence, value] of sequences ?? []) this.#session.noteSequence(sequence, value)
+    for (const [sequence, value] of sequences ?? []) this.#session.currvals.note(sequence, value)
     if (triggers !== undefined) {
       values = yield* triggers.row(x, 'before', 'insert', undefined, values)
       if (values === undefined) return
@@ -648,7 +648,7 @@ export class CopyIn implements Portal {
       this.tag = `COPY ${this.#progress.done}`
       this.#state = 'committing'
     }
-    if (this.#last && this.#session.finishImplicit() === WAIT) return WAIT
+    if (this.#last && this.#session.block.finishImplicit() === WAIT) return WAIT
     return END
   }
 

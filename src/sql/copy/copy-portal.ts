@@ -16,13 +16,13 @@ import { CopyIn, columnsOf } from './copy-in.ts'
 import { binarySignature, type CopyOptions, checkForcedColumns, copyOptions, RowWriterText } from './format.ts'
 
 export function copyPortal(session: CommandContext, node: any, text: string, last: boolean): Portal {
-  session.requireLive()
+  session.block.requireLive()
   if (node.filename || node.is_program) {
     throw new DbError('feature_not_supported', 'COPY with a file or program on the server is not supported', {
       hint: 'Use COPY … FROM STDIN or TO STDOUT, or \\copy in psql.',
     })
   }
-  const options = copyOptions(node.options ?? [], node.is_from ? 'from' : 'to', session.currentText)
+  const options = copyOptions(node.options ?? [], node.is_from ? 'from' : 'to', session.latestStatement.text)
   if (node.is_from) return new CopyIn(session, node, options, last)
   return new CopyOut(session, node, options, text, last)
 }
@@ -108,7 +108,7 @@ class CopyOut extends PlainPortal {
       this.tag = `COPY ${this.#rows}`
       this.#done = true
     }
-    if (this.#last && this.#session.finishImplicit() === WAIT) return WAIT
+    if (this.#last && this.#session.block.finishImplicit() === WAIT) return WAIT
     return END
   }
   override ready(): Promise<void> {

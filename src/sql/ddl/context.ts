@@ -53,7 +53,7 @@ export function* queueForForeignKeys(
   commands: readonly { def?: { Constraint?: { pktable?: RangeVar } } }[],
 ): Generator<Step, void, void> {
   const parents = commands.flatMap((command) => command.def?.Constraint?.pktable ?? [])
-  if (parents.length === 0 || session.transaction().batch === undefined) return
+  if (parents.length === 0 || !session.transaction().isRemote()) return
   const child = lookUpRelation(contextOf(session), table)
   requireRelationOwner(session, child)
   yield* takeTurns(session, [child.oid, ...parents.map((name) => lookUpRelation(contextOf(session), name).oid)])
@@ -86,7 +86,7 @@ export function isSkipped(session: DdlContext, node: any, name = node.relation):
 }
 
 export function refuseInBlock(session: TransactionAccess, command: string): void {
-  if (session.block === 'explicit')
+  if (session.block.isExplicit)
     throw new DbError('active_sql_transaction', `${command} cannot run inside a transaction block`)
 }
 

@@ -356,18 +356,18 @@ function removeRelation(session: DdlContext, relation: RelationDescriptor): void
   for (const oid of relation.indexes) {
     const index = session.catalog.relation(oid)
     if (index === undefined) continue
-    if (index.storage !== relation.storage) session.dropStorage(index.storage)
+    if (index.storage !== relation.storage) session.catalogWriter.dropStorage(index.storage)
     forget(session, index)
   }
   for (const r of sequencesOf(session, relation.oid)) {
-    session.dropStorage(r.storage)
+    session.catalogWriter.dropStorage(r.storage)
     forget(session, r)
   }
   const parent = relation.partitionOf && session.catalog.relation(relation.partitionOf.parent)
   if (parent !== undefined) leavePartitioning(session, parent, relation.oid)
   for (const oid of relation.parents ?? []) leaveParent(session, session.catalog.relationOf(oid), relation.oid)
   for (const t of session.catalog.triggersOf(relation.oid)) session.change('trigger', t.oid, undefined)
-  if (relation.relkind !== 'v') for (const id of storagesOf(relation)) session.dropStorage(id)
+  if (relation.relkind !== 'v') for (const id of storagesOf(relation)) session.catalogWriter.dropStorage(id)
   forget(session, relation)
   if (session.catalog.statistics(relation.oid) !== undefined) session.change('statistics', relation.oid, undefined)
   if (relation.rowType !== 0) forgetType(session, session.catalog.type(relation.rowType))
@@ -491,7 +491,7 @@ export function dropIndex(session: DdlContext, index: RelationDescriptor, byCons
       else if (own.index!.primary) saved(session, { ...own, index: { ...own.index!, partOf: undefined } })
       else removeConstraint(session, part, own.index!.constraint)
     }
-  if (index.storage !== table.storage) session.dropStorage(index.storage)
+  if (index.storage !== table.storage) session.catalogWriter.dropStorage(index.storage)
   forget(session, index)
   saved(session, { ...session.catalog.relationOf(table.oid), indexes: table.indexes.filter((i) => i !== index.oid) })
 }

@@ -28,19 +28,19 @@ import { type Command, type DdlContext, Outdated } from './context.ts'
 
 /** Runs a command that changes the catalog, as if it came after all that have committed. */
 export function* withClaims(session: DdlContext, run: () => Command): Command {
-  const tx = session.transaction()
+  const tx = session.block.open()
   const committed = () => session.database.catalog(session.databaseOid)
   const { sync } = session.database
   while (sync?.isCurrent() === false) yield* awaited(session, sync.renew())
   // Kept aside: when the command fails, it is the client's last savepoint that counts.
-  session.savepoint('')
-  const start = session.savepoints.pop()!
+  session.block.savepoint('')
+  const start = session.block.savepoints.pop()!
   const effects = session.effects.mark
   for (;;) {
     const found = committed()
     try {
       const result = yield* run()
-      const ours = new Claims(found, lastOf(session.changes.slice(start.catalog.changes)))
+      const ours = new Claims(found, lastOf(session.catalogWriter.changes.slice(start.catalog.changes)))
       yield* lockWritten(session, ours)
       for (const key of ours.used) yield* granted(session, () => tx.lockTable(key, accessShare))
       for (const key of ours.dropped)
@@ -55,9 +55,9 @@ export function* withClaims(session: DdlContext, run: () => Command): Command {
       if (!(error instanceof Outdated)) throw error
     }
     session.effects.rewind(effects)
-    session.savepoints.push({ ...start, store: { ...tx.savepoint(), overlay: start.store.overlay } })
-    session.rollbackTo('')
-    session.savepoints.pop()
+    session.block.savepoints.push({ ...start, store: { ...tx.savepoint(), overlay: start.store.overlay } })
+    session.block.rollbackTo('')
+    session.block.savepoints.pop()
     yield YIELD
     session.startStatement()
   }
@@ -65,7 +65,7 @@ export function* withClaims(session: DdlContext, run: () => Command): Command {
 
 /** A raised schema fence would abort the open writers of its table. */
 function* awaitFencedWriters(session: DdlContext, committed: Catalog): Generator<Step, void, void> {
-  const tx = session.transaction()
+  const tx = session.block.open()
   const tables = session.catalogWriter.fencedWithoutLock
   for (const oid of tables) {
     tables.delete(oid)
@@ -77,7 +77,7 @@ function* awaitFencedWriters(session: DdlContext, committed: Catalog): Generator
 
 /** Afterwards this node's catalog has the last change of each. */
 function* lockWritten(session: DdlContext, { written, names }: Claims): Generator<Step, void, void> {
-  const tx = session.transaction()
+  const tx = session.block.open()
   const { sync } = session.database
   const texts = [...written].sort()
   yield* lockKeys(session, texts.map(textKey))

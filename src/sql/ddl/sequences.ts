@@ -199,7 +199,7 @@ export function alterSequence(session: DdlContext, relation: RelationDescriptor,
 /** The sequence with new storage that begins at a value. */
 export function restarted(session: DdlContext, relation: RelationDescriptor, at: string): RelationDescriptor {
   const storage = session.newOid()
-  session.dropStorage(relation.storage)
+  session.catalogWriter.dropStorage(relation.storage)
   const info = relation.sequence!
   if (BigInt(at) < BigInt(info.min) || BigInt(at) > BigInt(info.max)) {
     throw new DbError('invalid_parameter_value', `RESTART value (${at}) is out of range (${info.min}..${info.max})`)

@@ -277,13 +277,13 @@ function* writeRows(
   for (const { key, mode } of plan.locks) yield* lockRelation(session, Number(key), mode, planned)
   relyOnWritten(session, plan)
   const tx = session.transaction()
-  if (tx.isolation === 'read committed') tx.refreshSnapshot()
+  if (tx.isolation === 'read committed') tx.startStatement('again')
   const { writer, x: writing } = writerFor(session, table)
   const x = new Execution(plan.registers, values, tx, session)
   x.transitions = session.procedures.transitions
   plan.builder.running = x
   session.running = x
-  session.refreshCache()
+  session.systemRows.refresh()
   for (const reset of plan.resets) reset(x)
   plan.operator.open(x)
   let rows = 0

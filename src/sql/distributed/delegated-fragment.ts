@@ -5,7 +5,7 @@
 import { type DbError, ROW } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
 import { difference, type Span } from '../../storage/index.ts'
-import { LockOwner, settle, type Transaction } from '../../transaction/index.ts'
+import { type ClusterTransaction, LockOwner, settle } from '../../transaction/index.ts'
 import { emptyQuery } from '../bind/select.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { Exchange, type Pulled } from '../execute/distributed/exchange.ts'
@@ -24,7 +24,7 @@ export class DelegatedFragment implements RunningFragment {
   readonly #id: string
   readonly #workers: FragmentWorkers
   readonly #exchange: Exchange
-  readonly #tx: Transaction
+  readonly #tx: ClusterTransaction
   readonly #started: Promise<RunningFragment>
   readonly #cancelled = Promise.withResolvers<DbError>()
 
@@ -37,7 +37,7 @@ export class DelegatedFragment implements RunningFragment {
     this.#id = id
     this.#workers = database.hosts!.workers!
     this.#exchange = new Exchange(this.#workers.hosts, database.io.tasks)
-    this.#tx = database.store.begin(new LockOwner(0), 'repeatable read', true)
+    this.#tx = database.store.begin(new LockOwner(0), 'repeatable read', true) as ClusterTransaction
     this.#started = this.#start(catalog, fragment).then((run) => run ?? runHere())
     this.finished = Promise.all([this.#started, this.#cancelled.promise])
       .then(([run, error]) => {
@@ -54,16 +54,15 @@ export class DelegatedFragment implements RunningFragment {
 
   async #start(catalog: Catalog, fragment: Fragment): Promise<RunningFragment | undefined> {
     const tx = this.#tx
-    const batch = tx.batch!
     const spansOf = (entries: Entry[]): Span[] =>
       storedSpans(catalog, lockList({ ...emptyQuery(), entries }, catalog).locks)
     const entries = tableEntries(fragment.query)
     const all = spansOf(entries)
-    batch.joinSnapshot(fragment.at)
+    tx.readAt(fragment.at, this.#id)
     tx.startStatement()
-    await settle(tx, () => batch.passBarrier(all))
+    await settle(tx, () => tx.passBarrier(all))
     // There must be no await from here to `assign`, or a replica could go in between.
-    const spans = merged(batch.finalSpans())
+    const spans = merged(tx.current.finalSpans())
     const areHeld = (wanted: readonly Span[]): boolean => wanted.every((span) => difference(span, spans).length === 0)
     let { inputs } = fragment
     if (!areHeld(all)) {

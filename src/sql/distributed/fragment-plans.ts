@@ -64,7 +64,7 @@ export class FragmentPlans {
   release(planner: FragmentPlanner, hasSucceeded: boolean): void {
     const { key, session } = planner
     if (key === undefined || !hasSucceeded || session.cancelled !== undefined) return session.close()
-    session.abort()
+    session.block.abort()
     this.#idle.set(key, [planner])
   }
 }

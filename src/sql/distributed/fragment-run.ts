@@ -61,12 +61,10 @@ export class FragmentRun implements RunningFragment {
     const began = session.clock.monotonicMicros()
     for (const [name, value] of Object.entries({ ...settings, IntervalStyle: 'postgres' }))
       session.settings.set(name, value, false)
-    const tx = session.transaction()
+    const tx = session.block.open()
     tx.isolation = 'repeatable read'
     tx.readOnly = true
-    if (tx.batch === undefined) tx.readAt(at)
-    else tx.batch.joinSnapshot(at)
-    tx.readPinned?.(id)
+    tx.readAt(at, id)
     session.startStatement()
     ;[session.types.transactionMicros, session.types.statementMicros] = micros
     const { plan, inputs } = planner.plan(this.#fragment)

@@ -1,6 +1,7 @@
 /** A worker thread's access to the counters that the ordering thread lends (shared-counter.ts). */
 import { knobs, leaveWorkerNow } from '../../base/index.ts'
 import type { Transaction } from '../../transaction/index.ts'
+import type { BorrowedTransaction } from '../../transaction/threads/session-link.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { SharedCounter } from './shared-counter.ts'
 
@@ -28,7 +29,7 @@ export class BorrowedCounters {
     const value = info ? counter?.take(Number(info.increment), Number(info.min), Number(info.max)) : counter?.take(1)
     if (value === undefined || counter!.isLow) this.#request(storage, sequence && { database, oid: sequence.oid })
     if (value === undefined) throw leaveWorkerNow
-    tx.noteDraw!(counter!, value)
+    ;(tx as Transaction & BorrowedTransaction).noteDraw(counter!, value)
     return value
   }
 

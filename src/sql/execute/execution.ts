@@ -38,9 +38,9 @@ export class Account {
   /** Accounts for kept rows. Raises out_of_memory above the statement's hard limit. */
   grow(bytes: number): void {
     this.#memory += bytes
-    if (this.#memory > this.session.statementMemory) {
+    if (this.#memory > this.session.cachedSettings.statementMemory) {
       throw new DbError('out_of_memory', 'statement exceeds its memory limit', {
-        detail: `Limit: ${this.session.statementMemory} bytes (lattice.statement_memory).`,
+        detail: `Limit: ${this.session.cachedSettings.statementMemory} bytes (lattice.statement_memory).`,
         hint: 'Add a condition or an index, or raise lattice.statement_memory.',
       })
     }

@@ -74,9 +74,8 @@ export class LargeValueReader {
 
   /** Adds a tuple's values to the transaction's next request, if other nodes hold them. */
   prefetch(key: Uint8Array, bytes: Uint8Array, start: number): void {
-    const { batch } = this.#tx
-    if (batch?.remote && this.#mode === 'snapshot')
-      for (const { slot } of this.wanted(bytes, start).values()) batch.wantRead(valueKey(key, slot))
+    if (this.#tx.isRemote('read') && this.#mode === 'snapshot')
+      for (const { slot } of this.wanted(bytes, start).values()) this.#tx.want(valueKey(key, slot))
   }
 
   /** Returns the tuple with the wanted values inside, after `headroom` free bytes. It overwrites the transaction's `found`. */
@@ -88,7 +87,7 @@ export class LargeValueReader {
     }
     const wanted = this.wanted(tuple, 0)
     // The local replicas of a row and of its values may be at different points.
-    if (wanted.size > 0 && tx.batch?.mode === 'optimistic') throw abandoned
+    if (wanted.size > 0 && tx.run.mode === 'optimistic') throw abandoned
     const values = new Map<number, Uint8Array>()
     for (const [position, { slot, length }] of wanted) {
       const step = yield* this.#read(key, valueKey(key, slot), timestamp)
@@ -128,7 +127,7 @@ export class LargeValueReader {
   }
 
   #missing(): unknown {
-    if (this.#tx.batch?.mode === 'dry') return abandoned
+    if (this.#tx.run.mode === 'dry') return abandoned
     if (this.#mode === 'latest') return conflict('a row that it was reading was changed')
     return new DbError('data_corrupted', `a large value of table "${this.#access.descriptor.name}" is missing`, {
       hint: 'Restore the table from a backup.',

@@ -1,14 +1,14 @@
 /**
  * Buffers a window of an operator's rows, so that the reads and locks of the work on them are prefetched together. This makes
  * nested loops, lateral joins, recursive CTEs, correlated subqueries, row locks and writes batched. Remote work is prefetched
- * by dry runs (prefetch.ts), and local index lookups by their keys (lookup-groups.ts).
+ * by dry runs (transaction/prefetcher.ts), and local index lookups by their keys (lookup-groups.ts).
  */
 import { DbError, END, knobs, ROW, type Step } from '../../base/index.ts'
+import type { DryRun, Prefetcher, PrefetchOptions } from '../../transaction/index.ts'
 import type { Value } from '../types/type.ts'
 import { rowBytes } from '../types/value-bytes.ts'
 import { type Eval, type Execution, type NodeDescription, Operator, patiently } from './execution.ts'
 import { LookupGroups, type RepeatedPlans } from './lookup-groups.ts'
-import { type DryRun, Prefetcher } from './prefetch.ts'
 import { type Draws, speculationOf } from './speculation.ts'
 
 /** Expressions that may read tables for each row. The planner marks them in a cluster. */
@@ -43,9 +43,10 @@ export interface LookaheadOptions {
 export class Lookahead extends Operator {
   readonly #input: Operator
   readonly #options: LookaheadOptions
+  readonly #prefetch: PrefetchOptions<Execution> | undefined
   #registers: readonly number[] | undefined
   /** Undefined while all reads are local. */
-  #prefetcher: Prefetcher | undefined
+  #prefetcher: Prefetcher<Execution> | undefined
   #groups: LookupGroups | undefined
   /** Local rows that are still to pass straight through. */
   #ungrouped = 0
@@ -68,6 +69,10 @@ export class Lookahead extends Operator {
     super()
     this.#input = input
     this.#options = options
+    const { kind, single, work } = options
+    const external = kind === 'read'
+    if (work.length > 0)
+      this.#prefetch = { locking: !external, external, single, dryRun: (x, item) => this.#dryRun(x, item) }
   }
   produces(): readonly number[] {
     return this.#input.produces()
@@ -83,10 +88,8 @@ export class Lookahead extends Operator {
   }
 
   open(x: Execution): void {
-    const { kind, work } = this.#options
     this.#clear()
-    const isRemote = kind === 'read' ? x.tx.batch?.remote : x.tx.batch?.locksRemotely
-    this.#prefetcher = work.length > 0 && isRemote ? this.#newPrefetcher() : undefined
+    this.#prefetcher = this.#prefetch && x.tx.prefetcher(this.#prefetch)
     this.#ungrouped = knobs.rowsBeforeKeyGroups + (Number.isFinite(this.rowGoal) ? this.rowGoal : 0)
     this.#windows = 0
     this.#ended = false
@@ -116,14 +119,11 @@ export class Lookahead extends Operator {
   next(x: Execution): Step {
     if (this.#stopped) return this.#passThrough(x)
     const { work, kind } = this.#options
-    if (this.#prefetcher === undefined) {
-      const { batch } = x.tx
-      // Even the leader of all partitions makes requests when it reads a leaderless table.
-      const requests = kind === 'read' && batch?.traffic.requests && batch.mode === 'normal'
-      if (!requests || this.#count > 0 || work.length === 0) return this.#nextLocal(x)
-      this.#prefetcher = this.#newPrefetcher()
-    }
+    // Even the leader of all partitions makes requests when it reads a leaderless table.
+    if (x.tx.run.requests > 0 && this.#count === 0 && this.#prefetch?.external)
+      this.#prefetcher ??= x.tx.prefetcher(this.#prefetch)
     const prefetcher = this.#prefetcher
+    if (prefetcher === undefined) return this.#nextLocal(x)
     if (this.#at === this.#count) {
       // The input goes on from the registers that it left.
       this.#load(x, this.#at - 1)
@@ -181,11 +181,6 @@ export class Lookahead extends Operator {
     this.#clear()
     if (this.#rows.length > 0) this.#rows = []
     this.#input.close(x)
-  }
-
-  #newPrefetcher(): Prefetcher {
-    const { kind, single } = this.#options
-    return new Prefetcher({ locking: kind !== 'read', single, dryRun: (y, item) => this.#dryRun(y, item) })
   }
 
   #fill(x: Execution, size: number): Step {

@@ -7,7 +7,7 @@
  * a participant writes its intent to the transaction in `prepare`.
  */
 import { END, type Step, WAIT } from '../../base/index.ts'
-import type { Transaction } from '../../transaction/index.ts'
+import type { OwnedTransaction, Transaction } from '../../transaction/index.ts'
 
 export interface TransactionParticipant {
   /** Set when a method returns WAIT. */
@@ -20,7 +20,7 @@ export interface TransactionParticipant {
   /** Returns whether `prepare` has work, which rules out an optimistic commit. */
   hasWork(tx: Transaction): boolean
   /** Returns END or WAIT. Throwing aborts the transaction. */
-  prepare(tx: Transaction): Step
+  prepare(tx: OwnedTransaction): Step
   /** Returns END or WAIT. */
   commit(): Step
   /** Discards the transaction's state, after a commit or an abort. */

@@ -11,7 +11,7 @@ export function noteSharedSpans(x: Execution, spans: readonly Span[]): void {
 /** Returns the timestamp at which other nodes or threads may read the execution's tables, if there is one. */
 export function sharedSnapshot(x: Execution): number | undefined {
   const spans: readonly Span[] | undefined = x.shared.get(ReadBarrier)
-  return spans && (x.tx.batch ?? x.tx).shareSnapshot?.(spans)
+  return spans && x.tx.shareSnapshot(spans)
 }
 
 export class ReadBarrier extends Operator {
@@ -38,7 +38,7 @@ export class ReadBarrier extends Operator {
   }
   next(x: Execution): Step {
     if (!this.#opened) {
-      if (x.tx.batch!.passBarrier(this.#spans) === WAIT) {
+      if (x.tx.passBarrier(this.#spans) === WAIT) {
         x.blocker = x.tx.blocker
         return WAIT
       }

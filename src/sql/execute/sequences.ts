@@ -99,11 +99,11 @@ export class Sequences {
           this.#counters.get(relation.storage)?.take(Number(info.increment), Number(info.min), Number(info.max)) ??
           (this.#cluster === undefined ? this.#nextOwn(relation, info) : this.#nextShared(x, relation)),
       )
-    session.sequenceRecord = this.written
+    session.block.sequenceRecord = this.written
     const { running } = session
-    if (running?.tx.batch !== undefined || this.#cluster !== undefined)
+    if ((running !== undefined && running.tx.run.mode !== 'normal') || this.#cluster !== undefined)
       speculationOf(session).sequences?.push([sequence, out])
-    if (running === undefined || !isDry(running)) session.noteSequence(sequence, out)
+    if (running === undefined || !isDry(running)) session.currvals.note(sequence, out)
     return out
   }
 
@@ -190,13 +190,13 @@ export class Sequences {
     }
     if (this.#cluster !== undefined) {
       // Reservations serve whoever waits for one; this is the caller's own.
-      const what = `set ${value} ${called} by ${x.session.running!.tx.id}`
+      const what = `set ${value} ${called} by ${x.session.block.tx?.id}`
       this.#wait(x, relation.storage, what, () => this.#setShared(relation.storage, value, called))
       return
     }
     this.#recall(relation.storage)
     this.#write(relation.storage, value, called)
-    x.session.sequenceRecord = this.written
+    x.session.block.sequenceRecord = this.written
     this.#states.set(relation.storage, { last: value, called, reserved: value })
   }
 
@@ -340,7 +340,7 @@ export class Sequences {
     // What ALTER SEQUENCE has changed counts at once.
     if (state === undefined || state.info !== info || (state.called && state.last === state.reserved)) {
       if (this.#working.get(`reserve ${storage}`)?.done === false)
-        this.#blocks.noteWait(storage, x.session.running?.tx.id ?? 0)
+        this.#blocks.noteWait(storage, x.session.block.tx?.id ?? 0)
       this.#wait(x, storage, 'reserve', () =>
         this.#reserveShared(relation, info, this.#reservationSize(x.session, relation)),
       )
@@ -362,7 +362,7 @@ export class Sequences {
   }
 
   #reservationSize(session: Execution['session'], { storage, sequence }: RelationDescriptor): bigint {
-    const tx = session.running?.tx
+    const { tx } = session.block
     const own = this.#blocks.forTransaction(storage, tx ?? session, speculationOf(session).rowsAhead)
     return BigInt(Math.max(own, this.#blocks.forNode(storage, sequence!, tx?.id ?? 0, session.clock.monotonicMicros())))
   }

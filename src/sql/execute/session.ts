@@ -2,6 +2,7 @@
 
 import type { DbError, Step } from '../../base/index.ts'
 import type { Clock } from '../../io/index.ts'
+import type { LockOwner, OwnedTransaction } from '../../transaction/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Deferrable, FunctionDescriptor, RelationDescriptor } from '../catalog/descriptors.ts'
 import type { NameScope } from '../catalog/names.ts'
@@ -12,6 +13,7 @@ import type { TypeContext, Value } from '../types/type.ts'
 import type { Check } from './constraints/checks.ts'
 import type { NamedTransition } from './constraints/transition-tables.ts'
 import type { TriggerCall } from './constraints/triggers.ts'
+import type { Currvals } from './currvals.ts'
 import type { Eval, Execution } from './execution.ts'
 import type { RowWriter, Writing } from './modify/row-writer.ts'
 import type { Participating } from './participant.ts'
@@ -73,11 +75,16 @@ export interface ExecutionSession extends SystemSession, Participating {
   currentSchema(): string | undefined
   /** Set when the statement must stop: query_canceled, or another reason. */
   readonly cancelled: DbError | undefined
-  /** Hard limit of a statement's memory, and what one sort or hash may keep before it spills. Bytes. */
-  readonly statementMemory: number
-  readonly workMemory: number
-  /** session_replication_role = replica: foreign keys are neither checked nor acted on. */
-  readonly isReplica: boolean
+  readonly cachedSettings: {
+    readonly statementMemory: number
+    readonly workMemory: number
+    readonly isReplica: boolean
+  }
+  readonly block: {
+    readonly tx: Pick<OwnedTransaction, 'id' | 'onEnd'> | undefined
+    sequenceRecord: Promise<void> | undefined
+  }
+  readonly owner: LockOwner
   /** The transaction commits only if the table's definition is still the one that is known now. */
   relyOn(table: number): void
   /** Raises serialization_failure for a table or an index that was built after the transaction's snapshot. */
@@ -85,10 +92,7 @@ export interface ExecutionSession extends SystemSession, Participating {
   /** Records how many rows a kind of operator returned, beside the planner's estimate. */
   noteEstimate(operator: string, estimated: number, actual: number): void
   notice(message: string, severity?: string): void
-  /** Resolves when what the transaction has done to sequences is durable: it is not acknowledged before. */
-  sequenceRecord: Promise<void> | undefined
-  /** Registered after `currval`/`lastval` need them. */
-  noteSequence(sequence: number, value: number | bigint): void
+  currvals: Currvals
   readonly effects: { drawsOf(sequence: RelationDescriptor): SequenceDraws }
   /** Records a read-only violation check: raises read_only_sql_transaction. */
   requireWritable(command: string, written: RelationDescriptor | undefined): void
@@ -97,7 +101,7 @@ export interface ExecutionSession extends SystemSession, Participating {
   defaultOf(table: TableAccess, column: number): Eval | undefined
   /** Compiles a writer of the table's present definition for a running statement. */
   compileWriter(x: Execution, table: number): RowWriter
-  readonly deferredQueue: { isDeferred(constraint: Deferrable): boolean; readonly last: Check | undefined }
+  readonly deferred: { isDeferred(constraint: Deferrable): boolean; readonly last: Check | undefined }
   /** Puts a constraint's check off to the commit; false when the constraint is not deferred now. */
   defer(constraint: Deferrable, check: (x: Execution) => Writing): boolean
   /**

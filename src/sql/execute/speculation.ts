@@ -30,7 +30,7 @@ export function speculationOf(session: ExecutionSession): Speculation {
 }
 
 export function isDry({ tx }: Execution): boolean {
-  return tx.batch?.mode === 'dry'
+  return tx.run.mode === 'dry'
 }
 
 /** Call before work that is done once per statement, or that a dry run cannot leave out. */
@@ -40,7 +40,7 @@ export function requireRealRun(x: Execution): void {
 
 /** Call before a side effect that rolling back the statement does not undo. */
 export function requireFinalRun(tx: Transaction | undefined): void {
-  if (tx?.batch !== undefined && tx.batch.mode !== 'normal') throw abandoned
+  if (tx !== undefined && tx.run.mode !== 'normal') throw abandoned
 }
 
 /** A user's function counts as a generator until it touches a table or has a side effect. */
@@ -52,11 +52,11 @@ export function guardVolatile(compute: Eval, kind: Volatility, drawable: boolean
   const counted: Eval = (x) => {
     x.volatileCalls++
     if (kind !== 'routine') return compute(x)
-    const { accesses } = x.tx.batch!
+    const { accesses } = x.tx.run
     try {
       return compute(x)
     } finally {
-      if (x.tx.batch!.accesses !== accesses) x.tableCalls++
+      if (x.tx.run.accesses !== accesses) x.tableCalls++
     }
   }
   const draw: Eval = (x) => {
@@ -79,13 +79,13 @@ export function guardVolatile(compute: Eval, kind: Volatility, drawable: boolean
     }
   }
   return (x) => {
-    const batch = x.tx?.batch
-    if (batch === undefined) return compute(x)
+    if (!x.tx?.isRemote()) return compute(x)
+    const { run } = x.tx
     const drawn = x.draws?.get(compute)
-    if (batch.mode === 'normal') {
+    if (run.mode === 'normal') {
       if (drawn === undefined) return counted(x)
       x.draws!.delete(compute)
-      for (const [sequence, value] of drawn.sequences) x.session.noteSequence(sequence, value)
+      for (const [sequence, value] of drawn.sequences) x.session.currvals.note(sequence, value)
       return drawn.value
     }
     const insideDraw = speculationOf(x.session).sequences !== undefined
@@ -93,7 +93,7 @@ export function guardVolatile(compute: Eval, kind: Volatility, drawable: boolean
     if (drawn !== undefined && isDry(x)) return drawn.value
     if (drawn !== undefined || !draws || !x.recordsDraws) throw abandoned
     // Whether the row gets this far is not known yet.
-    if (isDry(x) && batch.assumed) throw deferred
+    if (isDry(x) && run.assumed) throw deferred
     return draw(x)
   }
 }

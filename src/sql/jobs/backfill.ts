@@ -91,7 +91,7 @@ function* firstCheckpoint(
 }
 
 function* readKeys(x: Execution, span: ReturnType<typeof rowSpan>, reverse: boolean): Steps<Uint8Array[]> {
-  const cursor = x.tx.cursor(span, reverse)
+  const cursor = x.tx.cursor(span, { reverse })
   const keys: Uint8Array[] = []
   try {
     for (let bytes = 0; ; ) {

@@ -4,7 +4,7 @@
  */
 import { Backoff } from '../../io/index.ts'
 import type { Job } from '../../jobs/index.ts'
-import { accessShare, type Transaction } from '../../transaction/index.ts'
+import { accessShare, type OwnedTransaction } from '../../transaction/index.ts'
 import type { SessionSlot } from '../../transaction/threads/session-slot.ts'
 import type { Database } from '../session/database/database.ts'
 
@@ -17,16 +17,16 @@ type Selector = { readonly writersOf: number } | { readonly snapshotsIn: number 
 function localTransactions(database: Database, selector: Selector): number[] {
   const { store, sessions, hosts, cluster } = database
   const hasWorkers = hosts !== cluster || cluster?.workers !== undefined
-  const nameOf = (tx: Pick<Transaction, 'id' | 'startMicros'>): number => (hasWorkers ? tx.startMicros : tx.id)
+  const nameOf = (tx: Pick<OwnedTransaction, 'id' | 'startMicros'>): number => (hasWorkers ? tx.startMicros : tx.id)
   const onWorkers = [...sessions.values()].flatMap(({ onWorker, databaseOid }) =>
     onWorker !== undefined && isSelected(onWorker.slot, databaseOid, selector) ? onWorker.slot.transactionMicros : [],
   )
   if ('writersOf' in selector) {
-    const writes = (tx: Pick<Transaction, 'owner'>): boolean =>
+    const writes = (tx: Pick<OwnedTransaction, 'owner'>): boolean =>
       (store.tables.modesOf(tx.owner, String(selector.writersOf)) & ~(1 << accessShare)) !== 0
     return [...[...store.active].filter(writes).map(nameOf), ...onWorkers]
   }
-  const here = [...sessions.values()].flatMap(({ tx, databaseOid }) =>
+  const here = [...sessions.values()].flatMap(({ block: { tx }, databaseOid }) =>
     databaseOid === selector.snapshotsIn && tx && !tx.ended && tx.statement > 0 && tx.isolation !== 'read committed'
       ? nameOf(tx)
       : [],

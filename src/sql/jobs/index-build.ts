@@ -40,8 +40,8 @@ export function* createIndexConcurrently(session: WorkerContext, node: unknown):
     const { table, name, info, options } = definition
     const index = indexDescriptor(table, { oid: session.newOid(), storage: session.newOid(), name }, info)
     created = { ...index, options: options.length > 0 ? options : undefined, index: { ...info, build: 'queued' } }
-    session.changeUnfenced(created.oid, created)
-    session.changeUnfenced(table.oid, { ...table, indexes: [...table.indexes, created.oid] })
+    session.catalogWriter.changeUnfenced(created.oid, created)
+    session.catalogWriter.changeUnfenced(table.oid, { ...table, indexes: [...table.indexes, created.oid] })
     return { tag }
   })
   if (created === undefined) return { tag }
@@ -149,9 +149,12 @@ class IndexBuild {
         if (to === 'write-only') raiseFence(session.transaction(), table.storage)
         if (to === 'backfill' || to === 'dropped') raiseFence(session.transaction(), index.storage)
       }
-      if (to === 'dropped') session.dropStorage(index.storage)
-      session.changeUnfenced(oid, to === 'dropped' ? undefined : { ...index, index: { ...index.index, build: to } })
-      session.changeUnfenced(table.oid, {
+      if (to === 'dropped') session.catalogWriter.dropStorage(index.storage)
+      session.catalogWriter.changeUnfenced(
+        oid,
+        to === 'dropped' ? undefined : { ...index, index: { ...index.index, build: to } },
+      )
+      session.catalogWriter.changeUnfenced(table.oid, {
         ...table,
         indexes: table.indexes.filter((i) => i !== oid || to !== 'dropped'),
       })

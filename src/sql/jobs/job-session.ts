@@ -50,14 +50,14 @@ export function* runAsJob(
   const { jobs, io } = session.database
   const id = session.newOid()
   const settings = inheritedSettings.map((name) => [name, session.settings.get(name)])
-  jobs.create(session.transaction(), {
+  jobs.create(session.block.open(), {
     ...spec,
     payload: { ...spec.payload, settings },
     id,
     database: session.databaseOid,
     owner: table.owner,
   })
-  while (session.commit() === WAIT) yield WAIT
+  while (session.block.commit() === WAIT) yield WAIT
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   const abort = (error: DbError): void => {
     // A closed connection leaves the job running.

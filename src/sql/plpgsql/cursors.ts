@@ -31,7 +31,7 @@ export class Cursors {
 
   /** Opens what `make` gives under the name that the variable holds, or a new one. Raises duplicate_cursor. */
   *open(variable: string, make: () => Running<Cursor>): Running<Cursor> {
-    requireFinalRun(this.#session.tx)
+    requireFinalRun(this.#session.block.tx)
     const { portals } = this.#session
     const frame = this.#frame
     const at = frame.at(variable)
@@ -68,7 +68,7 @@ export class Cursors {
   }
 
   #name(variable: string): string {
-    requireFinalRun(this.#session.tx)
+    requireFinalRun(this.#session.block.tx)
     const name = this.#frame.values[this.#frame.at(variable)]
     if (name === null) throw new DbError('null_value_not_allowed', `cursor variable "${variable}" is null`)
     return name

@@ -130,8 +130,8 @@ export class Interpreter {
 
   *#handled(s: Block): Running<Jump> {
     const session = this.#session
-    const depth = session.savepoints.length
-    session.savepoint(` block ${depth}`)
+    const depth = session.block.savepoints.length
+    session.block.savepoint(` block ${depth}`)
     const { length } = this.#frame.names
     const { scope } = this.#frame
     const { at } = this.#level
@@ -145,10 +145,10 @@ export class Interpreter {
       caught = error
       session.procedures.explain(error)
       this.#level.resume(at)
-      session.rollbackTo(` block ${depth}`)
+      session.block.rollbackTo(` block ${depth}`)
       restore?.()
     } finally {
-      session.savepoints.length = depth
+      session.block.savepoints.length = depth
     }
     const handler = s.handlers.find((h) => h.conditions.some((c) => handles(c, caught)))
     if (handler === undefined) throw caught

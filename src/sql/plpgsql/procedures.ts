@@ -139,7 +139,7 @@ export class Procedures {
 
   /** Whether the transaction is that of a statement that the client has sent alone, and no routine runs in it. */
   get #alone(): boolean {
-    return !this.#session.inBlock
+    return !this.#session.block.outlastsCommand
   }
 
   /**

@@ -357,7 +357,7 @@ export class Queries {
 
   /** What is not a query, and may answer with rows even so: SHOW, EXPLAIN, EXECUTE. */
   *#command(text: string, node: Node, variables: Variables): Running<Answer> {
-    requireFinalRun(this.#session.tx)
+    requireFinalRun(this.#session.block.tx)
     const portal = this.#session.utilityPortal(node, text, false, text)
     const rows: Value[][] = []
     const sink = { row: (values: readonly Value[]) => rows.push([...values]) > 0, copyOut: () => true }

@@ -1,6 +1,6 @@
 /** A session's state and latest statement, on whichever thread it runs. */
 import { sessionStates } from '../../transaction/threads/session-slot.ts'
-import type { ConnectionState, TransactionControl, Waiting } from './contexts.ts'
+import type { ConnectionState, NodeAccess, TransactionControl, Waiting } from './contexts.ts'
 
 export interface Activity {
   readonly state: (typeof sessionStates)[number]
@@ -10,9 +10,28 @@ export interface Activity {
   readonly micros: number
 }
 
+export class LatestStatement {
+  text = ''
+  /** When it arrived, on the wall clock. */
+  micros = 0
+  onChange: ((text: string, micros: number) => void) | undefined
+  readonly #session: NodeAccess
+
+  constructor(session: NodeAccess) {
+    this.#session = session
+  }
+
+  note(text: string): void {
+    this.text = text
+    this.micros = this.#session.clock.wallMicros()
+    this.onChange?.(text, this.micros)
+  }
+}
+
 export function activityOf(session: ConnectionState & TransactionControl & Waiting): Activity {
-  const { tx, block, running, owner, onWorker } = session
-  const own = { text: session.currentText, micros: session.stateMicros }
+  const { block, running, owner, onWorker } = session
+  const { tx } = session.block
+  const own = { text: session.latestStatement.text, micros: session.latestStatement.micros }
   const waitsForLock = owner.waiting !== undefined || owner.remote?.forLock === true
   if (onWorker !== undefined) {
     const { slot } = onWorker
@@ -26,7 +45,7 @@ export function activityOf(session: ConnectionState & TransactionControl & Waiti
     }
   }
   const isActive =
-    waitsForLock || (tx !== undefined && (running !== undefined || owner.remote !== undefined || block === 'none'))
-  const state = sessionStates[isActive ? 1 : session.failed ? 3 : block === 'explicit' ? 2 : 0]
+    waitsForLock || (tx !== undefined && (running !== undefined || owner.remote !== undefined || !block.isExplicit))
+  const state = sessionStates[isActive ? 1 : session.block.failed ? 3 : block.isExplicit ? 2 : 0]
   return { state, waitsForLock, transactionMicros: tx?.startMicros, ...own }
 }

@@ -2,21 +2,22 @@
  * The interfaces through which code uses a session. Each covers one role, and a function takes the narrowest that it
  * needs. The contexts at the end combine them for each kind of caller. Only the code that creates sessions imports the class.
  */
-import type { DbError, ErrorCode, ErrorFields, Step } from '../../base/index.ts'
-import type { Timer } from '../../io/index.ts'
-import type { Isolation, LockOwner, Transaction } from '../../transaction/index.ts'
+import type { DbError, ErrorCode, ErrorFields } from '../../base/index.ts'
+import type { LockOwner, Transaction } from '../../transaction/index.ts'
 import type { SessionSlot } from '../../transaction/threads/session-slot.ts'
 import type { BindContext, ParameterTypes } from '../bind/context.ts'
-import type { Catalog, Change } from '../catalog/catalog.ts'
-import type { Descriptor, Kind, RelationDescriptor, RoleDescriptor } from '../catalog/descriptors.ts'
+import type { Catalog } from '../catalog/catalog.ts'
+import type { Descriptor, Kind, RoleDescriptor } from '../catalog/descriptors.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
 import type { ExecutionSession } from '../execute/session.ts'
 import type { Node } from '../parse/parser.ts'
 import type { PlanBuilder } from '../plan/scope.ts'
 import type { ConnectOptions, Portal, SqlSession } from '../session-api.ts'
+import type { LatestStatement } from './activity.ts'
 import type { Database } from './database/database.ts'
 import type { RoutineRuntime } from './modules.ts'
 import type { SessionPortals } from './portals/portals.ts'
+import type { CachedSettings } from './settings/cached-settings.ts'
 import type { Settings } from './settings/settings.ts'
 import type { SessionTimeouts } from './settings/timeouts.ts'
 import type { Reading } from './statements/parse-queue.ts'
@@ -24,13 +25,14 @@ import type { EarlyWait } from './statements/statement-monitor.ts'
 import type { Repetition } from './statements/statement-retry.ts'
 import type { StatementTimeout } from './statements/statement-timeout.ts'
 import type { StatementCache } from './statements/statements.ts'
+import type { SystemRows } from './system-rows.ts'
 import type { SessionAdvisoryLocks } from './transaction/advisory-locks.ts'
 import type { AsOf } from './transaction/as-of.ts'
 import type { CatalogWriter } from './transaction/catalog-writer.ts'
 import type { DeferredChecks } from './transaction/deferred-checks.ts'
 import type { EffectLog } from './transaction/effect-log.ts'
 import type { Notifications } from './transaction/notifications.ts'
-import type { Savepoint } from './transaction/savepoints.ts'
+import type { TransactionBlock } from './transaction/transaction-block.ts'
 
 type Shared<Member extends keyof ExecutionSession> = Pick<ExecutionSession, Member>
 
@@ -50,14 +52,8 @@ export interface Planning extends CatalogAccess, Shared<'tables'> {
 
 /** Transactional catalog changes: written to the store, and visible to the transaction's own statements at once. */
 export interface CatalogChanges {
-  readonly changes: readonly Change[]
   readonly catalogWriter: CatalogWriter
   change(kind: Kind, oid: number, descriptor: Descriptor | undefined, sub?: number): void
-  /** A change to another database is visible here only if the object is shared. */
-  changeIn(database: number, kind: Kind, oid: number, descriptor: Descriptor | undefined, sub?: number): void
-  /** Changes a relation in a way that writes planned on its previous descriptor can safely ignore. */
-  changeUnfenced(oid: number, descriptor: RelationDescriptor | undefined): void
-  dropStorage(storage: number): void
 }
 
 /** The connection and its roles. settings/roles.ts describes the three roles. */
@@ -73,13 +69,9 @@ export interface Identity extends Shared<'rights' | 'currentUser' | 'sessionUser
   restricted: boolean
 }
 
-export interface SettingsAccess extends Shared<'statementMemory' | 'epoch'> {
+export interface SettingsAccess extends Shared<'epoch'> {
   readonly settings: Settings
-  /** `lattice.max_staleness`, in milliseconds. It and the following are cached, since every statement reads them. */
-  readonly maxStaleness: number
-  readonly planCache: boolean
-  readonly slowMicros: number
-  monitored: boolean
+  readonly cachedSettings: CachedSettings
 }
 
 export interface Notices extends Pick<SqlSession, 'events'> {
@@ -108,36 +100,16 @@ export interface Waiting extends Shared<'running' | 'blocker' | 'ready' | 'cance
 
 /** Work within the current transaction. */
 export interface TransactionAccess extends Shared<'relyOn' | 'requireWritable' | 'participants'> {
-  readonly tx: Transaction | undefined
-  /** 'explicit' between BEGIN and COMMIT. Otherwise a transaction ends with its statement, or at Sync. */
-  readonly block: 'none' | 'explicit'
-  /** Whether the transaction outlasts the command: in a block, a routine, or a query string of several statements. */
-  readonly inBlock: boolean
+  readonly block: TransactionBlock
   readonly asOf: AsOf
   readonly deferred: DeferredChecks
-  readonly savepoints: Savepoint[]
   /** Returns the current transaction, and begins one if there is none. */
   transaction(): Transaction
   startStatement(): void
-  savepoint(name: string): void
-  rollbackTo(name: string): void
 }
 
 /** Beginning and ending transactions. */
 export interface TransactionControl extends TransactionAccess, Pick<SqlSession, 'fail' | 'close'> {
-  block: 'none' | 'explicit'
-  /** Set after an error in an explicit block. */
-  failed: boolean
-  /** The modes of the next transaction, from BEGIN or SET TRANSACTION. */
-  nextIsolation: Isolation | undefined
-  nextReadOnly: boolean | undefined
-  /** Affects only SHOW, since no transaction waits for a safe snapshot. */
-  deferrable: boolean | undefined
-  /** Set in an internal session that serves one owner, and commits as that owner. */
-  commitsRestricted: boolean
-  /** @param reliesOnLocks see `Transaction.commit`; by default `inBlock` */
-  commit(reliesOnLocks?: boolean): Step
-  abort(): void
   noteSnapshotCatalog(catalog: Catalog): void
 }
 
@@ -148,15 +120,11 @@ export interface PreparedStatements extends Pick<SqlSession, 'statements' | 'scr
 }
 
 /** State that outlives transactions, which DISCARD resets and pg_stat_activity shows. */
-export interface ConnectionState {
+export interface ConnectionState extends Shared<'currvals'> {
   readonly advisory: SessionAdvisoryLocks
-  /** For currval and lastval. */
-  currentValues: Map<number, number | bigint>
-  lastSequence: number | undefined
-  readonly currentText: string
+  readonly latestStatement: LatestStatement
   readonly startedMicros: number
-  readonly stateMicros: number
-  /** Set while a worker thread runs the session's statements. `tx` is then only the mirror of its transaction. */
+  /** Set while a worker thread runs the session's statements. `block.tx` is then only the mirror of its transaction. */
   onWorker: { readonly slot: SessionSlot; cancel(): void } | undefined
   dropTemporary(): void
 }
@@ -167,18 +135,8 @@ export interface StatementLifecycle extends Pick<SqlSession, 'syncFollows'> {
   readonly earlyWait: EarlyWait
   readonly timeouts: SessionTimeouts
   readonly timeout: StatementTimeout
-  /** Whether the running statement was sent alone. Outside a block it then has a transaction of its own. */
-  alone: boolean
-  /** The newest timestamp that the session has read or committed at. It reads nothing older. */
-  readonly newestSeen: number
-  noteSeen(at: number): void
-  noteText(text: string): void
-  /** Throws in_failed_sql_transaction. */
-  requireLive(): void
-  /** Starts the statement timeout, if one is set. The statement cancels the timer at its end. */
-  limitStatement(): Timer | undefined
-  /** Commits an implicit transaction, if there is one. Returns END or WAIT. */
-  finishImplicit(): Step
+  readonly latestStatement: LatestStatement
+  readonly block: TransactionBlock
 }
 
 /** For system views and administrative functions, which inspect the node and may wait, but run no statement. */
@@ -195,14 +153,16 @@ export interface StatementContext
   readonly role: number
   readonly procedures: RoutineRuntime
   readonly effects: EffectLog
+  readonly block: TransactionBlock
+  readonly deferred: DeferredChecks
+  readonly cachedSettings: CachedSettings
+  readonly systemRows: SystemRows
   readonly portals: SessionPortals
   readonly catalogWriter: CatalogWriter
   cancelled: DbError | undefined
   notice: Notices['notice']
   /** Returns a portal for a statement that is not a query. */
   utilityPortal(node: Node, text: string, last: boolean, whole: string): Portal
-  /** Drops the cached rows of virtual relations if the catalog or the role has changed. */
-  refreshCache(): void
 }
 
 /** For queries that the node itself runs, or that use its services. */
@@ -223,5 +183,4 @@ export type WorkerContext = DdlContext & RoutineContext & TransactionControl
 export type CommandContext = WorkerContext & StatementLifecycle
 
 /** For the code that moves a client's session between threads. */
-export type ClientSession = CommandContext &
-  SqlSession & { onText: ((text: string, micros: number) => void) | undefined }
+export type ClientSession = CommandContext & SqlSession

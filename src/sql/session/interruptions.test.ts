@@ -87,7 +87,7 @@ test('a portal that gives some rows at a time keeps its snapshot, and the versio
     [],
   )
   await finish(portal, 1)
-  const { snapshot, store } = session.tx!
+  const { snapshot, store } = session.block.tx!
   await run(other, 'update t set v = 1 where id = 2')
   await run(session, 'update t set v = 1 where id = 3; select 1')
   store.retentionMs = 0

@@ -4,6 +4,7 @@
  * whoever started the work, and leaves nothing in the session that could later run with other privileges.
  */
 import { DbError, type Step, WAIT } from '../../base/index.ts'
+import { Currvals } from '../execute/currvals.ts'
 import type { Terms } from '../execute/session.ts'
 import type { DdlContext } from './contexts.ts'
 
@@ -66,19 +67,18 @@ export function* asOwner<T>(session: DdlContext, owner: number, work: () => Step
 
 /** Hides the session's cursors and advisory locks. Returns a function that undoes all changes to its state. */
 function isolate(session: DdlContext): () => void {
-  const { settings, tx, currentValues, lastSequence } = session
+  const { settings, currvals } = session
+  const { tx } = session.block
   const { mark } = settings
   const readOnly = tx?.readOnly
   const closeCursors = session.portals.isolate()
   const releaseLocks = session.advisory.isolate()
-  session.currentValues = new Map()
-  session.lastSequence = undefined
+  session.currvals = new Currvals()
   return () => {
     closeCursors()
     releaseLocks()
     settings.rollbackTo(mark)
-    session.currentValues = currentValues
-    session.lastSequence = lastSequence
+    session.currvals = currvals
     if (tx !== undefined) tx.readOnly = readOnly!
   }
 }

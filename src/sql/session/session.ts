@@ -14,16 +14,15 @@ import {
   type Step,
   WAIT,
 } from '../../base/index.ts'
-import type { Clock, Timer } from '../../io/index.ts'
-import { type DatabaseUsage, UsageCounters } from '../../monitoring/usage-counters.ts'
-import { DuplicateKey, endWait, type Isolation, LockOwner, type Transaction } from '../../transaction/index.ts'
+import type { Clock } from '../../io/index.ts'
+import { endWait, LockOwner, type Transaction } from '../../transaction/index.ts'
 import { readOnlyStandby } from '../../transaction/store.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
-import type { Catalog, Change } from '../catalog/catalog.ts'
+import type { Catalog } from '../catalog/catalog.ts'
 import type { Deferrable, Descriptor, Kind, RelationDescriptor, RoleDescriptor } from '../catalog/descriptors.ts'
 import { explicitPath, type NameScope, schemaName, splitPath } from '../catalog/names.ts'
 import { Rights } from '../catalog/privileges.ts'
-import { primaryKeyViolation } from '../execute/constraints/staged-keys.ts'
+import { Currvals } from '../execute/currvals.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
 import type { RowWriter, Writing } from '../execute/modify/row-writer.ts'
 import type { TransactionParticipant } from '../execute/participant.ts'
@@ -39,6 +38,7 @@ import { compileDefault, lateWriter, standaloneWriter } from '../plan/modify/pla
 import { PlanBuilder } from '../plan/scope.ts'
 import type { ConnectOptions, Portal, Prepared, Script, SessionEvents, SqlSession } from '../session-api.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
+import { LatestStatement } from './activity.ts'
 import { Casts } from './casts.ts'
 import type { ClientSession, CommandContext } from './contexts.ts'
 import type { Database } from './database/database.ts'
@@ -49,8 +49,9 @@ import { SessionPortals } from './portals/portals.ts'
 import { requireUnrestricted } from './restricted.ts'
 import { rowEstimator } from './row-estimates.ts'
 import { bindSession } from './session-lookup.ts'
+import { CachedSettings } from './settings/cached-settings.ts'
 import { initializeSettings } from './settings/initial-settings.ts'
-import { actingAs, memoryCeiling, settleRoles } from './settings/roles.ts'
+import { actingAs, settleRoles } from './settings/roles.ts'
 import { reportedSettings, Settings } from './settings/settings.ts'
 import { SessionTimeouts } from './settings/timeouts.ts'
 import { settleTypes } from './settings/type-settings.ts'
@@ -60,6 +61,7 @@ import { EarlyWait } from './statements/statement-monitor.ts'
 import { Repetition } from './statements/statement-retry.ts'
 import { StatementTimeout } from './statements/statement-timeout.ts'
 import { type PreparedStatement, StatementCache } from './statements/statements.ts'
+import { SystemRows } from './system-rows.ts'
 import { admission } from './transaction/admission.ts'
 import { SessionAdvisoryLocks } from './transaction/advisory-locks.ts'
 import { AsOf, asOfSetting } from './transaction/as-of.ts'
@@ -68,12 +70,9 @@ import { CatalogWriter } from './transaction/catalog-writer.ts'
 import { DeferredChecks } from './transaction/deferred-checks.ts'
 import { EffectLog } from './transaction/effect-log.ts'
 import { Notifications } from './transaction/notifications.ts'
-import type { Savepoint } from './transaction/savepoints.ts'
-import { rollBackToSavepoint, takeSavepoint } from './transaction/savepoints.ts'
 import { hasOwnSnapshot } from './transaction/snapshot-import.ts'
+import { TransactionBlock } from './transaction/transaction-block.ts'
 import { microsTo2000, typeContextOf } from './type-context.ts'
-
-const minWorkMemory = 4 * 1024 * 1024
 
 export class Session implements SqlSession, CommandContext {
   readonly database: Database
@@ -86,7 +85,7 @@ export class Session implements SqlSession, CommandContext {
   readonly owner: LockOwner
   readonly statements = new Map<string, Prepared>()
   readonly portals = new SessionPortals()
-  readonly cache = new Map<number, readonly (readonly Value[])[]>()
+  readonly systemRows: SystemRows = new SystemRows(this)
   readonly tables: Tables
   readonly statementCache: StatementCache
   readonly spill: SpillSpace
@@ -100,14 +99,11 @@ export class Session implements SqlSession, CommandContext {
   readonly earlyWait = new EarlyWait(this)
   readonly repetition = new Repetition(this)
   events: SessionEvents = { notice: () => {}, parameter: () => {}, notification: () => {}, terminate: () => {} }
-  tx: Transaction | undefined
-  block: 'none' | 'explicit' = 'none'
-  alone = true
-  get inBlock(): boolean {
-    return this.block === 'explicit' || !this.alone || this.procedures.running
-  }
-  failed = false
-  savepoints: Savepoint[] = []
+  readonly block: TransactionBlock
+  readonly cachedSettings: CachedSettings = new CachedSettings(this)
+  readonly timeout: StatementTimeout = new StatementTimeout(this)
+  readonly latestStatement: LatestStatement = new LatestStatement(this)
+  currvals = new Currvals()
   cancelled: DbError | undefined
   blocker: { ready(): Promise<void> } | undefined
   readonly authenticated: number
@@ -115,29 +111,16 @@ export class Session implements SqlSession, CommandContext {
   role: number
   acting = 0
   restricted = false
-  commitsRestricted = false
   temporarySchema = 0
-  currentText = ''
   readonly startedMicros: number
-  stateMicros = 0
   onWorker: ClientSession['onWorker']
-  onText: ClientSession['onText']
   closed = false
-  nextIsolation: Isolation | undefined
-  nextReadOnly: boolean | undefined
-  deferrable: boolean | undefined
   readonly notifications = new Notifications(this)
   readonly asOf = new AsOf(this)
   readonly #own = new OwnCatalog(() => this.asOf.catalog ?? this.database.catalog(this.databaseOid), this.epoch)
   readonly catalogWriter: CatalogWriter
-  #cachedVersion = -1
-  #cachedRole = 0
   #names: NameScope | undefined
   running: Execution | undefined
-  currentValues = new Map<number, number | bigint>()
-  lastSequence: number | undefined
-  sequenceRecord: Promise<void> | undefined
-  readonly #usage: DatabaseUsage
   readonly #onClose = new Set<() => void>()
   readonly advisory = new SessionAdvisoryLocks(this)
   readonly effects: EffectLog = new EffectLog(this)
@@ -147,9 +130,9 @@ export class Session implements SqlSession, CommandContext {
     this.processId = processId
     this.databaseOid = databaseOid
     this.options = options
-    this.#usage = database.service(UsageCounters).of(databaseOid)
+    this.block = new TransactionBlock(this)
     this.procedures = database.modules.routines(this)
-    this.catalogWriter = new CatalogWriter(database, databaseOid, this.#own)
+    this.catalogWriter = new CatalogWriter(database, databaseOid, this.#own, this.block)
     this.authenticated = role
     this.sessionRole = role
     this.role = role
@@ -170,7 +153,7 @@ export class Session implements SqlSession, CommandContext {
     this.deferred = new DeferredChecks()
     this.participants = database.services.flatMap((service) => service.participant?.(this) ?? [])
     bindSession(this.types, this)
-    this.#readHotSettings()
+    this.cachedSettings.read()
     initializeSettings(this)
   }
 
@@ -183,16 +166,13 @@ export class Session implements SqlSession, CommandContext {
     return this.database.sequences
   }
   numberSetting(name: string): number {
-    return name === 'lattice.statement_memory' ? this.statementMemory / 1024 : this.settings.number(name)
+    return name === 'lattice.statement_memory' ? this.cachedSettings.statementMemory / 1024 : this.settings.number(name)
   }
   service<T>(kind: new (...args: never[]) => T): T {
     return this.database.service(kind)
   }
   get catalog(): Catalog {
     return this.#own.current
-  }
-  get changes(): readonly Change[] {
-    return this.#own.changes
   }
   get names(): NameScope {
     const { catalog } = this
@@ -218,32 +198,6 @@ export class Session implements SqlSession, CommandContext {
   get sessionUser(): string {
     return this.roleOf(this.sessionRole).name
   }
-  /** Settings that every statement or row asks for, kept as numbers. */
-  statementMemory = 0
-  #workMemory = 0
-
-  /** work_mem, or less while other transactions share the node's memory for queries. */
-  get workMemory(): number {
-    const { budget, active } = this.database.store
-    if (budget === undefined) return this.#workMemory
-    return Math.min(this.#workMemory, Math.max(minWorkMemory, budget.queries / Math.max(1, active.size)))
-  }
-
-  #statementTimeout = 0
-  readonly timeout: StatementTimeout = new StatementTimeout(this)
-  isReplica = false
-  planCache = true
-  monitored = true
-  slowMicros = Number.POSITIVE_INFINITY
-  /** When the commit in flight began to wait, on the monotonic clock; -1 if none does. */
-  #commitSince = -1
-  #defaultIsolation: Isolation = 'read committed'
-  #defaultReadOnly = false
-  maxStaleness = 0
-  newestSeen = 0
-  noteSeen(at: number): void {
-    if (at > this.newestSeen) this.newestSeen = at
-  }
   roleOf(oid: number): RoleDescriptor {
     const role = this.catalog.role(oid)
     if (role === undefined) throw new DbError('undefined_object', `role with OID ${oid} does not exist`)
@@ -260,7 +214,7 @@ export class Session implements SqlSession, CommandContext {
       .toUpperCase()
       .replace(/^DEBUG.*/, 'DEBUG')
     if (severity !== 'INFO' && order.indexOf(severity) < (least === 'ERROR' ? 9 : order.indexOf(least))) return
-    requireFinalRun(this.tx)
+    requireFinalRun(this.block.tx)
     if (!this.effects.isNewNotice(`${severity} ${message} ${fields?.detail}`)) return
     this.events.notice({
       severity,
@@ -271,13 +225,9 @@ export class Session implements SqlSession, CommandContext {
       ),
     })
   }
-  noteSequence(sequence: number, value: number | bigint): void {
-    this.currentValues.set(sequence, value)
-    this.lastSequence = sequence
-  }
   requireWritable(command: string, written: RelationDescriptor | undefined): void {
     if (this.database.inRecovery) throw readOnlyStandby(command)
-    if (this.tx?.readOnly && written?.persistence !== 't')
+    if (this.block.tx?.readOnly && written?.persistence !== 't')
       throw new DbError('read_only_sql_transaction', `cannot execute ${command} in a read-only transaction`)
   }
   defaultOf(table: TableAccess, column: number): Eval | undefined {
@@ -289,15 +239,12 @@ export class Session implements SqlSession, CommandContext {
     const builder = this.planBuilder(this.bindContext('', new ParameterTypes([], false)))
     return lateWriter(builder, x, this.catalog.relationOf(table))
   }
-  get deferredQueue(): DeferredChecks {
-    return this.deferred
-  }
   defer(constraint: Deferrable, check: (x: Execution) => Writing): boolean {
     const deferred = this.deferred.defer(constraint, check)
     // A pending check cannot move to another thread.
     if (deferred) requireOrderingThread()
     // The commit would run the check with other privileges, unless it belongs to the same restricted operation.
-    if (deferred && !this.commitsRestricted) requireUnrestricted(this, 'fire deferred trigger')
+    if (deferred && !this.block.commitsRestricted) requireUnrestricted(this, 'fire deferred trigger')
     return deferred
   }
 
@@ -340,37 +287,15 @@ export class Session implements SqlSession, CommandContext {
       fenceOf: this.database.fenceOf,
       isNewerThanSnapshot: this.#own.isNewerThanSnapshot,
       beforeRebuild: (table) =>
-        this.processId !== 0 && hasOwnSnapshot(this.tx) ? this.#own.beforeRebuild(table) : undefined,
+        this.processId !== 0 && hasOwnSnapshot(this.block.tx) ? this.#own.beforeRebuild(table) : undefined,
       planning: this.settings.planning,
       cluster: this.database.cluster,
       hosts: this.database.hosts,
     }
   }
 
-  #readHotSettings(): void {
-    const isExempt = this.database.catalog(this.databaseOid).role(this.authenticated)?.superuser === true
-    const ceiling = isExempt ? Number.POSITIVE_INFINITY : this.settings.number(memoryCeiling)
-    this.statementMemory = Math.min(this.settings.number('lattice.statement_memory'), ceiling) * 1024
-    this.#workMemory = Math.min(this.settings.number('work_mem') * 1024, knobs.maxWorkMemory)
-    this.isReplica = this.settings.get('session_replication_role') === 'replica'
-    this.#statementTimeout = this.settings.number('statement_timeout')
-    this.timeouts.lock = this.settings.number('lock_timeout')
-    this.timeouts.idleSession = this.settings.number('idle_session_timeout')
-    this.timeouts.idleInTransaction = this.settings.number('idle_in_transaction_session_timeout')
-    this.maxStaleness = this.settings.number('lattice.max_staleness')
-    this.planCache = this.settings.on('lattice.plan_cache')
-    this.monitored = this.settings.on('lattice.diagnostics')
-    const slowMs = this.settings.number('lattice.slow_query_threshold')
-    this.slowMicros = slowMs < 0 ? Number.POSITIVE_INFINITY : slowMs * 1000
-    const isolation = this.settings.get('default_transaction_isolation')
-    // Literals are compared by their address, and this is compared several times a statement.
-    this.#defaultIsolation =
-      (['repeatable read', 'serializable'] as const).find((level) => level === isolation) ?? 'read committed'
-    this.#defaultReadOnly = this.settings.on('default_transaction_read_only')
-  }
-
   #settingChanged(name: string, value: string): void {
-    if (this.settings !== undefined) this.#readHotSettings()
+    if (this.settings !== undefined) this.cachedSettings.read()
     if (this.types === undefined) return
     this.epoch.advance()
     settleTypes(this.types, name, value)
@@ -402,7 +327,7 @@ export class Session implements SqlSession, CommandContext {
     }
   }
   get status(): 'I' | 'T' | 'E' {
-    return this.block === 'none' ? 'I' : this.failed ? 'E' : 'T'
+    return !this.block.isExplicit ? 'I' : this.block.failed ? 'E' : 'T'
   }
   parse(text: string): Step {
     const read = this.reading.written(text)
@@ -412,7 +337,7 @@ export class Session implements SqlSession, CommandContext {
   }
   script(text: string): Script {
     this.#called()
-    this.noteText(text)
+    this.latestStatement.note(text)
     const command = this.options.replication ? this.database.modules.replicationPortal(this, text) : undefined
     if (command === undefined) return this.statementCache.script(this.reading.written(text, true))
     const portals = [command]
@@ -420,7 +345,7 @@ export class Session implements SqlSession, CommandContext {
   }
   prepare(text: string, parameterTypes: readonly number[], unnamed = false): Prepared {
     this.#called()
-    this.noteText(text)
+    this.latestStatement.note(text)
     const read = this.reading.written(text, true)
     return this.statementCache.prepareText(read, parameterTypes, unnamed, () => {
       const raw = this.reading.take(read) ?? parse(read)
@@ -430,7 +355,7 @@ export class Session implements SqlSession, CommandContext {
   }
   bind(prepared: Prepared, values: readonly Value[]): Portal {
     this.#called()
-    this.alone = true
+    this.block.alone = true
     const { statementCache } = this
     return statementCache.counted(statementCache.bind(prepared as PreparedStatement, values, false), prepared.text)
   }
@@ -442,8 +367,8 @@ export class Session implements SqlSession, CommandContext {
   syncFollows = false
   sync(): Step {
     this.syncFollows = false
-    if (this.block !== 'explicit') {
-      const step = this.finishImplicit()
+    if (!this.block.isExplicit) {
+      const step = this.block.finishImplicit()
       if (step !== END) return step
     }
     this.repetition.end()
@@ -451,20 +376,13 @@ export class Session implements SqlSession, CommandContext {
     this.notifications.deliver()
     // It has the transaction, with all that it has written.
     this.running = undefined
-    this.timeouts.idle(this.block === 'explicit')
+    this.timeouts.idle(this.block.isExplicit)
     return END
   }
   repeat(error: unknown): boolean {
     const repeats = this.repetition.begin(error)
     if (repeats) this.effects.rewind()
     return repeats
-  }
-  finishImplicit(): Step {
-    if (this.block === 'explicit') return END
-    if (this.tx !== undefined) return this.commit()
-    // SET needs no transaction to be one's work.
-    this.settings.commit()
-    return END
   }
   ready(): Promise<void> {
     const ready = this.blocker?.ready() ?? Promise.resolve()
@@ -477,24 +395,7 @@ export class Session implements SqlSession, CommandContext {
     this.#endWaits(new DbError('query_canceled', 'canceling statement'))
     this.procedures.abandon()
     this.cancelled = undefined
-    if (this.block === 'explicit') {
-      this.failed = true
-      this.#letGo()
-      return
-    }
-    this.abort()
-  }
-  /** A failed transaction can only be rolled back: others need not wait for its locks until that is said. */
-  #letGo(): void {
-    const { tx } = this
-    if (tx === undefined || tx.ended) return
-    const last = this.savepoints.at(-1)
-    if (last === undefined) tx.rollback()
-    else tx.rollbackTo(last.store)
-    this.advisory.releaseSince(last?.advisory ?? 0)
-  }
-  limitStatement(): Timer | undefined {
-    return this.#statementTimeout === 0 ? undefined : this.timeout.start(this.repetition.leftOf(this.#statementTimeout))
+    this.block.fail()
   }
   cancel(error = new DbError('query_canceled', 'canceling statement due to user request')): void {
     if (this.onWorker !== undefined) return this.onWorker.cancel()
@@ -521,47 +422,34 @@ export class Session implements SqlSession, CommandContext {
     this.#endWaits(new DbError('query_canceled', 'session closed'))
     for (const [, portal] of this.portals) portal.close()
     for (const hook of this.#onClose) hook()
-    if (this.tx?.committing || (this.tx?.ended && !this.failed)) void this.#leaveAfterCommit()
+    if (this.block.tx?.committing || (this.block.tx?.ended && !this.block.failed)) void this.#leaveAfterCommit()
     else this.#leave()
   }
   /** What follows a commit is owed also when nobody waits for the answer: notifications, dropped storages. */
   async #leaveAfterCommit(): Promise<void> {
     try {
-      while (this.commit() === WAIT) await this.ready()
+      while (this.block.commit() === WAIT) await this.ready()
     } catch (error) {
       this.database.io.log.info('unattended-commit-failed', { error: String(error) })
     }
     if (!this.database.io.dead) this.#leave()
   }
   #leave(): void {
-    if (this.tx !== undefined && !this.tx.ended) this.abort()
+    if (this.block.tx !== undefined && !this.block.tx.ended) this.block.abort()
     for (const participant of this.participants) participant.end()
     this.advisory.end()
     this.notifications.end()
     this.database.sessions.delete(this.processId)
     this.dropTemporary()
   }
-  noteText(text: string): void {
-    this.currentText = text
-    this.stateMicros = this.clock.wallMicros()
-    this.onText?.(text, this.stateMicros)
-  }
 
   // ---- transactions
 
   transaction(): Transaction {
-    if (this.tx === undefined) {
-      this.database.cluster?.checkClock()
-      if (!this.repetition.isRetry) this.effects.clear()
-      const isolation = this.nextIsolation ?? this.#defaultIsolation
-      const readOnly = this.database.inRecovery || (this.nextReadOnly ?? this.#defaultReadOnly)
-      this.tx = this.database.store.begin(this.owner, isolation, readOnly)
-      this.types.transactionMicros = this.tx.startMicros - microsTo2000
-    }
-    return this.tx
+    return this.block.open()
   }
   startStatement(): void {
-    const tx = this.transaction()
+    const tx = this.block.open()
     this.asOf.enter(tx)
     tx.startStatement()
     if (tx.isolation !== 'read committed') {
@@ -569,63 +457,14 @@ export class Session implements SqlSession, CommandContext {
       if (this.database.inRecovery) this.#own.pin()
     }
     // A transaction of one statement began with it.
-    const micros = this.block === 'none' && tx.statement === 1 ? tx.startMicros : this.clock.wallMicros()
+    const micros = !this.block.isExplicit && tx.statement === 1 ? tx.startMicros : this.clock.wallMicros()
     this.types.statementMicros = micros - microsTo2000
-  }
-  requireLive(): void {
-    if (this.failed) {
-      throw new DbError(
-        'in_failed_sql_transaction',
-        'current transaction is aborted, commands ignored until end of transaction block',
-      )
-    }
-  }
-
-  commit(reliesOnLocks = this.inBlock): Step {
-    const { tx } = this
-    if (tx === undefined) {
-      this.#ended(true)
-      return END
-    }
-    if (this.deferred.runAll(this) === WAIT) return WAIT
-    if (this.temporarySchema !== 0 && this.database.modules.endTemporaryTables(this) === WAIT) return WAIT
-    const record = this.sequenceRecord
-    this.sequenceRecord = undefined
-    // A commit with writes comes behind it in the log anyway.
-    if (record !== undefined && tx.overlay.empty) return this.#wait({ blocker: { ready: () => record } })
-    for (const participant of this.participants) if (participant.prepare(tx) === WAIT) return this.#wait(participant)
-    let step: Step
-    try {
-      this.catalogWriter.prepare(tx)
-      step = tx.commit(reliesOnLocks)
-    } catch (error) {
-      // Perhaps another node has changed a table that this one does not know of yet.
-      if (error instanceof DbError && error.code === 'serialization_failure') this.database.sync?.refreshSoon()
-      const reported = error instanceof DuplicateKey ? primaryKeyViolation(this.catalog, error.key) : error
-      if (tx.ended) this.#ended(false)
-      throw reported
-    }
-    if (step === WAIT) return this.#wait(tx)
-    for (const participant of this.participants) if (participant.commit() === WAIT) return this.#wait(participant)
-    this.#ended(true)
-    return END
-  }
-  #wait(on: Pick<TransactionParticipant, 'blocker'>): Step {
-    if (this.monitored && this.#commitSince < 0 && !this.tx?.isMirrored)
-      this.#commitSince = this.clock.monotonicMicros()
-    this.blocker = on.blocker
-    return WAIT
   }
   endWithin(atomic: boolean, how: { readonly commit: boolean; readonly chain: boolean }): Writing {
     return this.database.modules.endWithin(this, atomic, how)
   }
-  abort(): void {
-    if (this.tx !== undefined && !this.tx.ended) this.tx.rollback()
-    this.#ended(false)
-  }
-
   relyOn(table: number): void {
-    this.catalogWriter.relyOn(this.tx!, table)
+    this.catalogWriter.relyOn(this.block.tx!, table)
   }
 
   noteSnapshotCatalog(catalog: Catalog): void {
@@ -639,83 +478,16 @@ export class Session implements SqlSession, CommandContext {
   }
 
   requireFilled(relation: RelationDescriptor): void {
-    this.#own.requireFilled(relation, this.processId !== 0 && hasOwnSnapshot(this.tx))
-  }
-
-  #ended(committed: boolean): void {
-    if (this.#commitSince >= 0) {
-      if (committed) this.database.monitor.commitLatency.add(this.clock.monotonicMicros() - this.#commitSince)
-      this.#commitSince = -1
-    }
-    if (this.tx !== undefined && this.processId !== 0 && !this.tx.isMirrored) {
-      if (committed) this.#usage.commits++
-      else this.#usage.rollbacks++
-    }
-    const logged = (this.tx?.commitTimestamp ?? 0) > 0
-    for (const participant of this.participants) participant.end()
-    if (committed && this.tx !== undefined) this.noteSeen(Math.max(this.tx.snapshot, this.tx.commitTimestamp))
-    if (committed) this.effects.clear()
-    this.tx = undefined
-    this.asOf.leave()
-    this.types.transactionMicros = 0
-    // It may be the transaction, with all that it has written.
-    this.blocker = undefined
-    this.block = 'none'
-    this.failed = false
-    if (this.savepoints.length > 0) this.savepoints = []
-    this.deferred.clear()
-    this.catalogWriter.end(committed, logged)
-    this.nextIsolation = undefined
-    this.nextReadOnly = undefined
-    this.deferrable = undefined
-    if (committed) {
-      this.settings.commit()
-      this.notifications.commit()
-    } else {
-      this.settings.rollback()
-      this.notifications.rollbackTo({ listens: 0, sent: 0 })
-    }
-    this.portals.end(committed)
-    this.advisory.releaseSince(0)
-  }
-
-  savepoint(name: string): void {
-    this.savepoints.push(takeSavepoint(this, name))
-  }
-  rollbackTo(name: string): void {
-    rollBackToSavepoint(this, name)
+    this.#own.requireFilled(relation, this.processId !== 0 && hasOwnSnapshot(this.block.tx))
   }
 
   // ---- catalog changes
 
   change(kind: Kind, oid: number, descriptor: Descriptor | undefined, sub = 0): void {
-    this.changeIn(this.databaseOid, kind, oid, descriptor, sub)
-  }
-  changeUnfenced(oid: number, descriptor: RelationDescriptor | undefined): void {
-    this.relyOn(oid)
-    this.catalogWriter.change(
-      this.transaction(),
-      this.databaseOid,
-      { kind: 'relation', oid, sub: 0, descriptor },
-      false,
-    )
-  }
-  changeIn(database: number, kind: Kind, oid: number, descriptor: Descriptor | undefined, sub = 0): void {
-    this.catalogWriter.change(this.transaction(), database, { kind, oid, sub, descriptor })
-  }
-  dropStorage(storage: number): void {
-    this.catalogWriter.dropStorage(storage)
+    this.catalogWriter.changeIn(this.databaseOid, kind, oid, descriptor, sub)
   }
   newOid(): number {
     return this.database.newOid()
-  }
-  refreshCache(): void {
-    const { version } = this.catalog
-    const changed = this.#own.changes.length > 0
-    if (version === this.#cachedVersion && this.role === this.#cachedRole && !changed) return
-    this.cache.clear()
-    this.#cachedVersion = changed ? -1 : version
-    this.#cachedRole = this.role
   }
 
   // ---- temporary objects

@@ -26,7 +26,7 @@ export function typeContextOf(session: QueryContext & StatementLifecycle): TypeC
     requireFinalized: (feature) => session.database.store.versionGate.check(feature),
     randomBytes: (n) => session.database.io.random.bytes(n),
     limits: {
-      memory: () => Math.min(session.statementMemory, session.database.io.tasks.heapBytes / 2),
+      memory: () => Math.min(session.cachedSettings.statementMemory, session.database.io.tasks.heapBytes / 2),
       checkInterrupt: () => session.timeout.check(),
       remainingMs: () => session.timeout.remainingMs(),
     },

@@ -12,7 +12,7 @@
  *
  * Not here: merging with the engine (../cursor.ts), locks.
  */
-import { DbError, type MemoryBudget, storageOfKey } from '../../base/index.ts'
+import { DbError, type MemoryBudget, ROW, storageOfKey } from '../../base/index.ts'
 import { copyBytes, type WriteSetBuilder } from '../../encoding/index.ts'
 import {
   ExternalSorter,
@@ -178,6 +178,14 @@ export class Overlay {
   /** As `find`, for the key id of a walk. */
   versionOf(storage: number, id: number, before = Number.POSITIVE_INFINITY): number {
     return this.#visible(this.#storages.get(storage)?.newest[id] ?? -1, before)
+  }
+
+  /** Returns the number of the last statement that wrote the key, or -1. A staged key must have just been read. */
+  writtenBy(key: Uint8Array): number {
+    const version = this.find(key)
+    if (version >= 0) return this.statementOf(version)
+    const staged = this.staged(storageOfKey(key))
+    return staged?.find(key, Number.POSITIVE_INFINITY) === ROW ? staged.statement : -1
   }
 
   statementOf(version: number): number {

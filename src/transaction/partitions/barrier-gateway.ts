@@ -63,15 +63,16 @@ export async function passBarrier(transaction: ClusterTransaction, spans: readon
 }
 
 async function ask(
-  { store, batch }: ClusterTransaction,
+  transaction: ClusterTransaction,
   { spans, leader }: Part,
   rest: Omit<BarrierRequest, 'spans'>,
 ): Promise<BarrierResponse | undefined> {
+  const { store } = transaction
   const request = { ...rest, spans }
   if (leader !== store.nodeId)
     return leader === 0 || !store.host.liveness.hears(leader)
       ? undefined
-      : store.routing.askOnce(barrierOperation, leader, request, batch.traffic)
+      : store.routing.askOnce(barrierOperation, leader, request, transaction)
   return serveBarrier(store.leaseholder, request).catch((error: unknown) =>
     error instanceof Misrouted ? undefined : Promise.reject(error),
   )

@@ -140,12 +140,12 @@ export class ClusterCursor implements EngineCursor {
   }
 
   #openPage(span: Span, limit: number): Step {
-    const { batch, locks, current: snapshot } = this.#transaction
-    const dry = batch.mode === 'dry'
+    const { batch, run, locks, current: snapshot } = this.#transaction
+    const dry = run.mode === 'dry'
     this.#program ??= this.#makeProgram?.()
     this.#makeProgram = undefined
     // A scan of the newest versions is valid only after the lock that guards its span is granted.
-    if (this.#latest && dry && batch.assumed) throw deferred
+    if (this.#latest && dry && run.assumed) throw deferred
     const guarded = this.#latest ? locks.guardedPages : undefined
     const cache = this.#latest ? (dry && guarded) || (this.#latestPages ??= new ByteCache()) : snapshot.pages
     const name = pageName({ span, reverse: this.#reverse, program: this.#program })

@@ -49,7 +49,7 @@ export class ClusterFeedSource implements FeedSource {
     const { history, host, routing } = this.#store
     history.hold(at)
     const reachable = [...host.peers()].filter((node) => host.liveness.hears(node))
-    await Promise.all(reachable.map((node) => routing.askOnce(holdOperation, node, at, { requests: 0, bytes: 0 })))
+    await Promise.all(reachable.map((node) => routing.askOnce(holdOperation, node, at)))
   }
 
   async #readClocks(all: readonly SpanUpTo[]): Promise<Timestamp> {

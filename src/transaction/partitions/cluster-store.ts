@@ -14,7 +14,6 @@ import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
 import type { Host, Route } from '../../replication/index.ts'
 import { type Engine, type Span, visitAll } from '../../storage/index.ts'
-import type { Traffic } from '../batched-access.ts'
 import type { NodeHistory } from '../feed/node-history.ts'
 import { LockOwner } from '../lock-table.ts'
 import type { TransactionStore, VersionVisitor } from '../store.ts'
@@ -33,6 +32,7 @@ import type { Prepared } from './partition-state.ts'
 import { latestTimestamp, type ReadAnswer, type SpanCheck, undecided } from './requests.ts'
 import { Resolution } from './resolution.ts'
 import {
+  type Caller,
   handoverOperation,
   type Operation,
   outcomeOperation,
@@ -205,13 +205,13 @@ export class ClusterStore extends StoreState implements TransactionStore {
     operation: Operation<Q, A>,
     key: Uint8Array,
     request: Q,
-    traffic: Traffic,
+    caller: Caller,
   ): Promise<A> {
     for (const node of this.leaseholder.followers.near(key)) {
-      const answer = await this.routing.askOnce(near, node, request, traffic)
+      const answer = await this.routing.askOnce(near, node, request, caller)
       if (answer !== undefined) return answer
     }
-    return this.routing.ask(operation, key, request, traffic)
+    return this.routing.ask(operation, key, request, caller)
   }
 
   edge(span: Span, reverse: boolean): Uint8Array {

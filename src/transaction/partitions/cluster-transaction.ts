@@ -22,26 +22,25 @@ import { uncertaintyMicros } from '../../replication/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { abandoned, type PendingUpdate } from '../batched-access.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
-import { withOwnWrites } from '../cursor.ts'
 import { type LockOwner, rowExclusive } from '../lock-table.ts'
+import type { Intent, OwnedTransaction, Savepoint } from '../owned-transaction.ts'
 import {
+  type ClaimPolicy,
   conflict,
   type Isolation,
   type LockPolicy,
   rowsEnd,
-  type Savepoint,
   type ScanProgram,
   storageEnd,
-  type Transaction,
 } from '../transaction.ts'
 import type { TransactionImage } from '../transaction-image.ts'
 import { type LatestScan, TransactionState } from '../transaction-state.ts'
+import { passBarrier } from './barrier-gateway.ts'
 import { ClusterCursor } from './cluster-cursor.ts'
 import type { ClusterStore } from './cluster-store.ts'
 import { contestedKeyOf } from './commit-conflicts.ts'
 import { commitAcross } from './coordinator.ts'
 import { GatewayLocks } from './gateway-locks.ts'
-import { OptimisticReads } from './optimistic-reads.ts'
 import { PendingRequests } from './pending-requests.ts'
 import { RequestBatch } from './request-batch.ts'
 import { type KeyCheck, type LockAnswer, type OwnerId, requireSize, type SpanCheck } from './requests.ts'
@@ -59,10 +58,12 @@ interface ReliedSpan extends Span, UnderLock {
   readonly read: LatestScan['read']
 }
 
-export class ClusterTransaction extends TransactionState<ClusterStore> implements Transaction {
+export class ClusterTransaction extends TransactionState<ClusterStore> implements OwnedTransaction {
   readonly ownerId: OwnerId
   readonly pending: PendingRequests = new PendingRequests(this)
   readonly batch: RequestBatch = new RequestBatch(this)
+  /** Off for background work, whose reads are too rare to make commits wait for this node. */
+  usesReadLeases: boolean = this.owner.id !== 0
   /** A statement restarts because of an uncertain version, so the next snapshot has to be certain. */
   metUncertainty = false
   /** The current statement's snapshot. */
@@ -70,7 +71,6 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   #firstSuspended: Timestamp = 0
   #hasReadStale = false
   #locks: GatewayLocks | undefined
-  #optimistic: OptimisticReads | undefined
   /** Its strong table locks by request name, with the time of the grant, and the rows that must not change from then on. */
   #strongLocks: Map<string, { readonly at: Timestamp | undefined; rows?: SpanCheck }> | undefined
   #inserts: UnlockedInserts | undefined
@@ -78,7 +78,6 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   #validatedSince: Timestamp = maxTimestamp
   readonly #fences = new Map<string, KeyCheck & UnderLock>()
   #relied: ReliedSpan[] = []
-  readonly #onPublish: ((at: Timestamp) => Promise<void>)[] = []
 
   constructor(store: ClusterStore, owner: LockOwner, id: number, isolation: Isolation, readOnly: boolean) {
     super(store, owner, id, isolation, readOnly)
@@ -113,8 +112,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     if (this.tails !== undefined && timestamp > (this.tailOf(key)?.at ?? maxTimestamp)) this.#unlocked.locked.add(text)
   }
 
-  startStatement(): void {
-    this.statement = ++this.statements
+  protected nextStatement(): void {
     this.current.reads.keep()
     if (this.isolation === 'read committed' && this.statement > 1) this.current = new Snapshot(this)
   }
@@ -142,20 +140,25 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     for (const span of image.reads) this.current.trackSpan(span)
     for (const [text, at] of image.fences!) this.require(textKey(text), at)
     if (optimistic === undefined) return
-    this.batch.mode = 'optimistic'
-    this.#access()!.adopt(optimistic)
+    this.run.mode = 'optimistic'
+    this.access()!.adopt(optimistic)
   }
 
-  get hasCertainSnapshot(): boolean {
-    return this.current.isCertain
+  declare(intent: Intent): void {
+    if (intent === 'timed reads') this.usesReadLeases = false
+    else if (intent !== 'lone write') this.current.notePlainReads(this.statement)
+    else if (knobs.optimisticRuns && !this.store.leadsAll) this.run.mode = 'optimistic'
+  }
+
+  get snapshotKind(): OwnedTransaction['snapshotKind'] {
+    return this.current.stale ? 'stale' : this.current.isCertain ? 'certain' : 'uncertain'
   }
 
   fixSnapshot(now: boolean): Step {
     return this.current.fix(now)
   }
 
-  refreshSnapshot(): void {
-    assert(this.isolation === 'read committed', 'only a statement snapshot moves')
+  protected refreshSnapshot(): void {
     this.current = new Snapshot(this)
     this.forgetRequests()
   }
@@ -167,8 +170,9 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     this.#locks?.releaseSpare()
   }
 
-  readAt(timestamp: Timestamp): void {
+  readAt(timestamp: Timestamp, fragment?: string): void {
     const { store } = this
+    if (fragment !== undefined) store.leaseholder.leases.observe(timestamp)
     store.requireReadable(timestamp, Math.max(store.clock.last, store.wallMicros() + maxSkewMicros))
     this.current = new Snapshot(this)
     this.current.choose(timestamp, store.nodeId)
@@ -187,41 +191,47 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     current.choose(followers.snapshotFor(routes, sinceMicros, floor), store.nodeId)
   }
 
-  get readsStale(): boolean {
-    return this.current.stale
+  passBarrier(spans: readonly Span[]): Step {
+    const { current, pending, store, statement } = this
+    if (this.run.mode !== 'normal' || current.stale || !store.versionGate.finalized || spans.length === 0) return ROW
+    if (!pending.byName.has('barrier') && current.prepare(false) === WAIT) return WAIT
+    const known =
+      current.barrierOver(spans) ?? (pending.byName.has('barrier') ? undefined : current.leases?.barrier(spans))
+    const passed = known ?? pending.get('barrier', () => passBarrier(this, spans))?.value
+    if (passed === undefined) return WAIT
+    return current.adopt(passed, statement) ? ROW : this.passBarrier(spans)
+  }
+
+  shareSnapshot(spans: readonly Span[]): Timestamp | undefined {
+    const { current, overlay } = this
+    return overlay.empty && this.run.mode === 'normal' ? current.share(spans) : undefined
   }
 
   require(key: Uint8Array, at: Timestamp): void {
     const text = keyText(key, 0, key.length)
     // The first definition that the transaction used is the one that must still hold.
-    if (!this.#fences.has(text))
-      this.#fences.set(text, { key, at, mode: undefined, tableLocks: super.savepoint().tableLocks })
+    if (!this.#fences.has(text)) this.#fences.set(text, { key, at, mode: undefined, tableLocks: this.tableLockCount })
   }
 
-  /** Counts an access. Returns the optimistic run, if one is in progress. */
-  #access(): OptimisticReads | undefined {
-    this.batch.accesses++
-    return this.batch.mode === 'optimistic' ? (this.#optimistic ??= new OptimisticReads(this)) : undefined
-  }
-
-  get(key: Uint8Array): Step {
-    const optimistic = this.#access()
+  get(key: Uint8Array, lockMode = -1): Step {
+    if (lockMode >= 0) return this.#getLocked(key, lockMode)
+    const optimistic = this.access()
     return this.readOwn(key, this.statement) ?? (optimistic ? this.give(optimistic.read(key)) : this.current.get(key))
   }
 
-  getLocked(key: Uint8Array, mode: number): Step {
+  #getLocked(key: Uint8Array, mode: number): Step {
     const first =
       knobs.lockingReads &&
       this.tails === undefined &&
       this.isolation === 'read committed' &&
       this.current.chosenBy === 0 &&
-      this.batch.mode === 'normal'
-    if (!first || this.hasLocked(key) || this.writtenBy(key) >= 0 || this.current.isLocalWithoutReadLease(key))
+      this.run.mode === 'normal'
+    if (!first || this.hasLocked(key) || this.overlay.writtenBy(key) >= 0 || this.current.isLocalWithoutReadLease(key))
       return this.get(key)
     const requested = this.pending.byName.has(`lock ${this.text(key)}`)
     if (!requested && this.#lacksHere(key)) return this.get(key)
     if (this.#hasReadStale) throw staleReader()
-    this.#access()
+    this.access()
     if (this.locks.lock(key, mode, 'wait', true) === WAIT) return WAIT
     // A spare lock's response is older than the statement.
     if (!requested) return this.get(key)
@@ -242,7 +252,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   }
 
   getLatest(key: Uint8Array, since?: Timestamp): Step {
-    const optimistic = this.#access()
+    const optimistic = this.access()
     const own = this.readOwn(key, Number.POSITIVE_INFINITY)
     if (own !== undefined) return own
     return this.isMade(key) ? END : this.give(optimistic ? optimistic.read(key) : this.locks.latest(key, since, true))
@@ -250,13 +260,13 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
 
   newest(key: Uint8Array, since?: Timestamp): Timestamp {
     // An optimistic run sees one version of each key, so none is newer than its snapshot.
-    if (this.#access() !== undefined || this.isMade(key)) return 0
+    if (this.access() !== undefined || this.isMade(key)) return 0
     const appended = this.tails === undefined ? END : this.findAppended(key)
     if (appended !== END) return appended === WAIT ? -1 : 0
     // The caller compares it with the snapshot.
     if (
       this.isolation !== 'read committed' &&
-      this.batch.mode !== 'dry' &&
+      this.run.mode !== 'dry' &&
       this.current.chosenBy === 0 &&
       this.fixSnapshot(true) === WAIT
     )
@@ -264,29 +274,21 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     return this.locks.latest(key, since, false)?.timestamp ?? -1
   }
 
-  cursor(span: Span, reverse = false, program?: ScanProgram): EngineCursor {
-    if (this.#access() !== undefined) throw abandoned
-    const written = this.overlay.hasStorage(storageOfKey(span.start))
-    const cursor = new ClusterCursor(this, span, reverse, false, written ? undefined : program)
-    return withOwnWrites(cursor, this.overlay, span, this.statement, reverse)
+  protected scanSnapshot(span: Span, reverse: boolean, program: ScanProgram | undefined): EngineCursor {
+    return new ClusterCursor(this, span, reverse, false, program)
   }
 
-  protected scanLatest(span: Span, reverse: boolean): LatestScan {
-    if (this.#access() !== undefined) throw abandoned
+  protected scanLatest(span: Span, reverse: boolean, isLocked = false): LatestScan {
     const cursor = new ClusterCursor(this, span, reverse, true)
+    const { start, end = storageEnd(storageOfKey(start)) } = span
     // No other transaction has written to a storage that this one created.
-    if (this.isMade(span.start) && !this.#fences.has(keyText(span.start, 0, 4))) cursor.close()
+    if (this.isMade(start) && !this.#fences.has(keyText(start, 0, 4))) cursor.close()
+    // Unreachable nodes have not been locked out of the table, and may commit rows that the scan missed.
+    if (isLocked && this.run.mode !== 'dry') {
+      this.#keepHistory(this.store.clock.next() - uncertaintyMicros)
+      this.#relied.push({ start, end, read: cursor.read, tableLocks: this.tableLockCount })
+    }
     return { cursor, read: cursor.read }
-  }
-
-  /** Unreachable nodes have not been locked out of the table, and may commit rows that the scan missed. */
-  cursorRelied(span: Span): EngineCursor {
-    const { cursor, read } = this.scanLatest(span, false)
-    this.#keepHistory(this.store.clock.next() - uncertaintyMicros)
-    const { tableLocks } = super.savepoint()
-    if (this.batch.mode !== 'dry')
-      this.#relied.push({ start: span.start, end: span.end ?? storageEnd(storageOfKey(span.start)), read, tableLocks })
-    return withOwnWrites(cursor, this.overlay, span, Number.POSITIVE_INFINITY, false)
   }
 
   discardReads(): void {
@@ -300,18 +302,20 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   protected admitsWrite(valueBytes: number): boolean {
     if (this.#hasReadStale) throw staleReader()
     requireSize(valueBytes)
-    this.#access()?.requireShort()
-    return this.batch.mode !== 'dry'
+    this.access()?.requireShort()
+    return this.run.mode !== 'dry'
   }
 
-  lockRow(key: Uint8Array, mode: number, policy: LockPolicy = 'wait'): Step {
+  lockRow(key: Uint8Array, mode: number, policy: LockPolicy | ClaimPolicy = 'wait'): Step {
+    if (policy === 'generated') return this.defersClaims ? this.claimAtCommit(key) : END
     if (this.isMade(key)) return ROW
     if (this.#hasReadStale) throw staleReader()
     const appended = this.tails === undefined ? END : this.findAppended(key)
     if (appended !== END) return appended
-    return this.#access()?.lock(key, mode) ?? this.locks.lock(key, mode, policy)
+    return this.access()?.lock(key, mode) ?? this.locks.lock(key, mode, policy === 'new' ? 'skip' : policy)
   }
 
+  /** Whether it holds a hot row or has made many lock requests. */
   get defersClaims(): boolean {
     const locks = this.#locks
     if (locks === undefined || !knobs.deferredClaims || (this.#inserts?.claims.size ?? 0) >= knobs.maxDeferredClaims)
@@ -319,17 +323,18 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     return locks.holdsHotRow || locks.singleRequests >= knobs.manyLockRequests
   }
 
+  /** Claims an unused key without a request. Commit fails if another transaction has written it since. END: it needs a lock. */
   claimAtCommit(key: Uint8Array): Step {
     const { current, store } = this
-    if (this.isolation !== 'read committed' || this.writtenBy(key) >= 0 || this.isMade(key)) return END
+    if (this.isolation !== 'read committed' || this.overlay.writtenBy(key) >= 0 || this.isMade(key)) return END
     if (store.leaseholder.leases.serves(key, 0) !== undefined || !current.isLocal(key)) return END
     const step = current.get(key)
     if (step !== END) return step === WAIT ? WAIT : END
-    if (this.batch.mode === 'normal') this.#unlocked.claims.set(this.text(key), current.at)
+    if (this.run.mode === 'normal') this.#unlocked.claims.set(this.text(key), current.at)
     return ROW
   }
 
-  lockTable(table: string, mode: number, wait = true): Step {
+  lockTable(table: string, mode: number, wait = true, storage = 0): Step {
     const name = `table ${table} ${mode}`
     if (!this.pending.byName.has(name)) {
       const step = this.lockTableHere(table, mode, wait)
@@ -337,23 +342,18 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
       // Weak modes do not conflict with each other, so only strong ones are taken on every node.
       if (mode <= rowExclusive) return wait ? this.#admit(table, mode) : ROW
     }
-    if (this.#strongLocks?.has(name)) return ROW
-    const got = this.pending.get(
-      name,
-      () => this.store.tableLocks.acquire({ session: this.id, table, mode }, wait),
-      'lock',
-    )
-    if (got === undefined) return WAIT
-    ;(this.#strongLocks ??= new Map()).set(name, { at: got.value })
-    return ROW
-  }
-
-  relyOnLock(table: string, mode: number, storage: number): void {
-    const lock = this.#strongLocks?.get(`table ${table} ${mode}`)
+    let lock = this.#strongLocks?.get(name)
+    if (lock === undefined) {
+      const acquire = () => this.store.tableLocks.acquire({ session: this.id, table, mode }, wait)
+      const got = this.pending.get(name, acquire, 'lock')
+      if (got === undefined) return WAIT
+      ;(this.#strongLocks ??= new Map()).set(name, (lock = { at: got.value }))
+    }
     const start = successor(storageEnd(storage - 1))
-    if (lock?.at === undefined || this.isMade(start)) return
+    if (storage === 0 || lock.at === undefined || this.isMade(start)) return ROW
     lock.rows ??= { start, end: rowsEnd(storage), at: lock.at }
     this.#keepHistory(lock.at)
+    return ROW
   }
 
   #lockedTables(): SpanCheck[] {
@@ -385,11 +385,6 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     store.tableLocks.releaseAll(this.id)
   }
 
-  override savepoint(): Savepoint {
-    if (this.batch.mode !== 'normal') throw abandoned
-    return super.savepoint()
-  }
-
   override rollbackTo(savepoint: Savepoint): void {
     super.rollbackTo(savepoint)
     for (const [text, { tableLocks }] of this.#fences) if (tableLocks > savepoint.tableLocks) this.#fences.delete(text)
@@ -397,11 +392,8 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     this.forgetRequests()
   }
 
-  onPublish(hook: (at: Timestamp) => Promise<void>): void {
-    this.#onPublish.push(hook)
-  }
-
-  commit(reliesOnLocks = false): Step {
+  commit(reliesOnLocks = false, update?: PendingUpdate): Step {
+    if (this.run.mode === 'optimistic') return this.#commitOptimistic(update)
     try {
       const holdsLocks = reliesOnLocks && !this.ended && (this.lockCount > 0 || this.#strongLocks !== undefined)
       if (holdsLocks && this.overlay.empty && !this.pending.get('confirm', () => this.#confirmLocks())) return WAIT
@@ -419,7 +411,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     await confirmLocks(store, this.ownerId, this.rowLocks, this.locks.nodes)
   }
 
-  commitOptimistic(update?: PendingUpdate): Step {
+  #commitOptimistic(update?: PendingUpdate): Step {
     // Without a write nothing would validate the reads.
     if (this.overlay.empty || this.overlay.spilled || this.overlay.bytes > this.store.largeBytes) throw abandoned
     try {
@@ -428,7 +420,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
       this.state = 'active'
       if (!(error instanceof DbError) || error.code !== 'serialization_failure') throw error
       probe('optimisticCommitFailed')
-      const keys = this.#optimistic?.checks().map(({ key }) => key) ?? []
+      const keys = this.optimistic?.checks().map(({ key }) => key) ?? []
       this.store.routing.release(this.locks.nodes, { owner: this.ownerId, keys })
       throw abandoned
     }
@@ -450,7 +442,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
 
   async #commitAll(update: PendingUpdate | undefined): Promise<Timestamp> {
     const { store, current } = this
-    const optimistic = this.#access()?.checks() ?? []
+    const optimistic = this.access()?.checks() ?? []
     for (const { key } of optimistic) this.locks.noteLeaderOf(key)
     const spans = this.isolation === 'serializable' ? current.reads.spans(current.at) : []
     for (const { start, end, read } of this.#relied) spans.push({ start, end, at: read.at })
@@ -474,7 +466,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
       }
     }
     store.clock.observe(timestamp)
-    for (const hook of this.#onPublish) await hook(timestamp)
+    for (const hook of this.commitHooks.splice(0)) await hook(timestamp)
     return timestamp
   }
 

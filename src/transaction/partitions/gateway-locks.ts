@@ -53,9 +53,9 @@ export class GatewayLocks {
 
   /** Scans of the newest versions that the current batch made under its locks. Nested statements must not use them. */
   get guardedPages(): ByteCache<Page> | undefined {
-    const { statement, batch } = this.#transaction
+    const { statement, run } = this.#transaction
     if (this.#guarded?.statement === statement) return this.#guarded.pages
-    if (batch.mode !== 'dry' || this.#batches === 0) return undefined
+    if (run.mode !== 'dry' || this.#batches === 0) return undefined
     this.#guarded = { statement, depth: this.#batches, pages: new ByteCache() }
     return this.#guarded.pages
   }
@@ -92,14 +92,14 @@ export class GatewayLocks {
   /** @param ifExists see `LockRequest` */
   lock(key: Uint8Array, mode: number, policy: LockPolicy, ifExists?: boolean): Step {
     const transaction = this.#transaction
-    const { rowLocks, batch } = transaction
+    const { rowLocks, run } = transaction
     const text = transaction.text(key)
     const held = rowLocks.find(text)
     if (held >= 0 && rowLocks.mode(held) >= mode) return ROW
     const spare = this.#spare.get(text)
     let answer = spare !== undefined && spare.mode >= mode ? spare.answer : undefined
     if (answer === undefined && policy === 'skip' && this.#refused.get(text) === mode) return END
-    if (batch.mode === 'dry') return answer === undefined ? this.#lockDry(key, text, mode) : ROW
+    if (run.mode === 'dry') return answer === undefined ? this.#lockDry(key, text, mode) : ROW
     answer ??= this.#acquire(key, text, mode, policy, ifExists)
     if (answer === undefined) return WAIT
     this.nodes.add(answer.node)
@@ -141,7 +141,7 @@ export class GatewayLocks {
     policy: LockPolicy,
     ifExists?: boolean,
   ): LockAnswer | undefined {
-    const { store, owner, pending, batch } = this.#transaction
+    const { store, owner, pending } = this.#transaction
     const name = `lock ${text}`
     // The lock may guard a span that was scanned without it.
     if (this.guardedPages !== undefined) this.#guarded = undefined
@@ -156,7 +156,7 @@ export class GatewayLocks {
       this.noteLeaderOf(key)
       this.singleRequests++
       this.#requestMicros = store.host.now()
-      return store.routing.ask(lockOperation, request.key, request, batch.traffic)
+      return store.routing.ask(lockOperation, request.key, request, this.#transaction)
     }
     const answer = pending.get(name, ask, 'lock')?.value
     if (answer?.granted) this.holdsHotRow ||= answer.at - answer.timestamp < store.host.now() - this.#requestMicros
@@ -169,10 +169,10 @@ export class GatewayLocks {
   /** Returns the newest committed version, or undefined for WAIT. See `Transaction.getLatest` for `since`. */
   latest(key: Uint8Array, since: Timestamp | undefined, readsValue: boolean): Version | undefined {
     const transaction = this.#transaction
-    const { store, batch, pending } = transaction
+    const { store, batch, run, pending } = transaction
     const text = transaction.text(key)
     const spare = this.#spare.get(text)
-    const usable = spare !== undefined && (spare.mode > forKeyShare || since !== undefined || batch.mode === 'dry')
+    const usable = spare !== undefined && (spare.mode > forKeyShare || since !== undefined || run.mode === 'dry')
     const known = (usable ? spare.answer : undefined) ?? this.#heldVersion(text, spare)
     if (known !== undefined && known.at >= (since ?? 0)) return known
     if (known !== undefined) this.#forgetVersion(text)
@@ -180,8 +180,8 @@ export class GatewayLocks {
     const name = `latest ${text}`
     const local = pending.byName.has(name) ? undefined : store.leaseholder.reads.readNow(request)
     if (local !== undefined) return local
-    if (batch.mode !== 'dry')
-      return pending.get(name, () => store.routing.ask(readOperation, key, request, batch.traffic))?.value
+    if (run.mode !== 'dry')
+      return pending.get(name, () => store.routing.ask(readOperation, key, request, this.#transaction))?.value
     if (this.#refused.has(text) || this.#batches === 0) throw abandoned
     // The weakest lock brings the version along.
     batch.wantLock(key, text, forKeyShare).assumedAbsent ||= readsValue

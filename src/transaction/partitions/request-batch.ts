@@ -1,15 +1,13 @@
 /** The gateway's side of batched access: collects reads, scans and locks, and sends one request to each leaseholder. */
 
-import { knobs, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { knobs, ROW, type Step, WAIT } from '../../base/index.ts'
 import { keySpan } from '../../replication/index.ts'
-import type { Span } from '../../storage/index.ts'
-import { type BatchedAccess, deferred, type PendingUpdate } from '../batched-access.ts'
-import { passBarrier } from './barrier-gateway.ts'
+import { type BatchedAccess, deferred, type WantedFetch, type WantedScan } from '../batched-access.ts'
 import type { ByteCache } from './byte-cache.ts'
 import { type Page, pageName } from './cluster-cursor.ts'
 import type { ClusterTransaction } from './cluster-transaction.ts'
 import type { BatchRequest, LockItem, ScanItem } from './requests.ts'
-import { batchOperation, type Caller, nearBatchOperation } from './routing.ts'
+import { batchOperation, nearBatchOperation } from './routing.ts'
 import { firstScannedKey } from './scan-part.ts'
 import type { Snapshot } from './snapshot.ts'
 
@@ -41,31 +39,16 @@ class Wanted {
   readonly locks = new Map<string, WantedLock>()
   readonly reads = new Map<string, WantedKey>()
   readonly scans = new Map<string, WantedPage>()
-  readonly fetches = new Set<() => Promise<number>>()
+  readonly fetches = new Set<WantedFetch>()
 }
 
 export class RequestBatch implements BatchedAccess {
-  requests = 0
-  bytes = 0
-  accesses = 0
-  mode: BatchedAccess['mode'] = 'normal'
-  usesReadLeases: boolean
-  assumed = false
   mispredicted = false
   readonly #transaction: ClusterTransaction
   #wanted: Wanted | undefined
 
   constructor(transaction: ClusterTransaction) {
     this.#transaction = transaction
-    this.usesReadLeases = transaction.owner.id !== 0
-  }
-
-  get traffic(): Caller {
-    return this
-  }
-
-  get snapshot(): Snapshot {
-    return this.#transaction.current
   }
 
   get remote(): boolean {
@@ -73,41 +56,7 @@ export class RequestBatch implements BatchedAccess {
   }
 
   get locksRemotely(): boolean {
-    return this.mode !== 'optimistic' && !this.#transaction.store.leadsAll
-  }
-
-  get prefersOptimism(): boolean {
-    return knobs.optimisticRuns && !this.#transaction.store.leadsAll
-  }
-
-  notePlainReads(): void {
-    this.#transaction.current.notePlainReads(this.#transaction.statement)
-  }
-
-  passBarrier(spans: readonly Span[]): Step {
-    const transaction = this.#transaction
-    const { current, pending, store, statement } = transaction
-    if (this.mode !== 'normal' || current.stale || !store.versionGate.finalized || spans.length === 0) return ROW
-    if (!pending.byName.has('barrier') && current.prepare(false) === WAIT) return WAIT
-    const known =
-      current.barrierOver(spans) ?? (pending.byName.has('barrier') ? undefined : current.leases?.barrier(spans))
-    const passed = known ?? pending.get('barrier', () => passBarrier(transaction, spans))?.value
-    if (passed === undefined) return WAIT
-    return current.adopt(passed, statement) ? ROW : this.passBarrier(spans)
-  }
-
-  shareSnapshot(spans: readonly Span[]): Timestamp | undefined {
-    const { current, overlay } = this.#transaction
-    return overlay.empty && this.mode === 'normal' ? current.share(spans) : undefined
-  }
-
-  joinSnapshot(at: Timestamp): void {
-    this.#transaction.store.leaseholder.leases.observe(at)
-    this.#transaction.readAt(at)
-  }
-
-  finalSpans(): Span[] {
-    return this.#transaction.current.finalSpans()
+    return this.#transaction.run.mode !== 'optimistic' && !this.#transaction.store.leadsAll
   }
 
   wantRead(key: Uint8Array): boolean {
@@ -120,7 +69,7 @@ export class RequestBatch implements BatchedAccess {
     return true
   }
 
-  wantScan(span: Span, reverse: boolean, limit: number): boolean {
+  wantScan({ span, reverse = false, limit }: WantedScan): boolean {
     const { current, store } = this.#transaction
     if (current.isLocal(store.edge(span, reverse))) return false
     return this.wantPage({ span, reverse, limit, latest: false, program: undefined }, current.pages)
@@ -134,13 +83,9 @@ export class RequestBatch implements BatchedAccess {
     return true
   }
 
-  wantFetch(fetch: () => Promise<number>): void {
+  wantFetch(fetch: WantedFetch): void {
     this.#wanted ??= new Wanted()
     this.#wanted.fetches.add(fetch)
-  }
-
-  countRequest(): void {
-    this.traffic.requests++
   }
 
   wantLock(key: Uint8Array, text: string, mode: number): WantedLock {
@@ -151,7 +96,7 @@ export class RequestBatch implements BatchedAccess {
       locks.set(text, (lock = { key, text, mode, assumedAbsent: false }))
     }
     lock.mode = Math.max(lock.mode, mode)
-    this.assumed = true
+    this.#transaction.run.assumed = true
     return lock
   }
 
@@ -167,17 +112,13 @@ export class RequestBatch implements BatchedAccess {
     this.#transaction.locks.forgetScans()
   }
 
-  commitOptimistic(update?: PendingUpdate): Step {
-    return this.#transaction.commitOptimistic(update)
-  }
-
   /** Forgets the items of a statement that has failed. */
   clear(): void {
     this.#wanted = undefined
   }
 
   flush(): Step {
-    if (this.mode === 'dry') throw deferred
+    if (this.#transaction.run.mode === 'dry') throw deferred
     const { pending, current } = this.#transaction
     const wanted = this.#wanted
     if (
@@ -210,8 +151,8 @@ export class RequestBatch implements BatchedAccess {
     await Promise.all(groups.map((group) => this.#ask(group, snapshot, maxBytes)))
     for (const read of fetches) {
       const bytes = await read()
-      this.traffic.requests++
-      this.traffic.bytes += bytes
+      this.#transaction.run.requests++
+      this.#transaction.run.bytes += bytes
     }
   }
 
@@ -256,8 +197,8 @@ export class RequestBatch implements BatchedAccess {
     }
     if (group.locks.length > 0) locks.noteLeaderOf(key)
     const answer = await (snapshot.stale && !scans.some((scan) => scan.latest)
-      ? store.askNear(nearBatchOperation, batchOperation, key, request, this.traffic)
-      : store.routing.ask(batchOperation, key, request, this.traffic))
+      ? store.askNear(nearBatchOperation, batchOperation, key, request, this.#transaction)
+      : store.routing.ask(batchOperation, key, request, this.#transaction))
     if (readsSnapshot(group)) snapshot.choose(answer.at, answer.node)
     group.locks.forEach((wanted, i) => {
       const lock = answer.locks[i]

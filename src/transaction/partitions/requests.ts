@@ -7,6 +7,7 @@
 import { DbError, type Timestamp } from '../../base/index.ts'
 import type { Span } from '../../storage/index.ts'
 import type { RowUpdate } from '../batched-access.ts'
+import type { KeyCheck, Version } from '../read-set.ts'
 
 /** A session of a gateway, as lock owners are known to other nodes. */
 export interface OwnerId {
@@ -26,12 +27,6 @@ export interface ReadRequest {
   readonly uncertainTo: Timestamp
   /** The node that chose the timestamp. */
   readonly chosenBy: number
-}
-
-export interface Version {
-  /** Deletions included; 0 when there is no version. */
-  readonly timestamp: Timestamp
-  readonly value: Uint8Array | undefined
 }
 
 export interface ReadAnswer extends Version {
@@ -128,16 +123,6 @@ export interface LockAnswer {
   readonly since: Timestamp
   readonly timestamp: Timestamp
   readonly value: Uint8Array | undefined
-}
-
-/** "No version in (at, commit timestamp], and no foreign prepare." */
-export interface KeyCheck {
-  readonly key: Uint8Array
-  readonly at: Timestamp
-  /** In which the transaction locked the row; undefined: it relied on the key without a lock. */
-  readonly mode: number | undefined
-  /** `at` is the version that an optimistic run saw. It must be the newest, and the lock is still to be taken. */
-  readonly optimistic?: boolean
 }
 
 export interface SpanCheck extends Span {
@@ -273,3 +258,5 @@ export function requireSize(bytes: number): void {
     hint: 'A cluster replicates each row in one message. Split large values across rows.',
   })
 }
+
+export type { KeyCheck, Version }

@@ -15,7 +15,7 @@ import { block, type Codec, flag, i64, listOf, maybe, nothing, u16, u32 } from '
 import { ByteReader, ByteWriter, beginMessage, endMessage } from '../../encoding/index.ts'
 import { PeriodicTask, sleep } from '../../io/index.ts'
 import { decodeRoute, encodeRoute, type Host, keySpan, nodeOfReplica } from '../../replication/index.ts'
-import type { Traffic } from '../batched-access.ts'
+import type { RunState } from '../batched-access.ts'
 import { chunkEntry } from './chunks.ts'
 import {
   batchAnswer,
@@ -123,9 +123,10 @@ const releaseOperation = operation(11, releaseRequest, nothing, (at, r) => at.lo
 /** A node that holds every lease appends its clock to these responses, which saves the reader a clock round. */
 const withClock = new Set([batchOperation.code, lockOperation.code, barrierOperation.code])
 
-/** A transaction's traffic, with the snapshot that the response to a request sent now can make certain. */
-export interface Caller extends Traffic {
-  readonly snapshot?: { noteBound(clock: Timestamp): void }
+/** The transaction that counts a request, with the snapshot that the response to a request sent now can make certain. */
+export interface Caller {
+  readonly run: RunState
+  readonly current: { noteBound(clock: Timestamp): void }
 }
 
 interface Wait {
@@ -172,7 +173,7 @@ export class Routing {
     op: Operation<Q, A>,
     key: Uint8Array,
     request: Q,
-    traffic?: Caller,
+    caller?: Caller,
     onResponse?: (node: number) => void,
   ): Promise<A> {
     const { io, liveness, router, directory } = this.#host
@@ -187,7 +188,7 @@ export class Routing {
       let responded = false
       try {
         if (node === this.#host.nodeId) return await op.run(this.#leaseholder, request)
-        const sent = this.#askNode(op, node, request, liveness.hears(node) ? knobs.liveRequestMs : attemptMs, traffic)
+        const sent = this.#askNode(op, node, request, liveness.hears(node) ? knobs.liveRequestMs : attemptMs, caller)
         const answer = await this.#whileLeading(key, node, op.repeatable, sent)
         if (turn > 0) this.#noteLeader(key, node)
         onResponse?.(node)
@@ -318,22 +319,22 @@ export class Routing {
   }
 
   /** Asks one node, once; undefined when it cannot answer or does not. Raises what is raised there. */
-  async askOnce<Q, A>(op: Operation<Q, A>, node: number, request: Q, traffic?: Caller): Promise<A | undefined> {
+  async askOnce<Q, A>(op: Operation<Q, A>, node: number, request: Q, caller?: Caller): Promise<A | undefined> {
     try {
-      return await this.#askNode(op, node, request, nearMs, traffic)
+      return await this.#askNode(op, node, request, nearMs, caller)
     } catch (error) {
       if (this.#host.io.dead || !(error instanceof Misrouted || error instanceof RemoteFailure)) throw error
       return undefined
     }
   }
 
-  async #askNode<Q, A>(op: Operation<Q, A>, node: number, request: Q, timeoutMs: number, traffic?: Caller): Promise<A> {
-    const snapshot = traffic?.snapshot
+  async #askNode<Q, A>(op: Operation<Q, A>, node: number, request: Q, timeoutMs: number, caller?: Caller): Promise<A> {
+    const snapshot = caller?.current
     const body = encoded(op.code, op.request, request)
     const read = new ByteReader(await this.#transport.request(node, serviceTransaction, body, timeoutMs))
-    if (traffic !== undefined) {
-      traffic.requests++
-      traffic.bytes += body.length + read.bytes.length
+    if (caller !== undefined) {
+      caller.run.requests++
+      caller.run.bytes += body.length + read.bytes.length
     }
     const status = read.u8()
     if (status === 0) {

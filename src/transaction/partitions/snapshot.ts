@@ -74,8 +74,8 @@ export class Snapshot {
   }
 
   get leases(): ReadLeaseView | undefined {
-    const { batch, store } = this.#transaction
-    return this.stale || !batch.usesReadLeases ? undefined : (this.#leases ??= new ReadLeaseView(store, this))
+    const { usesReadLeases, store } = this.#transaction
+    return this.stale || !usesReadLeases ? undefined : (this.#leases ??= new ReadLeaseView(store, this))
   }
 
   get isCertain(): boolean {
@@ -85,8 +85,8 @@ export class Snapshot {
   /** Whether it has to become certain before its first read. The node's own transactions retry instead. */
   get isUnproven(): boolean {
     if (this.#isUsed || this.isCertain) return false
-    const { rerunnable, owner } = this.#transaction
-    return this.needsCertainty || (!rerunnable && owner.id !== 0)
+    const { run, owner } = this.#transaction
+    return this.needsCertainty || (!run.rerunnable && owner.id !== 0)
   }
 
   /** Takes the clock of a node that holds every lease. A transaction's snapshot begins with its first statement. */
@@ -94,9 +94,9 @@ export class Snapshot {
     if (this.#transaction.statement > 0) this.#bound ||= clock
   }
 
-  /** See `Transaction.fixSnapshot`. */
+  /** See `OwnedTransaction.fixSnapshot`. */
   fix(now: boolean): Step {
-    if (this.#isUsed && !this.isCertain && !this.needsCertainty && this.#transaction.rerunnable) this.#fail()
+    if (this.#isUsed && !this.isCertain && !this.needsCertainty && this.#transaction.run.rerunnable) this.#fail()
     this.needsCertainty = true
     return now || this.#transaction.isolation !== 'read committed' ? this.prepare(now, now) : ROW
   }
@@ -197,7 +197,7 @@ export class Snapshot {
     this.#plainStatement = statement
   }
 
-  /** See `BatchedAccess.shareSnapshot`. */
+  /** See `Transaction.shareSnapshot`. */
   share(spans: readonly Span[]): Timestamp | undefined {
     if (this.barrierOver(spans)?.certain !== true) return undefined
     for (const span of spans) this.trackSpan(span)
@@ -222,6 +222,7 @@ export class Snapshot {
     return final !== undefined && coversSpan(final, part)
   }
 
+  /** Returns the spans that the engine holds, at this moment, with every version of the snapshot. */
   finalSpans(): Span[] {
     this.#transaction.store.leaseholder.leases.requireKept(this.at)
     return this.#final?.all() ?? []
@@ -363,11 +364,11 @@ export class Snapshot {
   }
 
   async #refresh(read: readonly ReadSpan[], upTo: Timestamp): Promise<void> {
-    const { store, ownerId: owner, id: transaction, batch } = this.#transaction
+    const { store, ownerId: owner, id: transaction } = this.#transaction
     const requests = store.groupSpans(read).map(async (spans) => {
       const request = { owner, transaction, upTo, checks: { keys: [], spans, tails: [] }, wait: true }
       try {
-        await store.routing.ask(validateOperation, spans[0].start, request, batch.traffic)
+        await store.routing.ask(validateOperation, spans[0].start, request, this.#transaction)
       } catch (error) {
         if (!(error instanceof Regroup)) throw error
         await this.#refresh(spans, upTo)
@@ -379,7 +380,7 @@ export class Snapshot {
   #fail(): never {
     probe('uncertainReadRestarts')
     this.#transaction.metUncertainty = true
-    if (this.#transaction.rerunnable) throw rerunStatement
+    if (this.#transaction.run.rerunnable) throw rerunStatement
     throw conflict('rows that it read were changed within the clock uncertainty interval')
   }
 }

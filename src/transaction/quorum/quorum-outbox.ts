@@ -22,9 +22,10 @@ import {
   type Stamp,
   sealLagMicros,
 } from '../../replication/quorum/index.ts'
+import type { OwnedTransaction } from '../owned-transaction.ts'
 import type { TransactionStore } from '../store.ts'
 import { readForUpdate, transact } from '../transact.ts'
-import { storageEnd, type Transaction } from '../transaction.ts'
+import { storageEnd } from '../transaction.ts'
 
 export interface OutboxEntry {
   readonly key: Uint8Array
@@ -42,7 +43,7 @@ const span = { start: storageEnd(storageIds.quorumOutbox - 1), end: storageEnd(s
 const abandonedMicros = 5_000_000
 
 /** Adds the mutations to the transaction. Their timestamps will be above `seen`. */
-export function putOutbox(tx: Transaction, runs: readonly MutationRun[], seen: Timestamp): OutboxEntry[] {
+export function putOutbox(tx: OwnedTransaction, runs: readonly MutationRun[], seen: Timestamp): OutboxEntry[] {
   const entries: OutboxEntry[] = []
   let ordinal = 0
   for (const { level, mutations } of runs) {

@@ -41,7 +41,7 @@ export interface RelayRequest {
   readonly isolation: Isolation
   readonly rerunnable: boolean
   readonly needsCertainty: boolean
-  /** Set in a dry run: `BatchedAccess.assumed`. */
+  /** Set in a dry run: `RunState.assumed`. */
   readonly assumed: boolean | undefined
   /** The worker's own reads at the snapshot since its last request. */
   readonly reads: readonly Span[] | undefined
@@ -66,7 +66,7 @@ export interface RelayResponse {
   readonly views?: number
   readonly tracksReads?: boolean
   readonly defersClaims: boolean
-  /** As in `BatchedAccess`. */
+  /** As in `RunState` and `BatchedAccess`. */
   readonly requests: number
   readonly bytes: number
   readonly assumed: boolean

@@ -91,33 +91,33 @@ export class RelayServer {
   /** Returns undefined for WAIT. */
   #attempt(request: RelayRequest, pinned: readonly Span[] | undefined): RelayResponse | undefined {
     const { tx } = this
-    const { batch } = tx
+    const { run } = tx
     let result: Result
-    tx.rerunnable = request.rerunnable
-    batch.mode = request.assumed === undefined ? 'normal' : 'dry'
-    batch.assumed = request.assumed === true
+    tx.run.rerunnable = request.rerunnable
+    run.mode = request.assumed === undefined ? 'normal' : 'dry'
+    run.assumed = request.assumed === true
     try {
       result = (pinned && this.#pin(pinned, request.pin!.waits)) ?? this.#call(request.call)
     } catch (error) {
       if (!signals.has(error)) throw error
       result = signals.get(error)!
     } finally {
-      tx.rerunnable = false
-      batch.mode = 'normal'
+      tx.run.rerunnable = false
+      run.mode = 'normal'
     }
     if (result.step === WAIT) return undefined
     const { call } = request
     if (call[0] === 'next' && (result.step === END || result.step === 'pinned')) this.#note(['close', call[1]])
-    const { traffic, assumed, mispredicted } = batch
+    const { requests, bytes, assumed } = run
     return {
       ...result,
       at: tx.snapshot,
-      isCertain: tx.hasCertainSnapshot,
+      isCertain: tx.current.isCertain,
       defersClaims: tx.defersClaims,
-      requests: traffic.requests,
-      bytes: traffic.bytes,
+      requests,
+      bytes,
       assumed,
-      mispredicted,
+      mispredicted: tx.batch.mispredicted,
     }
   }
 
@@ -125,7 +125,7 @@ export class RelayServer {
     const { tx } = this
     const [span] = spans
     const isHeld = tx.store.host.replicaFor(span.start) !== undefined
-    if (waits && isHeld && tx.batch.passBarrier(spans) === WAIT) return { step: WAIT }
+    if (waits && isHeld && tx.passBarrier(spans) === WAIT) return { step: WAIT }
     if (tx.current.prepare(false) === WAIT) return { step: WAIT }
     if (!isFinalHere(tx, span) || tx.current.isUnproven) return undefined
     const tracksReads = tx.isolation === 'serializable' || !tx.current.isCertain
@@ -144,7 +144,7 @@ export class RelayServer {
         return this.#found(tx.getLatest(textKey(call[1]), call[2]))
       case 'getLocked': {
         const key = textKey(call[1])
-        return { ...this.#found(tx.getLocked(key, call[2])), isLocked: tx.rowLocks.modeOf(call[1]) >= call[2] }
+        return { ...this.#found(tx.get(key, call[2])), isLocked: tx.rowLocks.modeOf(call[1]) >= call[2] }
       }
       case 'newest': {
         const timestamp = tx.newest(textKey(call[1]), call[2])
@@ -171,7 +171,7 @@ export class RelayServer {
       this.#cursors.get(call[1])?.close()
       this.#cursors.delete(call[1])
     } else if (call[0] === 'wantRead') batch.wantRead(textKey(call[1]))
-    else if (call[0] === 'wantScan') batch.wantScan(spanOf(call[1]), call[1].reverse, call[2])
+    else if (call[0] === 'wantScan') batch.wantScan({ span: spanOf(call[1]), reverse: call[1].reverse, limit: call[2] })
     else if (call[0] === 'beginLocking') batch.beginLocking(call[1])
     else if (call[0] === 'endLocking') batch.endLocking()
     else if (call[0] === 'forgetScans') batch.forgetScans()
@@ -193,7 +193,7 @@ export class RelayServer {
     const { tx } = this
     const wasLocked = tx.rowLocks.modeOf(text) >= mode
     const step = tx.lockRow(key, mode, policy)
-    if (step !== ROW || tx.batch.mode === 'dry') return { step }
+    if (step !== ROW || tx.run.mode === 'dry') return { step }
     if (wasLocked) return { step, isLocked: true }
     const { timestamp, value } = tx.locks.last!
     return { step, isLocked: true, timestamp, value: value && new Uint8Array(value) }
@@ -205,7 +205,7 @@ export class RelayServer {
     if (cursor === undefined) {
       const { reverse, latest, program } = scan!
       const span = spanOf(scan!)
-      cursor = latest ? tx.cursorLatest(span, reverse) : tx.cursor(span, reverse, program && (() => program))
+      cursor = tx.cursor(span, latest ? { reverse, latest } : { reverse, program: program && (() => program) })
       this.#cursors.set(id, cursor)
     }
     const step = cursor.next(limit)

@@ -82,7 +82,7 @@ export class Relay {
   }
 
   #idOf(name: string): string {
-    return `${name} ${this.snapshot.id} ${this.tx.batch.mode}`
+    return `${name} ${this.snapshot.id} ${this.tx.run.mode}`
   }
 
   /** Returns the step of a result that waits to be taken. */
@@ -98,9 +98,9 @@ export class Relay {
 
   #request(call: RelayedCall, pin: RelayRequest['pin']): RelayRequest {
     const { tx, snapshot } = this
-    const { statement, isolation, rerunnable, batch } = tx
+    const { statement, isolation, run } = tx
     tx.isMirrored = true
-    const assumed = batch.mode === 'dry' ? batch.assumed : undefined
+    const assumed = run.mode === 'dry' ? run.assumed : undefined
     const { request } = this.#link.slot
     const wantsQuiet = this.#wantsQuiet
     this.#wantsQuiet = false
@@ -110,7 +110,7 @@ export class Relay {
       statement,
       snapshot: snapshot.id,
       isolation,
-      rerunnable,
+      rerunnable: run.rerunnable,
       needsCertainty: snapshot.needsCertainty,
       assumed,
       reads: snapshot.takeReads(),
@@ -147,7 +147,7 @@ export class Relay {
 
   #consume(result: Result): RelayResponse {
     if ('error' in result) throw result.error
-    this.tx.batch.assumed ||= result.assumed
+    this.tx.run.assumed ||= result.assumed
     const signal = signals[result.step]
     if (signal !== undefined) throw signal
     return result

@@ -18,11 +18,10 @@ import {
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { abandoned, type PendingUpdate } from '../batched-access.ts'
 import { keyText } from '../buffer/key-text.ts'
-import { withOwnWrites } from '../cursor.ts'
 import type { LockOwner } from '../lock-table.ts'
-import { OptimisticReads } from '../partitions/optimistic-reads.ts'
+import type { Intent, Savepoint } from '../owned-transaction.ts'
 import type { Version } from '../partitions/requests.ts'
-import type { Isolation, LockPolicy, Savepoint, ScanProgram } from '../transaction.ts'
+import type { ClaimPolicy, Isolation, LockPolicy, ScanProgram } from '../transaction.ts'
 import type { TransactionImage } from '../transaction-image.ts'
 import { type LatestScan, TransactionState } from '../transaction-state.ts'
 import type { Counter } from './draws.ts'
@@ -52,7 +51,6 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
   readonly #fences = new Map<string, Timestamp>()
   /** The row that was locked last, with its newest version. */
   #locked: (Version & { readonly text: string }) | undefined
-  #optimistic: OptimisticReads | undefined
   #failure: { readonly error: unknown } | undefined
   #deadSpanScans = 0
   /** The number of statements before the client's request. */
@@ -75,8 +73,7 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     return this.store.reader.deadSpanScans !== this.#deadSpanScans
   }
 
-  startStatement(): void {
-    this.statement = ++this.statements
+  protected nextStatement(): void {
     // The statements of a function may be too many for this thread.
     this.mayLeave = this.statement > this.#earlierStatements + 1
     if (!this.mayLeave) this.#deadSpanScans = this.store.reader.deadSpanScans
@@ -94,14 +91,21 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     }
   }
 
-  refreshSnapshot(): void {
-    assert(this.isolation === 'read committed', 'only a statement snapshot moves')
+  protected refreshSnapshot(): void {
     this.#relay.newSnapshot()
     this.#relay.forget()
   }
 
-  get hasCertainSnapshot(): boolean {
-    return this.#relay.snapshot.isCertain
+  declare(intent: Intent): void {
+    // Even a lock on this node takes a round trip between threads.
+    if (intent === 'lone write') this.run.mode = 'optimistic'
+    else if (intent === 'timed reads') throw leaveWorker
+    else this.batch.plainStatement = this.statement
+    if (intent === 'read only') this.#relay.preferQuietSnapshot()
+  }
+
+  get snapshotKind(): 'certain' | 'uncertain' {
+    return this.#relay.snapshot.isCertain ? 'certain' : 'uncertain'
   }
 
   fixSnapshot(now: boolean): Step {
@@ -117,14 +121,17 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     this.#relay.endRequest()
   }
 
-  // The ordering thread runs the sessions that read the past, and DDL and COPY.
+  // The ordering thread runs the sessions that read the past, and distributed queries, DDL and COPY.
   readAt(): void {
     throw leaveWorker
   }
-  onPublish(): void {
+  override onCommit(): void {
     throw leaveWorker
   }
-  cursorRelied(): EngineCursor {
+  passBarrier(): Step {
+    throw leaveWorker
+  }
+  shareSnapshot(): undefined {
     throw leaveWorker
   }
   override claimTail(): Step {
@@ -152,14 +159,9 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     this.#link.draws.note(counter, value)
   }
 
-  /** Counts an access. Returns the optimistic run, if one is in progress. */
-  #access(): OptimisticReads | undefined {
-    this.batch.accesses++
-    return this.batch.mode === 'optimistic' ? (this.#optimistic ??= new OptimisticReads(this)) : undefined
-  }
-
-  get(key: Uint8Array): Step {
-    const optimistic = this.#access()
+  get(key: Uint8Array, lockMode = -1): Step {
+    if (lockMode >= 0) return this.#getLocked(key, lockMode)
+    const optimistic = this.access()
     const own = this.readOwn(key, this.statement)
     if (own !== undefined) return own
     if (optimistic !== undefined) return this.give(optimistic.read(key))
@@ -179,25 +181,25 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     return this.give(version)
   }
 
-  getLocked(key: Uint8Array, mode: number): Step {
+  #getLocked(key: Uint8Array, mode: number): Step {
     const text = this.text(key)
     const name = `getLocked ${text}`
-    const isFirst = this.isolation === 'read committed' && this.snapshot === 0 && this.batch.mode === 'normal'
-    if (this.#relay.peek(name) === undefined && (!isFirst || this.hasLocked(key) || this.writtenBy(key) >= 0))
+    const isFirst = this.isolation === 'read committed' && this.snapshot === 0 && this.run.mode === 'normal'
+    if (this.#relay.peek(name) === undefined && (!isFirst || this.hasLocked(key) || this.overlay.writtenBy(key) >= 0))
       return this.get(key)
-    this.#access()
+    this.access()
     this.mayLeave = true
     return this.#giveRead(text, this.#relay.ask(name, ['getLocked', text, mode]))
   }
 
   getLatest(key: Uint8Array, since?: Timestamp): Step {
-    const optimistic = this.#access()
+    const optimistic = this.access()
     const own = this.readOwn(key, Number.POSITIVE_INFINITY)
     return own ?? this.give(optimistic ? optimistic.read(key) : this.#latest('getLatest', key, since))
   }
 
   newest(key: Uint8Array, since?: Timestamp): Timestamp {
-    return this.#access() === undefined ? (this.#latest('newest', key, since)?.timestamp ?? -1) : 0
+    return this.access() === undefined ? (this.#latest('newest', key, since)?.timestamp ?? -1) : 0
   }
 
   #latest(method: 'getLatest' | 'newest', key: Uint8Array, since: Timestamp | undefined): Version | undefined {
@@ -209,27 +211,26 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     return response && versionOf(response)
   }
 
-  cursor(span: Span, reverse = false, program?: ScanProgram): EngineCursor {
-    if (this.#access() !== undefined) throw abandoned
-    const isSent = !this.store.signals.holdsAll && !this.overlay.hasStorage(storageOfKey(span.start))
-    const cursor = new RelayedCursor(this.#relay, span, reverse, false, isSent ? program?.() : undefined)
-    return withOwnWrites(cursor, this.overlay, span, this.statement, reverse)
+  protected scanSnapshot(span: Span, reverse: boolean, program: ScanProgram | undefined): EngineCursor {
+    return new RelayedCursor(this.#relay, span, reverse, false, this.store.signals.holdsAll ? undefined : program?.())
   }
 
-  protected scanLatest(span: Span, reverse: boolean): LatestScan {
-    if (this.#access() !== undefined) throw abandoned
+  protected scanLatest(span: Span, reverse: boolean, isLocked = false): LatestScan {
+    if (isLocked) throw leaveWorker
     return { cursor: new RelayedCursor(this.#relay, span, reverse, true), read: { at: 0 } }
   }
 
   protected admitsWrite(valueBytes: number): boolean {
     if (this.overlay.bytes + valueBytes > maxWriteBytes) throw leaveWorkerNow
-    this.#access()?.requireShort()
-    return this.batch.mode !== 'dry'
+    this.access()?.requireShort()
+    return this.run.mode !== 'dry'
   }
 
-  lockRow(key: Uint8Array, mode: number, policy: LockPolicy = 'wait'): Step {
+  lockRow(key: Uint8Array, mode: number, policy: LockPolicy | ClaimPolicy = 'wait'): Step {
+    if (policy === 'generated') return this.defersClaims ? this.#claimAtCommit(key) : END
+    if (policy === 'new') return this.lockRow(key, mode, 'skip')
     this.mayLeave = true
-    const assumed = this.#access()?.lock(key, mode)
+    const assumed = this.access()?.lock(key, mode)
     if (assumed !== undefined) return assumed
     const text = this.text(key)
     if (this.rowLocks.modeOf(text) >= mode) return ROW
@@ -237,8 +238,8 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     return response === undefined ? WAIT : (response.step as Step)
   }
 
-  claimAtCommit(key: Uint8Array): Step {
-    if (this.writtenBy(key) >= 0) return END
+  #claimAtCommit(key: Uint8Array): Step {
+    if (this.overlay.writtenBy(key) >= 0) return END
     const text = this.text(key)
     return (this.#relay.ask(`claim ${text}`, ['claimAtCommit', text])?.step as Step | undefined) ?? WAIT
   }
@@ -269,11 +270,6 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
   /** The mirror has released them. */
   protected releaseRows(): void {}
 
-  override savepoint(): Savepoint {
-    if (this.batch.mode !== 'normal') throw abandoned
-    return super.savepoint()
-  }
-
   override rollbackTo(savepoint: Savepoint): void {
     this.#relay.forget()
     super.rollbackTo(savepoint)
@@ -291,9 +287,10 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     return { ...this.image(this.snapshot, reads ?? []), fences: [...this.#fences] }
   }
 
-  commit(): Step {
+  commit(_?: boolean, update?: PendingUpdate): Step {
     const step = this.#commitInFlight()
     if (step !== undefined) return step
+    if (this.run.mode === 'optimistic') return this.#commitOptimistic(update)
     if (this.overlay.empty && this.lockCount === 0) {
       if (this.isMirrored) this.#link.finish()
       this.finish('committed')
@@ -302,11 +299,9 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     return this.#awaitCommit(this.#link.commit(this.#image(), []))
   }
 
-  commitOptimistic(update: PendingUpdate | undefined): Step {
-    const step = this.#commitInFlight()
-    if (step !== undefined) return step
+  #commitOptimistic(update: PendingUpdate | undefined): Step {
     if (this.overlay.empty) throw abandoned
-    const checks = this.#optimistic?.checks() ?? []
+    const checks = this.optimistic?.checks() ?? []
     const outcome = this.#link.commitOptimistic(this.#image(), { checks, update })
     return this.#awaitCommit(
       outcome.then((committed) => {

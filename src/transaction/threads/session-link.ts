@@ -1,8 +1,8 @@
 /** The interfaces between a session on a worker thread and its transaction. */
 import type { Timestamp } from '../../base/index.ts'
-import type { Transaction } from '../transaction.ts'
+import type { OwnedTransaction } from '../owned-transaction.ts'
 import type { TransactionImage } from '../transaction-image.ts'
-import type { Draws } from './draws.ts'
+import type { Counter, Draws } from './draws.ts'
 import type { OptimisticCommit, OptimisticOutcome, RelayRequest, RelayResponse } from './relay-protocol.ts'
 import type { SessionSlot } from './session-slot.ts'
 
@@ -41,7 +41,7 @@ export interface SessionLink {
 }
 
 /** A client's transaction on a worker thread. */
-export interface BorrowedTransaction extends Omit<Transaction, 'store' | 'isMirrored'> {
+export interface BorrowedTransaction extends Omit<OwnedTransaction, 'store' | 'isMirrored'> {
   isMirrored: boolean
   /** `WorkerStore.catalogSerial` at the first snapshot. */
   readonly catalogSerial: number
@@ -49,6 +49,8 @@ export interface BorrowedTransaction extends Omit<Transaction, 'store' | 'isMirr
   readonly mayLeave: boolean
   /** Whether an error may be due to locks that it has only assumed. */
   readonly hasAssumedLocks: boolean
+  /** A value was taken from a shared counter. It goes back if the statement leaves. */
+  noteDraw(counter: Counter, value: number): void
   /** Call after each request of the client. */
   endRequest(): void
   /** Ends the transaction here, and leaves its slot to the thread that continues it. */

@@ -3,8 +3,8 @@ import { HybridClock, type Timestamp, VersionGate } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import type { Engine, ViewReader } from '../../storage/index.ts'
 import type { LockOwner } from '../lock-table.ts'
-import { StoreState } from '../store-state.ts'
-import type { Isolation, Transaction } from '../transaction.ts'
+import { StoreState, type StoreTransaction } from '../store-state.ts'
+import type { Isolation } from '../transaction.ts'
 import type { PinnedReads } from './pinned-reads.ts'
 import { RelayedTransaction } from './relayed-transaction.ts'
 import type { SessionLink } from './session-link.ts'
@@ -80,10 +80,10 @@ export class WorkerStore extends StoreState {
     return reads
   }
 
-  begin(owner: LockOwner, isolation: Isolation, readOnly = false): Transaction {
+  begin(owner: LockOwner, isolation: Isolation, readOnly = false): StoreTransaction {
     const Kind = this.signals.isInCluster && this.links.has(owner) ? RelayedTransaction : WorkerTransaction
     const transaction = new Kind(this, owner, this.#nextTransactionId++, isolation, readOnly)
     this.active.add(transaction)
-    return transaction as Omit<Transaction, 'store'> as Transaction
+    return transaction as Omit<StoreTransaction, 'store'> as StoreTransaction
   }
 }

@@ -9,7 +9,7 @@ import { assert, END, leaveWorker, leaveWorkerNow, ROW, type Step, type Timestam
 import type { Span } from '../../storage/index.ts'
 import { LocalTransaction } from '../local-transaction.ts'
 import type { LockOwner } from '../lock-table.ts'
-import { type Isolation, type LockPolicy, rowLockNotAvailable } from '../transaction.ts'
+import { type ClaimPolicy, type Isolation, type LockPolicy, rowLockNotAvailable } from '../transaction.ts'
 import type { TransactionImage } from '../transaction-image.ts'
 import type { LatestScan } from '../transaction-state.ts'
 import type { Counter } from './draws.ts'
@@ -55,10 +55,6 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
     return this.#assumptions.length > 0
   }
 
-  get assumesLocks(): boolean {
-    return this.#link!.mayAssumeLocks
-  }
-
   get prefersOrderingThread(): boolean {
     return this.store.reader.deadSpanScans !== this.#deadSpanScans
   }
@@ -78,16 +74,17 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
     }
   }
 
-  override startStatement(): void {
+  protected override nextStatement(): void {
     this.mayLeave = false
     this.#lockRequests = 0
     if (this.#request?.isGranted !== undefined) this.#request = undefined
     this.#deadSpanScans = this.store.reader.deadSpanScans
-    super.startStatement()
+    super.nextStatement()
   }
 
-  readPinned(fragment: string): void {
-    this.#pinned = this.store.takePinned(fragment)
+  override readAt(timestamp: Timestamp, fragment?: string): void {
+    super.readAt(timestamp)
+    if (fragment !== undefined) this.#pinned = this.store.takePinned(fragment)
     if (this.#pinned !== undefined) this.engine = this.#pinned
   }
 
@@ -143,7 +140,8 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
     return false
   }
 
-  lockRow(key: Uint8Array, mode: number, policy: LockPolicy = 'wait'): Step {
+  lockRow(key: Uint8Array, mode: number, policy: LockPolicy | ClaimPolicy = 'wait'): Step {
+    if (policy === 'generated') return END
     const text = this.text(key)
     const request = this.#request
     this.mayLeave = true
@@ -151,12 +149,12 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
       if (request.isGranted === undefined) return this.waitUntil(request.answered)
       this.#request = undefined
       if (!request.isGranted && request.text === text && request.mode === mode) {
-        if (policy === 'skip') return END
+        if (policy === 'skip' || policy === 'new') return END
         throw policy === 'nowait' ? rowLockNotAvailable() : leaveWorkerNow
       }
     }
     if (this.rowLocks.modeOf(text) >= mode) return ROW
-    if (policy === 'wait' && this.assumesLocks) {
+    if ((policy === 'wait' || policy === 'new') && this.#link!.mayAssumeLocks) {
       this.noteRowLock(text, mode, this.#assume(text, mode))
       return ROW
     }

@@ -5,11 +5,12 @@
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
+import { setKnobs } from '../../../src/base/index.ts'
 import { type Client, open } from '../../../src/client/index.ts'
-import { Prefetcher } from '../../../src/sql/execute/prefetch.ts'
 import { simCluster } from '../../../src/testing/index.ts'
 import { SimSocket } from '../../../src/testing/sim-network.ts'
 import { RequestBatch } from '../../../src/transaction/partitions/request-batch.ts'
+import { Prefetcher } from '../../../src/transaction/prefetcher.ts'
 import { countTrips } from './count-trips.ts'
 import { gateway, splitAround } from './placement.ts'
 import { type Case, cases, compared, schema, splits } from './statements.ts'
@@ -101,7 +102,8 @@ test('under a read lease, only locks need dry runs, and an optimistic run saves 
   const update = () => countTrips(cluster, () => db.query('update t set n = 0 where id = 1'))
   await cluster.advance('200ms')
   assert.equal(await update(), 2)
-  t.mock.getter(RequestBatch.prototype, 'prefersOptimism', () => false)
+  setKnobs({ optimisticRuns: false })
+  t.after(() => setKnobs())
   await cluster.advance('200ms')
   assert.equal(await update(), 3)
 })

@@ -63,7 +63,8 @@ const maxTextLength = 16_384
 
 function backendsOf(database: Database): Backend[] {
   return Array.from(database.sessions.values(), (session) => {
-    const { tx, options } = session
+    const { options } = session
+    const { tx } = session.block
     const { state, waitsForLock, transactionMicros, text: currentText, micros } = activityOf(session)
     const [query, text] = [redactStatement(currentText), hideSecrets(currentText).slice(0, maxTextLength)]
     return {

@@ -13,7 +13,7 @@ import { type Command, type CommandTable, type DdlContext, refuseInBlock } from 
 import { optionText } from '../../../sql/ddl/publication/publications.ts'
 import { awaited } from '../../../sql/execute/awaited.ts'
 import type { PublisherConnection } from '../../../sql/ports/publisher.ts'
-import { type Transaction, transact } from '../../../transaction/index.ts'
+import { type OwnedTransaction, type Transaction, transact } from '../../../transaction/index.ts'
 import { localColumns, localTable } from './change-writer.ts'
 import {
   createSlot,
@@ -150,11 +150,11 @@ const created = new WeakMap<Transaction, SubscriptionRecord[]>()
 
 /** In a transaction block it locks the record, and so sees the block's own changes. */
 async function find(session: DdlContext, name: string): Promise<SubscriptionRecord | undefined> {
-  const tx = session.transaction()
+  const tx = session.block.open()
   const all = [...(created.get(tx) ?? []), ...(await readSubscriptions(session.database.store))]
   const found = all.find((one) => one.name === name && one.database === session.databaseOid)
   requireOpen(session, tx)
-  return found !== undefined && session.inBlock ? lockRecord(tx, found.oid) : found
+  return found !== undefined && session.block.outlastsCommand ? lockRecord(tx, found.oid) : found
 }
 
 const notFound = (name: string): DbError => new DbError('undefined_object', `subscription "${name}" does not exist`)
@@ -186,7 +186,7 @@ async function create(session: DdlContext, node: CreateSubscriptionStmt): Promis
   // Without a copy, the slot's creation is the point from which changes apply. Otherwise the job creates it.
   const createsNow = record.createsSlot && !copies
   if (createsNow) refuseInBlock(session, 'CREATE SUBSCRIPTION ... WITH (copy_data = false)')
-  const tx = session.transaction()
+  const tx = session.block.open()
   await lockNames(tx)
   if ((await find(session, name)) !== undefined)
     throw new DbError('duplicate_object', `subscription "${name}" already exists`)
@@ -216,14 +216,14 @@ async function create(session: DdlContext, node: CreateSubscriptionStmt): Promis
 }
 
 /** The statement may have been cancelled while it waited for the publisher. */
-function requireOpen(session: DdlContext, tx: DdlContext['tx']): void {
-  if (session.tx !== tx || tx!.ended || session.cancelled !== undefined)
+function requireOpen(session: DdlContext, tx: OwnedTransaction | undefined): void {
+  if (session.block.tx !== tx || tx!.ended || session.cancelled !== undefined)
     throw new DbError('query_canceled', 'canceling statement')
 }
 
 async function alter(session: DdlContext, node: AlterSubscriptionStmt): Promise<void> {
   const name = node.subname!
-  const tx = session.transaction()
+  const tx = session.block.open()
   const found = await find(session, name)
   if (found === undefined) throw notFound(name)
   const { change, copies } = changeOf(found, node)
@@ -285,7 +285,7 @@ async function setOwner(session: DdlContext, node: AlterOwnerStmt): Promise<void
     throw new DbError('insufficient_privilege', `permission denied to change owner of subscription "${name}"`, {
       hint: 'The owner of a subscription must be a superuser.',
     })
-  const tx = session.transaction()
+  const tx = session.block.open()
   const stored = await lockRecord(tx, (await find(session, name))?.oid ?? 0)
   if (stored === undefined) throw notFound(name)
   putRecord(tx, { ...stored, owner, version: stored.version + 1 })
@@ -293,13 +293,13 @@ async function setOwner(session: DdlContext, node: AlterOwnerStmt): Promise<void
 
 async function drop(session: DdlContext, node: DropSubscriptionStmt): Promise<void> {
   const name = node.subname!
-  const tx = session.transaction()
+  const tx = session.block.open()
   const found = await find(session, name)
   if (found === undefined && node.missing_ok) return session.notice(`subscription "${name}" does not exist, skipping`)
   if (found === undefined) throw notFound(name)
   const { oid, slot, connection } = found
   if (slot !== undefined) {
-    if (session.inBlock)
+    if (session.block.outlastsCommand)
       throw new DbError('active_sql_transaction', 'DROP SUBSCRIPTION cannot run inside a transaction block')
     const dropRemote = async (publisher: PublisherConnection): Promise<void> => {
       // The job must not use or create the slot again.

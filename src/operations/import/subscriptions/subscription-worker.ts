@@ -73,7 +73,7 @@ export class SubscriptionWorker {
     this.#session = applierSession(database, subscription.database, subscription.owner)
     this.#session.settings.initialize('search_path', 'pg_catalog, public')
     this.#session.settings.initialize('row_security', 'off')
-    this.#session.commitsRestricted = true
+    this.#session.block.commitsRestricted = true
     this.#writer = new ChangeWriter(this.#session)
   }
 

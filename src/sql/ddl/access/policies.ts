@@ -54,7 +54,7 @@ function rolesOf(session: DdlContext, nodes: readonly any[]): number[] {
 
 function test(session: DdlContext, table: RelationDescriptor, node: any): Expr | undefined {
   if (node === undefined) return undefined
-  const context = contextOf(session, session.currentText)
+  const context = contextOf(session, session.latestStatement.text)
   return withObjectIds(
     session,
     stripped(session, coerceBoolean(context, bindOver(context, table, node, 'policy'), 'POLICY')),

@@ -110,7 +110,7 @@ export function renumberObjects(
   const oids = new Map([...fresh(old.oid), ...fixed])
   const storages = fresh(old.storage)
   for (const { kind, oid, sub, descriptor } of objects)
-    session.changeIn(target, kind, oids.get(oid) ?? oid, renamed(descriptor, oids, storages), sub)
+    session.catalogWriter.changeIn(target, kind, oids.get(oid) ?? oid, renamed(descriptor, oids, storages), sub)
   return storages
 }
 

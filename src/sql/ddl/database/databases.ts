@@ -118,7 +118,7 @@ function* create(session: DdlContext, node: any): Command {
   const { builtinAcls } = template
   const locale = localeFrom(session, options, template)
   for (const { descriptor: d, ...change } of newDatabase(oid, node.dbname, owner.oid))
-    session.changeIn(
+    session.catalogWriter.changeIn(
       change.database,
       change.kind,
       change.oid,
@@ -151,8 +151,8 @@ function* drop(session: DdlContext, node: any): Command {
   // Somebody else may have dropped it meanwhile.
   if (!session.database.knows(database.oid)) throw new Outdated()
   for (const { kind, oid, sub, descriptor } of objectsOf(session.database.catalog(database.oid), new Set())) {
-    if (descriptor.kind === 'relation') for (const id of storagesOf(descriptor)) session.dropStorage(id)
-    session.changeIn(database.oid, kind, oid, undefined, sub)
+    if (descriptor.kind === 'relation') for (const id of storagesOf(descriptor)) session.catalogWriter.dropStorage(id)
+    session.catalogWriter.changeIn(database.oid, kind, oid, undefined, sub)
   }
   for (const s of session.catalog.settings())
     if (s.database === database.oid) session.change('setting', s.oid, undefined, s.database)

@@ -27,7 +27,7 @@ export function* addExclusion(
   node: any,
   names: ConstraintNames,
 ): Generator<Step, RelationDescriptor, void> {
-  const context = contextOf(session, session.currentText)
+  const context = contextOf(session, session.latestStatement.text)
   if (relation.partitioning !== undefined)
     throw errorAt(
       context,

@@ -218,7 +218,7 @@ export function* createIndex(
     // Rows that move take their other indexes with them: entries hold the rows' keys.
     for (const other of clustered ? table.indexes : []) {
       const before = session.catalog.relationOf(other)
-      session.dropStorage(before.storage)
+      session.catalogWriter.dropStorage(before.storage)
       session.change('relation', other, { ...before, storage: session.newOid() })
     }
     if (clustered) yield* rewriteTable(session, table, next, (values) => values)
@@ -230,7 +230,7 @@ export function* createIndex(
 
 export function* isEmpty(session: DdlContext, table: RelationDescriptor): Generator<Step, boolean, void> {
   const tx = session.transaction()
-  const cursor = tx.cursorRelied(storageSpan(table.storage))
+  const cursor = tx.cursor(storageSpan(table.storage), { latest: 'locked' })
   try {
     for (;;) {
       const step = cursor.next(1)
@@ -248,7 +248,7 @@ export function* forEachRow(
   session: DdlContext,
   access: TableAccess,
   each: (key: Uint8Array, values: Value[]) => Generator<Step, void, void> | undefined,
-  cursor = session.transaction().cursorRelied(rowSpan(access.descriptor)),
+  cursor = session.transaction().cursor(rowSpan(access.descriptor), { latest: 'locked' }),
   /** Stops after the batch that reaches this many rows. */
   enough = Number.POSITIVE_INFINITY,
   /** The only columns to decode. The others are NULL. */
@@ -365,7 +365,7 @@ function* fillEntries(
   const only = index.needsRegisters ? undefined : [...columns.map((c) => c.column), ...include]
   try {
     if (only !== undefined && (unordered === undefined || unordered instanceof TermWriter)) {
-      const cursor = session.transaction().cursorRelied(rowSpan(before))
+      const cursor = session.transaction().cursor(rowSpan(before), { latest: 'locked' })
       const largeValues = new LargeValueReader(session.transaction(), session, access, 'latest', only, false)
       const source = { x, access, writer, index, terms: unordered }
       yield* forEachBatch(session, cursor, largeValues, (batch) => entries.addBatch(batch, source, progress))
@@ -464,7 +464,7 @@ function* copyRows(
   const next = saved(session, { ...after, replacedStorages: replacedStoragesOf(session, before, after) })
   yield* storageReplaced(session, [next])
   const { writer, x } = writerFor(session, next)
-  session.dropStorage(before.storage)
+  session.catalogWriter.dropStorage(before.storage)
   session.catalogWriter.noteRewrite(before.storage, next.storage)
   const progress = new Progress(session.transaction(), 'cluster', 'ALTER TABLE', next.oid)
   const primary = writer.options.access.primary
@@ -605,7 +605,13 @@ export function* defineIndex(
   const predicate = node.whereClause
     ? stripped(
         session,
-        bindCondition(contextOf(session, session.currentText), table, node.whereClause, 'index predicate', 'WHERE'),
+        bindCondition(
+          contextOf(session, session.latestStatement.text),
+          table,
+          node.whereClause,
+          'index predicate',
+          'WHERE',
+        ),
       )
     : undefined
   if (predicate !== undefined) {
@@ -690,7 +696,10 @@ export function writtenColumn(session: DdlContext, table: RelationDescriptor, p:
     checkClassOptions(method, column, optionsOf({ options: p.opclassopts }))
     return column
   }
-  const expr = stripped(session, bindExpr(tableScope(contextOf(session, session.currentText), table, 'index'), p.expr))
+  const expr = stripped(
+    session,
+    bindExpr(tableScope(contextOf(session, session.latestStatement.text), table, 'index'), p.expr),
+  )
   refuseSubqueries(expr, 'INDEX')
   refuseSystemColumns(expr, 'INDEX')
   requireImmutable(contextOf(session), expr, 'functions in index expression must be marked IMMUTABLE')

@@ -48,7 +48,7 @@ export class SortedBuild {
     this.#session = session
     this.#sorter = new ExternalSorter(session.transaction().store)
     // A command that is cancelled while it waits is not resumed.
-    session.transaction().onEnd(() => this.close())
+    session.block.open().onEnd(() => this.close())
   }
 
   /** @param unique the length of the key's prefix that no other entry may have, or 0 */

@@ -73,7 +73,7 @@ function* create(session: DdlContext, node: any): Command {
 
 /** OLD and NEW as entries of a query around the actions; see the descriptor. */
 function bindRule(session: DdlContext, relation: RelationDescriptor, node: any, event: Rule['event']): Query {
-  const context = contextOf(session, session.currentText)
+  const context = contextOf(session, session.latestStatement.text)
   const scope = new QueryScope(context, undefined)
   const [old, fresh] = ['old', 'new'].map((alias) => scope.addEntry(relationEntry(relation, alias)))
   const shown = (entries: readonly number[], byColumn: boolean) =>

@@ -553,7 +553,7 @@ export function* dropColumn(
     if (uses) dropIndex(session, index, true)
   }
   for (const r of sequences) {
-    session.dropStorage(r.storage)
+    session.catalogWriter.dropStorage(r.storage)
     session.change('relation', r.oid, undefined)
   }
   yield* withoutField(session, session.catalog.relationOf(table.oid), column)
@@ -668,7 +668,7 @@ function dropIdentity(session: DdlContext, table: RelationDescriptor, cmd: any):
   const sequence = session.catalog.relation(column.identitySequence)
   replaceColumn(session, table.oid, { ...column, identity: undefined, identitySequence: undefined })
   if (sequence !== undefined) {
-    session.dropStorage(sequence.storage)
+    session.catalogWriter.dropStorage(sequence.storage)
     session.change('relation', sequence.oid, undefined)
   }
 }
@@ -720,7 +720,7 @@ function* validate(session: DdlContext, table: RelationDescriptor, name: string)
   const c = constraintNamed(table, name)
   if (c.validated) return
   yield* validateRows(session, table, c)
-  session.changeUnfenced(table.oid, replaceConstraint(table, { ...c, validated: true }))
+  session.catalogWriter.changeUnfenced(table.oid, replaceConstraint(table, { ...c, validated: true }))
 }
 
 function* dropConstraint(
@@ -765,14 +765,14 @@ function* dropPrimary(session: DdlContext, table: RelationDescriptor, c: Constra
   }
   if (!clustered || (yield* isEmpty(session, table))) {
     session.change('relation', index.oid, undefined)
-    if (!clustered) session.dropStorage(index.storage)
+    if (!clustered) session.catalogWriter.dropStorage(index.storage)
     saved(session, bare)
     return
   }
   const storage = session.newOid()
   for (const oid of bare.indexes) {
     const other = session.catalog.relationOf(oid)
-    session.dropStorage(other.storage)
+    session.catalogWriter.dropStorage(other.storage)
     session.change('relation', oid, { ...other, storage: session.newOid() })
   }
   const access = table

@@ -51,7 +51,7 @@ export function columnType(session: DdlContext, name: string, oid: number): Type
 
 /** The column of a ColumnDef, without its table-level constraints. Its sequence, if any, is created. */
 export function defineColumn(session: DdlContext, place: Place, def: any, number: number): Column {
-  const context = contextOf(session, session.currentText)
+  const context = contextOf(session, session.latestStatement.text)
   const typeName = nameParts(def.typeName.names)
   const serial = typeName.length === 1 && !def.typeName.arrayBounds ? serials[typeName[0]] : undefined
   const resolved = serial === undefined ? resolveTypeName(context, def.typeName) : { type: serial, typmod: -1 }
@@ -131,7 +131,7 @@ export function bindWithoutColumns(scope: QueryScope, node: Node, what: string):
 
 /** A DEFAULT expression, converted to the column's type; undefined for DEFAULT NULL. */
 export function bindDefault(session: DdlContext, column: Column, node: Node): Expr | undefined {
-  const context = contextOf(session, session.currentText)
+  const context = contextOf(session, session.latestStatement.text)
   const scope = new QueryScope(context, undefined)
   scope.clause = 'default'
   const raw = bindWithoutColumns(scope, node, 'DEFAULT expression')
@@ -190,7 +190,7 @@ export function withObjectIds<T extends Expr>(session: DdlContext, expr: T): T {
 
 /** Columns GENERATED ALWAYS AS (…) are bound when all columns are known. */
 export function bindGenerated(session: DdlContext, relation: RelationDescriptor, column: Column, node: Node): Expr {
-  const context = contextOf(session, session.currentText)
+  const context = contextOf(session, session.latestStatement.text)
   const raw = bindOver(context, relation, node, 'generated')
   refuseSubqueries(raw, 'GENERATED')
   refuseSystemColumns(raw, 'GENERATED')

@@ -84,7 +84,7 @@ export function* addConstraint(
     case 'CONSTR_UNIQUE':
       return yield* addKey(session, relation, written, names)
     case 'CONSTR_CHECK': {
-      const context = contextOf(session, session.currentText)
+      const context = contextOf(session, session.latestStatement.text)
       const check = stripped(session, bindCondition(context, relation, node.raw_expr, 'check', 'CHECK'))
       refuseSystemColumns(check, 'CHECK')
       const columns = columnsOf(check)
@@ -142,7 +142,7 @@ function* addKey(
   if (primary && relation.constraints.some((c) => c.type === 'p')) {
     const message = `multiple primary keys for table "${relation.name}" are not allowed`
     throw errorAt(
-      contextOf(session, session.currentText),
+      contextOf(session, session.latestStatement.text),
       node.location,
       new DbError('invalid_table_definition', message),
     )
@@ -216,7 +216,7 @@ export function keyLike(session: DdlContext, table: RelationDescriptor, key: Con
 export function adoptable(session: DdlContext, relation: RelationDescriptor, node: any): RelationDescriptor {
   const indexName: string = node.indexname
   const refused = (code: ConstructorParameters<typeof DbError>[0], message: string, detail?: string) =>
-    errorAt(contextOf(session, session.currentText), node.location, new DbError(code, message, { detail }))
+    errorAt(contextOf(session, session.latestStatement.text), node.location, new DbError(code, message, { detail }))
   const index = session.catalog.relationNamed(relation.schema, indexName)
   if (index?.index === undefined) throw refused('undefined_object', `index "${indexName}" does not exist`)
   const { index: info } = index

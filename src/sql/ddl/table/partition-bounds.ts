@@ -27,7 +27,7 @@ function* valueText(
   node: any,
 ): Generator<Step, string | null, void> {
   const { column, expr: part } = partitionKeyOf(parent)[i]
-  const context = contextOf(session, session.currentText)
+  const context = contextOf(session, session.latestStatement.text)
   const scope = new QueryScope(context, undefined)
   scope.clause = 'execute'
   const written = bindWithoutColumns(scope, node, 'partition bound expression')
@@ -57,7 +57,7 @@ export function* boundOf(
   }
   if (spec.strategy !== strategy[0])
     throw errorAt(
-      contextOf(session, session.currentText),
+      contextOf(session, session.latestStatement.text),
       spec.location,
       unfit(`invalid bound specification for a ${strategy} partition`),
     )
@@ -87,7 +87,7 @@ export function* boundOf(
       const name = before < 0 ? 'MINVALUE' : 'MAXVALUE'
       const place = Object.values<any>(nodes[i])[0].location
       const message = `every bound following ${name} must also be ${name}`
-      throw errorAt(contextOf(session, session.currentText), place, new DbError('datatype_mismatch', message))
+      throw errorAt(contextOf(session, session.latestStatement.text), place, new DbError('datatype_mismatch', message))
     })
     return out
   }
@@ -106,7 +106,7 @@ export function requireRoom(
   const raised = (value: number, error: DbError) => {
     const node: any = (spec.listdatums ?? spec.lowerdatums)?.[value]
     const written = node === undefined ? undefined : Object.values<any>(node)[0].location
-    return errorAt(contextOf(session, session.currentText), written ?? spec.location, error)
+    return errorAt(contextOf(session, session.latestStatement.text), written ?? spec.location, error)
   }
   const types = partitionKeyTypes(session.catalog, session.types.types, parent)
   const ends = (list: readonly RangeEnd[]) => list.map((e, i) => parseEnd(types[i], e, session.types))

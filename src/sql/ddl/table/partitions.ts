@@ -89,7 +89,7 @@ export function partitioningOf(session: DdlContext, table: RelationDescriptor, s
     const generated = columnsOf(key).find((c) => table.columns[c - 1].generated !== undefined)
     if (generated !== undefined)
       throw errorAt(
-        contextOf(session, session.currentText),
+        contextOf(session, session.latestStatement.text),
         e.location,
         invalid(
           'cannot use generated column in partition key',
@@ -123,11 +123,11 @@ function columnOfKey(session: DdlContext, table: RelationDescriptor, { name, loc
   const error = systemColumn(name, 0, 0)
     ? invalid(`cannot use system column "${name}" in partition key`)
     : new DbError('undefined_column', `column "${name}" named in partition key does not exist`)
-  throw errorAt(contextOf(session, session.currentText), location, error)
+  throw errorAt(contextOf(session, session.latestStatement.text), location, error)
 }
 
 function expressionOfKey(session: DdlContext, table: RelationDescriptor, node: any, place: number): Expr {
-  const context = contextOf(session, session.currentText)
+  const context = contextOf(session, session.latestStatement.text)
   const key = stripped(session, bindOver(context, table, node, 'partition key'))
   refuseSubqueries(key, 'PARTITION')
   if (session.types.types.type(key.type).kind === 'p')

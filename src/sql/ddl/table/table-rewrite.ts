@@ -44,7 +44,7 @@ export function* rewriteWith(
   const indexes = after.indexes.map((oid) => session.catalog.relationOf(oid))
   for (const index of indexes) {
     const own = index.storage === before.storage
-    if (!own) session.dropStorage(index.storage)
+    if (!own) session.catalogWriter.dropStorage(index.storage)
     session.change('relation', index.oid, { ...index, storage: own ? storage : session.newOid() })
   }
   // The old rows are read by the old form of the table, whose descriptor still has its own storage.

@@ -283,11 +283,11 @@ function* truncate(session: DdlContext, node: any): Command {
 /** New storage for the table and its indexes: the old one is dropped at commit. */
 export function emptyTable(session: DdlContext, table: RelationDescriptor, restart: boolean): void {
   const storage = session.newOid()
-  session.dropStorage(table.storage)
+  session.catalogWriter.dropStorage(table.storage)
   for (const oid of table.indexes) {
     const index = session.catalog.relationOf(oid)
     const own = index.storage === table.storage
-    if (!own) session.dropStorage(index.storage)
+    if (!own) session.catalogWriter.dropStorage(index.storage)
     session.change('relation', oid, { ...index, storage: own ? storage : session.newOid() })
   }
   saved(session, adapted({ ...table, storage }, 'emptied'))

@@ -17,7 +17,7 @@ const live = (r: RelationDescriptor) => r.columns.filter((c) => !c.dropped)
 
 /** The relation that stands for a type that was made as a composite one. */
 function compositeNamed(session: DdlContext, node: any): RelationDescriptor {
-  const context = contextOf(session, session.currentText)
+  const context = contextOf(session, session.latestStatement.text)
   const { type } = resolveTypeName(context, node)
   const relation = session.catalog.relation(session.catalog.type(type)?.relation ?? 0)
   if (relation?.relkind !== 'c') throw wrong(`type ${formatType(context, type, -1)} is not a composite type`)

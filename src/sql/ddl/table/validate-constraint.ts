@@ -32,7 +32,7 @@ import { checkRows, checkViolated, rowExpression } from './table-rewrite.ts'
 type Steps<T = void> = Generator<Step, T, void>
 
 export function* validateRows(session: DdlContext, table: RelationDescriptor, constraint: Constraint): Steps {
-  const own = session.transaction()
+  const own = session.block.open()
   const holds = (oid: number, mode: number): boolean =>
     (own.store.tables.modesOf(own.owner, String(oid)) & (1 << mode)) !== 0
   if (holds(table.oid, accessExclusive)) return yield* checkRows(session, table, constraint)

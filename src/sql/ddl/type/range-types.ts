@@ -33,7 +33,7 @@ export function* createRange(session: DdlContext, node: any): Command {
   }
   const subtypeName = options.get('subtype')?.TypeName
   if (subtypeName === undefined) throw new DbError('syntax_error', 'type attribute "subtype" is required')
-  const context = contextOf(session, session.currentText)
+  const context = contextOf(session, session.latestStatement.text)
   const { type: subtype } = resolveTypeName(context, subtypeName)
   const bounds = session.types.types.type(subtype)
   if (bounds.kind === 'p')

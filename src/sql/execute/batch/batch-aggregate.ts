@@ -115,7 +115,7 @@ export abstract class BatchAggregation extends Operator {
       const { bytes } = groups
       x.grow(bytes - this.#bytes)
       this.#bytes = bytes
-      if (!spills || bytes <= x.session.workMemory) continue
+      if (!spills || bytes <= x.session.cachedSettings.workMemory) continue
       spills = this.rowTier.spillRest(x, (y) => this.takeRow(y, groups))
       if (!spills) continue
       groups.markFull()

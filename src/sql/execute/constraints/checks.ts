@@ -10,7 +10,6 @@ import type { Deferrable } from '../../catalog/descriptors.ts'
 import { isReadable } from '../../types/container/record.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
-import { Prefetcher } from '../prefetch.ts'
 import { isDry } from '../speculation.ts'
 import { RowSerializer } from '../spill.ts'
 
@@ -95,9 +94,9 @@ function newBlock(x: Execution): Check {
 /** Adds the check to a block at the end of its queue. Returns false if it cannot be packed. */
 function pack(x: Execution, row: RowCheck): boolean {
   const { constraint } = row
-  const { deferredQueue } = x.session
-  const isDeferred = constraint?.deferrable === true && deferredQueue.isDeferred(constraint)
-  const last = isDeferred ? deferredQueue.last : x.afterStatement.at(-1)
+  const { deferred } = x.session
+  const isDeferred = constraint?.deferrable === true && deferred.isDeferred(constraint)
+  const last = isDeferred ? deferred.last : x.afterStatement.at(-1)
   const check = last?.block?.writer === x ? last : newBlock(x)
   const block = check.block!
   if (!block.add(row)) return false
@@ -123,7 +122,7 @@ function* runQueue(x: Execution, queue: (Check | undefined)[]): Checking {
   let window: Check[] = []
   let item = 0
   const dryRun = (y: Execution, i: number): Checking => window[i](y)
-  const prefetcher = x.tx.batch?.locksRemotely ? new Prefetcher({ locking: true, dryRun }) : undefined
+  const prefetcher = x.tx.prefetcher({ locking: true, dryRun })
   try {
     // Not `shift`, which moves all the rest of a long array.
     for (let i = 0; i < queue.length; i++) {

@@ -44,7 +44,7 @@ function* count(x: Execution, alone: Uint8Array): Writing<number> {
   yield* lock(x, alone, forUpdate)
   // Nothing is stored under the prefix, but the tombstone fails the commit of a rival that has lost this lock.
   x.tx.delete(alone)
-  const cursor = x.tx.cursorLatest({ start: alone, end: prefixEnd(alone) })
+  const cursor = x.tx.cursor({ start: alone, end: prefixEnd(alone) }, { latest: true })
   let found = 0
   try {
     for (;;) {

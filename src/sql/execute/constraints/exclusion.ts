@@ -214,9 +214,9 @@ function* findUnder(
   prefix: Uint8Array,
 ): Writing<Excluding | undefined> {
   const range = e.apart === undefined ? undefined : (values[e.order[e.equal]] as SqlRange)
-  const cursor = x.tx.cursorLatest(
+  const cursor = x.tx.cursor(
     { start: prefix.length === 4 ? firstKey(prefix) : prefix, end: endKey(e, prefix, range) },
-    true,
+    { latest: true, reverse: true },
   )
   try {
     for (;;) {

@@ -133,7 +133,7 @@ export function checkParentsLater(
   before: readonly Value[] | undefined,
 ): void {
   const { descriptor } = child
-  if (descriptor.foreignKeysDisabled || x.session.isReplica) return
+  if (descriptor.foreignKeysDisabled || x.session.cachedSettings.isReplica) return
   for (const c of descriptor.constraints) {
     if (c.type !== 'f' || (before !== undefined && sameKey(child, c.columns, before, values))) continue
     queueCheck(x, {
@@ -312,7 +312,7 @@ export function checkChildrenLater(
   values: readonly Value[] | undefined,
   writerOf: WriterOf,
 ): void {
-  if (parent.descriptor.foreignKeysDisabled || x.session.isReplica) return
+  if (parent.descriptor.foreignKeysDisabled || x.session.cachedSettings.isReplica) return
   for (const ref of referencesToRows(x.session.catalog, parent.descriptor)) {
     const { columns, onDelete, onUpdate } = ref.constraint.foreign!
     // An equal key satisfies NO ACTION. The other actions also follow a change of spelling.
@@ -405,7 +405,7 @@ function* eachChild(
     yield* lock(x, key, mode)
     // Who was waited for may have deleted the child, or given it another parent.
     if (!(yield* scan.stillHas(key))) {
-      if (!isDry(x) && x.tx.writtenBy(key) < 0) vanished.add(keyText(key, 0, key.length))
+      if (!isDry(x) && x.tx.overlay.writtenBy(key) < 0) vanished.add(keyText(key, 0, key.length))
       return
     }
     if (refuses) throw stillReferenced(x, parent, ref, oldKey)
@@ -414,9 +414,8 @@ function* eachChild(
     yield* applyAction(x, table, writer!, key, ref, action, values, writerOf)
   }
   for (let known = -1; vanished.size > known; ) {
-    if (known >= 0) x.tx.batch?.forgetScans()
+    scan = new ChildScan(x, table, constraint.columns, wanted, known >= 0)
     known = vanished.size
-    scan = new ChildScan(x, table, constraint.columns, wanted)
     try {
       for (let keys: Uint8Array[]; (keys = yield* scan.take(refuses ? 1 : knobs.prefetchWindowRows)).length > 0; ) {
         // Another parent row with the key may have come in its place.

@@ -87,7 +87,7 @@ export class Inflow {
   }
 
   wait(x: Execution): Step {
-    const changed = x.tx.owner.interruptible(this.#changed.promise, false).catch(() => {})
+    const changed = x.session.owner.interruptible(this.#changed.promise, false).catch(() => {})
     x.blocker = { ready: () => changed }
     return WAIT
   }

@@ -126,7 +126,7 @@ export class AutomaticIndex extends Operator {
       const bytes = table.add(key, x.r)
       this.#bytes += bytes
       x.grow(bytes)
-      if (this.#bytes > x.session.workMemory * knobs.automaticIndexMemoryFactor) {
+      if (this.#bytes > x.session.cachedSettings.workMemory * knobs.automaticIndexMemoryFactor) {
         x.shrink(this.#bytes)
         x.r[kept] = tooLarge
         break

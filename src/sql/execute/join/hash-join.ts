@@ -81,7 +81,7 @@ export class HashJoin extends Join {
     this.leftRows = 0
     this.batches?.reset()
     // Without keys all rows are equal: nothing would divide them.
-    this.#limit = this.spills ? x.session.workMemory : Number.POSITIVE_INFINITY
+    this.#limit = this.spills ? x.session.cachedSettings.workMemory : Number.POSITIVE_INFINITY
     this.right.open(x)
   }
   /** Right rows that match nothing are part of the result. */

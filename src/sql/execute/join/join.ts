@@ -180,7 +180,7 @@ export class NestedLoop extends Join {
     this.#inRight = false
     this.#held = false
     this.leftRows = 0
-    if (x.tx.batch !== undefined) this.right.expect(this.type === 'semi' || this.type === 'anti' ? 1 : this.rowGoal)
+    if (x.tx.isRemote()) this.right.expect(this.type === 'semi' || this.type === 'anti' ? 1 : this.rowGoal)
     this.left.open(x)
   }
   next(x: Execution): Step {

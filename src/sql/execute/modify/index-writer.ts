@@ -17,7 +17,7 @@ export interface IndexWriter {
   readonly index: CompiledIndex
   /** Reads what `insert` needs, because `insert` cannot wait. Defining it rules out the bulk append path. */
   prepare?(x: Execution, table: RowWriter, row: readonly Value[]): Writing
-  /** @param isNew no entry has ever named the row's key, so `Transaction.putNew` may be used */
+  /** @param isNew no entry has ever named the row's key; see `Transaction.put` */
   insert(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array, isNew?: boolean): void
   /** Also runs in dry runs, where it may read but must not write. `after.key` is `before.key` unless the key changed. */
   update(x: Execution, table: RowWriter, before: RowVersion, after: RowVersion): Writing
@@ -48,10 +48,7 @@ export abstract class EntryWriter implements IndexWriter {
 
   insert(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array, isNew = false): void {
     if (isDeleteOnly(this.index.access.info)) return
-    for (const entry of this.entries(x, table, row, key)) {
-      if (isNew) x.tx.putNew(entry, entry.length, key, 4, key.length)
-      else x.tx.put(entry, key, 4, key.length)
-    }
+    for (const entry of this.entries(x, table, row, key)) x.tx.put(entry, key, 4, key.length, isNew)
   }
 
   *update(x: Execution, table: RowWriter, before: RowVersion, { row, key }: RowVersion): Writing {

@@ -48,7 +48,7 @@ export function* lockFound(
   const at = yield* newest(x, key)
   if (at <= x.tx.snapshot) return true
   // A statement that has read only its transaction's own writes has no snapshot yet, and starting over would choose none.
-  if (x.tx.snapshot === 0 && x.tx.writtenBy(key) >= 0) return true
+  if (x.tx.snapshot === 0 && x.tx.overlay.writtenBy(key) >= 0) return true
   const table = recheck.table(key)
   if (table.descriptor.partitionOf !== undefined && (yield* movedAt(x, key, 'partition')) > x.tx.snapshot)
     throw new DbError(
@@ -164,7 +164,7 @@ export class LockRows extends Operator {
       try {
         result = this.#running.next()
       } catch (error) {
-        if (error !== rerunStatement || x.tx.rerunnable) throw error
+        if (error !== rerunStatement || x.tx.run.rerunnable) throw error
         this.#resume(x)
         continue
       }
@@ -190,7 +190,7 @@ export class LockRows extends Operator {
       this.#repeats.set(name, (this.#repeats.get(name) ?? 0) + 1)
     }
     this.input.close(x)
-    x.tx.refreshSnapshot()
+    x.tx.startStatement('again')
     this.input.open(x)
   }
   #isRepeat(x: Execution, repeats: Map<string, number>): boolean {

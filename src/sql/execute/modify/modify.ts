@@ -95,7 +95,7 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
     this.#running = triggers === undefined ? undefined : this.#begin(x, triggers)
     this.#finished = false
     this.#returned = Number.POSITIVE_INFINITY
-    if (x.tx.batch !== undefined && this.#rows === this.input && this.options.writer?.locks !== false) {
+    if (x.tx.isRemote() && this.#rows === this.input && this.options.writer?.locks !== false) {
       const single = this.options.writer?.locksSeveralKeys
       this.#rows = new Lookahead(this.input, { kind: 'write', single, work: [(y) => this.#dryRun(y)] })
     }
@@ -286,7 +286,7 @@ export class Insert extends Write<InsertOptions> {
     const { access } = writer.options
     if ((yield* latest(x, key)) !== ROW) return false
     if (x.tx.isolation !== 'read committed' && (yield* newest(x, key)) > x.tx.snapshot) throw concurrent('update')
-    if (x.tx.writtenBy(key) === x.tx.statement) {
+    if (x.tx.overlay.writtenBy(key) === x.tx.statement) {
       throw new DbError('cardinality_violation', 'ON CONFLICT DO UPDATE command cannot affect row a second time', {
         hint: 'Ensure that no rows proposed for insertion within the same command have duplicate constrained values.',
       })

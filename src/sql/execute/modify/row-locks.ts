@@ -38,7 +38,7 @@ export function* newest(x: Execution, key: Uint8Array, since?: number): Writing<
 
 /** Reads an index entry again after its row was locked. The row's writers change the entry without locking it. */
 export function* latestEntry(x: Execution, entry: Uint8Array, row: Uint8Array): Writing<Step> {
-  return yield* latest(x, entry, x.tx.batch === undefined ? 0 : yield* newest(x, row))
+  return yield* latest(x, entry, x.tx.isRemote() ? yield* newest(x, row) : 0)
 }
 
 export function concurrent(what: 'update' | 'delete'): DbError {

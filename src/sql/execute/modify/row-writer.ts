@@ -106,8 +106,7 @@ export interface ConflictingRow {
 
 /** Claims a unique key that nobody has, as most new ones: true when done. Else it has to be looked at with patience. */
 function claimNow({ tx }: Execution, key: Uint8Array): boolean {
-  const policy = tx.assumesLocks ? 'wait' : 'skip'
-  return !tx.hasLocked(key) && tx.lockRow(key, forNoKeyUpdate, policy) === ROW && tx.getLatest(key) === END
+  return !tx.hasLocked(key) && tx.lockRow(key, forNoKeyUpdate, 'new') === ROW && tx.getLatest(key) === END
 }
 
 /** What came of claiming a unique key; `again`: others have changed something meanwhile. */
@@ -141,7 +140,7 @@ export class RowWriter {
    * triggered_data_change_violation when a function or trigger that it has called did.
    */
   wrote(x: Execution, key: Uint8Array, verb: 'updated' | 'deleted'): boolean {
-    const statement = x.tx.writtenBy(key)
+    const statement = x.tx.overlay.writtenBy(key)
     if (statement <= x.tx.statement) return statement === x.tx.statement
     throw new DbError(
       'triggered_data_change_violation',
@@ -367,7 +366,7 @@ export class RowWriter {
       if (this.append(x, values, key)) return
     }
     let claim: Step = END
-    while (isGenerated && x.tx.defersClaims && (claim = x.tx.claimAtCommit!(key)) === WAIT) {
+    while (isGenerated && (claim = x.tx.lockRow(key, forNoKeyUpdate, 'generated')) === WAIT) {
       x.blocker = x.tx.blocker
       yield WAIT
     }
@@ -473,8 +472,7 @@ export class RowWriter {
     isNew = false,
   ): void {
     const { buffer, length } = this.entryValue(x, index, values, key)
-    if (isNew) x.tx.putNew(entry.key, entry.key.length, buffer, 0, length)
-    else x.tx.put(entry.key, buffer, 0, length)
+    x.tx.put(entry.key, buffer, 0, length, isNew)
     if (entry.alone !== undefined) checkLater(x, this, index, entry.alone, values)
   }
 

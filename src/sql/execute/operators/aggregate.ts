@@ -213,7 +213,7 @@ export class Aggregation extends Operator {
     const owns = plain ? [] : sets.map((set): Value[] => set.keys.map(() => null))
     // A group that had no room could come gathered later, and would be there twice: what is gathered stays in memory.
     const spills = keys.length > 0 && this.options.gathering === undefined
-    let limit = spills ? x.session.workMemory : Number.POSITIVE_INFINITY
+    let limit = spills ? x.session.cachedSettings.workMemory : Number.POSITIVE_INFINITY
     for (;;) {
       const step = this.#read(x)
       if (step !== ROW) return step
@@ -594,7 +594,7 @@ export class HashDistinct extends Operator {
   }
   open(x: Execution): void {
     this.#seen = new Set()
-    this.#limit = x.session.workMemory
+    this.#limit = x.session.cachedSettings.workMemory
     this.input.open(x)
   }
   next(x: Execution): Step {

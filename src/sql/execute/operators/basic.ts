@@ -1,10 +1,11 @@
 /** The simple operators: one row, filter, projection, set-returning targets, limit, materialized rows, values, append. */
 import { DbError, END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import type { Prefetcher } from '../../../transaction/index.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { type Eval, type Execution, type NodeDescription, Operator, patiently } from '../execution.ts'
 import { allOf } from '../journal.ts'
 import { lookaheadFor } from '../lookahead.ts'
-import { Concatenation, Prefetcher } from '../prefetch.ts'
+import { Concatenation } from '../prefetch.ts'
 import { KeptRows } from './row-store.ts'
 
 /** One empty row: a query without FROM. */
@@ -476,7 +477,7 @@ export class ValuesScan extends Operator {
   #column = 0
   /** Whether some values are subqueries, whose reads are then prefetched. */
   readonly #reads: boolean
-  #prefetcher: Prefetcher | undefined
+  #prefetcher: Prefetcher<Execution> | undefined
   /** The first row of the prefetcher's window, and the last row that it has released. */
   #window = -1
   #prefetched = -1
@@ -503,11 +504,12 @@ export class ValuesScan extends Operator {
     this.#at = 0
     this.#column = 0
     this.#window = this.#prefetched = -1
+    this.close()
   }
   next(x: Execution): Step {
     if (this.#at >= this.count) return END
     if (x.tick()) return YIELD
-    if (this.#reads && this.#prefetched < this.#at && x.tx.batch?.remote) {
+    if (this.#reads && this.#prefetched < this.#at) {
       const step = this.#prefetch(x)
       if (step !== ROW) return step
       this.#prefetched = this.#at
@@ -521,10 +523,11 @@ export class ValuesScan extends Operator {
   }
   #prefetch(x: Execution): Step {
     const width = this.registers.length
-    this.#prefetcher ??= new Prefetcher({
+    this.#prefetcher ??= x.tx.prefetcher<Execution>({
       locking: false,
       dryRun: (y, cell) => patiently(y, this.row(this.#window + Math.floor(cell / width))[cell % width]),
     })
+    if (this.#prefetcher === undefined) return ROW
     if (this.#window < 0 || this.#at >= this.#window + knobs.prefetchWindowRows) {
       this.#window = this.#at
       this.#prefetcher.start(width * Math.min(knobs.prefetchWindowRows, this.count - this.#at))
@@ -533,6 +536,7 @@ export class ValuesScan extends Operator {
   }
   close(): void {
     this.#prefetcher?.finish()
+    this.#prefetcher = undefined
   }
   describe(): NodeDescription {
     return { name: 'Values Scan', alias: '*VALUES*' }

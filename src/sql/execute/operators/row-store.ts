@@ -72,7 +72,7 @@ export class KeptRows {
 
   /** Puts the newest rows into the file when they are too many: true when `ready()` must be waited for before more come. */
   overflows(x: Account): boolean {
-    if (this.#bytes <= x.session.workMemory * this.#share || !x.session.spill.available) return false
+    if (this.#bytes <= x.session.cachedSettings.workMemory * this.#share || !x.session.spill.available) return false
     if (this.#types === undefined || this.#types.includes(undefined)) return false
     this.#serializer ??= new RowSerializer(this.#types as readonly Type[], true)
     this.#spill(x, this.#serializer)
@@ -202,7 +202,7 @@ export class KeptRows {
   /** Makes room for one more block, taking from those that were not asked for longest. */
   #evict(x: Account): void {
     const loaded = this.#loaded
-    while (loaded.length >= leastBlocks && this.#bytes > (x.session.workMemory * this.#share) / 2) {
+    while (loaded.length >= leastBlocks && this.#bytes > (x.session.cachedSettings.workMemory * this.#share) / 2) {
       let oldest = 0
       for (let i = 1; i < loaded.length; i++) if (loaded[i].used < loaded[oldest].used) oldest = i
       const block = loaded[oldest]

@@ -147,7 +147,8 @@ export class Sort extends Operator {
     const { count, bytes } = rows
     this.#overfull =
       count >= 2 * this.#bound + this.#spareRows || (count >= 2 * this.#bound && bytes >= knobs.topSortSlackBytes)
-    this.#spilling = bytes > x.session.workMemory && this.#bound === Number.POSITIVE_INFINITY && this.#canSpill(x)
+    this.#spilling =
+      bytes > x.session.cachedSettings.workMemory && this.#bound === Number.POSITIVE_INFINITY && this.#canSpill(x)
   }
   /** Sorts the rows in memory. They then become a run, or the output if the input has ended. */
   #finishSorting(x: Execution): Step {

@@ -31,14 +31,14 @@ export class ChildScan {
   #count = 0
   #ended = false
 
-  constructor(x: Execution, table: TableAccess, columns: readonly number[], key: readonly Value[]) {
+  constructor(x: Execution, table: TableAccess, columns: readonly number[], key: readonly Value[], isRepeat = false) {
     this.#x = x
     this.#table = table
     this.#columns = columns
     this.#key = key
     this.#index = [table.primary, ...table.indexes].find((i) => i !== undefined && !i.info.build && covers(i, columns))
     x.session.service(UsageCounters).scansOf((this.#index ?? table).descriptor.oid).count++
-    this.#cursor = x.tx.cursorLatest(this.#span())
+    this.#cursor = x.tx.cursor(this.#span(), { latest: isRepeat ? 'again' : true })
   }
 
   #span(): { start: Uint8Array; end: Uint8Array | undefined } {

@@ -67,8 +67,8 @@ export class ExclusionScan extends KeyScan {
 
   #read(x: Execution, { start, end }: KeyRange): Step {
     if (x.spent) return YIELD
-    if (this.#cursor === undefined) this.#limit = x.tx.batch?.locksRemotely ? 64 : 4
-    this.#cursor ??= x.tx.cursor({ start, end }, true)
+    if (this.#cursor === undefined) this.#limit = x.tx.isRemote('lock') ? 64 : 4
+    this.#cursor ??= x.tx.cursor({ start, end }, { reverse: true })
     const step = this.#cursor.next(this.#limit)
     if (step === WAIT) x.blocker = this.#cursor
     if (step !== ROW) return step

@@ -6,12 +6,11 @@
 import { compareBytes, END, knobs, probe, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter, copyOf, hasOutOfLine } from '../../../encoding/index.ts'
 import { type EngineCursor, type EntryBatch, prefixEnd } from '../../../storage/index.ts'
-import { type BatchedAccess, rowsEnd } from '../../../transaction/index.ts'
+import { rowsEnd } from '../../../transaction/index.ts'
 import { rowKey } from '../../bind/scope.ts'
 import type { Value } from '../../types/type.ts'
 import type { Eval, Execution, KeyLookup, NodeDescription } from '../execution.ts'
 import { suffixStart } from '../included-columns.ts'
-import { fetchWanted } from '../prefetch.ts'
 import type { IndexAccess, KeyCodec } from '../tables.ts'
 import { AssemblingCursor, anyOutOfLine } from './assembling-cursor.ts'
 import { EntryReader } from './entry-reader.ts'
@@ -63,7 +62,7 @@ export class IndexScan extends BatchedScan {
   #cursor: Omit<EngineCursor, 'seek'> | undefined
   #limit = knobs.firstIndexScanEntries
   /** Set where other nodes lead. A missing key or span is then fetched together with those after it. */
-  #remote: BatchedAccess | undefined
+  #isRemote = false
   /** The mode in which the statement locks each row it finds; −1: it does not, or tests more than the key before. */
   lockMode = -1
   #fetching = false
@@ -108,7 +107,7 @@ export class IndexScan extends BatchedScan {
     this.prepare()
     this.close()
     this.#span = 0
-    this.#remote = x.tx.batch?.remote ? x.tx.batch : undefined
+    this.#isRemote = x.tx.isRemote('read')
     this.#fetching = false
     this.#bound = false
     this.startBatches(x)
@@ -123,7 +122,7 @@ export class IndexScan extends BatchedScan {
   /** The values that bound the keys may have to be waited for: then this is called again. */
   #bind(x: Execution): void {
     const { unique, range } = this.options
-    this.#limit = this.#remote === undefined ? knobs.firstIndexScanEntries : this.firstBatch
+    this.#limit = this.#isRemote ? this.firstBatch : knobs.firstIndexScanEntries
     if (unique && range.list < 0) {
       this.#spans = noSpans
       this.#pending = this.#equalPrefix(x)
@@ -181,39 +180,42 @@ export class IndexScan extends BatchedScan {
   }
 
   /** Fetches the next keys of a list, then the rows that their index entries point to. */
-  #prefetchUnique(x: Execution, remote: BatchedAccess): Step {
+  #prefetchUnique(x: Execution): Step {
     const wantsRow = (entry: Uint8Array): boolean => {
       if (this.options.index === undefined || x.tx.get(entry) !== ROW) return false
       const { slab, valueStart, valueEnd } = x.tx.found
-      return remote.wantRead(this.#rowKeyOf(slab.bytes, valueStart, valueEnd))
+      return x.tx.want(this.#rowKeyOf(slab.bytes, valueStart, valueEnd))
     }
-    const wants = ({ start }: KeySpan): boolean => remote.wantRead(start) || wantsRow(start)
-    if (!wants(this.#spanAt(this.#span))) return ROW
+    const wants = ({ start }: KeySpan): boolean => x.tx.want(start) || wantsRow(start)
+    const current = this.#spanAt(this.#span)
+    if (!wants(current)) return ROW
     this.#nextSpans().forEach(wants)
-    return fetchWanted(x)
+    if (x.tx.get(current.start) !== WAIT) return ROW
+    x.blocker = x.tx.blocker
+    return WAIT
   }
 
-  /** Fetches the first entries of the next spans of a list. */
-  #prefetchSpans(x: Execution, remote: BatchedAccess): Step {
-    const current = this.#spanAt(this.#span)
-    if (this.#spans.length === 1) return ROW
-    const wants = (span: KeySpan): boolean => remote.wantScan(span, this.options.reverse, this.#limit)
-    if (!wants(current)) return ROW
-    for (const span of this.#nextSpans()) wants(span)
-    return fetchWanted(x)
+  #wantSpan({ tx }: Execution, span: KeySpan): boolean {
+    return tx.want({ span, reverse: this.options.reverse, limit: this.#limit })
+  }
+
+  /** Wants the first entries of the next spans of a list. */
+  #wantSpans(x: Execution): void {
+    if (this.#spans.length > 1 && this.#wantSpan(x, this.#spanAt(this.#span)))
+      for (const span of this.#nextSpans()) this.#wantSpan(x, span)
   }
 
   /** Wants the rows of the batch's remaining entries, and of the later spans whose entries are at hand. */
-  #wantLaterRows(x: Execution, remote: BatchedAccess): void {
+  #wantLaterRows(x: Execution): void {
     let left = knobs.prefetchWindowRows
     const want = ({ slabs, slab, valueStart, valueEnd, count }: EntryBatch, from: number): void => {
       for (let i = from; i < count; i++, left--)
-        remote.wantRead(this.#rowKeyOf(slabs[slab[i]].bytes, valueStart[i], valueEnd[i]))
+        x.tx.want(this.#rowKeyOf(slabs[slab[i]].bytes, valueStart[i], valueEnd[i]))
     }
     want(this.batch, this.at + 1)
     for (const span of this.#nextSpans()) {
-      if (left <= 0 || remote.wantScan(span, this.options.reverse, this.#limit)) break
-      const cursor = x.tx.cursor(span, this.options.reverse)
+      if (left <= 0 || this.#wantSpan(x, span)) break
+      const cursor = x.tx.cursor(span, { reverse: this.options.reverse })
       try {
         const step = cursor.next(Math.min(left, this.#limit))
         if (step === WAIT) break
@@ -229,7 +231,7 @@ export class IndexScan extends BatchedScan {
     for (;;) {
       if (this.#pending === undefined) {
         if (this.#span >= this.#spans.length) return END
-        if (this.#remote !== undefined && this.#prefetchUnique(x, this.#remote) === WAIT) return WAIT
+        if (this.#isRemote && this.#prefetchUnique(x) === WAIT) return WAIT
         this.#pending = this.#spanAt(this.#span).start
         this.#span++
         this.#fetching = false
@@ -267,7 +269,7 @@ export class IndexScan extends BatchedScan {
         this.count = 0
       }
       if (window.count === 0) return END
-      const fetched = window.at === 0 ? window.copyRows(x, x.session.workMemory / 4) : ROW
+      const fetched = window.at === 0 ? window.copyRows(x, x.session.cachedSettings.workMemory / 4) : ROW
       if (fetched !== ROW) return fetched
       if (window.at === window.count) {
         window.clear()
@@ -296,7 +298,7 @@ export class IndexScan extends BatchedScan {
     if (
       misses < knobs.minSortedFetchMisses ||
       this.#limit < knobs.maxIndexScanEntries ||
-      this.#remote !== undefined ||
+      this.#isRemote ||
       this.#reader !== null
     )
       return
@@ -329,7 +331,7 @@ export class IndexScan extends BatchedScan {
       }
       if (i < this.#groupStart || i >= this.#groupEnd) this.#startGroup(x, i)
       const key = this.#group[i - this.#groupStart]
-      if (this.#remote?.wantRead(key)) this.#wantLaterRows(x, this.#remote)
+      if (this.#isRemote && x.tx.want(key)) this.#wantLaterRows(x)
       const step = this.fetchRow(x, key)
       if (step === WAIT) return WAIT
       this.at++
@@ -352,10 +354,10 @@ export class IndexScan extends BatchedScan {
     for (;;) {
       if (this.#cursor === undefined) {
         if (this.#span >= this.#spans.length) return END
-        if (this.#remote !== undefined && this.#prefetchSpans(x, this.#remote) === WAIT) return WAIT
+        if (this.#isRemote) this.#wantSpans(x)
         const span = this.#spanAt(this.#span)
         this.#span++
-        this.#cursor = x.tx.cursor(span, this.options.reverse)
+        this.#cursor = x.tx.cursor(span, { reverse: this.options.reverse })
       }
       if (x.spent) return YIELD
       // Few rows are asked for at first: most index scans are short.

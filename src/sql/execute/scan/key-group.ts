@@ -5,7 +5,7 @@ import type { Execution } from '../execution.ts'
 /** Returns false if the engine had nothing to gain. */
 export function prefetchGroup({ tx }: Execution, keys: readonly Uint8Array[], from: number, count: number): boolean {
   if (!knobs.keyGroups) return false
-  if (count - from < knobs.minKeyGroupSize || tx.batch?.remote) return false
+  if (count - from < knobs.minKeyGroupSize || tx.isRemote('read')) return false
   probe('keyGroups')
   return tx.store.engine.prefetch?.(keys, from, Math.min(count, from + knobs.keyGroupSize)) ?? false
 }

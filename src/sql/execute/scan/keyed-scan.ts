@@ -88,9 +88,7 @@ export class KeyedScan extends FetchingScan {
         continue
       }
       if (x.tick()) return YIELD
-      const { batch } = x.tx
-      if (batch?.remote && batch.wantRead(window[this.#at]))
-        for (let i = this.#at + 1; i < window.length; i++) batch.wantRead(window[i])
+      if (x.tx.want(window[this.#at])) for (let i = this.#at + 1; i < window.length; i++) x.tx.want(window[i])
       if (this.#at % knobs.keyGroupSize === 0) prefetchGroup(x, window, this.#at, window.length)
       const step = this.fetchRow(x, window[this.#at], -1, this.#exact?.isExact() ? this.#exactDecoder : undefined)
       if (step !== WAIT) this.#at++
@@ -101,7 +99,7 @@ export class KeyedScan extends FetchingScan {
   #fill(x: Execution): Step {
     this.#size ||= Math.min(
       knobs.prefetchWindowRows,
-      Math.max(knobs.minKeyedScanWindow, x.tx.batch?.remote ? this.rowGoal : 0),
+      Math.max(knobs.minKeyedScanWindow, x.tx.isRemote('read') ? this.rowGoal : 0),
     )
     const source = this.#source
     const { storage } = this.options.access.descriptor

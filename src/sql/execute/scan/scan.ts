@@ -140,7 +140,7 @@ export abstract class TableScan extends Operator {
   protected fetchRow(x: Execution, key: Uint8Array, lockMode = -1, decoder = this.decoder!): Step {
     const { tx } = x
     if (this.#assembling === undefined) {
-      const step = lockMode < 0 ? tx.get(key) : tx.getLocked(key, lockMode)
+      const step = tx.get(key, lockMode)
       if (step === WAIT) x.blocker = tx.blocker
       if (step !== ROW) return step
       if (this.needsLargeValues && foundHasLargeValues(tx.found))
@@ -345,7 +345,7 @@ export class SeqScan extends BatchedScan {
     this.gathered = undefined
     const program = remote === undefined || remote.empty ? undefined : () => remote.program(x)
     const table = rowSpan(access.descriptor)
-    const open = (span: Span): EngineCursor => x.tx.cursor(span, false, program)
+    const open = (span: Span): EngineCursor => x.tx.cursor(span, { program })
     this.#cursor = this.options.slices === undefined ? open(table) : new SliceCursor(table, this.options.slices, open)
     this.#isFirst = true
     this.#ended = false

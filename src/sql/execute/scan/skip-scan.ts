@@ -121,7 +121,7 @@ export class SkipScan extends KeyScan {
 
   #read(x: Execution): Step {
     if (x.spent) return YIELD
-    const first = x.tx.batch?.remote ? knobs.remoteSkipScanEntries : knobs.localSkipScanEntries
+    const first = x.tx.isRemote('read') ? knobs.remoteSkipScanEntries : knobs.localSkipScanEntries
     if (this.#cursor === undefined) {
       this.#skipping = this.#bind(x)
       if (this.#skipping === undefined) return END

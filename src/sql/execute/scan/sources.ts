@@ -165,7 +165,7 @@ export class SystemScan extends Operator {
 }
 
 function systemRows(x: Execution, oid: number, bounds: readonly ColumnBound[]): readonly (readonly Value[])[] {
-  const cached = x.session.cache.get(oid)
+  const cached = x.session.systemRows.get(oid)
   if (cached !== undefined) return cached
   const relation = systemRelation(oid)
   const sequence = relation === undefined ? x.session.catalog.relation(oid) : undefined
@@ -175,7 +175,7 @@ function systemRows(x: Execution, oid: number, bounds: readonly ColumnBound[]): 
   }
   if (relation?.rows === undefined) throw new DbError('undefined_table', `relation with OID ${oid} does not exist`)
   const rows = relation.rows(x.session, bounds)
-  if (relation.stable) x.session.cache.set(oid, rows)
+  if (relation.stable) x.session.systemRows.set(oid, rows)
   return rows
 }
 

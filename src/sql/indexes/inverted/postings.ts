@@ -119,7 +119,7 @@ export class TokenPostings extends Postings {
       const isDense = 8 * this.#hits > this.#count && this.#hits > 1
       if (this.reads > 0)
         this.#limit =
-          isDense || x.tx.batch?.remote
+          isDense || x.tx.isRemote('read')
             ? Math.min(knobs.maxPostingBatch, 4 * this.#limit)
             : Math.max(minBatch, this.#limit >> 2)
       if (target.end > target.start && !this.#endsJustBefore(target)) this.#cursor.seek(this.#keyOf(target))
@@ -269,7 +269,7 @@ export class Intersection extends Combination {
     const candidate = this.#candidate
     if (order(target, candidate) > 0) candidate.set(target)
     search: for (;;) {
-      if (this.#onDrop !== undefined && x.tx.batch?.remote) this.#dropLongest(x)
+      if (this.#onDrop !== undefined && x.tx.isRemote('read')) this.#dropLongest(x)
       else if (this.#rejections !== undefined && ++this.#rounds > knobs.postingTrialRounds)
         this.#dropUnselective(x, this.#rejections)
       for (let i = 0; i < lists.length; i++) {

@@ -1,9 +1,8 @@
 /** The keys of the rows that a search finds in an inverted index, in key order. */
-import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { prefixEnd, type Span } from '../../../storage/index.ts'
 import type { Execution, NodeDescription } from '../../execute/execution.ts'
-import { fetchWanted } from '../../execute/prefetch.ts'
 import { KeyScan, keyScanDescription } from '../../execute/scan/key-scan.ts'
 import type { IndexAccess } from '../../execute/tables.ts'
 import { Intersection, KeptSuffix, type Postings, PrefixPostings, TokenPostings, Union } from './postings.ts'
@@ -33,7 +32,7 @@ export class TokenScan extends KeyScan {
   }
 
   next(x: Execution): Step {
-    if (this.#postings === undefined && this.#start(x) === WAIT) return WAIT
+    if (this.#postings === undefined) this.#start(x)
     const postings = this.#postings!
     if (x.tick()) return YIELD
     const step = postings.advance(x, this.#target)
@@ -46,15 +45,13 @@ export class TokenScan extends KeyScan {
   }
 
   /** The first entries of all tokens are requested from other nodes together. */
-  #start(x: Execution): Step {
+  #start(x: Execution): void {
     const { query, isExact } = this.#search(x)
     const spans: Span[] = []
     this.isExact = isExact
-    this.#firstBatch = Math.min(knobs.maxPostingBatch, Math.max(16, x.tx.batch?.remote ? this.rowGoal : 0))
+    this.#firstBatch = Math.min(knobs.maxPostingBatch, Math.max(16, x.tx.isRemote('read') ? this.rowGoal : 0))
     this.#postings = this.#postingsOf(query, spans, () => (this.isExact = false))
-    const { batch } = x.tx
-    if (!batch?.remote || spans.length < 2) return END
-    return spans.filter((span) => batch.wantScan(span, false, this.#firstBatch)).length > 0 ? fetchWanted(x) : END
+    if (spans.length > 1) for (const span of spans) x.tx.want({ span, limit: this.#firstBatch })
   }
 
   #postingsOf(query: TokenQuery, spans: Span[], onDrop: (() => void) | undefined): Postings {

@@ -125,16 +125,15 @@ export class CellReader {
   }
 
   /** Adds a region to the transaction's next request. Returns false if it needs none. */
-  want({ tx: { batch } }: Execution, region: Region, limit: number): boolean {
-    if (!batch?.remote || !batch.wantScan(region.span, false, isProbe(region) ? knobs.spatialLevelEntries : limit))
-      return false
+  want({ tx }: Execution, region: Region, limit: number): boolean {
+    if (!tx.want({ span: region.span, limit: isProbe(region) ? knobs.spatialLevelEntries : limit })) return false
     if (isProbe(region))
       for (
         let level = region.level + 1;
         level < Math.min(unplacedLevel, region.level + knobs.spatialLevelsAhead);
         level++
       )
-        batch.wantScan(this.#levels(level, unplacedLevel), false, knobs.spatialLevelEntries)
+        tx.want({ span: this.#levels(level, unplacedLevel), limit: knobs.spatialLevelEntries })
     return true
   }
 

@@ -140,7 +140,7 @@ export class NearestScan extends FetchingScan {
       return END
     }
     if (x.spent) return YIELD
-    const limit = x.tx.batch?.remote ? knobs.remoteNearestEntries : knobs.localNearestEntries
+    const limit = x.tx.isRemote('read') ? knobs.remoteNearestEntries : knobs.localNearestEntries
     if (reader.want(x, region, limit))
       for (const later of this.#upcoming((item) => item.region !== undefined, knobs.nearestRegionsPerRequest))
         reader.want(x, later.region!, limit)
@@ -155,10 +155,9 @@ export class NearestScan extends FetchingScan {
   #measure(x: Execution, item: Item): Step {
     if (!this.held) {
       const key = this.#keyOf(item)
-      const { batch } = x.tx
-      if (batch?.remote && batch.wantRead(key)) {
+      if (x.tx.want(key)) {
         const count = Math.min(knobs.prefetchWindowRows, this.rowGoal + 4 * this.#fetched)
-        for (const later of this.#upcoming(({ entry }) => entry >= 0, count)) batch.wantRead(this.#keyOf(later))
+        for (const later of this.#upcoming(({ entry }) => entry >= 0, count)) x.tx.want(this.#keyOf(later))
       }
       const step = this.fetchRow(x, key)
       if (step !== ROW) return step

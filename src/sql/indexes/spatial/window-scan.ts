@@ -66,7 +66,7 @@ export class WindowScan extends KeyScan {
       if (x.spent) return YIELD
       reader.keys.clear()
       this.#at = 0
-      const limit = x.tx.batch?.remote ? knobs.prefetchWindowRows : knobs.localSpatialEntries
+      const limit = x.tx.isRemote('read') ? knobs.prefetchWindowRows : knobs.localSpatialEntries
       const [region] = this.#regions
       if (reader.want(x, region, limit))
         for (const later of this.#regions.slice(1, knobs.spatialRegionsPerRequest)) reader.want(x, later, limit)

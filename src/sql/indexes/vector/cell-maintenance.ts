@@ -126,7 +126,8 @@ class CellUpkeep {
       if (!current || moves) tx.delete(entry.key)
       if (session.sliceSpent) yield YIELD
     }
-    tx.onCommit(() => {
+    session.block.open().onEnd((committed) => {
+      if (!committed) return
       this.#from = next
       this.done = next === undefined
     })
@@ -178,7 +179,7 @@ class CellUpkeep {
     each: (key: Uint8Array, vector: Vector, tail: Uint8Array) => T | undefined,
   ): Generator<Step, T | undefined, void> {
     const { end } = prefixSpan(this.#cell)
-    const cursor = session.transaction().cursorLatest({ start: from ?? entriesKey(this.#cell), end })
+    const cursor = session.transaction().cursor({ start: from ?? entriesKey(this.#cell), end }, { latest: true })
     const vector = new Float32Array(access.info.columns[0].typmod)
     try {
       for (;;) {

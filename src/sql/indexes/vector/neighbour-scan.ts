@@ -185,19 +185,19 @@ export class NeighbourScan extends FetchingScan {
   }
 
   /** A remote cell is fetched together with the next nearest ones. */
-  #wantCells({ tx: { batch } }: Execution, cell: OpenCell): void {
-    if (!batch?.remote || !batch.wantScan(prefixSpan(cell.key), false, knobs.prefetchWindowRows)) return
+  #wantCells({ tx }: Execution, cell: OpenCell): void {
+    if (!tx.want({ span: prefixSpan(cell.key), limit: knobs.prefetchWindowRows })) return
     const count = Math.ceil((8 * (this.#effort - this.#seen)) / fullCell)
     for (const { key } of this.#open.toSorted((a, b) => a.remoteness - b.remoteness).slice(0, count))
-      batch.wantScan(prefixSpan(key), false, knobs.prefetchWindowRows)
+      tx.want({ span: prefixSpan(key), limit: knobs.prefetchWindowRows })
   }
 
   /** A remote row is fetched together with the next candidates; more of them while the filter rejects rows. */
-  #wantRows({ tx: { batch } }: Execution, key: Uint8Array): void {
-    if (!batch?.remote || !batch.wantRead(key)) return
+  #wantRows({ tx }: Execution, key: Uint8Array): void {
+    if (!tx.want(key)) return
     const count = Math.min(knobs.prefetchWindowRows, this.#wanted + 8 * this.#at)
     for (const entry of this.#order!.subarray(this.#at, this.#at + count))
-      batch.wantRead(this.#keyOf(this.options.access.descriptor.storage, entry))
+      tx.want(this.#keyOf(this.options.access.descriptor.storage, entry))
   }
 
   #takeNearest(): OpenCell | undefined {

@@ -300,7 +300,7 @@ function* run(
     const waits = i === 0 && begun !== undefined
     const resume = x.tx.suspendStatement()
     // If the caller cannot restart, as in COPY, a trigger or a streaming query, this statement restarts alone.
-    const restarts = isOwnStatement(f, s) && !x.tx.rerunnable && x.tx.isolation === 'read committed'
+    const restarts = isOwnStatement(f, s) && !x.tx.run.rerunnable && x.tx.isolation === 'read committed'
     if (restarts) effects ??= x.session.procedures.calls.markEffects()
     let isRestarting = false
     const inner = waits ? begun.inner : begin(x, f, s, args)
@@ -346,7 +346,7 @@ function* run(
 
 function next(s: Statement, inner: Execution, restarts = false): Step {
   const { session, tx } = inner
-  if (restarts) tx.rerunnable = true
+  if (restarts) tx.run.rerunnable = true
   const { procedures, running } = session
   session.running = inner
   procedures.calls.enter(inner)
@@ -358,7 +358,7 @@ function next(s: Statement, inner: Execution, restarts = false): Step {
   } finally {
     session.running = running
     procedures.calls.leave()
-    if (restarts) tx.rerunnable = false
+    if (restarts) tx.run.rerunnable = false
   }
 }
 

@@ -54,7 +54,7 @@ class SubPlan {
       this.#run(x, start, row)
       return
     }
-    const { requests } = x.tx.batch!.traffic
+    const { requests } = x.tx.run
     if (!this.#correlated) {
       // A set may be large: the first real row computes it for all. A single value is tried once between two fetches.
       if (this.#link !== 'scalar' && this.#link !== 'exists') requireRealRun(x)
@@ -71,7 +71,7 @@ class SubPlan {
 
   #run(x: Execution, start: () => void, row: () => boolean): void {
     if (!this.running) {
-      if (x.tx.batch !== undefined) this.operator.expect(this.#link === 'exists' ? 1 : Number.POSITIVE_INFINITY)
+      if (x.tx.isRemote()) this.operator.expect(this.#link === 'exists' ? 1 : Number.POSITIVE_INFINITY)
       this.operator.open(x)
       this.running = true
       start()

@@ -157,7 +157,7 @@ export function lateWriter(builder: PlanBuilder, x: Execution, relation: Relatio
   x.r.length = builder.registers
   for (const reset of builder.resets) reset(x)
   // The plan closes transition tables only if it expected some.
-  if (builder.keepsTransitions) x.tx.onEnd(() => closeTransitions(x))
+  if (builder.keepsTransitions) x.session.block.tx!.onEnd(() => closeTransitions(x))
   return writer
 }
 

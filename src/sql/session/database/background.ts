@@ -31,7 +31,7 @@ export async function inBackground<T>(
     while (!stopped()) {
       const result = steps.next()
       if (result.done) {
-        while (session.commit() === WAIT) await session.ready()
+        while (session.block.commit() === WAIT) await session.ready()
         return result.value
       }
       if (result.value === WAIT) await session.ready()

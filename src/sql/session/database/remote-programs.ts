@@ -101,7 +101,7 @@ function compileScan(
   )
   // Immutable functions ask nothing of a transaction: this one is over.
   const tx = session.transaction()
-  session.abort()
+  session.block.abort()
   const x = new Execution(builder.registers, constants, tx, session)
   builder.running = x
   let failed = false

@@ -28,7 +28,7 @@ export function compileUpdate(
   const context = plainContext(session.types)
   // Immutable functions need no open transaction.
   const tx = session.transaction()
-  session.abort()
+  session.block.abort()
   return (texts, key, row) => {
     if (hasOutOfLine(row, 0)) return undefined
     const values = texts.map((text, i) =>

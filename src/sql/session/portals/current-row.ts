@@ -50,7 +50,7 @@ export function currentRow(
   requireOrderingThread()
   const wrong = (what: string) => new DbError('invalid_cursor_state', `cursor "${name}" ${what}`)
   const cursor = cursorNamed(session, name)
-  if (!cursor.isOf(session.transaction())) throw wrong('is held from a previous transaction')
+  if (!cursor.isOf(session.block.open())) throw wrong('is held from a previous transaction')
   const { name: shown } = session.catalog.relationOf(table)
   const places = cursor.keyed.flatMap((t, i) => (t === table ? [i] : []))
   if (cursor.locks && places.length !== 1)

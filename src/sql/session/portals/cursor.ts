@@ -8,7 +8,7 @@
  */
 
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
-import { rerunStatement, type Transaction } from '../../../transaction/index.ts'
+import { type OwnedTransaction, rerunStatement } from '../../../transaction/index.ts'
 import { Account } from '../../execute/execution.ts'
 import { KeptRows } from '../../execute/operators/row-store.ts'
 import type { Plan } from '../../plan/plan.ts'
@@ -47,7 +47,7 @@ export function* openCursor(
   options: CursorOptions,
 ): Generator<Step, Cursor, void> {
   const plan = yield* lockedPlan(session, make)
-  const tx = session.transaction()
+  const tx = session.block.open()
   if (options.looks !== false) tx.startStatement()
   yield* granted(session, () => fixSnapshotFor(tx, session.catalog, plan, true))
   return new Cursor(session, plan, values, options)
@@ -80,7 +80,7 @@ export class Cursor extends PlainPortal {
   readonly keyed: readonly number[]
   /** It locks the rows of these tables. */
   readonly locks: boolean
-  readonly #tx: Transaction
+  readonly #tx: OwnedTransaction
   readonly #session: RoutineContext
   readonly #run: PlanRun
   readonly #plan: Plan
@@ -103,7 +103,7 @@ export class Cursor extends PlainPortal {
     this.held = options.held
     this.text = options.text
     this.declaredMicros = session.types.statementMicros
-    this.#tx = session.transaction()
+    this.#tx = session.block.open()
     this.locks = plan.query.marks.length > 0
     this.keyed = plan.query.keyed ?? []
     const fields = plan.fields ?? []
@@ -115,10 +115,10 @@ export class Cursor extends PlainPortal {
     this.#plan = plan
     this.#writes = plan.writes
     this.#run = new PlanRun(session, plan, values)
-    this.#own = session.transaction().suspendStatement()
+    this.#own = session.block.open().suspendStatement()
   }
 
-  isOf(tx: Transaction): boolean {
+  isOf(tx: OwnedTransaction): boolean {
     return tx === this.#tx
   }
 
@@ -148,7 +148,7 @@ export class Cursor extends PlainPortal {
       const [name] = [...this.#session.portals].find(([, portal]) => portal === this) ?? ['']
       throw new DbError('object_not_in_prerequisite_state', `portal "${name}" cannot be run`)
     }
-    const tx = this.#session.transaction()
+    const tx = this.#session.block.open()
     if (this.#other === undefined) {
       this.#other = tx.suspendStatement()
       this.#own()

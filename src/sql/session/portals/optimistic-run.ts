@@ -19,10 +19,9 @@ const backoffs = new WeakMap<Plan, { length: number; left: number }>()
 const hotPlans = new WeakMap<Plan, { readonly update: RemoteUpdate | undefined; pending: PendingUpdate | undefined }>()
 
 /** @param alone nothing follows the statement in its transaction */
-export function runsOptimistically(session: TransactionAccess & CatalogAccess, plan: Plan, alone: boolean): boolean {
+export function isLoneWrite(session: TransactionAccess & CatalogAccess, plan: Plan, alone: boolean): boolean {
   const tx = session.transaction()
-  if (!tx.batch?.prefersOptimism || !alone || plan.query.modify === undefined || session.block === 'explicit')
-    return false
+  if (!alone || plan.query.modify === undefined || session.block.isExplicit) return false
   if (tx.statement !== 1 || !tx.overlay.empty || tx.isolation !== 'read committed' || session.temporarySchema !== 0)
     return false
   // Other table methods write through a participant, which always needs the normal run.
@@ -41,13 +40,13 @@ export function commitOptimistically(
   x: Execution,
   returned: Value[][] | undefined,
 ): Step {
-  const { tx } = x
+  const tx = session.block.tx!
   const sent = tx.committing
   if (!sent && (session.deferred.mark.entries > 0 || session.participants.some((p) => p.hasWork(tx)))) throw abandoned
   const hot = hotPlans.get(plan)
   if (hot !== undefined && !sent) hot.pending = hot.update?.bind(x)
   try {
-    const step = tx.batch!.commitOptimistic(hot?.pending)
+    const step = tx.commit(false, hot?.pending)
     session.blocker = tx.blocker
     if (!tx.ended) return step
     backoffs.delete(plan)

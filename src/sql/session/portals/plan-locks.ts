@@ -35,12 +35,12 @@ export function* lockedPlan(session: StatementContext, make: () => Plan): Genera
 
 /** Raises read_only_sql_transaction, but for temporary tables. */
 export function requireWritable(session: StatementContext, plan: Plan): void {
-  session.asOf.enter(session.tx!)
-  if (!session.tx!.readOnly) return
+  session.asOf.enter(session.block.tx!)
+  if (!session.block.tx!.readOnly) return
   session.asOf.requireHistory(plan.locks)
   for (const { key, mode } of plan.locks)
     if (mode >= rowExclusive) session.requireWritable(plan.command.toUpperCase(), session.catalog.relation(Number(key)))
-  if (session.tx!.store.standby && plan.locks.some(({ mode }) => mode > accessShare))
+  if (session.block.tx!.store.standby && plan.locks.some(({ mode }) => mode > accessShare))
     throw readOnlyStandby('SELECT with a locking clause')
 }
 
@@ -51,8 +51,8 @@ export function requirePresentPolicies(session: StatementContext, plan: Plan): v
 
 export function requirePresent(session: StatementContext, filter: string | undefined): void {
   if (filter === undefined) return
-  const tx = session.tx!
-  if (tx.readsStale || hasImportedSnapshot(tx) || session.asOf.catalog !== undefined)
+  const tx = session.block.tx!
+  if (tx.snapshotKind === 'stale' || hasImportedSnapshot(tx) || session.asOf.catalog !== undefined)
     throw new DbError('feature_not_supported', `${filter} cannot be checked in the past`, {
       detail: 'It has a subquery or a join, or calls a function, which would read past rows.',
       hint: 'Read the table in a transaction without SET TRANSACTION SNAPSHOT, lattice.as_of and lattice.max_staleness, or as a role with BYPASSRLS.',

@@ -5,7 +5,7 @@
  */
 
 import { DbError, END, knobs, leaveWorker, leaveWorkerNow, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
-import { rerunStatement } from '../../../transaction/index.ts'
+import { type OwnedTransaction, rerunStatement } from '../../../transaction/index.ts'
 import { runChecks } from '../../execute/constraints/checks.ts'
 import { Execution, suspended } from '../../execute/execution.ts'
 import { KeptRows } from '../../execute/operators/row-store.ts'
@@ -20,7 +20,7 @@ import type { PreparedStatement } from '../statements/statements.ts'
 import { fixSnapshotFor } from '../transaction/admission.ts'
 import { boundStaleness } from '../transaction/staleness.ts'
 import { Effects } from '../transaction/statement-undo.ts'
-import { commitOptimistically, needsNormalRun, runsOptimistically } from './optimistic-run.ts'
+import { commitOptimistically, isLoneWrite, needsNormalRun } from './optimistic-run.ts'
 import { relyOnWritten, requirePresentPolicies, requireWritable } from './plan-locks.ts'
 
 const tags = { select: 'SELECT', insert: 'INSERT 0', update: 'UPDATE', delete: 'DELETE', merge: 'MERGE' }
@@ -66,6 +66,7 @@ export class QueryPortal implements Portal {
   /** Slots of the plan that is run, when they are others. */
   #moved: readonly number[] | undefined
   #x: Execution | undefined
+  #tx: OwnedTransaction | undefined
   #state: State = 'new'
   #rows = 0
   /** Rows that were sent when the client's last limit was reached. */
@@ -200,7 +201,7 @@ export class QueryPortal implements Portal {
         this.#state === 'running'
       )
         for (const row of this.#kept ?? []) sink.row(row)
-      if (this.#rows === 0 && isLostConflict(error) && !this.#plan?.builder.callsVolatile) this.#x?.tx.discardReads()
+      if (this.#rows === 0 && isLostConflict(error) && !this.#plan?.builder.callsVolatile) this.#tx?.discardReads()
       if (error === leaveWorker) this.#statement.leavesWorker = this.#statement.query
       // The ordering thread counts the execution.
       if (error === leaveWorker || error === leaveWorkerNow) this.#timing = undefined
@@ -220,10 +221,10 @@ export class QueryPortal implements Portal {
 
   #takeUp(resume: () => void): void {
     this.#timing?.start()
-    this.#session.requireLive()
+    this.#session.block.requireLive()
     this.#session.timeouts.busy()
     this.#resume = undefined
-    this.#timer = this.#session.limitStatement()
+    this.#timer = this.#session.timeout.start()
     resume()
   }
 
@@ -286,7 +287,7 @@ export class QueryPortal implements Portal {
     }
     if (this.#state === 'committing') {
       if (this.#last) {
-        const step = session.finishImplicit()
+        const step = session.block.finishImplicit()
         if (step === WAIT) return WAIT
       }
       this.#state = 'done'
@@ -332,13 +333,13 @@ export class QueryPortal implements Portal {
   }
 
   #stream(sink: RowSink): void {
-    const { tx } = this.#x!
+    const tx = this.#tx!
     const { writes, builder, fields } = this.#plan!
     if (writes && builder.locksRows && tx.isolation === 'read committed') {
       this.#overflow = new KeptRows(fields!.map(({ type }) => type))
       return
     }
-    if (this.#mayBeUncertain && tx.snapshot !== 0 && !tx.hasCertainSnapshot) this.#restart()
+    if (this.#mayBeUncertain && tx.snapshot !== 0 && tx.snapshotKind === 'uncertain') this.#restart()
     else for (const row of this.#kept!) sink.row(row)
     this.#kept = undefined
     if (this.#mayBeUncertain) tx.fixSnapshot(false)
@@ -347,13 +348,14 @@ export class QueryPortal implements Portal {
 
   /** Whether later statements will read at a snapshot that this one has not taken yet. */
   get #takesTransactionSnapshot(): boolean {
-    const { tx } = this.#x!
-    const { inBlock, syncFollows } = this.#session
+    const tx = this.#tx!
+    const { syncFollows } = this.#session
+    const { outlastsCommand: inBlock } = this.#session.block
     return tx.snapshot === 0 && tx.isolation !== 'read committed' && (inBlock || !(this.#last || syncFollows))
   }
 
   #fixSnapshot(now: boolean): Step {
-    const { tx } = this.#x!
+    const tx = this.#tx!
     const step = fixSnapshotFor(tx, this.#session.catalog, this.#plan!, now)
     if (step === WAIT) this.#session.blocker = tx.blocker
     return step
@@ -362,7 +364,7 @@ export class QueryPortal implements Portal {
   #open(maxRows: number): Step {
     const x = this.#x!
     const { operator, builder, fields, estimatedRows, writes } = this.#plan!
-    if (!x.tx.hasCertainSnapshot) {
+    if (this.#tx!.snapshotKind === 'uncertain') {
       const streams = fields !== undefined && (maxRows > 0 ? !writes : estimatedRows > knobs.heldResultRows)
       const isFirst = this.#takesTransactionSnapshot
       const needsCertainty = isFirst || streams || (builder.hasEffects && !writes)
@@ -376,14 +378,14 @@ export class QueryPortal implements Portal {
 
   #begin(): void {
     const session = this.#session
-    this.#timer = session.limitStatement()
-    session.transaction()
+    this.#timer = session.timeout.start()
+    session.block.open()
     this.#renew()
   }
 
   #lockTables(): Step {
     const session = this.#session
-    const tx = session.transaction()
+    const tx = session.block.open()
     const { locks } = this.#plan!
     requireWritable(session, this.#plan!)
     while (this.#lock < locks.length) {
@@ -404,9 +406,9 @@ export class QueryPortal implements Portal {
     const plan = this.#plan!
     session.startStatement()
     if (plan.builder.policyReadsRows !== undefined) requirePresentPolicies(session, plan)
-    else if (session.maxStaleness > 0 && !plan.writes) boundStaleness(session, plan.locks)
-    session.refreshCache()
-    const tx = session.transaction()
+    else if (session.cachedSettings.maxStaleness > 0 && !plan.writes) boundStaleness(session, plan.locks)
+    session.systemRows.refresh()
+    const tx = session.block.open()
     relyOnWritten(session, plan)
     if (this.#timing?.analyzes) this.#timing.analyze(plan)
     const x = new Execution(plan.registers, this.#values, tx, session)
@@ -418,22 +420,19 @@ export class QueryPortal implements Portal {
     this.#effects = new Effects(session, plan)
     for (const reset of plan.resets) reset(x)
     this.#x = x
+    this.#tx = tx
     this.#rows = 0
-    if (tx.batch !== undefined) {
-      if (!plan.builder.hasLockingClause) tx.batch.notePlainReads(plan.onlyReads)
+    if (tx.isRemote()) {
+      if (!plan.builder.hasLockingClause) tx.declare(plan.onlyReads ? 'read only' : 'plain reads')
       plan.operator.expect(maxRows || Number.POSITIVE_INFINITY)
-      this.#optimistic = x.recordsDraws = runsOptimistically(
-        session,
-        plan,
-        maxRows === 0 && (this.#last || session.syncFollows),
-      )
-      if (this.#optimistic) tx.batch.mode = 'optimistic'
+      if (isLoneWrite(session, plan, maxRows === 0 && (this.#last || session.syncFollows))) tx.declare('lone write')
+      this.#optimistic = x.recordsDraws = tx.run.mode === 'optimistic'
     }
     this.#state = 'opening'
   }
 
   #endOptimism(): void {
-    if (this.#optimistic) this.#x!.tx.batch!.mode = 'normal'
+    if (this.#optimistic) this.#x!.tx.run.mode = 'normal'
     this.#optimistic = false
   }
 
@@ -447,12 +446,12 @@ export class QueryPortal implements Portal {
     for (;;) {
       let step: Step
       const unseen = this.#rows === 0 || this.#kept !== undefined
-      x.tx.rerunnable = unseen && x.tx.isolation === 'read committed'
+      x.tx.run.rerunnable = unseen && x.tx.isolation === 'read committed'
       try {
         step = operator.next(x)
-        x.tx.rerunnable = false
+        x.tx.run.rerunnable = false
       } catch (error) {
-        x.tx.rerunnable = false
+        x.tx.run.rerunnable = false
         if (error === suspended) step = x.suspendedStep
         else if (error === rerunStatement && unseen) {
           this.#restart()
@@ -465,7 +464,7 @@ export class QueryPortal implements Portal {
       }
       if (step === ROW) {
         if (fields === undefined) continue
-        if (this.#rows++ === 0 && this.#mayBeUncertain && !x.tx.hasCertainSnapshot) this.#kept ??= []
+        if (this.#rows++ === 0 && this.#mayBeUncertain && this.#tx!.snapshotKind === 'uncertain') this.#kept ??= []
         const row = this.#moved === undefined ? x.r : this.#placed(x.r, this.#moved)
         if (this.#kept === undefined) {
           const room = sink.row(row)
@@ -492,7 +491,7 @@ export class QueryPortal implements Portal {
   /** Runs the statement again from the start: nothing of it has been seen, its locks stay. */
   #restart(): void {
     const session = this.#session
-    const tx = session.transaction()
+    const tx = session.block.open()
     const x = this.#x!
     this.#endOptimism()
     this.#checks = undefined
@@ -504,7 +503,7 @@ export class QueryPortal implements Portal {
     this.#rows = 0
     this.#heldBytes = 0
     this.#dropOverflow()
-    tx.refreshSnapshot()
+    tx.startStatement('again')
     if (!this.#mayBeUncertain) tx.fixSnapshot(false)
     const fresh = new Execution(this.#plan!.registers, this.#values, tx, session)
     fresh.startSlice()
@@ -525,9 +524,9 @@ export class QueryPortal implements Portal {
   #finish(): void {
     const x = this.#x!
     const plan = this.#plan!
-    this.#session.noteSeen(x.tx.snapshot)
+    this.#session.block.noteSeen(x.tx.snapshot)
     plan.operator.close(x)
-    if (x.tx.prefersOrderingThread) this.#statement.leavesWorker = this.#statement.query
+    if (this.#tx!.prefersOrderingThread) this.#statement.leavesWorker = this.#statement.query
     this.#affected = x.affected
     this.tag = `${tags[plan.command]} ${plan.command === 'select' ? this.#rows - this.#reported : x.affected}`
   }
@@ -542,7 +541,7 @@ export class QueryPortal implements Portal {
     this.#checks?.return()
     this.#dropOverflow()
     this.#effects?.end()
-    if (this.#x !== undefined && this.#rows > 0) this.#session.noteSeen(this.#x.tx.snapshot)
+    if (this.#x !== undefined && this.#rows > 0) this.#session.block.noteSeen(this.#x.tx.snapshot)
     const plan = this.#plan
     if (plan !== undefined) {
       if (this.#x !== undefined && this.#state !== 'done' && this.#state !== 'committing') plan.operator.close(this.#x)
@@ -552,7 +551,7 @@ export class QueryPortal implements Portal {
     // From now on it may be another portal's.
     this.#plan = undefined
     this.#state = 'done'
-    this.#x = undefined
+    this.#x = this.#tx = undefined
   }
 
   ready(): Promise<void> {

@@ -65,7 +65,7 @@ export class PlanRun {
     const x = new Execution(registers, this.#values, tx, session)
     x.transitions = session.procedures.transitions
     builder.running = x
-    session.refreshCache()
+    session.systemRows.refresh()
     for (const reset of resets) reset(x)
     operator.open(x)
     return x
@@ -77,12 +77,12 @@ export class PlanRun {
     const { x } = this
     const { tx } = x
     const { running } = session
-    const { rerunnable } = tx
+    const { rerunnable } = tx.run
     if (this.#rested) x.startSlice()
     // Others may have run while something was waited for.
     session.running = x
     this.#plan.builder.running = x
-    if (this.isStatement) tx.rerunnable = mayRestart && tx.isolation === 'read committed'
+    if (this.isStatement) tx.run.rerunnable = mayRestart && tx.isolation === 'read committed'
     let step: Step
     try {
       step = this.#plan.operator.next(x)
@@ -91,7 +91,7 @@ export class PlanRun {
       step = x.suspendedStep
     } finally {
       session.running = running
-      tx.rerunnable = rerunnable
+      tx.run.rerunnable = rerunnable
     }
     this.#rested = step !== ROW
     if (this.#rested) session.blocker = x.blocker
@@ -106,7 +106,7 @@ export class PlanRun {
   /** After `rerunStatement`, once what it has written is taken back. */
   restart(): void {
     this.#plan.operator.close(this.x)
-    this.x.tx.refreshSnapshot()
+    this.x.tx.startStatement('again')
     this.x = this.#begin(this.x.tx)
   }
 
@@ -140,7 +140,7 @@ export function* runPlan(
   const effects = new Effects(session, plan)
   const run = new PlanRun(session, plan, values, most)
   // A stable function shares its caller's snapshot, so they restart together.
-  run.isStatement = looks || !tx.rerunnable
+  run.isStatement = looks || !tx.run.rerunnable
   try {
     for (;;) {
       try {

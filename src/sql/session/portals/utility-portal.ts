@@ -115,7 +115,7 @@ export class UtilityPortal extends PlainPortal {
       if (this.#command === undefined) {
         if (this.#transactional === 'inside') session.startStatement()
         this.#command = this.#transactional === 'inside' ? withSnapshot(session, this.#make()) : this.#make()
-        this.#timer = session.limitStatement()
+        this.#timer = session.timeout.start()
       }
       this.#running = true
       let next: ReturnType<Command['next']>
@@ -129,7 +129,7 @@ export class UtilityPortal extends PlainPortal {
       }
       if (!next.done) {
         // A commit that has begun is seen through: the client is not told of a failure that is none.
-        if (session.cancelled !== undefined && !('TransactionStmt' in this.node) && !session.tx?.committing) {
+        if (session.cancelled !== undefined && !('TransactionStmt' in this.node) && !session.block.tx?.committing) {
           this.#timer?.cancel()
           const error = session.cancelled
           session.cancelled = undefined
@@ -148,7 +148,7 @@ export class UtilityPortal extends PlainPortal {
       if (maxRows > 0 && ++count >= maxRows && this.#at < rows.length) return ROW
       if (!room) return YIELD
     }
-    if (this.#transactional === 'inside' && this.#last && session.finishImplicit() === WAIT) return WAIT
+    if (this.#transactional === 'inside' && this.#last && session.block.finishImplicit() === WAIT) return WAIT
     return END
   }
 
@@ -167,8 +167,9 @@ export class UtilityPortal extends PlainPortal {
 
 /** The first command of a REPEATABLE READ transaction takes its snapshot, even if it reads nothing. */
 function* withSnapshot(session: CommandContext, command: Command): Command {
-  const tx = session.transaction()
-  if (tx.isolation !== 'read committed' && session.inBlock) yield* granted(session, () => tx.fixSnapshot(true))
+  const tx = session.block.open()
+  if (tx.isolation !== 'read committed' && session.block.outlastsCommand)
+    yield* granted(session, () => tx.fixSnapshot(true))
   return yield* command
 }
 
@@ -199,7 +200,7 @@ export class ExecutePortal extends PlainPortal {
       if (step !== END) return step
       this.tag = this.#portals.shift()!.tag
     }
-    return this.#last && this.#session.finishImplicit() === WAIT ? WAIT : END
+    return this.#last && this.#session.block.finishImplicit() === WAIT ? WAIT : END
   }
 
   override ready(): Promise<void> {

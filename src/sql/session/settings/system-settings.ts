@@ -55,8 +55,8 @@ export class SystemSettings implements DatabaseService {
     this.#configureNode()
     for (const session of database.sessions.values()) {
       // A transaction keeps the settings that it began with.
-      if (session.tx === undefined || session.tx.ended) this.applyTo(session)
-      else session.tx.onEnd(() => this.applyTo(session))
+      if (session.block.tx === undefined || session.block.tx.ended) this.applyTo(session)
+      else session.block.tx.onEnd(() => this.applyTo(session))
     }
   }
 

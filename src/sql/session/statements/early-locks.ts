@@ -34,7 +34,8 @@ export class EarlyLocks {
   }
 
   #mayWait(text: string): boolean {
-    const { database, owner, failed } = this.#session
+    const { database, owner } = this.#session
+    const { failed } = this.#session.block
     if (failed || text.length > shortText) return false
     if (database.sync?.isCurrent() === false) return true
     const keys = database.store.tables.closedTo(owner)
@@ -47,12 +48,12 @@ export class EarlyLocks {
   *#take(text: string): Generator<Step, void, void> {
     const session = this.#session
     session.timeouts.busy()
-    session.noteText(text)
-    const timer = session.limitStatement()
+    session.latestStatement.note(text)
+    const timer = session.timeout.start()
     try {
       const { sync } = session.database
       // What it names may be there by now.
-      while (sync?.isCurrent(session.maxStaleness) === false && locksOf(session, text) === undefined)
+      while (sync?.isCurrent(session.cachedSettings.maxStaleness) === false && locksOf(session, text) === undefined)
         yield* awaited(session, sync.renew())
       for (const { key, mode } of locksOf(session, text) ?? []) yield* lockTable(session, Number(key), mode)
     } finally {

@@ -168,8 +168,8 @@ export class Reading {
     this.abort(new DbError('query_canceled', 'canceling statement'))
     session.timeouts.busy()
     session.cancelled = undefined
-    session.noteText(text)
-    this.#timer = session.limitStatement()
+    session.latestStatement.note(text)
+    this.#timer = session.timeout.start()
     this.#parse = new Parse(text)
     session.database.parses.add(this.#parse)
   }

@@ -132,7 +132,7 @@ export class StatementTiming {
     else monitor.failures++
     if (error instanceof DbError && error.code === 'deadlock_detected')
       session.service(UsageCounters).of(session.databaseOid).deadlocks++
-    if (micros < session.slowMicros) return
+    if (micros < session.cachedSettings.slowMicros) return
     monitor.slowStatements++
     try {
       monitor.slowQueries?.record({
@@ -176,7 +176,7 @@ export class EarlyWait {
       this.#micros = this.#timing!.pause()
       this.blocker = this.#timing!.blocker
       this.#timing = undefined
-    } else if (session.monitored) {
+    } else if (session.cachedSettings.monitored) {
       this.#timing ??= new StatementTiming(session, session.database.monitor.countsOf(session, text), text)
       this.#timing.start()
     }

@@ -56,7 +56,7 @@ export class Repetition {
     const session = this.#session
     if (!(error instanceof DbError) || error.code !== 'serialization_failure') return false
     // A transaction that has ended and is still there was committed.
-    if (this.#forbidden || this.#backoff.attempts >= mostTimes || session.tx?.ended) return false
+    if (this.#forbidden || this.#backoff.attempts >= mostTimes || session.block.tx?.ended) return false
     session.fail()
     const ready = this.#pause(this.#backoff.next())
     session.blocker = { ready: () => ready }

@@ -1,21 +1,26 @@
 /** statement_timeout: a timer for statements that yield, and a deadline for built-in calls, which do not. */
 import { DbError } from '../../../base/index.ts'
 import type { Timer } from '../../../io/index.ts'
-import type { NodeAccess, Waiting } from '../contexts.ts'
+import type { CommandContext } from '../contexts.ts'
 
 const timedOut = (): DbError => new DbError('query_canceled', 'canceling statement due to statement timeout')
 
 export class StatementTimeout {
-  readonly #session: Waiting & NodeAccess
+  /** 0 for none. */
+  limitMs = 0
+  readonly #session: CommandContext
   /** The deadlines of the running timers, on the monotonic clock. A nested statement has its own. */
   readonly #deadlines = new Set<{ readonly micros: number }>()
 
-  constructor(session: Waiting & NodeAccess) {
+  constructor(session: CommandContext) {
     this.#session = session
   }
 
-  start(ms: number): Timer {
+  /** The statement cancels the timer at its end. */
+  start(): Timer | undefined {
+    if (this.limitMs === 0) return undefined
     const session = this.#session
+    const ms = session.repetition.leftOf(this.limitMs)
     const deadline = { micros: session.clock.monotonicMicros() + ms * 1000 }
     this.#deadlines.add(deadline)
     const timer = session.database.io.tasks.after(ms, () => {

@@ -163,7 +163,9 @@ export class StatementCache {
 
   /** Whether the text is likely to run without being parsed. */
   knows(text: string): boolean {
-    return this.#session.planCache && (this.#unnamed.get(text) !== undefined || this.#templates.has(text))
+    return (
+      this.#session.cachedSettings.planCache && (this.#unnamed.get(text) !== undefined || this.#templates.has(text))
+    )
   }
 
   // ---- simple protocol
@@ -177,7 +179,7 @@ export class StatementCache {
         next: () => {
           if (done) return undefined
           done = true
-          session.requireLive()
+          session.block.requireLive()
           return this.counted(quick(true), text)
         },
       }
@@ -212,7 +214,7 @@ export class StatementCache {
 
   /** A statement whose plan is known but for its literals. */
   #quick(text: string): ((last: boolean) => Portal) | undefined {
-    if (text.length > knobs.maxSharedTextLength || !this.#session.planCache) return undefined
+    if (text.length > knobs.maxSharedTextLength || !this.#session.cachedSettings.planCache) return undefined
     const literals = literalKey(text)
     if (literals === undefined) return undefined
     const statement = this.#normalized.get(literals.key)
@@ -224,12 +226,12 @@ export class StatementCache {
   /** A statement whose plan is known but for the literals in its long lists. */
   #quickLists(text: string): ((last: boolean) => Portal) | undefined {
     const session = this.#session
-    const lists = session.planCache && !session.failed ? this.#templates.listsOf(text) : undefined
+    const lists = session.cachedSettings.planCache && !session.block.failed ? this.#templates.listsOf(text) : undefined
     const template = lists?.parameters.length === 0 ? this.#templates.templateOf(lists, []) : undefined
     const values = template && packValues(lists!, template, [], session.types)
     if (values === undefined) return undefined
     session.reading.take(text)
-    session.alone = true
+    session.block.alone = true
     return (last) => new QueryPortal(session, template!, values, last, text, () => [this.#ofText(text, template!), []])
   }
 
@@ -260,8 +262,8 @@ export class StatementCache {
   #simple(own: string, raw: RawStatement, whole: string, last: boolean): Portal {
     const session = this.#session
     const kind = Object.keys(raw.node)[0]
-    if (session.failed && kind !== 'TransactionStmt') session.requireLive()
-    session.alone = own === whole
+    if (session.block.failed && kind !== 'TransactionStmt') session.block.requireLive()
+    session.block.alone = own === whole
     if ('FetchStmt' in raw.node && !raw.node.FetchStmt.ismove)
       requireTextCursor(session.portals.get(raw.node.FetchStmt.portalname!))
     if (kind === 'CallStmt') return callPortal(session, raw.node, whole, last)
@@ -271,7 +273,7 @@ export class StatementCache {
     if (cached !== undefined && this.valid(cached)) return this.#portal(cached, [], last)
     const statement = this.bindStatement(own, raw.node, whole, [], false)
     statement.startByte = own === whole ? 0 : raw.startByte
-    if (session.planCache) {
+    if (session.cachedSettings.planCache) {
       if (own === whole && this.#normalize(statement, own)) {
         const literals = literalKey(own)!
         const values = this.#literalValues(statement.lifted!, literals, own)
@@ -311,7 +313,7 @@ export class StatementCache {
     read: () => RawStatement | undefined,
   ): PreparedStatement {
     const session = this.#session
-    if (!session.planCache || session.failed) return this.prepare(text, read(), given)
+    if (!session.cachedSettings.planCache || session.block.failed) return this.prepare(text, read(), given)
     const key = given.some((type) => type !== 0) ? `${text}\0${given}` : text
     const known = unnamed ? this.#unnamed.use(key) : undefined
     if (known !== undefined && known.parameterTypes.length >= given.length && this.valid(known)) {
@@ -355,7 +357,7 @@ export class StatementCache {
   /** Returns undefined, and binds the statement itself, if its template no longer serves or a literal is invalid. */
   #bindLists(statement: PreparedStatement, lists: Lists, values: readonly Value[], last: boolean): Portal | undefined {
     const session = this.#session
-    session.requireLive()
+    session.block.requireLive()
     const unlisted = (): [PreparedStatement, readonly Value[]] => {
       if (statement.lists !== undefined) this.#rebind(statement)
       statement.lists = undefined
@@ -373,7 +375,7 @@ export class StatementCache {
     const session = this.#session
     if (raw === undefined) return this.#utility(text, undefined, [])
     const kind = Object.keys(raw.node)[0]
-    if (session.failed && kind !== 'TransactionStmt') session.requireLive()
+    if (session.block.failed && kind !== 'TransactionStmt') session.block.requireLive()
     if (!isQuery(kind)) return this.#utility(text, raw.node, given)
     return this.bindStatement(text, raw.node, text, given, true)
   }
@@ -408,7 +410,7 @@ export class StatementCache {
     const listed = statement.lists && this.#bindLists(statement, statement.lists, values, last)
     if (listed !== undefined) return listed
     if (statement.node === undefined) return new EmptyPortal()
-    if (session.failed && Object.keys(statement.node)[0] !== 'TransactionStmt') session.requireLive()
+    if (session.block.failed && Object.keys(statement.node)[0] !== 'TransactionStmt') session.block.requireLive()
     if (statement.query === undefined) {
       const { node, text } = statement
       const types = statement.parameterTypes.map((t) => t.oid)
@@ -460,7 +462,8 @@ export class StatementCache {
   /** What clients send comes by here: the monitor times it, and pg_stat_statements counts it in databases that have that. */
   counted(portal: Portal, text: string): Portal {
     const session = this.#session
-    if (session.monitored && (portal instanceof QueryPortal || portal instanceof PlainPortal)) portal.monitor(text)
+    if (session.cachedSettings.monitored && (portal instanceof QueryPortal || portal instanceof PlainPortal))
+      portal.monitor(text)
     return session.catalog.extensionNamed('pg_stat_statements') === undefined ? portal : counted(session, portal, text)
   }
 
@@ -549,7 +552,7 @@ export class StatementCache {
     // A literal may say 'now'.
     session.transaction()
     // Constant folding calls functions, possibly before the portal has started its timer.
-    const timer = session.limitStatement()
+    const timer = session.timeout.start()
     try {
       const context = session.bindContext(statement.text, parameters)
       const plan = makePlan(context, statement.query!, session.tables, session.tableRows)

@@ -5,7 +5,7 @@
  * Not here: the lease (catalog-sync.ts).
  */
 import { DbError, ROW, type Step } from '../../../base/index.ts'
-import { accessShare, type Transaction } from '../../../transaction/index.ts'
+import { accessShare, type OwnedTransaction } from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { supports } from '../../catalog/table-traits.ts'
 import { lockList, type Plan } from '../../plan/plan.ts'
@@ -17,9 +17,9 @@ const confirmed = new WeakMap<object, Set<string>>()
 /** See LockOwner. */
 export function admission(session: QueryContext, table: string, mode: number): Promise<void> | undefined {
   const sync = session.database.sync!
-  if (sync.isCurrent(mode === accessShare ? session.maxStaleness : 0)) return undefined
+  if (sync.isCurrent(mode === accessShare ? session.cachedSettings.maxStaleness : 0)) return undefined
   const { catalog } = session
-  const { tx } = session
+  const { tx } = session.block
   if (worksOffline(catalog, Number(table)) || (tx && confirmed.get(tx)?.has(table))) return undefined
   const begun = session.running !== undefined || session.procedures.running
   const relation = catalog.relation(Number(table))
@@ -37,7 +37,7 @@ export function admission(session: QueryContext, table: string, mode: number): P
 }
 
 /** Calls `fixSnapshot`, but never waits if all of the plan's relations work without a majority. */
-export function fixSnapshotFor(tx: Transaction, catalog: Catalog, { locks }: Plan, now: boolean): Step {
+export function fixSnapshotFor(tx: OwnedTransaction, catalog: Catalog, { locks }: Plan, now: boolean): Step {
   const isOffline = locks.length > 0 && locks.every(({ key }) => worksOffline(catalog, Number(key)))
   if (!isOffline) return tx.fixSnapshot(now)
   return tx.isolation === 'read committed' ? tx.fixSnapshot(false) : ROW

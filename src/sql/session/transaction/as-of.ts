@@ -2,7 +2,7 @@
 
 import { formatTime, parseTime } from '../../../backup/time-text.ts'
 import { DbError, type Timestamp } from '../../../base/index.ts'
-import type { Transaction } from '../../../transaction/index.ts'
+import type { OwnedTransaction } from '../../../transaction/index.ts'
 import { readHistoryWindow, windowStart } from '../../../transaction/protections.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { readCatalogAt } from '../../catalog/catalog-history.ts'
@@ -79,7 +79,7 @@ export class AsOf {
   }
 
   /** Call it before each statement starts. */
-  enter(tx: Transaction): void {
+  enter(tx: OwnedTransaction): void {
     if (this.#value === '' && this.#pinned === undefined) return
     const view = this.#selected
     if (this.#value !== '' && view === undefined)

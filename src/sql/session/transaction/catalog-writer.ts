@@ -1,14 +1,15 @@
 /** Transactional DDL: writes descriptors and schema fences, installs them at commit, and tracks new and dropped storages. */
 
-import { rowExclusive, share, type Transaction } from '../../../transaction/index.ts'
+import { type OwnedTransaction, rowExclusive, share } from '../../../transaction/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
 import { rewriteMarker } from '../../catalog/catalog-history.ts'
 import { descriptorKey, encodeDescriptor, isShared } from '../../catalog/catalog-store.ts'
-import type { Descriptor, RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { Descriptor, Kind, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { newFeatureOf } from '../../catalog/previous-release.ts'
 import { fencedStorage, fenceKey, raiseFences, sameForWriters } from '../../catalog/schema-fence.ts'
 import type { Database } from '../database/database.ts'
 import type { OwnCatalog } from './catalog-overlay.ts'
+import type { TransactionBlock } from './transaction-block.ts'
 
 export interface CatalogMark {
   readonly changes: number
@@ -21,6 +22,7 @@ export class CatalogWriter {
   readonly #database: Database
   readonly #databaseOid: number
   readonly #own: OwnCatalog
+  readonly #block: TransactionBlock
   #madeStorages: number[] = []
   #droppedStorages: number[] = []
   /** Changes to other databases, by their oids: a new one's objects. */
@@ -35,13 +37,30 @@ export class CatalogWriter {
   readonly #lostFences: { readonly storage: number; raise(): void }[] = []
   #hooked = false
 
-  constructor(database: Database, databaseOid: number, overlay: OwnCatalog) {
+  constructor(database: Database, databaseOid: number, overlay: OwnCatalog, block: TransactionBlock) {
+    this.#block = block
     this.#database = database
     this.#databaseOid = databaseOid
     this.#own = overlay
   }
 
-  change(tx: Transaction, database: number, change: Change, fenced = true): void {
+  get changes(): readonly Change[] {
+    return this.#own.changes
+  }
+
+  /** A change to another database is visible here only if the object is shared. */
+  changeIn(database: number, kind: Kind, oid: number, descriptor: Descriptor | undefined, sub = 0): void {
+    this.#change(database, { kind, oid, sub, descriptor }, true)
+  }
+
+  /** Changes a relation in a way that writes planned on its previous descriptor can safely ignore. */
+  changeUnfenced(oid: number, descriptor: RelationDescriptor | undefined): void {
+    this.relyOn(this.#block.open(), oid)
+    this.#change(this.#databaseOid, { kind: 'relation', oid, sub: 0, descriptor }, false)
+  }
+
+  #change(database: number, change: Change, fenced: boolean): void {
+    const tx = this.#block.open()
     const { kind, oid, sub, descriptor } = change
     const { versionGate } = this.#database.store
     const feature = versionGate.finalized ? undefined : descriptor && newFeatureOf(descriptor)
@@ -70,7 +89,7 @@ export class CatalogWriter {
   }
 
   /** Tells the change feed's readers which tables were rewritten, but neither truncated nor written by a statement. */
-  #markRewrites(tx: Transaction): void {
+  #markRewrites(tx: OwnedTransaction): void {
     const committed = this.#database.catalog(this.#databaseOid)
     for (const { oid } of this.#own.changes) {
       let storage = this.#own.current.relation(oid)?.storage ?? 0
@@ -84,7 +103,7 @@ export class CatalogWriter {
   }
 
   /** Arranges for the commit to install the changes. Idempotent. */
-  prepare(tx: Transaction): void {
+  prepare(tx: OwnedTransaction): void {
     if (this.#own.changes.length === 0 || this.#hooked) return
     this.#hooked = true
     if (this.#rewrites.size > 0) this.#markRewrites(tx)
@@ -102,13 +121,13 @@ export class CatalogWriter {
     }
     const dropped = this.#droppedStorages
     for (const { storage, raise } of this.#lostFences) if (!dropped.includes(storage)) raise()
-    tx.onPublish(async (at) => {
+    tx.onCommit(async (at) => {
       for (const [database, changes] of all) await sync.publish(database, changes, dropped, at)
     })
   }
 
   /** The transaction's work relies on the table's definition as this node knows it. */
-  relyOn(tx: Transaction, table: number): void {
+  relyOn(tx: OwnedTransaction, table: number): void {
     const storage = this.#reliedStorage(table)
     if (storage) tx.require(fenceKey(storage), this.#database.fenceOf!(table))
   }
@@ -119,7 +138,7 @@ export class CatalogWriter {
   }
 
   /** The schema fence rejects writes planned on an old descriptor, including our own. */
-  #fence(tx: Transaction, oid: number, next: Descriptor | undefined): void {
+  #fence(tx: OwnedTransaction, oid: number, next: Descriptor | undefined): void {
     const [before, after] = [this.#own.current.relation(oid), next as RelationDescriptor | undefined]
     // GRANT and the like run beside open writers, which the fence would abort.
     const excludesWriters = tx.store.tables.modesOf(tx.owner, String(before?.index?.table ?? oid)) >= 1 << share

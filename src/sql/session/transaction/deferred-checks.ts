@@ -69,7 +69,7 @@ export class DeferredChecks {
   /** Runs the checks of constraints that are not deferred any more, or `all`. Raises the violation. Checks may write, and queue more. */
   *runImmediate(session: DdlContext, all = false): Writing {
     session.startStatement()
-    const x = new Execution(0, [], session.tx!, session)
+    const x = new Execution(0, [], session.block.tx!, session)
     x.startSlice()
     const entries = this.#entries
     const take = (entry: Entry): boolean => {

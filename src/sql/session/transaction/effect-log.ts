@@ -42,7 +42,7 @@ export class EffectLog {
     if (draws?.sequence !== sequence)
       this.#draws.set(
         sequence.oid,
-        (draws = new SequenceDraws(sequence, this.#session.currentValues.get(sequence.oid))),
+        (draws = new SequenceDraws(sequence, this.#session.currvals.values.get(sequence.oid))),
       )
     return draws
   }
@@ -62,7 +62,8 @@ export class EffectLog {
   }
 
   get mark(): EffectMark {
-    const { advisory, lastSequence, currentValues } = this.#session
+    const { advisory } = this.#session
+    const { last: lastSequence, values: currentValues } = this.#session.currvals
     const draws = this.#draws.size === 0 ? undefined : new Map()
     if (draws !== undefined)
       for (const [oid, one] of this.#draws) draws.set(one, [one.position, currentValues.get(oid)])
@@ -77,10 +78,10 @@ export class EffectLog {
     for (const [oid, draws] of this.#draws) {
       const [position, current] = mark.draws?.get(draws) ?? [0, draws.before]
       draws.position = position
-      if (current === undefined) session.currentValues.delete(oid)
-      else session.currentValues.set(oid, current)
+      if (current === undefined) session.currvals.values.delete(oid)
+      else session.currvals.values.set(oid, current)
     }
-    session.lastSequence = session.currentValues.has(mark.lastSequence!) ? mark.lastSequence : undefined
+    session.currvals.last = session.currvals.values.has(mark.lastSequence!) ? mark.lastSequence : undefined
     for (const checksum of this.#notices.splice(mark.notices))
       this.#repeatedNotices.set(checksum, (this.#repeatedNotices.get(checksum) ?? 0) + 1)
     session.advisory.rewind(mark.advisory)

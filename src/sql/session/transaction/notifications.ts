@@ -92,8 +92,9 @@ export class Notifications {
   receive(process: number, message: Message): void {
     this.#received.push({ process, ...message })
     this.#unread += message.channel.length + message.payload.length
-    const { tx, block, events } = this.#session
-    if (tx === undefined && block === 'none') this.deliver()
+    const { block, events } = this.#session
+    const { tx } = this.#session.block
+    if (tx === undefined && !block.isExplicit) this.deliver()
     else if (this.#unread > mostUnread) {
       this.#forget()
       this.end()
@@ -102,7 +103,7 @@ export class Notifications {
   }
 
   deliver(): void {
-    if (this.#received.length === 0 || this.#session.block === 'explicit') return
+    if (this.#received.length === 0 || this.#session.block.isExplicit) return
     const messages = this.#received
     this.#forget()
     for (const { process, channel, payload } of messages) this.#session.events.notification(process, channel, payload)

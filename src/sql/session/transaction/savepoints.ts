@@ -1,7 +1,7 @@
 /** Savepoints: a mark in each part of a session's transactional state. */
 
 import { DbError } from '../../../base/index.ts'
-import type { Transaction } from '../../../transaction/index.ts'
+import type { OwnedTransaction } from '../../../transaction/index.ts'
 import { markParticipants, rollBackParticipants } from '../../execute/participant.ts'
 import type { DdlContext, TransactionAccess, WorkerContext } from '../contexts.ts'
 import type { CatalogMark } from './catalog-writer.ts'
@@ -10,7 +10,7 @@ import type { Notifications } from './notifications.ts'
 
 export interface Savepoint {
   readonly name: string
-  readonly store: ReturnType<Transaction['savepoint']>
+  readonly store: ReturnType<OwnedTransaction['savepoint']>
   readonly readOnly: boolean
   readonly catalog: CatalogMark
   readonly settings: number
@@ -22,7 +22,7 @@ export interface Savepoint {
 }
 
 export function takeSavepoint(session: DdlContext, name: string): Savepoint {
-  const tx = session.transaction()
+  const tx = session.block.open()
   return {
     name,
     store: tx.savepoint(),
@@ -39,10 +39,10 @@ export function takeSavepoint(session: DdlContext, name: string): Savepoint {
 
 export function rollBackToSavepoint(session: WorkerContext, name: string): void {
   const at = positionOf(session, name)
-  const mark = session.savepoints[at]
-  session.savepoints.length = at + 1
-  session.tx!.rollbackTo(mark.store)
-  session.tx!.readOnly = mark.readOnly
+  const mark = session.block.savepoints[at]
+  session.block.savepoints.length = at + 1
+  session.block.tx!.rollbackTo(mark.store)
+  session.block.tx!.readOnly = mark.readOnly
   session.catalogWriter.rollbackTo(mark.catalog)
   session.settings.rollbackTo(mark.settings)
   session.deferred.rollbackTo(mark.deferred)
@@ -50,17 +50,17 @@ export function rollBackToSavepoint(session: WorkerContext, name: string): void 
   session.advisory.releaseSince(mark.advisory)
   session.notifications.rollbackTo(mark.notifications)
   session.portals.rollbackTo(mark.portals)
-  session.cache.clear()
-  session.failed = false
+  session.systemRows.clear()
+  session.block.failed = false
 }
 
 export function releaseSavepoint(session: TransactionAccess, name: string): void {
   const at = positionOf(session, name)
-  session.tx!.readOnly = session.savepoints[at].readOnly
-  session.savepoints.length = at
+  session.block.tx!.readOnly = session.block.savepoints[at].readOnly
+  session.block.savepoints.length = at
 }
 
-function positionOf({ savepoints }: TransactionAccess, name: string): number {
+function positionOf({ block: { savepoints } }: TransactionAccess, name: string): number {
   const at = savepoints.findLastIndex((savepoint) => savepoint.name === name)
   if (at < 0) throw new DbError('invalid_savepoint_specification', `savepoint "${name}" does not exist`)
   return at

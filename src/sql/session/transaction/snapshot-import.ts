@@ -18,8 +18,9 @@ export function hasOwnSnapshot(tx: Transaction | undefined): boolean {
   return tx?.isolation === 'repeatable read' && !imported.has(tx)
 }
 
-export function requireSnapshotImport({ tx, block, savepoints }: TransactionAccess, command: string): void {
-  if (block !== 'explicit' || tx?.isolation !== 'repeatable read')
+export function requireSnapshotImport({ block }: TransactionAccess, command: string): void {
+  const { tx, savepoints } = block
+  if (!block.isExplicit || tx?.isolation !== 'repeatable read')
     throw new DbError('feature_not_supported', `${command} must be called in a REPEATABLE READ transaction`)
   if (tx.statement > 0 || savepoints.length > 0)
     throw new DbError('active_sql_transaction', `${command} must be called before any query`)
@@ -28,10 +29,10 @@ export function requireSnapshotImport({ tx, block, savepoints }: TransactionAcce
 /** Reading a table that was truncated or rewritten after the timestamp then fails with serialization_failure. */
 export function* importSnapshot(session: CallContext & TransactionControl, at: Timestamp): Writing {
   const catalog = yield* awaited(session, readCatalogAt(session.database.store, session.databaseOid, at))
-  session.transaction().readAt(at)
-  imported.add(session.transaction())
+  session.block.open().readAt(at)
+  imported.add(session.block.open())
   // A write would be checked against past rows, such as the memberships that a policy reads.
-  session.transaction().readOnly = true
+  session.block.open().readOnly = true
   session.noteSnapshotCatalog(catalog)
   session.startStatement()
 }

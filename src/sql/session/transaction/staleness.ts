@@ -23,7 +23,7 @@ export function boundStaleness(
 ): void {
   const { catalog, database } = session
   const spans: Span[] = []
-  let floor = session.newestSeen
+  let floor = session.block.newestSeen
   for (const { key, mode } of locks) {
     if (mode > accessShare) {
       throw new DbError('read_only_sql_transaction', 'cannot lock rows with lattice.max_staleness', {
@@ -37,6 +37,6 @@ export function boundStaleness(
       if (relation !== undefined && relation.storage !== 0) spans.push(storageSpan(relation.storage))
     floor = Math.max(floor, database.sync?.fenceOf(table.oid) ?? 0)
   }
-  const since = session.clock.wallMicros() - session.maxStaleness * 1000
-  if (spans.length > 0) session.tx!.boundStaleness(since, floor, spans)
+  const since = session.clock.wallMicros() - session.cachedSettings.maxStaleness * 1000
+  if (spans.length > 0) session.block.tx!.boundStaleness(since, floor, spans)
 }

@@ -28,9 +28,9 @@ export function* lockTable(
   if (wait && mode > share) yield* takeTurns(session, [oid])
   yield* granted(session, () => tx.lockTable(String(oid), mode, wait))
   // A single command validates what it scans by itself. Later statements rely on the lock alone.
-  const relation = mode >= share && session.inBlock ? session.catalog.relation(oid) : undefined
+  const relation = mode >= share && session.block.outlastsCommand ? session.catalog.relation(oid) : undefined
   if (relation?.storage && !sessionOf(session.types).database.cluster?.isLost(fenceKey(relation.storage)))
-    tx.relyOnLock?.(String(oid), mode, relation.storage)
+    yield* granted(session, () => tx.lockTable(String(oid), mode, wait, relation.storage))
 }
 
 /**
@@ -38,9 +38,9 @@ export function* lockTable(
  * A session that has a lock on the table skips the queue, whose head may be waiting for it.
  */
 export function* takeTurns(session: StatementContext, tables: readonly number[]): Generator<Step, void, void> {
-  const { batch, store } = session.transaction()
-  if (batch === undefined) return
-  const unlocked = tables.map(String).filter((oid) => store.tables.modesOf(session.owner, oid) === 0)
+  const tx = session.transaction()
+  if (!tx.isRemote()) return
+  const unlocked = tables.map(String).filter((oid) => tx.store.tables.modesOf(session.owner, oid) === 0)
   yield* lockKeys(
     session,
     unlocked.map((oid) => nameKey(session.databaseOid, 'relation', oid)),

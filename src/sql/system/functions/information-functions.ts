@@ -280,7 +280,7 @@ function logPosition({ database: { store } }: NodeAccess): bigint {
 /** Transactions that have asked for their id. One that writes or locks a row has an id without asking. */
 const identified = new WeakSet<Transaction>()
 
-function hasTransactionId({ tx, participants }: TransactionAccess): boolean {
+function hasTransactionId({ block: { tx }, participants }: TransactionAccess): boolean {
   return tx !== undefined && (identified.has(tx) || tx.hasWritten || participants.some((p) => p.savepoint() !== 0))
 }
 

@@ -50,7 +50,7 @@ function identity(): void {
   sessionFunction('pgsql_version', () => `PostgreSQL 15.18 (LatticeDB ${version}) on Node.js, 64-bit`)
   sessionFunction('pg_postmaster_start_time', (s) => s.database.startedMicros - 946_684_800_000_000)
   sessionFunction('pg_conf_load_time', (s) => s.database.startedMicros - 946_684_800_000_000)
-  sessionFunction('current_query', (s) => s.currentText)
+  sessionFunction('current_query', (s) => s.latestStatement.text)
   sessionFunction('inet_server_addr', () => null)
   sessionFunction('inet_server_port', () => null)
   sessionFunction('pg_my_temp_schema', (s) => s.temporarySchema)
@@ -108,7 +108,7 @@ function sequences(): void {
   })
   sessionFunction('currval_oid', (s, sequence: number) => {
     require(s, sequence, 'Ur')
-    const value = s.currentValues.get(sequence)
+    const value = s.currvals.values.get(sequence)
     if (value === undefined) {
       throw new DbError(
         'object_not_in_prerequisite_state',
@@ -118,16 +118,16 @@ function sequences(): void {
     return value
   })
   sessionFunction('lastval', (s) => {
-    if (s.lastSequence === undefined)
+    if (s.currvals.last === undefined)
       throw new DbError('object_not_in_prerequisite_state', 'lastval is not yet defined in this session')
-    require(s, s.lastSequence, 'Ur')
-    return s.currentValues.get(s.lastSequence)!
+    require(s, s.currvals.last, 'Ur')
+    return s.currvals.values.get(s.currvals.last)!
   })
   const set = (s: WorkerContext, sequence: number, value: number | bigint, called: boolean): Value => {
     require(s, sequence, 'w')
     s.sequences.set({ session: s } as never, sequence, BigInt(value), called)
     s.effects.forgetDraws(sequence)
-    if (called) s.noteSequence(sequence, value)
+    if (called) s.currvals.note(sequence, value)
     return value
   }
   sessionFunction('setval_oid', (s, sequence: number, value: number | bigint) => set(s, sequence, value, true))

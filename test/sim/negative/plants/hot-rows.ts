@@ -32,7 +32,7 @@ export const hotRowPlants: readonly Plant[] = [
   ),
   plant('claimed-key-unchecked', 'A key that was claimed without a lock overwrites a row.', /inserts first/, {
     file: 'transaction/partitions/cluster-transaction.ts',
-    find: "if (this.batch.mode === 'normal') this.#unlocked.claims.set(this.text(key), current.at)",
+    find: "if (this.run.mode === 'normal') this.#unlocked.claims.set(this.text(key), current.at)",
     replace: '',
   }),
 ]

@@ -51,7 +51,7 @@ export const operationPlants: readonly Plant[] = [
     'new storage ids are written before finalizing',
     /^gate-open/,
     'transaction/transaction-state.ts',
-    'this.store.versionGate.requireStorage(storageOfKey(key))',
+    'store.versionGate.requireStorage(storageOfKey(key))',
     ';',
   ),
   gatePlant(

@@ -21,9 +21,9 @@ export const queryPlants: readonly Plant[] = [
     breaks: 'A transaction that has written distributes a query.',
     edits: [
       {
-        file: 'transaction/partitions/request-batch.ts',
-        find: "overlay.empty && this.mode === 'normal'",
-        replace: "this.mode === 'normal'",
+        file: 'transaction/partitions/cluster-transaction.ts',
+        find: "overlay.empty && this.run.mode === 'normal'",
+        replace: "this.run.mode === 'normal'",
       },
     ],
     wishes: {},

@@ -106,7 +106,7 @@ export const threadPlants: readonly Plant[] = [
   }),
   ofGateway('worker-reads-unchecked', 'A worker’s optimistic commit overwrites a newer row.', /optimistic/, {
     file: 'transaction/partitions/cluster-transaction.ts',
-    find: 'this.#access()!.adopt(optimistic)',
+    find: 'this.access()!.adopt(optimistic)',
     replace: '',
   }),
 ]

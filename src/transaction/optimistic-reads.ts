@@ -2,12 +2,12 @@
  * The reads and locks of an optimistic run. It reads this node's engine, which may lag or lack the partition, and records
  * the versions that it saw. The leaseholder takes the locks and compares the versions when it commits.
  */
-import { knobs, maxTimestamp, ROW, type Step, WAIT } from '../../base/index.ts'
-import { copyOf } from '../../encoding/index.ts'
-import type { Found } from '../../storage/index.ts'
-import { abandoned } from '../batched-access.ts'
-import type { TransactionState } from '../transaction-state.ts'
-import type { KeyCheck, Version } from './requests.ts'
+import { knobs, maxTimestamp, ROW, type Step, WAIT } from '../base/index.ts'
+import { copyOf } from '../encoding/index.ts'
+import type { Found } from '../storage/index.ts'
+import { abandoned } from './batched-access.ts'
+import type { KeyCheck, Version } from './read-set.ts'
+import type { TransactionState } from './transaction-state.ts'
 
 interface Seen extends Version {
   readonly key: Uint8Array

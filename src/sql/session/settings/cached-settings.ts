@@ -1,0 +1,56 @@
+/** Parsed copies of the settings that every statement or row reads. */
+
+import { knobs } from '../../../base/index.ts'
+import type { Isolation } from '../../../transaction/index.ts'
+import type { CommandContext } from '../contexts.ts'
+import { memoryCeiling } from './roles.ts'
+
+export class CachedSettings {
+  /** The hard limit of a statement's memory, in bytes. */
+  statementMemory = 0
+  /** session_replication_role = replica: foreign keys are neither checked nor acted on. */
+  isReplica = false
+  planCache = true
+  monitored = true
+  slowMicros = Number.POSITIVE_INFINITY
+  /** In milliseconds. */
+  maxStaleness = 0
+  defaultIsolation: Isolation = 'read committed'
+  defaultReadOnly = false
+  #workMemory = 0
+  readonly #session: CommandContext
+
+  constructor(session: CommandContext) {
+    this.#session = session
+  }
+
+  /** work_mem in bytes, or less while other transactions share the node's memory for queries. */
+  get workMemory(): number {
+    const { budget, active } = this.#session.database.store
+    if (budget === undefined) return this.#workMemory
+    return Math.min(this.#workMemory, Math.max(knobs.minWorkMemory, budget.queries / Math.max(1, active.size)))
+  }
+
+  read(): void {
+    const { settings, timeout, timeouts, database, databaseOid, authenticated } = this.#session
+    const isExempt = database.catalog(databaseOid).role(authenticated)?.superuser === true
+    const ceiling = isExempt ? Number.POSITIVE_INFINITY : settings.number(memoryCeiling)
+    this.statementMemory = Math.min(settings.number('lattice.statement_memory'), ceiling) * 1024
+    this.#workMemory = Math.min(settings.number('work_mem') * 1024, knobs.maxWorkMemory)
+    this.isReplica = settings.get('session_replication_role') === 'replica'
+    timeout.limitMs = settings.number('statement_timeout')
+    timeouts.lock = settings.number('lock_timeout')
+    timeouts.idleSession = settings.number('idle_session_timeout')
+    timeouts.idleInTransaction = settings.number('idle_in_transaction_session_timeout')
+    this.maxStaleness = settings.number('lattice.max_staleness')
+    this.planCache = settings.on('lattice.plan_cache')
+    this.monitored = settings.on('lattice.diagnostics')
+    const slowMs = settings.number('lattice.slow_query_threshold')
+    this.slowMicros = slowMs < 0 ? Number.POSITIVE_INFINITY : slowMs * 1000
+    const isolation = settings.get('default_transaction_isolation')
+    // Literals are compared by their address, and this is compared several times a statement.
+    this.defaultIsolation =
+      (['repeatable read', 'serializable'] as const).find((level) => level === isolation) ?? 'read committed'
+    this.defaultReadOnly = settings.on('default_transaction_read_only')
+  }
+}

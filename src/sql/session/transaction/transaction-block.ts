@@ -1,0 +1,184 @@
+/** A session's transaction block: begins its transaction, and ends it in every part of the session. */
+
+import { DbError, END, type Step, WAIT } from '../../../base/index.ts'
+import { type DatabaseUsage, UsageCounters } from '../../../monitoring/usage-counters.ts'
+import { DuplicateKey, type Isolation, type OwnedTransaction } from '../../../transaction/index.ts'
+import { primaryKeyViolation } from '../../execute/constraints/staged-keys.ts'
+import type { TransactionParticipant } from '../../execute/participant.ts'
+import type { CommandContext } from '../contexts.ts'
+import { microsTo2000 } from '../type-context.ts'
+import { rollBackToSavepoint, type Savepoint, takeSavepoint } from './savepoints.ts'
+
+export class TransactionBlock {
+  tx: OwnedTransaction | undefined
+  /** True between BEGIN and COMMIT. Otherwise a transaction ends with its statement, or at Sync. */
+  isExplicit = false
+  /** Whether the running statement was sent alone. Outside an explicit block it then has a transaction of its own. */
+  alone = true
+  /** Set after an error in an explicit block. */
+  failed = false
+  savepoints: Savepoint[] = []
+  /** The modes of the next transaction, from BEGIN or SET TRANSACTION. */
+  nextIsolation: Isolation | undefined
+  nextReadOnly: boolean | undefined
+  /** Affects only SHOW, since no transaction waits for a safe snapshot. */
+  deferrable: boolean | undefined
+  /** Set in an internal session that serves one owner, and commits as that owner. */
+  commitsRestricted = false
+  /** Resolves when the transaction's changes to sequences are durable. The commit waits for it. */
+  sequenceRecord: Promise<void> | undefined
+  /** The newest timestamp that the session has read or committed at. It reads nothing older. */
+  newestSeen = 0
+  readonly #session: CommandContext
+  readonly #usage: DatabaseUsage
+  /** When the commit in flight began to wait, on the monotonic clock; -1 if none does. */
+  #commitSince = -1
+
+  constructor(session: CommandContext) {
+    this.#session = session
+    this.#usage = session.database.service(UsageCounters).of(session.databaseOid)
+  }
+
+  /** True in an explicit block, a routine, or a query string of several statements. */
+  get outlastsCommand(): boolean {
+    return this.isExplicit || !this.alone || this.#session.procedures.running
+  }
+
+  noteSeen(at: number): void {
+    if (at > this.newestSeen) this.newestSeen = at
+  }
+
+  /** Returns the current transaction, and begins one if there is none. */
+  open(): OwnedTransaction {
+    const session = this.#session
+    if (this.tx === undefined) {
+      session.database.cluster?.checkClock()
+      if (!session.repetition.isRetry) session.effects.clear()
+      const isolation = this.nextIsolation ?? session.cachedSettings.defaultIsolation
+      const readOnly = session.database.inRecovery || (this.nextReadOnly ?? session.cachedSettings.defaultReadOnly)
+      this.tx = session.database.store.begin(session.owner, isolation, readOnly)
+      session.types.transactionMicros = this.tx.startMicros - microsTo2000
+    }
+    return this.tx
+  }
+
+  requireLive(): void {
+    if (this.failed) {
+      throw new DbError(
+        'in_failed_sql_transaction',
+        'current transaction is aborted, commands ignored until end of transaction block',
+      )
+    }
+  }
+
+  commit(reliesOnLocks = this.outlastsCommand): Step {
+    const session = this.#session
+    const { tx } = this
+    if (tx === undefined) {
+      this.#ended(true)
+      return END
+    }
+    if (session.deferred.runAll(session) === WAIT) return WAIT
+    if (session.temporarySchema !== 0 && session.database.modules.endTemporaryTables(session) === WAIT) return WAIT
+    const record = this.sequenceRecord
+    this.sequenceRecord = undefined
+    // A commit with writes follows it in the log anyway.
+    if (record !== undefined && tx.overlay.empty) return this.#wait({ blocker: { ready: () => record } })
+    for (const participant of session.participants) if (participant.prepare(tx) === WAIT) return this.#wait(participant)
+    let step: Step
+    try {
+      session.catalogWriter.prepare(tx)
+      step = tx.commit(reliesOnLocks)
+    } catch (error) {
+      // Perhaps another node has changed a table that this one does not know of yet.
+      if (error instanceof DbError && error.code === 'serialization_failure') session.database.sync?.refreshSoon()
+      const reported = error instanceof DuplicateKey ? primaryKeyViolation(session.catalog, error.key) : error
+      if (tx.ended) this.#ended(false)
+      throw reported
+    }
+    if (step === WAIT) return this.#wait(tx)
+    for (const participant of session.participants) if (participant.commit() === WAIT) return this.#wait(participant)
+    this.#ended(true)
+    return END
+  }
+
+  #wait(on: Pick<TransactionParticipant, 'blocker'>): Step {
+    const session = this.#session
+    if (session.cachedSettings.monitored && this.#commitSince < 0 && !this.tx?.isMirrored)
+      this.#commitSince = session.clock.monotonicMicros()
+    session.blocker = on.blocker
+    return WAIT
+  }
+
+  /** Commits an implicit transaction, if there is one. Returns END or WAIT. */
+  finishImplicit(): Step {
+    if (this.isExplicit) return END
+    if (this.tx !== undefined) return this.commit()
+    // SET alone begins no transaction.
+    this.#session.settings.commit()
+    return END
+  }
+
+  abort(): void {
+    if (this.tx !== undefined && !this.tx.ended) this.tx.rollback()
+    this.#ended(false)
+  }
+
+  #ended(committed: boolean): void {
+    const session = this.#session
+    if (this.#commitSince >= 0) {
+      if (committed) session.database.monitor.commitLatency.add(session.clock.monotonicMicros() - this.#commitSince)
+      this.#commitSince = -1
+    }
+    if (this.tx !== undefined && session.processId !== 0 && !this.tx.isMirrored) {
+      if (committed) this.#usage.commits++
+      else this.#usage.rollbacks++
+    }
+    const logged = (this.tx?.commitTimestamp ?? 0) > 0
+    for (const participant of session.participants) participant.end()
+    if (committed && this.tx !== undefined) this.noteSeen(Math.max(this.tx.snapshot, this.tx.commitTimestamp))
+    if (committed) session.effects.clear()
+    this.tx = undefined
+    session.asOf.leave()
+    session.types.transactionMicros = 0
+    // It may be the transaction, with all that it has written.
+    session.blocker = undefined
+    this.isExplicit = false
+    this.failed = false
+    if (this.savepoints.length > 0) this.savepoints = []
+    session.deferred.clear()
+    session.catalogWriter.end(committed, logged)
+    this.nextIsolation = undefined
+    this.nextReadOnly = undefined
+    this.deferrable = undefined
+    if (committed) {
+      session.settings.commit()
+      session.notifications.commit()
+    } else {
+      session.settings.rollback()
+      session.notifications.rollbackTo({ listens: 0, sent: 0 })
+    }
+    session.portals.end(committed)
+    session.advisory.releaseSince(0)
+  }
+
+  /** Call after an error. A failed explicit block can only be rolled back, so it releases its locks at once. */
+  fail(): void {
+    if (!this.isExplicit) return this.abort()
+    this.failed = true
+    const { tx } = this
+    if (tx === undefined || tx.ended) return
+    const last = this.savepoints.at(-1)
+    if (last === undefined) tx.rollback()
+    else tx.rollbackTo(last.store)
+    this.#session.advisory.releaseSince(last?.advisory ?? 0)
+  }
+
+  savepoint(name: string): void {
+    this.savepoints.push(takeSavepoint(this.#session, name))
+  }
+
+  rollbackTo(name: string): void {
+    rollBackToSavepoint(this.#session, name)
+  }
+}

@@ -1,0 +1,85 @@
+/** A transaction's life cycle, for the session or background task that began it: its snapshot, savepoints and end. */
+import type { Step, Timestamp } from '../base/index.ts'
+import type { Span } from '../storage/index.ts'
+import type { PendingUpdate } from './batched-access.ts'
+import type { LockOwner } from './lock-table.ts'
+import type { Isolation, Transaction } from './transaction.ts'
+
+export interface Savepoint {
+  readonly overlay: number
+  readonly rowLocks: number
+  readonly tableLocks: number
+}
+
+/**
+ * Facts about the current statement, from which the transaction chooses how to read:
+ *
+ *   read only     it neither writes nor locks
+ *   plain reads   it has no locking clause
+ *   lone write    it is short and the transaction's only work, so it may run optimistically (`RunState.mode`)
+ *   timed reads   its snapshot is compared with a clock, which that of a read lease may trail
+ */
+export type Intent = 'read only' | 'plain reads' | 'lone write' | 'timed reads'
+
+export interface OwnedTransaction extends Transaction {
+  readonly owner: LockOwner
+  readonly id: number
+  readonly startMicros: number
+  isolation: Isolation
+  readOnly: boolean
+  /** Whether it has written or locked a row, even in a savepoint that was rolled back. */
+  readonly hasWritten: boolean
+  readonly committing: boolean
+  readonly ended: boolean
+  readonly commitTimestamp: Timestamp
+  /** On a worker thread: the ordering thread has a copy, which counts in the statistics instead. */
+  readonly isMirrored: boolean
+  /** On a worker thread: the current statement would have been faster on the ordering thread. */
+  readonly prefersOrderingThread?: boolean
+
+  declare(intent: Intent): void
+  /** 'uncertain' until the snapshot is chosen and no read can restart the statement. 'stale' after `boundStaleness`. */
+  readonly snapshotKind: 'uncertain' | 'certain' | 'stale'
+  /**
+   * Makes the snapshot certain: ROW or WAIT. Throws `rerunStatement` if reads rely on an uncertain one already.
+   * @param now false lets the first read choose the timestamp, which may save a request
+   */
+  fixSnapshot(now: boolean): Step
+  /**
+   * Gives a REPEATABLE READ transaction that has not read yet the snapshot at a past timestamp. Throws snapshot_too_old, or
+   * invalid_parameter_value for a future timestamp.
+   * @param fragment the query fragment that it runs, at the timestamp of another transaction's `shareSnapshot`
+   */
+  readAt(timestamp: Timestamp, fragment?: string): void
+  /**
+   * Lets a read-only statement use a past snapshot, not below `floor`, that nearby replicas of the spans can serve and that
+   * includes all commits acknowledged by the wall time `sinceMicros`. The transaction cannot write afterwards.
+   * No effect once it has written or has a snapshot, or on a standalone node.
+   */
+  boundStaleness(sinceMicros: number, floor: Timestamp, spans: readonly Span[]): void
+
+  /**
+   * Exempts from validation the reads since a statement last started, was suspended or resumed. For a statement
+   * that lost a conflict, returned no row and called no volatile function: no later statement can depend on them.
+   */
+  discardReads(): void
+  /** Makes commit fail if a key, such as a schema fence, has changed after the timestamp. */
+  require(key: Uint8Array, at: Timestamp): void
+  /** Declares a storage that this transaction created. Its keys need no locks. */
+  makeStorage(storage: number): void
+
+  savepoint(): Savepoint
+  /** Undoes the writes since the savepoint, and releases the locks first taken since. */
+  rollbackTo(savepoint: Savepoint): void
+  /** The hook runs when the writes have committed, before locks are released. Only a cluster awaits its result. */
+  onCommit(hook: (at: Timestamp) => unknown): void
+  onEnd(hook: (committed: boolean) => void): void
+  /**
+   * END or WAIT. Throws serialization_failure or DuplicateKey after rolling back. An optimistic run's conflict throws
+   * `abandoned` instead, and the transaction stays open.
+   * @param reliesOnLocks a lost lock fails the commit even if nothing was written
+   * @param update lets the leaseholder compute an optimistic run's row again if it has changed
+   */
+  commit(reliesOnLocks?: boolean, update?: PendingUpdate): Step
+  rollback(): void
+}

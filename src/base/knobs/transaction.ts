@@ -163,6 +163,7 @@ export const transactionProbes = [
   'readHoldExpired',
   'readLeaseWaits',
   'readLeasesBoundSnapshot',
+  'releaseRepeated',
   'rowLockLost',
   'snapshotMoved',
   'snapshotStaysUncertain',

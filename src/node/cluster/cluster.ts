@@ -75,6 +75,7 @@ import { openLogAndEngine } from '../store/log-and-engine.ts'
 import type { OpenedStore } from '../store/store.ts'
 import { RouteGossip, type RouteLimits } from './route-gossip.ts'
 import { searchSeeds } from './seed-search.ts'
+import { snapshotGossip } from './snapshot-gossip.ts'
 
 /** Object ids of users begin here, as in PostgreSQL; the first node owns them all. */
 const identifiers = { first: storageIds.firstUser, end: 0xffff_ff00 }
@@ -82,7 +83,6 @@ const identifiers = { first: storageIds.firstUser, end: 0xffff_ff00 }
 export const founder = 1
 const housekeepingMs = 5_000
 /** Of gossip: the oldest snapshot of each node that has an old one. */
-const snapshotTopic = 'snapshot '
 /** A node that was removed is talked to for so long. */
 const forgetAfterMs = 10_000
 /** Transactions numbered out of one identifier. */
@@ -265,7 +265,7 @@ class Opening {
       newTransactionId: this.#transactionIds(),
       isGone: (node) => node !== identity.nodeId && !this.#isPresent(node),
       roundTripMs: (node) => this.#membership.roundTripMs(node),
-      snapshots: (own) => this.#exchangeSnapshots(own),
+      snapshots: snapshotGossip(this.#membership, io.clock),
     })
     store.adopt(this.#options.budget)
     store.standby = this.#options.standby === true
@@ -627,17 +627,6 @@ class Opening {
       (error) => this.#skipsSeed(error, known) || io.fatal(error.message, error),
     )
     this.#opened.push(async () => void search.stop())
-  }
-
-  /** Snapshots that are kept for long are told by gossip, so that nobody collects what they see. */
-  #exchangeSnapshots(own: Timestamp | undefined): Timestamp {
-    const membership = this.#membership
-    const ours = `${snapshotTopic}${membership.self.nodeId}`
-    if (membership.info(ours) !== own) membership.publish(ours, own ?? null)
-    let oldest = Number.POSITIVE_INFINITY
-    for (const { key, value, node } of membership.infoEntries(snapshotTopic))
-      if (key !== ours && typeof value === 'number' && this.#isPresent(node)) oldest = Math.min(oldest, value)
-    return oldest
   }
 
   #keepHouse(store: ClusterStore, host: Host, routeGossip: RouteGossip): () => Promise<void> {

@@ -312,6 +312,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
   // ---- leftovers
 
   #sweepOnce(): void {
+    for (const transaction of this.active) (transaction as ClusterTransaction).repeatReleases()
     this.leaseholder.pending.expire(unansweredMicros)
     this.leaseholder.holds.expire()
     this.leaseholder.handover.expire()

@@ -145,6 +145,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   }
 
   declare(intent: Intent): void {
+    if (intent === 'changes') return
     if (intent === 'timed reads') this.usesReadLeases = false
     else if (intent !== 'lone write') this.current.notePlainReads(this.statement)
     else if (knobs.optimisticRuns && !this.store.leadsAll) this.run.mode = 'optimistic'
@@ -379,6 +380,10 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     this.locks.release(text, mode, last)
   }
 
+  repeatReleases(node?: number): void {
+    if (this.state === 'active') this.#locks?.repeatReleases(node)
+  }
+
   protected releaseRows(): void {
     const { store } = this
     store.routing.release(new Set(this.#locks?.nodes).add(store.nodeId), { owner: this.ownerId, keys: undefined })
@@ -393,7 +398,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   }
 
   commit(reliesOnLocks = false, update?: PendingUpdate): Step {
-    if (this.run.mode === 'optimistic') return this.#commitOptimistic(update)
+    if (this.run.mode === 'optimistic' && !this.ended) return this.#commitOptimistic(update)
     try {
       const holdsLocks = reliesOnLocks && !this.ended && (this.lockCount > 0 || this.#strongLocks !== undefined)
       if (holdsLocks && this.overlay.empty && !this.pending.get('confirm', () => this.#confirmLocks())) return WAIT
@@ -421,7 +426,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
       if (!(error instanceof DbError) || error.code !== 'serialization_failure') throw error
       probe('optimisticCommitFailed')
       const keys = this.optimistic?.checks().map(({ key }) => key) ?? []
-      this.store.routing.release(this.locks.nodes, { owner: this.ownerId, keys })
+      this.locks.releaseEarly(keys)
       throw abandoned
     }
   }

@@ -4,7 +4,7 @@
  * A spare lock is granted at the leaseholder but is not yet, or no longer, among the transaction's locks. Prefetching
  * acquires spare locks, the real run takes those that it needs, and the rest are released together.
  */
-import { END, knobs, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { END, knobs, probe, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import { abandoned } from '../batched-access.ts'
 import { textKey } from '../buffer/key-text.ts'
 import { forKeyShare } from '../lock-table.ts'
@@ -15,6 +15,9 @@ import type { ClusterTransaction } from './cluster-transaction.ts'
 import type { WantedLock } from './request-batch.ts'
 import { type LockAnswer, type LockRequest, latestTimestamp, type Version } from './requests.ts'
 import { lockOperation, readOperation } from './routing.ts'
+
+/** Deadline: a transfer that raced with a release has ended by then. */
+const repeatReleaseMicros = 3_000_000
 
 const absent: Version = { timestamp: 0, value: undefined }
 
@@ -46,6 +49,9 @@ export class GatewayLocks {
   readonly #refused = new Map<string, number>()
   #guarded: { readonly statement: number; readonly depth: number; readonly pages: ByteCache<Page> } | undefined
   #batches = 0
+  /** Keys released before the transaction's end. A lease transfer may have outrun the release. */
+  #released: Set<string> | undefined
+  #releasedMicros = 0
 
   constructor(transaction: ClusterTransaction) {
     this.#transaction = transaction
@@ -96,6 +102,7 @@ export class GatewayLocks {
     const text = transaction.text(key)
     const held = rowLocks.find(text)
     if (held >= 0 && rowLocks.mode(held) >= mode) return ROW
+    this.#released?.delete(text)
     const spare = this.#spare.get(text)
     let answer = spare !== undefined && spare.mode >= mode ? spare.answer : undefined
     if (answer === undefined && policy === 'skip' && this.#refused.get(text) === mode) return END
@@ -155,6 +162,7 @@ export class GatewayLocks {
       const request = this.#request(new Uint8Array(key), mode, tries ? 'skip' : policy, ifExists)
       this.noteLeaderOf(key)
       this.singleRequests++
+      this.#released?.delete(text)
       this.#requestMicros = store.host.now()
       return store.routing.ask(lockOperation, request.key, request, this.#transaction)
     }
@@ -183,6 +191,7 @@ export class GatewayLocks {
     if (run.mode !== 'dry')
       return pending.get(name, () => store.routing.ask(readOperation, key, request, this.#transaction))?.value
     if (this.#refused.has(text) || this.#batches === 0) throw abandoned
+    this.#released?.delete(text)
     // The weakest lock brings the version along.
     batch.wantLock(key, text, forKeyShare).assumedAbsent ||= readsValue
     return absent
@@ -208,12 +217,44 @@ export class GatewayLocks {
   }
 
   releaseSpare(): void {
-    const { store, ownerId, rowLocks, ended } = this.#transaction
+    const { rowLocks, ended } = this.#transaction
     const keys = [...this.#spare.keys()].filter((text) => rowLocks.find(text) < 0).map(textKey)
     this.epoch++
     this.#guarded = undefined
     this.#spare.clear()
     this.#refused.clear()
-    if (keys.length > 0 && !ended) store.routing.release(this.nodes, { owner: ownerId, keys })
+    if (keys.length > 0 && !ended) this.releaseEarly(keys)
+  }
+
+  /** Releases locks that the transaction does not count as held. One that stayed behind could cause a false deadlock. */
+  releaseEarly(keys: Uint8Array[]): void {
+    const transaction = this.#transaction
+    const { store, ownerId: owner } = transaction
+    if (this.#released === undefined || this.#released.size > knobs.spareLocks) this.#released = new Set()
+    this.#releasedMicros = store.host.now()
+    for (const key of keys) {
+      this.#released.add(transaction.text(key))
+      this.noteLeaderOf(key)
+    }
+    store.routing.release(this.nodes, { owner, keys })
+  }
+
+  /** Repeats recent releases at `node`, or else at the keys' present leaseholders. */
+  repeatReleases(node?: number): void {
+    const { store, ownerId: owner, rowLocks } = this.#transaction
+    if (this.#released === undefined) return
+    const nodes = new Set<number>()
+    const keys: Uint8Array[] = []
+    for (const text of this.#released) {
+      const key = textKey(text)
+      const leader = node ?? store.routing.leaderOf(key)
+      const hasStayed = this.nodes.size === 1 && this.nodes.has(leader)
+      if (hasStayed || leader === 0 || rowLocks.find(text) >= 0 || this.#spare.has(text)) continue
+      nodes.add(leader)
+      keys.push(key)
+    }
+    if (keys.length > 0) probe('releaseRepeated')
+    store.routing.release(nodes, { owner, keys })
+    if (store.host.now() - this.#releasedMicros > repeatReleaseMicros) this.#released = undefined
   }
 }

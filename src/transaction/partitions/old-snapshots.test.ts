@@ -55,3 +55,27 @@ test('what nobody has heard of is refused, and not answered wrongly', async () =
   await tx.rollback()
   assert.equal((await cluster.connect(gateway).query(read)).rows[0].n, 95)
 })
+
+test('an announced snapshot outlasts five minutes without its node, and no more', async () => {
+  await using cluster = await withItems(3)
+  await cluster.connect(1).query('alter system set lattice.read_leases = off')
+  const leader = await cluster.leaderOf('item')
+  const gateway = cluster.nodes.find((n) => n !== leader)!
+  const tx = await cluster.connect(gateway).begin({ isolation: 'repeatable read' })
+  const before = (await tx.query(read)).rows
+  const readAfterCut = async (seconds: number) => {
+    await cluster.advance('25s')
+    {
+      using _cut = cluster.partition(
+        [gateway],
+        cluster.nodes.filter((n) => n !== gateway),
+      )
+      await cluster.connect(leader).query('update item set n = n + 1')
+      await cluster.advance(`${seconds}s`)
+    }
+    await cluster.advance('10s')
+    return (await tx.query(`${read} where n < ${seconds}`)).rows
+  }
+  assert.deepEqual(await readAfterCut(280), before)
+  await assert.rejects(readAfterCut(330), { code: 'snapshot_too_old' })
+})

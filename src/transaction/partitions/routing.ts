@@ -127,6 +127,7 @@ const withClock = new Set([batchOperation.code, lockOperation.code, barrierOpera
 export interface Caller {
   readonly run: RunState
   readonly current: { noteBound(clock: Timestamp): void }
+  repeatReleases(node: number): void
 }
 
 interface Wait {
@@ -184,6 +185,7 @@ export class Routing {
       else if (turn > 0) directory.refreshSoon(key)
       const node = this.#target(key, turn, failed)
       failed = node
+      if (turn > 0) caller?.repeatReleases(node)
       const began = this.#host.now()
       let responded = false
       try {

@@ -95,8 +95,8 @@ export class RowLocks {
     const name = ownerName(request.owner)
     const text = keyText(key, 0, key.length)
     for (;;) {
-      // The transaction ended during the wait, so nobody would release the lock.
-      if (this.#owners.get(name) !== owner) throw new DbError('query_canceled', 'the transaction has ended')
+      // The transaction ended or its gateway left during the wait, so nobody would release the lock.
+      if (this.#owners.get(name) !== owner) throw gatewayDown()
       // A transfer has already sent the locks to the next leader, which would never learn of this one.
       if (this.#leases.serving(key, 0).frozen) throw new Misrouted(undefined)
       const blocking = this.#pending.blocking(text, maxTimestamp, request.transaction)
@@ -258,7 +258,7 @@ export class RowLocks {
   forgetNode(node: number): void {
     for (const [name, owner] of [...this.#owners]) {
       if (!name.startsWith(`${node}:`)) continue
-      endWait(owner, new DbError('connection_failure', "the transaction's gateway is down"))
+      endWait(owner, gatewayDown())
       this.releaseAll(owner)
       this.#owners.delete(name)
     }
@@ -294,6 +294,10 @@ export class RowLocks {
         if (modes & (1 << mode) && this.#rows.tryAcquire(owner, text, mode)) this.#hold(owner, text, mode, since)
     }
   }
+}
+
+function gatewayDown(): DbError {
+  return new DbError('connection_failure', "the transaction's gateway is down")
 }
 
 function notGranted(node: number): LockAnswer {

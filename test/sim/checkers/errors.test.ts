@@ -20,3 +20,9 @@ test('a fault explains only the errors that it can cause', () => {
   assert.ok(!isExplained('crash', '53100', 11, 11))
   assert.ok(!isExplained('crash', '23505', 11, 11))
 })
+
+test('a fault explains 72000 only if it spans the time between announcing a snapshot and collecting it', () => {
+  assert.ok(isExplained('stall', '72000', 3, 20))
+  assert.ok(!isExplained('stall', '72000', 1, 20))
+  assert.ok(!isExplained('stall', '72000', 9, 20))
+})

@@ -20,6 +20,7 @@ export interface Disruption {
 
 /** Reconnection, elections and the recovery of abandoned transactions outlast a fault. */
 const recoveryMicros = 5_000_000
+const [announcedMicros, gossipMicros, retentionMicros] = [7_500_000, 1_500_000, 9_000_000]
 const outageStates = ['40001', '40003', '08006', '57P03']
 const statesByFault: Record<string, readonly string[]> = { fillDisk: ['53100'], failSync: ['58030'] }
 
@@ -35,5 +36,11 @@ export function checkErrors(errors: readonly UnexpectedError[], disruptions: rea
 
 function explains({ fault, startMicros, endMicros }: Disruption, error: UnexpectedError): boolean {
   const overlaps = startMicros <= error.failedMicros && error.invokedMicros <= endMicros + recoveryMicros
+  // Under the shortest retention, a fault can keep a snapshot from being announced before its versions are collected.
+  if (error.sqlstate === '72000')
+    return (
+      startMicros < error.invokedMicros + announcedMicros &&
+      Math.min(endMicros + gossipMicros, error.failedMicros) > error.invokedMicros + retentionMicros
+    )
   return overlaps && [...outageStates, ...(statesByFault[fault] ?? [])].includes(error.sqlstate)
 }

@@ -1,6 +1,7 @@
 /** Locks hold through changes of the cluster, or their holder fails. A wait ends only by the user's timeout. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { probeCounts } from '../../../src/base/index.ts'
 import { scaled } from '../../scale.ts'
 import { accounts, column, send, session, sessions, spread, start } from './sessions.ts'
 
@@ -146,4 +147,21 @@ test(`a transaction stays open for ${minutes} minutes, with splits and a rolling
   }
   await long.query('commit')
   assert.deepEqual(await column(other, 'select count(*)::int from card, made'), [2007 * 6])
+})
+
+test('a release reaches a lock that has moved with its lease', async (t) => {
+  const cluster = await start(t, accounts)
+  const [holder, other] = await sessions(cluster, 2, 3)
+  const lock = 'select from account where id = 1 for update nowait'
+  for (const [i, micros] of [0, 200, 500, 1000, 2000, 4000, 500_000].entries()) {
+    await holder.query(`begin; savepoint s; ${lock}`)
+    const moved = cluster.transferPartition(0, i % 2 === 0 ? 3 : 1)
+    await cluster.advance(micros / 1000)
+    await holder.query('rollback to s')
+    await moved
+    await cluster.advance('1s')
+    await other.query(lock)
+    await holder.query('commit')
+  }
+  assert.ok(probeCounts.has('releaseRepeated'))
 })

@@ -27,6 +27,17 @@ export function testSharedBehaviour(connect: (t: TestContext) => ReturnType<type
     assert.equal(await a.onWorkers(), 9)
   })
 
+  test('a query that locks after a long result can still leave the worker', async (t) => {
+    const a = await connect(t)
+    const table = await accounts(a)
+    await a.value(`insert into ${table} select i, 0 from generate_series(101, 130) i`)
+    await a.value('begin')
+    const locked = `select id::text from (select id from ${table} for update) l`
+    const first = await a.value(`select repeat('x', 200000) from ${table} union all ${locked}`)
+    assert.equal(first.length, 200_000)
+    await a.value('commit')
+  })
+
   test('a transaction keeps its writes, locks, snapshot and clock when it leaves the worker', async (t) => {
     const [a, b] = [await connect(t), await connect(t)]
     const table = await accounts(a)

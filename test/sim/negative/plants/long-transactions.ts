@@ -24,6 +24,24 @@ export const longTransactionPlants: readonly Plant[] = [
     /fallen asleep/,
     edit('cluster-store', "idle.due('transaction recovery')", 'idle.awake'),
   ),
+  locks(
+    'release-outrun',
+    'A released lock stays with a lease that was moving.',
+    /moved with its lease/,
+    edit('cluster-transaction', 'this.#locks?.repeatReleases(node)', ';'),
+  ),
+  guardedBy('src/transaction/partitions/old-snapshots.test.ts')(
+    'stalled-snapshot-collected',
+    'A stalled node loses its snapshot at once.',
+    /five minutes/,
+    edit('node/cluster/snapshot-gossip', "|| state === 'left'", "|| state !== 'alive'"),
+  ),
+  guardedBy('test/sql/threads/threads.test.ts')(
+    'streams-before-change',
+    'A worker sends rows before locks that it cannot take.',
+    /locks after a long/,
+    edit('sql/session/portals/query-portal', "tx.declare('changes')", ';'),
+  ),
   outcomes(
     'mark-lost-in-split',
     'The right side of a split takes forgotten for aborted.',

@@ -70,7 +70,7 @@ import { CatalogWriter } from './transaction/catalog-writer.ts'
 import { DeferredChecks } from './transaction/deferred-checks.ts'
 import { EffectLog } from './transaction/effect-log.ts'
 import { Notifications } from './transaction/notifications.ts'
-import { hasOwnSnapshot } from './transaction/snapshot-import.ts'
+import { snapshotOrigin } from './transaction/snapshot-import.ts'
 import { TransactionBlock } from './transaction/transaction-block.ts'
 import { microsTo2000, typeContextOf } from './type-context.ts'
 
@@ -286,12 +286,17 @@ export class Session implements SqlSession, CommandContext {
       notice: (m, s) => this.notice(m, s),
       fenceOf: this.database.fenceOf,
       isNewerThanSnapshot: this.#own.isNewerThanSnapshot,
-      beforeRebuild: (table) =>
-        this.processId !== 0 && hasOwnSnapshot(this.block.tx) ? this.#own.beforeRebuild(table) : undefined,
+      beforeRebuild: (table) => this.#beforeRebuild(table),
       planning: this.settings.planning,
       cluster: this.database.cluster,
       hosts: this.database.hosts,
     }
+  }
+
+  #beforeRebuild(table: number): Catalog | undefined {
+    const origin = snapshotOrigin(this)
+    const past = origin && this.#own.beforeRebuild(table)
+    return past && (origin === 'own' || this.database.keepsReplaced(past.relationOf(table).storage)) ? past : undefined
   }
 
   #settingChanged(name: string, value: string): void {
@@ -478,7 +483,7 @@ export class Session implements SqlSession, CommandContext {
   }
 
   requireFilled(relation: RelationDescriptor): void {
-    this.#own.requireFilled(relation, this.processId !== 0 && hasOwnSnapshot(this.block.tx))
+    this.#own.requireFilled(relation, snapshotOrigin(this))
   }
 
   // ---- catalog changes

@@ -41,6 +41,8 @@ for (const nodes of [1, 3])
       'alter type pair drop attribute a, add attribute b int',
       'alter table item add fee numeric(3) default 7, drop net; alter table item alter fee type numeric(4)',
       'alter table item drop constraint item_pkey',
+      "alter table item add due timestamp default '2021-02-03'; alter table item alter due type timestamptz",
+      "alter table item add q pair default '(ok,5)'; alter type pair drop attribute b",
     ]) {
       await reader.query(repeatable)
       await admin.query(ddl)
@@ -90,4 +92,59 @@ test('a replaced storage outlasts restarts, and is discarded after its last read
   await reader.query('commit')
   await cluster.advance(cluster.opened(2).opened.store.retentionMs)
   await cluster.until(() => mock.callCount() > 0)
+})
+
+test('rows that only a snapshot has get renamed labels and new defaults', async (t) => {
+  const cluster = await start(
+    t,
+    "create type e as enum ('a'); create table one (v e); insert into one values ('a')",
+    {},
+    1,
+  )
+  const [reader, admin] = await sessions(cluster, 1, 1)
+  await reader.query(repeatable)
+  await admin.query(
+    "delete from one; alter type e rename value 'a' to 'b'; alter table one add n int not null default 4",
+  )
+  assert.deepEqual(await column(reader, 'select one::text from one'), ['(b,4)'])
+})
+
+for (const nodes of [1, 3])
+  test(`an imported snapshot reads a replaced storage while it is kept, on ${nodes} nodes`, async (t) => {
+    const cluster = await start(t, accounts, {}, nodes)
+    const [reader, admin] = await sessions(cluster, nodes, 1)
+    const [position] = await column(admin, 'select pg_current_wal_lsn()')
+    const imports = `begin isolation level repeatable read; set transaction snapshot '${position}'`
+    await admin.query('delete from account; alter table account drop constraint account_pkey')
+    await reader.query(imports)
+    await cluster.advance('15s')
+    assert.equal((await column(reader, 'table account')).length, 30)
+    await reader.query('commit')
+    await cluster.advance('90s')
+    assert.equal(await send(reader, `${imports}; table account`).ended, '72000')
+  })
+
+test('a snapshot outlasts 64 refreshes, and a view without data stays so', async (t) => {
+  const views = 'create materialized view v as select 1; create materialized view bare as select 1 with no data'
+  const [first, second, admin] = await sessions(await start(t, views, {}, 1), 1, 1, 1)
+  await first.query(repeatable)
+  await admin.query('refresh materialized view v')
+  await second.query(repeatable)
+  for (let i = 0; i < 64; i++) await admin.query('refresh materialized view v')
+  await admin.query('refresh materialized view bare')
+  assert.equal(await send(first, 'table v').ended, '72000')
+  assert.deepEqual(await column(second, 'table v'), [1])
+  assert.equal(await send(second, 'table bare').ended, '55000')
+})
+
+test('a snapshot that is taken while a refresh commits can read the view', async (t) => {
+  const cluster = await start(t, 'create materialized view v as select 1')
+  const [admin, ...readers] = await sessions(cluster, 1, ...Array(40).fill(2))
+  const refreshes = (async () => {
+    for (let i = 0; i < 8; i++) await admin.query('refresh materialized view v')
+  })()
+  for (const reader of readers) await reader.query(repeatable)
+  await refreshes
+  await admin.query('refresh materialized view v')
+  for (const reader of readers) assert.deepEqual(await column(reader, 'table v'), [1])
 })

@@ -430,10 +430,11 @@ function* addColumn(
   const layouts = [...table.layouts, columns.filter((c) => !c.dropped).map((c) => c.number)]
   let next: RelationDescriptor = { ...table, columns, layouts }
   refuseNestedGeneration(next)
-  if (!empty && value !== undefined) {
+  // An older snapshot may have rows in an empty table.
+  if (value !== undefined && (!empty || (table.relkind === 'r' && isConstant(session, value)))) {
     const constant = isConstant(session, value) ? yield* evaluate(session, value) : undefined
     if (constant !== undefined) {
-      if (constant === null && column.notNull) throw containsNull(table, column.name)
+      if (constant === null && column.notNull && !empty) throw containsNull(table, column.name)
       // Rows that are there get the value when they are read: nothing is rewritten.
       if (constant !== null) {
         const missing = session.types.types.type(column.type).format(constant, plainContext(session.types))

@@ -37,6 +37,7 @@ import { requireUnpublished } from '../publication/publication-dependents.ts'
 import { bodiesUsing } from '../routine/function-dependents.ts'
 import { rulesUsing, ruleWords } from '../routine/rules.ts'
 import { alterSequence } from '../sequences.ts'
+import { convertedText } from '../type/stored-values.ts'
 import { columnType, requireIdentityType, stripped } from './columns.ts'
 import { requireComparable, saved } from './constraints.ts'
 import { keepsValues } from './kept-values.ts'
@@ -175,14 +176,16 @@ function retyping(session: DdlContext, table: RelationDescriptor, cmd: any): Ret
   const rowsStay = !def.raw_default && !reordered && unchangedBytes(session, column, { ...column, ...target })
   const isCast = !def.raw_default || isPlainUsing(session, def.raw_default, { ...column, ...target })
   const valuesStay = isCast && keepsValues(session, column, target)
-  const keepsMissing = rowsStay || (valuesStay && baseType(context, column.type) === baseType(context, target.type))
+  // Rows that stay, and the replaced rows of an older snapshot, may be older than the column.
+  let missing = rowsStay || valuesStay ? column.missing : undefined
+  if (missing !== undefined && !rowsStay)
+    missing = convertedText(session, (_, value) => value, baseType(context, target.type), missing)
   const changed: Column = {
     ...column,
     ...target,
     default: refitted(column.default, 'default'),
     generated: refitted(column.generated, 'generation expression'),
-    // Rows that stay, and the replaced rows of an older snapshot, may be older than the column.
-    missing: keepsMissing ? column.missing : undefined,
+    missing,
   }
   return { column: changed, valuesStay, value: rowsStay ? undefined : stripped(session, expr) }
 }

@@ -23,7 +23,5 @@ export function replacedStoragesOf(
 ): number[] | undefined {
   if (!mayRecord(session) || before.emptiedStorage !== after.emptiedStorage || before.persistence === 't')
     return undefined
-  // Replaced rows may be older than a column, and then need its `missing` value.
-  if (before.columns.some((c, i) => c.missing !== undefined && after.columns[i].missing === undefined)) return undefined
   return [...(before.replacedStorages ?? []), before.storage].slice(-maxReplacedStorages)
 }

@@ -14,7 +14,7 @@ import type { Expr } from '../../query.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import { type DdlContext, lockRelation } from '../context.ts'
 import { describeRelation } from '../drop.ts'
-import { type Conversion, convertDefinitions, converting, holding } from '../type/stored-values.ts'
+import { type Conversion, convertDefinitions, convertedText, converting, holding } from '../type/stored-values.ts'
 import { saved } from './constraints.ts'
 import { rewriteWith } from './table-rewrite.ts'
 
@@ -106,15 +106,23 @@ export function* withoutField(
     return new SqlRecord(shorter(types), shorter(values), names && shorter(names))
   })
   changeTrees(session, table, column, at, convert, shorter)
+  // An older snapshot's rows may need the `missing` values, which do not parse until the field is gone.
+  const withMissing = new Map<number, Column[]>()
+  const shortened = (c: Column): Column =>
+    c.dropped || c.missing === undefined || !holds(c.type)
+      ? c
+      : { ...c, missing: convertedText(session, convert, c.type, c.missing) }
   for (const { oid } of holdersOf(session, table)) {
     yield* lockRelation(session, oid)
     const holder = session.catalog.relationOf(oid)
     if (holder.partitioning !== undefined) continue
+    withMissing.set(oid, holder.columns.map(shortened))
     const columns = holder.columns.map((c) => (!c.dropped && holds(c.type) ? { ...c, missing: undefined } : c))
     yield* rewriteWith(session, holder, { ...holder, columns }, (values) =>
       values.map((v, i) => convert(columns[i].type, v)),
     )
   }
+  for (const [oid, columns] of withMissing) saved(session, { ...session.catalog.relationOf(oid), columns })
 }
 
 /** Whoever has read such values by the table's old definition reads them by the new one. */

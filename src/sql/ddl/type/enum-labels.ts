@@ -15,7 +15,6 @@ import { partitionKeyOf } from '../../catalog/partitions.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import type { Value } from '../../types/type.ts'
 import { type DdlContext, lockRelation } from '../context.ts'
-import { forEachRow } from '../index/indexes.ts'
 import { saved } from '../table/constraints.ts'
 import { forgetStatisticsOf } from '../table/statistics.ts'
 import { rewriteWith } from '../table/table-rewrite.ts'
@@ -41,12 +40,7 @@ export function* renameLabel(
   }
   const renamed = { ...old, label: to }
   session.change('type', type.oid, { ...type, labels: [...labels, renamed] })
-  let met = 0
-  const convert = converting(session, type.oid, (label) => {
-    if (label !== from) return label
-    met++
-    return to
-  })
+  const convert = converting(session, type.oid, (label) => (label === from ? to : label))
   const text = (oid: number, value: string) => (holds(oid) ? convertedText(session, convert, oid, value) : value)
   convertDefinitions(session, type.oid, convert, (node) =>
     typeof node?.missing === 'string' ? { ...node, missing: text(node.type, node.missing) } : node,
@@ -57,9 +51,8 @@ export function* renameLabel(
   for (const { oid } of tables) {
     const table = saved(session, { ...session.catalog.relationOf(oid) })
     const row = (values: Value[]) => values.map((v, i) => convert(table.columns[i].type, v))
-    const before = met
-    yield* forEachRow(session, session.tables.access(session.catalog, table), (_key, values) => void row(values))
-    if (met > before) yield* rewriteWith(session, table, table, row)
+    // Even if no row has the label, an older snapshot's rows may.
+    yield* rewriteWith(session, table, table, row)
     for (const c of held(table)) forgetStatisticsOf(session, table, c.number)
   }
   session.change('type', type.oid, { ...type, labels: labels.map((l) => (l === old ? renamed : l)) })

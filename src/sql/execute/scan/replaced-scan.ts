@@ -13,7 +13,8 @@ export function concurrentRebuild(name: string): DbError {
 }
 
 export interface ReplacedScanOptions {
-  readonly replaced: SeqScan
+  /** Returns the scan of the storage that the table had at the snapshot, if its layout is known. */
+  replaced(stored: RelationDescriptor): SeqScan | undefined
   readonly present: SeqScan
   readonly descriptorKey: Uint8Array
   /** Give the registers of a replaced row the values of the present definition. */
@@ -63,8 +64,8 @@ export class ReplacedScan extends Operator {
     const { slab, valueStart, valueEnd } = x.tx.found
     const value = step === ROW ? slab.bytes.subarray(valueStart, valueEnd) : undefined
     const stored = decodeStoredChange(descriptorKey, value).descriptor as RelationDescriptor | undefined
-    const scan = [replaced, present].find(({ options }) => options.access.descriptor.storage === stored?.storage)
-    if (scan === undefined || (scan === replaced && locksRows))
+    const scan = stored?.storage === present.options.access.descriptor.storage ? present : stored && replaced(stored)
+    if (scan === undefined || (scan !== present && locksRows))
       throw concurrentRebuild(present.options.access.descriptor.name)
     this.#switchTo(x, scan)
     return ROW

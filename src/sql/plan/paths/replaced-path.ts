@@ -1,6 +1,7 @@
 /** Plans the scan of a table whose storage was replaced after the transaction's snapshot. */
 import type { Catalog } from '../../catalog/catalog.ts'
 import { descriptorKey } from '../../catalog/catalog-store.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { CatalogTypes } from '../../catalog/type-lookup.ts'
 import { ReplacedScan } from '../../execute/scan/replaced-scan.ts'
 import { keyColumn, type ScanOptions, SeqScan } from '../../execute/scan/scan.ts'
@@ -19,9 +20,9 @@ export function replacedScan(builder: PlanBuilder, past: Catalog, options: ScanO
   const table = catalog.relationOf(access.descriptor.oid)
   const lookup = new CatalogTypes(() => past)
   const plain = plainContext(types)
-  const old = new TableAccess(past, past.relationOf(table.oid), lookup, {
-    parse: (type, text) => type.parse(text, -1, plain),
-  })
+  const accessOf = (stored: RelationDescriptor): TableAccess =>
+    new TableAccess(past, stored, lookup, { parse: (type, text) => type.parse(text, -1, plain) })
+  const old = accessOf(past.relationOf(table.oid))
   const toPresent = presentValues(past, catalog, types.types)
   const registers = new Map([...options.registers].filter(([column]) => column <= 0))
   const conversions: [number, (value: Value) => Value][] = []
@@ -40,8 +41,20 @@ export function replacedScan(builder: PlanBuilder, past: Catalog, options: ScanO
     const cast = (value: Value): Value => (value === null ? null : target.parse(source.format(value, plain), -1, plain))
     conversions.push([register, from === to ? (value) => toPresent(from, value) : cast])
   }
+  let scan = new SeqScan({ ...options, access: old, registers })
+  const replaced = (stored: RelationDescriptor): SeqScan | undefined => {
+    if (stored.storage === scan.options.access.descriptor.storage) return scan
+    // A refresh came between the session's catalog and its snapshot.
+    if (stored.relkind !== 'm' || stored.unpopulated || !table.replacedStorages!.includes(stored.storage))
+      return undefined
+    return (scan = new SeqScan({
+      ...options,
+      access: accessOf({ ...old.descriptor, storage: stored.storage }),
+      registers,
+    }))
+  }
   return new ReplacedScan({
-    replaced: new SeqScan({ ...options, access: old, registers }),
+    replaced,
     present: new SeqScan({ ...options, mayBeUnfilled: true }),
     descriptorKey: descriptorKey(catalog.databaseOid, 'relation', table.oid, 0),
     conversions,

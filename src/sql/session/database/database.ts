@@ -552,6 +552,11 @@ export class Database implements SqlDatabase {
     this.reclaim([])
   }
 
+  /** Whether a snapshot that was imported after a rebuild can still read the replaced storage. */
+  keepsReplaced(storage: number): boolean {
+    return this.cluster !== undefined || this.#dead.has(storage)
+  }
+
   /** Discards the dropped storages whose history the change feed does not need, and tries the others again later. */
   async #discardDead(): Promise<void> {
     const { engine, feed, history } = this.store

@@ -9,6 +9,7 @@
  * Not here: writing the changes to the store (session.ts), who may change what (ddl/object-locks.ts).
  */
 
+import { DbError } from '../../../base/index.ts'
 import type { Catalog, Change } from '../../catalog/catalog.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { PresentPrivileges } from '../../catalog/present-privileges.ts'
@@ -84,14 +85,34 @@ export class OwnCatalog {
   }
 
   /**
-   * Throws serialization_failure if a scan would miss rows of the snapshot.
-   * @param mayBeEmpty accepts a table that PostgreSQL shows as empty too
+   * Throws if a scan would miss rows of the snapshot.
+   * @param snapshot undefined for a transaction that is retried instead of reading replaced rows
    */
-  requireFilled(relation: RelationDescriptor, mayBeEmpty: boolean): void {
+  requireFilled(relation: RelationDescriptor, snapshot: 'own' | 'imported' | undefined): void {
     if (!this.isNewerThanSnapshot(relation)) return
-    const { oid, name, emptiedStorage } = relation
-    if (emptiedStorage !== this.#atSnapshot!.relation(oid)?.emptiedStorage && mayBeEmpty) return
-    throw concurrentRebuild(name)
+    const { oid, name, emptiedStorage, replacedStorages } = relation
+    const past = this.#atSnapshot!.relation(oid)
+    const isEmptied = emptiedStorage !== past?.emptiedStorage
+    // PostgreSQL shows it as empty too. The copy that precedes a change stream must not be.
+    if (isEmptied && snapshot === 'own') return
+    // WHERE CURRENT OF would change a replaced row.
+    const isReadable = snapshot === 'own' && this.beforeRebuild(oid) !== undefined
+    if (
+      isReadable ||
+      snapshot === undefined ||
+      !(isEmptied || replacedStorages) ||
+      this.#changes.some((change) => change.oid === oid)
+    )
+      throw concurrentRebuild(name)
+    const hint = 'Read it at a new snapshot.'
+    if (past?.unpopulated)
+      throw new DbError('object_not_in_prerequisite_state', `materialized view "${name}" has not been populated`, {
+        hint,
+      })
+    throw new DbError('snapshot_too_old', 'snapshot too old', {
+      detail: `"${name}" was truncated or rebuilt, and its rows at the snapshot are not kept.`,
+      hint,
+    })
   }
 
   /** Returns the snapshot's catalog if the table has been rebuilt since, and its replaced storage can be read. */

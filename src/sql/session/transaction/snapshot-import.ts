@@ -13,9 +13,10 @@ export function hasImportedSnapshot(tx: Transaction): boolean {
   return imported.has(tx)
 }
 
-/** Whether it runs at REPEATABLE READ on a snapshot that it took itself. */
-export function hasOwnSnapshot(tx: Transaction | undefined): boolean {
-  return tx?.isolation === 'repeatable read' && !imported.has(tx)
+/** Returns the origin of a client's REPEATABLE READ snapshot. */
+export function snapshotOrigin({ processId, block: { tx } }: CallContext): 'own' | 'imported' | undefined {
+  if (processId === 0 || tx?.isolation !== 'repeatable read') return undefined
+  return imported.has(tx) ? 'imported' : 'own'
 }
 
 export function requireSnapshotImport({ block }: TransactionAccess, command: string): void {
@@ -26,7 +27,7 @@ export function requireSnapshotImport({ block }: TransactionAccess, command: str
     throw new DbError('active_sql_transaction', `${command} must be called before any query`)
 }
 
-/** Reading a table that was truncated or rewritten after the timestamp then fails with serialization_failure. */
+/** Reading a table that was truncated or rewritten after the timestamp then fails with snapshot_too_old. */
 export function* importSnapshot(session: CallContext & TransactionControl, at: Timestamp): Writing {
   const catalog = yield* awaited(session, readCatalogAt(session.database.store, session.databaseOid, at))
   session.block.open().readAt(at)

@@ -1,7 +1,6 @@
 /** The snapshots and reads of a transaction whose store is wholly in this process. They go straight to the engine. */
 import { END, maxTimestamp, ROW, type Step, type Timestamp, WAIT } from '../base/index.ts'
 import type { Engine, EngineCursor, Found, Span } from '../storage/index.ts'
-import type { Intent } from './owned-transaction.ts'
 import { ReadSet } from './read-set.ts'
 import type { StoreState } from './store-state.ts'
 import { type LatestScan, TransactionState } from './transaction-state.ts'
@@ -74,7 +73,7 @@ export abstract class LocalTransaction<
 
   // A standalone node has one way to read, and its table locks exclude all DDL.
   boundStaleness(): void {}
-  declare(_: Intent): void {}
+  declare(): void {}
   require(): void {}
 
   get(key: Uint8Array): Step {

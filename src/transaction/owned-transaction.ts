@@ -16,11 +16,10 @@ export interface Savepoint {
  *
  *   read only     it neither writes nor locks
  *   plain reads   it has no locking clause
- *   changes       it writes or locks rows, perhaps only after it has returned others
  *   lone write    it is short and the transaction's only work, so it may run optimistically (`RunState.mode`)
  *   timed reads   its snapshot is compared with a clock, which that of a read lease may trail
  */
-export type Intent = 'read only' | 'plain reads' | 'changes' | 'lone write' | 'timed reads'
+export type Intent = 'read only' | 'plain reads' | 'lone write' | 'timed reads'
 
 export interface OwnedTransaction extends Transaction {
   readonly owner: LockOwner

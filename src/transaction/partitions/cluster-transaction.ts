@@ -145,7 +145,6 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   }
 
   declare(intent: Intent): void {
-    if (intent === 'changes') return
     if (intent === 'timed reads') this.usesReadLeases = false
     else if (intent !== 'lone write') this.current.notePlainReads(this.statement)
     else if (knobs.optimisticRuns && !this.store.leadsAll) this.run.mode = 'optimistic'

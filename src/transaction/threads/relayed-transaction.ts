@@ -99,7 +99,6 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
   declare(intent: Intent): void {
     // Even a lock on this node takes a round trip between threads.
     if (intent === 'lone write') this.run.mode = 'optimistic'
-    else if (intent === 'changes') this.mayLeave = true
     else if (intent === 'timed reads') throw leaveWorker
     else this.batch.plainStatement = this.statement
     if (intent === 'read only') this.#relay.preferQuietSnapshot()

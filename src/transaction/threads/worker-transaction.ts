@@ -9,7 +9,6 @@ import { assert, END, leaveWorker, leaveWorkerNow, ROW, type Step, type Timestam
 import type { Span } from '../../storage/index.ts'
 import { LocalTransaction } from '../local-transaction.ts'
 import type { LockOwner } from '../lock-table.ts'
-import type { Intent } from '../owned-transaction.ts'
 import { type ClaimPolicy, type Isolation, type LockPolicy, rowLockNotAvailable } from '../transaction.ts'
 import type { TransactionImage } from '../transaction-image.ts'
 import type { LatestScan } from '../transaction-state.ts'
@@ -81,10 +80,6 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
     if (this.#request?.isGranted !== undefined) this.#request = undefined
     this.#deadSpanScans = this.store.reader.deadSpanScans
     super.nextStatement()
-  }
-
-  override declare(intent: Intent): void {
-    this.mayLeave ||= intent === 'changes'
   }
 
   override readAt(timestamp: Timestamp, fragment?: string): void {

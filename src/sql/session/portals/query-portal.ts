@@ -422,7 +422,6 @@ export class QueryPortal implements Portal {
     this.#x = x
     this.#tx = tx
     this.#rows = 0
-    if (plan.writes || plan.builder.locksRows) tx.declare('changes')
     if (tx.isRemote()) {
       if (!plan.builder.hasLockingClause) tx.declare(plan.onlyReads ? 'read only' : 'plain reads')
       plan.operator.expect(maxRows || Number.POSITIVE_INFINITY)

@@ -36,12 +36,6 @@ export const longTransactionPlants: readonly Plant[] = [
     /five minutes/,
     edit('node/cluster/snapshot-gossip', "|| state === 'left'", "|| state !== 'alive'"),
   ),
-  guardedBy('test/sql/threads/threads.test.ts')(
-    'streams-before-change',
-    'A worker sends rows before locks that it cannot take.',
-    /locks after a long/,
-    edit('sql/session/portals/query-portal', "tx.declare('changes')", ';'),
-  ),
   outcomes(
     'mark-lost-in-split',
     'The right side of a split takes forgotten for aborted.',

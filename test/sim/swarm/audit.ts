@@ -20,6 +20,8 @@ import type { SimNode, SimNodes } from './sim-nodes.ts'
 const convergeMs = 20_000
 /** Recovery gives transactions up after 4 s and tells their participants after as much again. */
 const leftoversMs = 20_000
+/** The wait is repeated only while a transaction goes on making requests. */
+const leftoverRounds = 20
 
 interface Copy {
   readonly node: SimNode
@@ -37,7 +39,17 @@ export async function audit(nodes: SimNodes, storages: ReadonlySet<number>): Pro
     late = [...leftovers(nodes), ...nodes.alive().flatMap(strayStreams)]
     return late.length === 0
   }
-  if (!(await nodes.until(clean, leftoversMs))) say('leftover', late)
+  // With tiny pages, an automatic ANALYZE makes a request for each row.
+  const progress = (): string =>
+    nodes
+      .alive()
+      .flatMap(({ opened }) => [...opened!.opened.store.active].map(({ run }) => run.requests))
+      .join()
+  for (let round = 0, before: string | undefined; round < leftoverRounds && progress() !== before; round++) {
+    before = progress()
+    if (await nodes.until(clean, leftoversMs)) break
+  }
+  if (!clean()) say('leftover', late)
   // Replicas go on moving: each partition has to be seen at rest once.
   const rested = new Set<number>()
   const together = () => {

@@ -2,7 +2,7 @@
  * A worker thread's copy of a client's session. It runs one request at a time. If a request needs the ordering thread, the copy
  * undoes it, and the session goes back there with its open transaction.
  */
-import { DbError, END, leaveWorker, leaveWorkerNow, type Step, type Timestamp } from '../../base/index.ts'
+import { DbError, END, knobs, leaveWorker, leaveWorkerNow, type Step, type Timestamp } from '../../base/index.ts'
 import type { Io, ThreadCalls } from '../../io/index.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
@@ -107,7 +107,7 @@ export class BorrowedSession implements SessionLink {
   }
 
   get mayAssumeLocks(): boolean {
-    return !this.#session.block.isExplicit && !this.#output.isStreaming
+    return knobs.assumedLocks && !this.#session.block.isExplicit && !this.#output.isStreaming
   }
 
   get isStreaming(): boolean {

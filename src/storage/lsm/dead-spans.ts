@@ -50,6 +50,7 @@ export class DeadSpans {
 
   /** Returns the far bound of the adjacent spans that hold the key and are dead at `at`, or undefined. */
   boundAfter(key: DataView, start: number, length: number, at: Timestamp, reverse: boolean): BoundView | undefined {
+    if (!knobs.deadSpans) return undefined
     const spans = this.#spans
     let bound: BoundView | undefined
     for (let i = this.#holding(key, start, length); i >= 0 && i < spans.length; i += reverse ? -1 : 1) {

@@ -1,5 +1,5 @@
 /** Makes the calls of a worker's transaction (relayed-transaction.ts) on its mirror, on a cluster node's ordering thread. */
-import { DbError, END, probe, ROW, type Step, WAIT } from '../../base/index.ts'
+import { DbError, END, knobs, probe, ROW, type Step, WAIT } from '../../base/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { abandoned, deferred } from '../batched-access.ts'
 import { textKey } from '../buffer/key-text.ts'
@@ -122,6 +122,7 @@ export class RelayServer {
   }
 
   #pin(spans: readonly Span[], waits: boolean): Result | undefined {
+    if (!knobs.pinnedReads) return undefined
     const { tx } = this
     const [span] = spans
     const isHeld = tx.store.host.replicaFor(span.start) !== undefined

@@ -158,11 +158,6 @@ export interface Engine extends Resealable {
 
   /** ROW with the range in `found`, END when there is none or a deletion, WAIT. */
   get(key: Uint8Array, at: Timestamp, found: Found): Step
-  /**
-   * A hint that keys [from, to), which have one storage id, are about to be read. It reads no file. Returns false if there was
-   * nothing to gain.
-   */
-  prefetch?(keys: readonly Uint8Array[], from: number, to: number): boolean
   found(): Found
   cursor(span: Span, at: Timestamp, options?: CursorOptions): EngineCursor
   /**

@@ -14,7 +14,6 @@ import { RowDecoder } from '../../src/sql/execute/scan/decoder.ts'
 import { PlanBuilder } from '../../src/sql/plan/scope.ts'
 import { StatementCache } from '../../src/sql/session/statements/statements.ts'
 import { StoredObject } from '../../src/sql/types/json/stored-jsonb.ts'
-import { LsmEngine } from '../../src/storage/lsm/lsm-engine.ts'
 import { MergeCursor } from '../../src/storage/lsm/merge-cursor.ts'
 import { Source } from '../../src/storage/lsm/source.ts'
 import { startTestServer, type TestServer } from '../clients/server.ts'
@@ -33,7 +32,6 @@ const work = {
   entries: 0,
   indexEntries: 0,
   seeks: 0,
-  groups: 0,
   keptRows: 0,
   wholeArrays: 0,
   taggedRows: 0,
@@ -84,7 +82,6 @@ before(async () => {
     work.seeks++
     seenSources.add(source)
   })
-  count(LsmEngine.prototype, 'prefetch', () => work.groups++)
   count(KeptRows.prototype, 'push', () => work.keptRows++)
   count(StoredObject.prototype, 'get', (_, member) => (work.wholeArrays += Number(Array.isArray(member))))
   count(MergeCursor.prototype, 'next', (cursor: MergeCursor) => (work.entries += cursor.batch.count))
@@ -335,14 +332,6 @@ test('a graph traversal seeks for each vertex with the same iterators', () =>
     assert.ok(seenSources.size <= 16, `${seenSources.size} sources`)
   }))
 
-test('rows of a secondary index are fetched in groups', () =>
-  atEachSize(async (size) => {
-    await db.query('begin; set local enable_seqscan = off')
-    const done = await workOf(() => db.query('select sum(views) from t where region = 1'))
-    await db.query('commit')
-    assert.ok(done.groups >= size / 4 / 32 && done.groups <= size / 4 / 16, `${done.groups} groups`)
-  }))
-
 const scattered = (size: number, value = 'g') => `${value} * 7919 % ${size} + 1`
 
 for (const [kind, queryOf] of Object.entries({
@@ -356,11 +345,8 @@ for (const [kind, queryOf] of Object.entries({
        union all select g, t.code from r join t on t.id = ${scattered(n)} where r.code = 0)
      select code from r where code > 0`,
 }))
-  test(`${kind} prefetches its lookups in groups`, async (t) => {
-    // A table of a few blocks gains nothing, and the engine would end the grouping.
-    const prefetch = t.mock.method(LsmEngine.prototype, 'prefetch', () => true)
+  test(`${kind} returns its lookups in the order of the outer rows`, async () => {
     await atEachSize(async (size) => {
-      prefetch.mock.resetCalls()
       await db.query('begin; set local enable_hashjoin = off; set local enable_mergejoin = off')
       const codes = (await rowsOf(queryOf(size))).flat()
       await db.query('commit')
@@ -368,13 +354,10 @@ for (const [kind, queryOf] of Object.entries({
         codes,
         Array.from({ length: size }, (_, i) => (((i + 1) * 7919) % size) + 1),
       )
-      const groups = prefetch.mock.callCount()
-      assert.ok(groups >= (size - 100) / 32 && groups <= size / 32, `${groups} groups`)
     })
   })
 
-test('grouped lookups reorder no error and no side effect', async (t) => {
-  t.mock.method(LsmEngine.prototype, 'prefetch', () => true)
+test('correlated lookups reorder no error and no side effect', async () => {
   await db.query('set search_path = s8000, public; create temp sequence taken')
   const lookup = '(select code from t where id = k)'
   const failing = `select ${lookup} from (select g + 0 / (100 - g) k from generate_series(1, 200) g offset 0) s`

@@ -15,8 +15,6 @@ export const executorKnobs = {
   indexOnlyScans: fastPath(),
   /** An index scan that misses the block cache fetches its rows in key order. */
   sortedFetch: fastPath(),
-  /** Local lookups are grouped, so that their CPU cache misses overlap. */
-  keyGroups: fastPath(),
   /** The executor's time slice between turns of the event loop. */
   executorSliceMicros: threshold(5_000, 50, 500),
   /** Rows between two checks of the time slice. */
@@ -39,10 +37,6 @@ export const executorKnobs = {
   maxPrefetchBytes: threshold(8 * 1024 * 1024, 64),
   /** After this many items that needed no request, windows skip their dry runs until a request is made. */
   quietPrefetchItems: threshold(512, 1),
-  /** Local rows that pass through before lookups are grouped. */
-  rowsBeforeKeyGroups: threshold(64, 0),
-  /** The same after a group that gained nothing. */
-  rowsAfterFutileKeyGroup: threshold(2048, 1),
   /** V8 hashes longer strings faster than a key map does. */
   maxHashedKeyLength: threshold(48, 2),
   /** Block size of a spilled row store. */
@@ -73,10 +67,6 @@ export const executorKnobs = {
   intersectionKeysPerTurn: threshold(64, 1),
   /** Bounds memory. If every input has more keys, the first one is used alone. */
   maxIntersectionKeys: threshold(1 << 18, 4, 128),
-  /** Lookups whose memory accesses overlap. */
-  keyGroupSize: threshold(32, 2),
-  /** A smaller group costs more than it saves. */
-  minKeyGroupSize: threshold(6, 1),
   /** Cache misses before an index scan fetches its rows in key order. */
   minSortedFetchMisses: threshold(16, 0),
   /** The first window of such a scan. */
@@ -89,8 +79,6 @@ export const executorKnobs = {
   localSkipScanEntries: threshold(8, 1),
   /** The same from another node. */
   remoteSkipScanEntries: threshold(128, 1),
-  /** Batches from this size are loaded into the CPU cache before they are decoded. */
-  minTouchedRows: threshold(64, 1),
   /** SKIP LOCKED offers this many candidates beyond its row goal in one request, plus twice those that it skipped lately. */
   spareLockCandidates: threshold(32, 0),
   /** Bounds the candidates that are added for skipped rows. */
@@ -162,5 +150,4 @@ export const executorProbes = [
   'runtimeFilters',
   'indexOnlyScans',
   'sortedFetch',
-  'keyGroups',
 ] as const

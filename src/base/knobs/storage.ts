@@ -90,8 +90,6 @@ export const storageKnobs = {
   deadSpanMergeMicros: threshold(5_000_000, 0),
   /** Blocks that a checksum scan reads at once. */
   verifiedBlocksPerRead: threshold(32, 1),
-  /** A smaller SSTable stays in the CPU cache without prefetching. */
-  minPrefetchedTableBlocks: threshold(32, 1),
   /** Size of one write to an SSTable. */
   tableWriteBytes: threshold(1 << 20, 8192),
   /** A storage is swept when this share of its versions is unswept, so a write costs at most four reads. */

@@ -20,9 +20,6 @@ import type { Draws } from './speculation.ts'
 
 export type Eval = (x: Execution) => Value
 
-/** Computes the key at which an index scan would start. Undefined if the scan would find nothing. */
-export type KeyLookup = (x: Execution) => Uint8Array | undefined
-
 /** Thrown by expressions whose sub-plan must wait; the driver catches it and calls the plan again. */
 export const suspended = Symbol('suspended')
 
@@ -229,10 +226,6 @@ export abstract class Operator {
   /** `inputs`, and those that only a run may add to them. */
   possibleInputs(): readonly Operator[] {
     return this.inputs()
-  }
-  /** Returns the first lookup of a run, if its key follows from these registers alone. */
-  leadingLookup(known: ReadonlySet<number>): KeyLookup | undefined {
-    return this.inputs()[0]?.leadingLookup(known)
   }
   /** The rows after which the consumer may stop. It bounds how far the operator reads and locks ahead. */
   rowGoal = Number.POSITIVE_INFINITY

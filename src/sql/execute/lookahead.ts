@@ -1,37 +1,28 @@
 /**
- * Buffers a window of an operator's rows, so that the reads and locks of the work on them are prefetched together. This makes
- * nested loops, lateral joins, recursive CTEs, correlated subqueries, row locks and writes batched. Remote work is prefetched
- * by dry runs (transaction/prefetcher.ts), and local index lookups by their keys (lookup-groups.ts).
+ * Buffers a window of an operator's rows, so that dry runs (prefetch.ts) can request the remote reads and locks of all of them
+ * together. This batches nested loops, lateral joins, recursive CTEs, correlated subqueries, row locks and writes.
  */
 import { DbError, END, knobs, ROW, type Step } from '../../base/index.ts'
 import type { DryRun, Prefetcher, PrefetchOptions } from '../../transaction/index.ts'
 import type { Value } from '../types/type.ts'
 import { rowBytes } from '../types/value-bytes.ts'
 import { type Eval, type Execution, type NodeDescription, Operator, patiently } from './execution.ts'
-import { LookupGroups, type RepeatedPlans } from './lookup-groups.ts'
 import { type Draws, speculationOf } from './speculation.ts'
 
 /** Expressions that may read tables for each row. The planner marks them in a cluster. */
 export const readingExpressions = new WeakSet<Eval>()
 
-/** The correlated subqueries of expressions. */
-export const correlatedPlans = new WeakMap<Eval, RepeatedPlans>()
-
 /** Returns the input, behind a Lookahead if some of the expressions read tables. */
 export function lookaheadFor(input: Operator, expressions: readonly Eval[]): Operator {
   const reading = expressions.filter((e) => readingExpressions.has(e))
-  const correlated = expressions.flatMap((e) => correlatedPlans.get(e) ?? [])
-  if (reading.length + correlated.length === 0) return input
-  const repeated = correlated[0] && { ...correlated[0], plans: correlated.flatMap(({ plans }) => plans) }
-  return new Lookahead(input, { work: reading.map((e) => (x) => patiently(x, e)), kind: 'read', repeated })
+  if (reading.length === 0) return input
+  return new Lookahead(input, { work: reading.map((e) => (x) => patiently(x, e)), kind: 'read' })
 }
 
 export interface LookaheadOptions {
   /** Independent pieces of work on the row in the registers. */
   readonly work: readonly ((x: Execution) => DryRun)[]
   readonly kind: 'read' | 'lock' | 'write'
-  /** The plans within the work whose local lookups are prefetched. */
-  readonly repeated?: RepeatedPlans
   /** See `PrefetchOptions.single`. */
   readonly single?: boolean
   /** For 'lock': the most locks to take for the next window. */
@@ -47,9 +38,6 @@ export class Lookahead extends Operator {
   #registers: readonly number[] | undefined
   /** Undefined while all reads are local. */
   #prefetcher: Prefetcher<Execution> | undefined
-  #groups: LookupGroups | undefined
-  /** Local rows that are still to pass straight through. */
-  #ungrouped = 0
   /** The window is the first `#count` rows. The arrays are used again. */
   #rows: Value[][] = []
   #count = 0
@@ -90,7 +78,6 @@ export class Lookahead extends Operator {
   open(x: Execution): void {
     this.#clear()
     this.#prefetcher = this.#prefetch && x.tx.prefetcher(this.#prefetch)
-    this.#ungrouped = knobs.rowsBeforeKeyGroups + (Number.isFinite(this.rowGoal) ? this.rowGoal : 0)
     this.#windows = 0
     this.#ended = false
     this.#stopped = false
@@ -123,7 +110,7 @@ export class Lookahead extends Operator {
     if (x.tx.run.requests > 0 && this.#count === 0 && this.#prefetch?.external)
       this.#prefetcher ??= x.tx.prefetcher(this.#prefetch)
     const prefetcher = this.#prefetcher
-    if (prefetcher === undefined) return this.#nextLocal(x)
+    if (prefetcher === undefined) return this.#input.next(x)
     if (this.#at === this.#count) {
       // The input goes on from the registers that it left.
       this.#load(x, this.#at - 1)
@@ -143,36 +130,6 @@ export class Lookahead extends Operator {
     const step = prefetcher.before(x, this.#at * work.length)
     if (step !== ROW) return step
     if (kind === 'write') x.draws = this.#draws[this.#at]
-    this.#load(x, this.#at++)
-    return ROW
-  }
-
-  #nextLocal(x: Execution): Step {
-    if (this.#at < 0 && this.#ungrouped > 0 && !this.#ended) {
-      this.#ungrouped--
-      return this.#input.next(x)
-    }
-    if (this.#at === this.#count) {
-      this.#load(x, this.#at - 1)
-      this.#clear()
-      return this.#nextLocal(x)
-    }
-    if (this.#at < 0) {
-      const { repeated } = this.#options
-      const groups = repeated && (this.#groups ??= new LookupGroups(repeated, this.#input.produced()))
-      if (!knobs.keyGroups || groups === undefined || groups.isEmpty) {
-        this.#ungrouped = knobs.rowsAfterFutileKeyGroup
-        return this.#input.next(x)
-      }
-      const step = this.#fill(x, knobs.keyGroupSize)
-      if (step !== ROW) return step
-      for (let row = 0; row < this.#count; row++) {
-        this.#load(x, row)
-        groups.add(x)
-      }
-      if (!groups.prefetch(x)) this.#ungrouped = knobs.rowsAfterFutileKeyGroup
-      this.#at = 0
-    }
     this.#load(x, this.#at++)
     return ROW
   }

@@ -11,7 +11,6 @@ import { spend } from '../bind/effort.ts'
 import { exprKey, forEachChild, rowKey } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
 import type { Eval, Execution, Operator } from '../execute/execution.ts'
-import type { RepeatedPlans } from '../execute/lookup-groups.ts'
 import type { TableAccess, Tables } from '../execute/tables.ts'
 import type { Entry, Expr, Query } from '../query.ts'
 import { isReadable } from '../types/container/record.ts'
@@ -131,11 +130,6 @@ export class PlanBuilder {
     this.pace = rows
   }
   pace = knobs.rowsPerClockCheck
-
-  /** Describes plans that run once per outer row. */
-  repeated(plans: readonly Operator[]): RepeatedPlans {
-    return { plans, isPure: () => !this.callsVolatile && !this.locksRows }
-  }
 
   get clustered(): boolean {
     return this.context.fenceOf !== undefined

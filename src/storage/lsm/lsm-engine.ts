@@ -53,7 +53,6 @@ import { LsmVersionWriter } from './lsm-version-writer.ts'
 import { Memtable } from './memtable.ts'
 import { MemtableFeed } from './memtable-feed.ts'
 import { boundView } from './order.ts'
-import { prefetchEntries } from './prefetch-entries.ts'
 import { SharedBlocks } from './shared-blocks.ts'
 import { SkipCounter } from './skip-counter.ts'
 import { SourcePool } from './source-pool.ts'
@@ -281,10 +280,6 @@ export class LsmEngine implements Engine {
 
   get(key: Uint8Array, at: Timestamp, found: Found): Step {
     return this.#reader.get(this.#memtables, this.#set.version, key, at, found as LsmFound)
-  }
-
-  prefetch(keys: readonly Uint8Array[], from: number, to: number): boolean {
-    return prefetchEntries(this.#set.version, keys, from, to)
   }
 
   changed(span: Span, after: Timestamp, upTo: Timestamp, found: Found): Step {

@@ -7,7 +7,6 @@ import { BlockCache } from './block-cache.ts'
 import { KeyCounts } from './key-counts.ts'
 import { LevelTable } from './level-table.ts'
 import { LsmFound, LsmReader } from './lsm-reader.ts'
-import { prefetchEntries } from './prefetch-entries.ts'
 import { SharedMemtable, SharedMemtableFeed } from './shared-memtable.ts'
 import { type DeadSpanIndex, SkipCounter } from './skip-counter.ts'
 import { SourcePool } from './source-pool.ts'
@@ -97,10 +96,6 @@ export class ViewReader {
 
   get(key: Uint8Array, at: Timestamp, found: Found): Step {
     return this.#reader.get(this.#memtables, this.#version, key, at, found as LsmFound)
-  }
-
-  prefetch(keys: readonly Uint8Array[], from: number, to: number): boolean {
-    return prefetchEntries(this.#version, keys, from, to)
   }
 
   cursor(span: Span, at: Timestamp, options?: CursorOptions): EngineCursor {

@@ -9,12 +9,11 @@ import { type EngineCursor, type EntryBatch, prefixEnd } from '../../../storage/
 import { rowsEnd } from '../../../transaction/index.ts'
 import { rowKey } from '../../bind/scope.ts'
 import type { Value } from '../../types/type.ts'
-import type { Eval, Execution, KeyLookup, NodeDescription } from '../execution.ts'
+import type { Eval, Execution, NodeDescription } from '../execution.ts'
 import { suffixStart } from '../included-columns.ts'
 import type { IndexAccess, KeyCodec } from '../tables.ts'
 import { AssemblingCursor, anyOutOfLine } from './assembling-cursor.ts'
 import { EntryReader } from './entry-reader.ts'
-import { prefetchGroup } from './key-group.ts'
 import { rowKeyOf } from './key-scan.ts'
 import { RowWindow } from './row-window.ts'
 import { BatchedScan, type ScanOptions } from './scan.ts'
@@ -31,8 +30,6 @@ export interface IndexRange {
   readonly notNull: boolean
   readonly text: string | undefined
   readonly uses: ReadonlySet<number>
-  /** No bound suspends, so they can be computed ahead of the scan. */
-  readonly isImmediate?: boolean
 }
 
 export interface IndexScanOptions extends ScanOptions {
@@ -70,10 +67,6 @@ export class IndexScan extends BatchedScan {
   #bound = false
   #window: RowWindow | undefined
   #windowRows = 0
-  /** The row keys of the batch's entries [groupStart, groupEnd). */
-  readonly #group: Uint8Array[] = []
-  #groupStart = 0
-  #groupEnd = 0
   /** The engine's count when the last batch of entries began. */
   #blocksRead = 0
   /** For the unique case: the key of the next look-up, once the one before is done. */
@@ -111,12 +104,6 @@ export class IndexScan extends BatchedScan {
     this.#fetching = false
     this.#bound = false
     this.startBatches(x)
-  }
-
-  override leadingLookup(known: ReadonlySet<number>): KeyLookup | undefined {
-    const { equals, list, uses, isImmediate } = this.options.range
-    const varies = equals.length > 0 && list < 0 && uses.size > 0
-    return isImmediate && varies && [...uses].every((r) => known.has(r)) ? (x) => this.#equalPrefix(x) : undefined
   }
 
   /** The values that bound the keys may have to be waited for: then this is called again. */
@@ -329,23 +316,13 @@ export class IndexScan extends BatchedScan {
         this.at++
         return ROW
       }
-      if (i < this.#groupStart || i >= this.#groupEnd) this.#startGroup(x, i)
-      const key = this.#group[i - this.#groupStart]
+      const key = this.#rowKeyOf(bytes, batch.valueStart[i], batch.valueEnd[i])
       if (this.#isRemote && x.tx.want(key)) this.#wantLaterRows(x)
       const step = this.fetchRow(x, key)
       if (step === WAIT) return WAIT
       this.at++
       if (step === ROW) return ROW
     }
-  }
-
-  #startGroup(x: Execution, first: number): void {
-    const { slabs, slab, valueStart, valueEnd, count } = this.batch
-    this.#groupStart = first
-    this.#groupEnd = Math.min(count, first + knobs.keyGroupSize)
-    for (let i = first; i < this.#groupEnd; i++)
-      this.#group[i - first] = this.#rowKeyOf(slabs[slab[i]].bytes, valueStart[i], valueEnd[i])
-    prefetchGroup(x, this.#group, 0, this.#groupEnd - first)
   }
 
   /** The next entries of the index, or rows when it is the table's own order. */
@@ -372,7 +349,6 @@ export class IndexScan extends BatchedScan {
         continue
       }
       this.batch = this.#cursor.batch
-      this.#groupEnd = 0
       this.#limit = Math.min(knobs.maxIndexScanEntries, this.#limit * 4)
       this.at = 0
       this.count = step === ROW ? this.batch.count : 0

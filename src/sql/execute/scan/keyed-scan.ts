@@ -3,7 +3,6 @@
 import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import type { Execution, NodeDescription, Operator } from '../execution.ts'
 import type { RowDecoder } from './decoder.ts'
-import { prefetchGroup } from './key-group.ts'
 import { type KeyScan, rowKeyOf } from './key-scan.ts'
 import { type ScanOptions, TableScan } from './scan.ts'
 
@@ -89,7 +88,6 @@ export class KeyedScan extends FetchingScan {
       }
       if (x.tick()) return YIELD
       if (x.tx.want(window[this.#at])) for (let i = this.#at + 1; i < window.length; i++) x.tx.want(window[i])
-      if (this.#at % knobs.keyGroupSize === 0) prefetchGroup(x, window, this.#at, window.length)
       const step = this.fetchRow(x, window[this.#at], -1, this.#exact?.isExact() ? this.#exactDecoder : undefined)
       if (step !== WAIT) this.#at++
       if (step !== END) return step

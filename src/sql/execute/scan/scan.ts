@@ -7,7 +7,7 @@
  * Not here: scans of key ranges (index-scan.ts).
  */
 
-import { DbError, END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { copyOf, OutOfLine } from '../../../encoding/index.ts'
 import type { ColumnBlock, EngineCursor, EntryBatch, Slab, Span } from '../../../storage/index.ts'
 import { batchCapacity, gathered } from '../../../transaction/index.ts'
@@ -185,13 +185,6 @@ export abstract class TableScan extends Operator {
   }
 }
 
-const touched = new Uint8Array(batchCapacity)
-
-/** Reads a byte of each row in one short loop, so that the cache misses overlap. The search for out-of-line values does too. */
-function touchRows({ count, slabs, slab, valueStart }: EntryBatch): void {
-  for (let i = 0; i < count; i++) touched[i] = slabs[slab[i]].bytes[valueStart[i]]
-}
-
 /** The table, for EXPLAIN. */
 export function relationOf({ name, schema }: RelationDescriptor): NodeDescription['on'] {
   return { kind: 'Relation', name, schema }
@@ -246,7 +239,6 @@ export abstract class BatchedScan extends TableScan {
     if (this.#rest === 0) {
       const step = this.fill(x)
       if (step !== ROW) return step
-      if (this.count >= knobs.minTouchedRows && !this.needsLargeValues) touchRows(this.batch)
       this.#rest = this.count
       this.count = 0
     } else if (x.spent) return YIELD

@@ -190,10 +190,8 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
 function makeRange(search: Search): IndexRange {
   const { equals, lower, upper, notNull } = search
   const uses = new Set<number>()
-  let isImmediate = true
   const evalOf = (b: Bound): Eval => {
     const compiled = compileBound(b)
-    isImmediate &&= !compiled.suspends
     for (const u of compiled.uses) uses.add(u)
     return compiled.eval
   }
@@ -210,7 +208,6 @@ function makeRange(search: Search): IndexRange {
     notNull: notNull !== undefined,
     text: texts.size === 0 ? undefined : conjunctionText([...texts]),
     uses,
-    isImmediate,
   }
 }
 

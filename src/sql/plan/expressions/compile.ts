@@ -17,7 +17,7 @@ import { formatType } from '../../bind/type-name.ts'
 import { missingHint } from '../../catalog/extensions.ts'
 import type { Eval, Execution } from '../../execute/execution.ts'
 import { Journal } from '../../execute/journal.ts'
-import { correlatedPlans, readingExpressions } from '../../execute/lookahead.ts'
+import { readingExpressions } from '../../execute/lookahead.ts'
 import type { Computation } from '../../execute/operators/basic.ts'
 import { checkedInput } from '../../execute/user-calls.ts'
 import type { CallSite, FunctionCode } from '../../functions/function.ts'
@@ -79,15 +79,11 @@ class Collector {
 
 export function compile(scope: PlanScope, expr: Expr): Compiled {
   const c = new Collector()
-  const { subplans } = scope.builder
-  const earlierPlans = subplans.length
   const node = build(scope, expr, c)
   scope.builder.noteUses(c.uses)
   const tiers = tiered(node, c.operations, scope.builder.context.planning?.compileThreshold)
   const whole = c.suspends && c.journal !== undefined ? c.journal.whole(tiers) : tiers
   if (c.suspends && readsPerRow(scope, expr)) readingExpressions.add(whole)
-  if (subplans.length > earlierPlans && c.uses.size > 0)
-    correlatedPlans.set(whole, scope.builder.repeated(subplans.slice(earlierPlans).map(({ plan }) => plan)))
   return {
     eval: whole,
     uses: c.uses,

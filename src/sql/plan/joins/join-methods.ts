@@ -2,7 +2,7 @@
 
 import { knobs, probe } from '../../../base/index.ts'
 import { addJoinFilter } from '../../execute/batch/runtime-filter.ts'
-import type { Execution, Operator } from '../../execute/execution.ts'
+import type { Operator } from '../../execute/execution.ts'
 import { AdaptiveLoop } from '../../execute/join/adaptive-loop.ts'
 import { HashJoin } from '../../execute/join/hash-join.ts'
 import { type JoinType, type KeyPart, type LoopType, NestedLoop } from '../../execute/join/join.ts'
@@ -143,8 +143,7 @@ export function lookupJoin(type: LoopType, input: Operator, lookup: Lookup): Ope
   const { builder, left, inner, whole, keys } = lookup
   const uses = new Set<number>()
   const right = builder.recording(uses, () => built(inner))
-  const work = builder.clustered ? [(x: Execution) => drain(x, right)] : []
-  const outer = new Lookahead(input, { kind: 'read', work, repeated: builder.repeated([right]) })
+  const outer = builder.clustered ? new Lookahead(input, { kind: 'read', work: [(x) => drain(x, right)] }) : input
   const threshold = switchThreshold(lookup)
   const loop =
     threshold === undefined

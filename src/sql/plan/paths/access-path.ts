@@ -9,7 +9,7 @@ import type { Catalog } from '../../catalog/catalog.ts'
 import type { KeyPart } from '../../catalog/partitions.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
 import { Journal } from '../../execute/journal.ts'
-import { correlatedPlans, readingExpressions } from '../../execute/lookahead.ts'
+import { readingExpressions } from '../../execute/lookahead.ts'
 import { Filter } from '../../execute/operators/basic.ts'
 import { LateRegisters } from '../../execute/operators/rename.ts'
 import type { KeyCondition } from '../../execute/scan/append.ts'
@@ -292,8 +292,6 @@ export function compileAll(conditions: readonly Condition[]): {
   const evals = parts.map((p) => (p.suspends || p.volatile ? journal.part(p.eval) : p.eval))
   const whole = journal.whole(allTrue(evals))
   if (parts.some((p) => readingExpressions.has(p.eval))) readingExpressions.add(whole)
-  const plans = parts.flatMap((p) => correlatedPlans.get(p.eval)?.plans ?? [])
-  if (plans.length > 0) correlatedPlans.set(whole, conditions[0].scope.builder.repeated(plans))
   return { eval: whole, uses, suspends, text }
 }
 

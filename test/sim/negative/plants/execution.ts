@@ -54,14 +54,6 @@ export const executionPlants: readonly Plant[] = [
     guards: /new definition/,
   },
   {
-    name: 'lookups-grouped-despite-effects',
-    breaks: 'Outer rows with volatile calls are read ahead of the work on the rows before them.',
-    edits: [{ file: 'sql/plan/scope.ts', find: '!this.callsVolatile && !this.locksRows', replace: 'true' }],
-    wishes: {},
-    test: 'test/sql/work-done.test.ts',
-    guards: /grouped lookups/,
-  },
-  {
     name: 'assumption-unchecked',
     breaks: 'A plan serves values that contradict what it assumed.',
     edits: [{ file: 'sql/plan/plan-cache.ts', find: '(required || closely) && !holds(values)', replace: 'false' }],

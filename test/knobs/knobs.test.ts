@@ -7,7 +7,6 @@ import { transactionKnobs } from '../../src/base/knobs/transaction.ts'
 import { open } from '../../src/client/index.ts'
 import { nodeThreads } from '../../src/io/node/node-threads.ts'
 import { WorkerPool } from '../../src/io/node/worker-pool.ts'
-import { LearnedIndex } from '../../src/storage/lsm/learned-index.ts'
 import { configuration, defaultKnobs, drawKnobs, formatKnobs, tinyKnobs, withKnobs } from './configurations.ts'
 import { script } from './suites.ts'
 
@@ -27,7 +26,6 @@ async function takenPaths(values: Knobs): Promise<Probe[]> {
     for (let i = 0; i < 2; i++) await db.query('table t')
     await using live = db.live('table t')
     await live.next()
-    LearnedIndex.fit(Uint32Array.from({ length: 1000 }, (_, i) => 7 * i))
   })
   return switches.filter((name) => probeCounts.has(name))
 }

@@ -2,8 +2,6 @@
 import { fastPath, threshold } from './knob.ts'
 
 export const storageKnobs = {
-  /** A linear model predicts a key's block in an SSTable. */
-  learnedIndex: fastPath(),
   /** Scans remember and skip spans of deleted keys. */
   deadSpans: fastPath(),
   /** Block size of an external sort's runs. */
@@ -120,4 +118,4 @@ export const storageKnobs = {
   level1Bytes: threshold(64 << 20, 1 << 16),
 }
 
-export const storageProbes = ['learnedIndex', 'deadSpans'] as const
+export const storageProbes = ['deadSpans'] as const

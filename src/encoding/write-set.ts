@@ -46,20 +46,7 @@ export class WriteSetBuilder {
     this.#count++
   }
 
-  /** Key and value as ranges of one array. */
-  putRange(bytes: Uint8Array, keyStart: number, keyEnd: number, valueStart: number, valueEnd: number): void {
-    const w = this.writer
-    w.varint(keyEnd - keyStart)
-    w.varint(valueEnd - valueStart + 1)
-    if (keyEnd === valueStart) w.range(bytes, keyStart, valueEnd)
-    else {
-      w.range(bytes, keyStart, keyEnd)
-      w.range(bytes, valueStart, valueEnd)
-    }
-    this.#count++
-  }
-
-  /** As `putRange`, for a value that follows its key. */
+  /** Adds an entry whose value follows its key in `from`. */
   putEntry(from: Words, keyStart: number, keyEnd: number, valueEnd: number): void {
     const w = this.writer
     w.varint(keyEnd - keyStart)

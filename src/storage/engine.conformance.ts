@@ -101,9 +101,9 @@ export function show(cursor: EngineCursor, out: string[]): void {
 }
 
 export async function buildTables(engine: Engine, timestamp: number, entries: Record<string, string>) {
-  const writer = engine.tableWriter(timestamp)
+  const writer = engine.versionWriter()
   for (const [key, value] of Object.entries(entries)) {
-    writer.add(bytes(key), bytes(value))
+    writer.add(bytes(key), timestamp, bytes(value))
     if (writer.full) await writer.drain()
   }
   return writer.finish()
@@ -330,13 +330,13 @@ function spansOf(name: string, open: () => Promise<Engine>, settle: Settle): voi
     assert.equal(await get(engine, 'a', 10), 'old', 'what lies beneath keeps its versions')
     await settle(engine)
     assert.equal(await get(engine, 'a', 30), 'over')
-    const abandoned = engine.tableWriter(40)
-    abandoned.add(bytes('a'), bytes('never'))
+    const abandoned = engine.versionWriter()
+    abandoned.add(bytes('a'), 40, bytes('never'))
     await abandoned.abandon()
     assert.throws(() => {
-      const disordered = engine.tableWriter(40)
-      disordered.add(bytes('b'), bytes(''))
-      disordered.add(bytes('b'), bytes(''))
+      const disordered = engine.versionWriter()
+      disordered.add(bytes('b'), 40, bytes(''))
+      disordered.add(bytes('b'), 40, bytes(''))
     }, /ascend/)
     assert.equal(await get(engine, 'a', 99), 'over')
     await engine.close()

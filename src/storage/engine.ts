@@ -192,9 +192,7 @@ export interface Engine extends Resealable {
   /** Sets the retention threshold: superseded versions older than it may be dropped by compaction. */
   collectBefore(at: Timestamp): void
 
-  /** Writes sorted entries of one timestamp to table files outside the tree; see `ingest`. */
-  tableWriter(timestamp: Timestamp): TableWriter
-  /** The same for entries that bring their timestamps: the other end of `versions`. */
+  /** Writes sorted versions to SSTables outside the tree, for `ingest`. */
   versionWriter(): VersionWriter
   /**
    * Adds finished tables atomically, replacing all that is in the spans `excised` in the same manifest edit, and records
@@ -258,8 +256,7 @@ export interface ApplyTask {
   step(maxEntries: number): boolean
 }
 
-/** What writers of tables have in common. */
-export interface TableOutput {
+export interface VersionWriter {
   /** True when buffered output should be drained before adding more. */
   readonly full: boolean
   drain(): Promise<void>
@@ -267,14 +264,6 @@ export interface TableOutput {
   finish(): Promise<BuiltTable[]>
   /** Removes what was written; after `finish` too, as long as the tables are not ingested. */
   abandon(): Promise<void>
-}
-
-export interface TableWriter extends TableOutput {
-  /** Keys strictly ascending. */
-  add(key: Uint8Array, value: Uint8Array): void
-}
-
-export interface VersionWriter extends TableOutput {
   /** Keys ascending, timestamps of one key strictly descending; undefined is a deletion. */
   add(key: Uint8Array, timestamp: Timestamp, value: Uint8Array | undefined): void
   /**

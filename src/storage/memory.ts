@@ -17,7 +17,6 @@ import type {
   LogPosition,
   Slab,
   Span,
-  TableWriter,
   VersionWriter,
 } from './engine.ts'
 import { checkKeyLength, inSpan } from './key-order.ts'
@@ -26,7 +25,6 @@ import { MemoryMap, type Row, type Version } from './memory-map.ts'
 import { MemoryVersionWriter } from './memory-table-writer.ts'
 import { MemoryVersionCursor } from './memory-version-cursor.ts'
 import { Retention } from './retention.ts'
-import { SingleTimestampWriter } from './single-timestamp-writer.ts'
 
 const slabBytes = 1 << 20
 const firstSlabBytes = 1 << 14
@@ -182,10 +180,6 @@ export class MemoryEngine implements Engine {
       superseded > this.#rows.size / 4
     )
       void this.compact()
-  }
-
-  tableWriter(timestamp: Timestamp): TableWriter {
-    return new SingleTimestampWriter(timestamp, this.versionWriter())
   }
 
   versionWriter(): VersionWriter {

@@ -515,7 +515,6 @@ function windowCall(
       throw errorAt(c, at, new DbError('windowing_error', 'window function calls cannot be nested'))
     if (contains(a, 'srf')) throw errorAt(c, at, withSet('window function calls'))
   }
-  scope.hasWindows = true
   const out: WindowCall = {
     kind: 'window',
     func: chosen.row.oid,

@@ -72,7 +72,6 @@ export class QueryScope {
   /** Its aggregates so far whose arguments are volatile. */
   readonly volatileAggregates: Expr[] = []
   hasSrf = false
-  hasWindows = false
   /** Inside a window's definition. */
   inWindow = false
   windowNames: { name: string | undefined; window: import('../query.ts').Window; refname: string | undefined }[] = []

@@ -13,8 +13,6 @@ export interface PublisherConnection {
    * The buffer is valid during the visit.
    */
   readCopy(visit: (buffer: Buffer, start: number, end: number) => void): Promise<boolean>
-  /** Whether received bytes are waiting to be read. */
-  readonly hasInput: boolean
   /** Sends one CopyData message. */
   send(bytes: Uint8Array): void
   /** A waiting call fails. */

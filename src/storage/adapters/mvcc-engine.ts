@@ -19,7 +19,6 @@ import type {
   Found,
   LogPosition,
   Span,
-  TableWriter,
   VersionWriter,
 } from '../engine.ts'
 import type { EngineName } from '../engine-names.ts'
@@ -33,7 +32,6 @@ import { borrowKey } from '../lsm/order.ts'
 import { SkipCounter } from '../lsm/skip-counter.ts'
 import { Source } from '../lsm/source.ts'
 import { VersionCursor } from '../lsm/version-cursor.ts'
-import { SingleTimestampWriter } from '../single-timestamp-writer.ts'
 import { GarbageCollector } from './garbage-collector.ts'
 import { commitGenerations, GenerationWriter } from './generation-writer.ts'
 import { MemtableFlush } from './memtable-flush.ts'
@@ -211,10 +209,6 @@ export class MvccEngine implements Engine {
   collectBefore(at: Timestamp): void {
     this.#store.retention.collectBefore(at)
     this.#collecting.runNow()
-  }
-
-  tableWriter(timestamp: Timestamp): TableWriter {
-    return new SingleTimestampWriter(timestamp, this.versionWriter())
   }
 
   versionWriter(): VersionWriter {

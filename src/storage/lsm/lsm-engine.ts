@@ -28,14 +28,12 @@ import type {
   ReadCounts,
   Span,
   SSTableInfo,
-  TableWriter,
   VersionWriter,
 } from '../engine.ts'
 import type { EngineView, SharedCache, ViewSubscription } from '../engine-view.ts'
 import { compareKeys } from '../key-order.ts'
 import type { ResealProgress } from '../resealable.ts'
 import { Retention } from '../retention.ts'
-import { SingleTimestampWriter } from '../single-timestamp-writer.ts'
 import { Arenas } from './arenas.ts'
 import { engineTask } from './background.ts'
 import { BlockCache } from './block-cache.ts'
@@ -346,10 +344,6 @@ export class LsmEngine implements Engine {
   collectBefore(at: Timestamp): void {
     this.#retention.collectBefore(at)
     this.#compacting.runNow()
-  }
-
-  tableWriter(timestamp: Timestamp): TableWriter {
-    return new SingleTimestampWriter(timestamp, this.versionWriter())
   }
 
   versionWriter(): VersionWriter {

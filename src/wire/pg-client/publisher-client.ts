@@ -97,10 +97,6 @@ class PublisherClient implements PublisherConnection {
     return client
   }
 
-  get hasInput(): boolean {
-    return this.#frames.unread > 0
-  }
-
   async query(text: string): Promise<TextRow[]> {
     writeQuery(this.#out, text)
     this.#flush()

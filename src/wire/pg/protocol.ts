@@ -77,7 +77,6 @@ export const backend = {
 export const authentication = { ok: 0, cleartext: 3, md5: 5, sasl: 10, saslContinue: 11, saslFinal: 12 } as const
 
 /** Format codes of parameters and results. */
-export const textFormat = 0
 export const binaryFormat = 1
 
 /** Longest message before authentication, and longest of the small ones after it; bytes. */

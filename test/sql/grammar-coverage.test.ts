@@ -1,11 +1,13 @@
 /** Generated from the grammar's node types: each node, field and enum value is read, ignored for a reason, or rejected. */
 import assert from 'node:assert/strict'
-import { globSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { open } from '../../src/client/index.ts'
 import { checkSyntax } from '../../src/sql/parse/check-syntax.ts'
 import type { Node } from '../../src/sql/parse/parser.ts'
 import { enumValues, ignoredFields, readFields } from '../../src/sql/parse/supported-nodes.ts'
+import { recordFieldReads } from './field-reads.ts'
 
 const root = join(import.meta.dirname, '../..')
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
@@ -65,19 +67,22 @@ test('the listed fields exist in the grammar, with their types', () => {
     assert.ok(nodes.get(type)?.has(name), `${type}.${name}`)
 })
 
-test('the binder or a command names each field that is listed as read', () => {
-  const readers = [
-    'src/sql/{bind,ddl,commands,copy,plpgsql,session}/**/*.ts',
-    'src/sql/parse/syntax-restrictions.ts',
-    'src/operations/import/subscriptions/*.ts',
-  ]
-  const code = globSync(readers, { cwd: root })
-    .filter((path) => !path.endsWith('.test.ts'))
-    .map(read)
-    .join('\n')
-  const names = new Set(code.replace(/\/\*\*.*?\*\/|\/\/ [^\n]*/gs, '').match(/\w+/g))
-  assert.deepEqual(
-    listed.filter(({ name }) => !names.has(name)),
-    [],
-  )
+test('each field that is listed as read is read from a node of its type', async (t) => {
+  await using db = await open(':memory:')
+  const reads = recordFieldReads(t, nodes)
+  const unexpected: string[] = []
+  for (const line of read('test/sql/grammar-coverage.sql').match(/^\w.*/gm)!) {
+    const [sql, sqlstate] = line.split(' -- ')
+    const error = await db.script(sql).then(
+      () => undefined,
+      (error) => error,
+    )
+    if (error?.sqlstate !== sqlstate) unexpected.push(`${sql}: ${error?.sqlstate} ${error}`)
+  }
+  // parser.ts makes the node of SELECT INTO itself. The corpus expects the error that this field causes.
+  const synthetic = 'CreateTableAsStmt.is_select_into'
+  const unread = listed
+    .map(({ type, name }) => `${type}.${name}`)
+    .filter((field) => field !== synthetic && !reads.has(field))
+  assert.deepEqual({ unexpected, unread }, { unexpected: [], unread: [] })
 })

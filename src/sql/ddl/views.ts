@@ -245,7 +245,11 @@ function* createTableAs(session: DdlContext, node: any, text: string, bound?: Va
   if (materialized && readsTemporary(session, query))
     throw new DbError('feature_not_supported', 'materialized views must not use temporary tables or views')
   const oid = session.newOid()
-  let table = newTable(session, oid, name, schema.oid, columns, temporary, { ...into, relation: into.rel })
+  let table = newTable(session, oid, name, schema.oid, columns, temporary, {
+    ...into,
+    relation: into.rel,
+    oncommit: into.onCommit,
+  })
   if (materialized) table = { ...table, relkind: 'm', view: query, unpopulated: into.skipData === true }
   if (options.length > 0) table = { ...table, options }
   if (method.define) table = yield* method.define(session, table)

@@ -1,6 +1,6 @@
 /**
  * The part of the grammar that the binder and the commands understand. check-syntax.ts rejects the rest. To support a new
- * clause, read its field and then list it here.
+ * clause, read its field, list it here, and use it in test/sql/grammar-coverage.sql.
  */
 
 /** The fields that are read, by node type. A colon gives the type of an enum, or of a node that has no wrapper naming it. */
@@ -22,9 +22,9 @@ export const readFields: Readonly<Record<string, string>> = {
   AlterExtensionStmt: 'extname options',
   AlterFunctionStmt: 'objtype:ObjectType func:ObjectWithArgs actions',
   AlterObjectSchemaStmt: 'objectType:ObjectType relation:RangeVar object newschema missing_ok',
-  AlterOwnerStmt: 'objectType:ObjectType relation:RangeVar object newowner:RoleSpec',
+  AlterOwnerStmt: 'objectType:ObjectType object newowner:RoleSpec',
   AlterPolicyStmt: 'policy_name table:RangeVar roles qual with_check',
-  AlterPublicationStmt: 'pubname options pubobjects for_all_tables action:AlterPublicationAction',
+  AlterPublicationStmt: 'pubname options pubobjects action:AlterPublicationAction',
   AlterRoleSetStmt: 'role:RoleSpec database setstmt:VariableSetStmt',
   AlterRoleStmt: 'role:RoleSpec options action',
   AlterSeqStmt: 'sequence:RangeVar options missing_ok',
@@ -92,7 +92,7 @@ export const readFields: Readonly<Record<string, string>> = {
   DropOwnedStmt: 'roles behavior:DropBehavior',
   DropRoleStmt: 'roles missing_ok',
   DropStmt: 'objects removeType:ObjectType behavior:DropBehavior missing_ok concurrent',
-  DropSubscriptionStmt: 'subname missing_ok behavior:DropBehavior',
+  DropSubscriptionStmt: 'subname missing_ok',
   DropdbStmt: 'dbname missing_ok options',
   ExecuteStmt: 'name params',
   ExplainStmt: 'query options',
@@ -212,8 +212,8 @@ export const ignoredFields: readonly { readonly reason: string; readonly fields:
     IndexStmt.tableSpace Constraint.indexspace ColumnDef.compression ColumnDef.storage_name`,
   },
   {
-    reason: 'Nothing depends on a domain constraint or a membership, so CASCADE equals RESTRICT.',
-    fields: 'AlterDomainStmt.behavior GrantRoleStmt.behavior',
+    reason: 'Nothing depends on a domain constraint, a membership or a subscription, so CASCADE equals RESTRICT.',
+    fields: 'AlterDomainStmt.behavior GrantRoleStmt.behavior DropSubscriptionStmt.behavior',
   },
   {
     reason: 'The grantor of a membership has no effect in PostgreSQL 15, and dumps name it.',

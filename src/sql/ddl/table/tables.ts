@@ -201,8 +201,7 @@ export function newTable(
   for (const c of columns) refuseSystemName({ relkind: 'r' }, c.name)
   const rowType = createRowType(session, oid, schema, name)
   const options = optionsOf(node)
-  // CREATE TABLE AS spells it otherwise.
-  const ending: string = node.oncommit ?? node.onCommit ?? 'ONCOMMIT_NOOP'
+  const ending: string = node.oncommit ?? 'ONCOMMIT_NOOP'
   if (ending !== 'ONCOMMIT_NOOP' && !temporary)
     throw new DbError('invalid_table_definition', 'ON COMMIT can only be used on temporary tables')
   return {

@@ -52,4 +52,14 @@ export const resultPlants: readonly Plant[] = [
     test: 'test/sql/grammar-coverage.test.ts',
     guards: /every node and field/,
   },
+  {
+    name: 'shared-field-name-unread',
+    breaks: 'ALTER STATISTICS ignores IF EXISTS, a field that other statements read under the same name.',
+    edits: [
+      { file: 'sql/ddl/table/statistics.ts', find: 'node.missing_ok && findStatistics', replace: 'findStatistics' },
+    ],
+    wishes: {},
+    test: 'test/sql/grammar-coverage.test.ts',
+    guards: /read from a node of its type/,
+  },
 ]

@@ -1,5 +1,8 @@
 /** The knob configurations that tests run under (docs/contributing/knobs.md). */
+
 import { chooseKnobs, type Knobs, knobs, parseKnobs, setKnobs } from '../../src/base/index.ts'
+import { serviceKnobs } from '../../src/base/knobs/service.ts'
+import { syncKnobs } from '../../src/base/knobs/sync.ts'
 import { SimRandom } from '../../src/testing/sim-random.ts'
 
 export const defaultKnobs: Knobs = chooseKnobs((knob) => knob.default)
@@ -45,4 +48,19 @@ export async function withKnobs<T>(values: Partial<Knobs>, work: () => Promise<T
   } finally {
     setKnobs(before)
   }
+}
+
+/**
+ * Runs a simulation of a feature under the knobs of its seed. By the seed's last number, modulo 3, the knobs of the services
+ * and of peer replication are drawn (0), keep their defaults (1) or are tiny (2). The swarm covers the other layers.
+ */
+export function withFeatureKnobs<T>(seed: string, work: () => Promise<T>): Promise<T> {
+  const values = [drawKnobs(seed), defaultKnobs, tinyKnobs][Number(/\d{0,9}$/.exec(seed)![0]) % 3]
+  return withKnobs(featureKnobs(values), work)
+}
+
+export function featureKnobs(values: Knobs): Partial<Knobs> {
+  const isOfFeature = (name: string): boolean =>
+    name in serviceKnobs || name in syncKnobs || /quorum|rangeSync|antiEntropy/i.test(name)
+  return Object.fromEntries(Object.entries(values).filter(([name]) => isOfFeature(name)))
 }

@@ -46,6 +46,9 @@ export const script: Suite = async (server, values, name) => {
   )
 }
 
+/** All configurations share the reference run of a subject. */
+const freshOutcomes = new Map<string, string[]>()
+
 /** Compares the executions of reused plans, and the data left at the end, with those of fresh plans under the default knobs. */
 export async function compareWithFreshPlans(
   server: Server,
@@ -65,7 +68,10 @@ export async function compareWithFreshPlans(
       ...(await connected(config, (client) => tableContents(client, (table) => !table.startsWith('pg_temp')))),
     ]
   }
-  const fresh = await withKnobs(configuration('defaults,planReuse=false'), () => servers[server](run))
+  const key = JSON.stringify([server, setup, paragraphs])
+  const fresh =
+    freshOutcomes.get(key) ?? (await withKnobs(configuration('defaults,planReuse=false'), () => servers[server](run)))
+  freshOutcomes.set(key, fresh)
   return differences(await withKnobs(values, () => servers[server](run)), fresh)
 }
 

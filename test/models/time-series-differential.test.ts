@@ -1,13 +1,16 @@
 /** A time-series table and its continuous view against a plain table, under random writes, flushes, compactions and restarts. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Transaction } from '../../src/client/index.ts'
 import { SimRandom, simCluster } from '../../src/testing/index.ts'
+import { withFeatureKnobs } from '../knobs/configurations.ts'
 import { scaled } from '../scale.ts'
 import { completed, engineOf, lines, storedEntries } from './time-series-support.ts'
 
-const seeds = process.env.LATTICE_SEED === undefined ? scaled(['1'], ['1', '2', '3', '4']) : [process.env.LATTICE_SEED]
-const steps = 70
+const seeds =
+  process.env.LATTICE_SEED === undefined ? scaled(['1', '2'], ['1', '2', '3', '4']) : [process.env.LATTICE_SEED]
+const steps = scaled(20, 70)
 const at = (minute: number | string) => `(timestamptz '1999-12-31 20:00Z' + (${minute}) * interval '1 minute')`
 const hourly = `select time_bucket('1 hour', ts) as hour, host, count(*) as n, sum(big) as total, max(value) as peak
   from TABLE group by 1, 2`
@@ -122,7 +125,7 @@ async function run(seed: string): Promise<void> {
 
 for (const seed of seeds)
   test(`a time-series table equals a plain table, seed ${seed}`, () =>
-    run(seed).catch((error) => {
+    withFeatureKnobs(seed, () => run(seed)).catch((error) => {
       console.error(`replay: LATTICE_SEED=${seed} node --test test/models/time-series-differential.test.ts`)
       throw error
     }))

@@ -12,6 +12,10 @@ test('restores equal the history under faults (npm run sim -- --workload backup 
   assert.deepEqual((await runBackupSeed({ seed: '1', seconds: 15 })).violations, [])
 })
 
+test('so do they with tiny knobs (npm run sim -- --workload backup --seed 11 --seconds 3)', async () => {
+  assert.deepEqual((await runBackupSeed({ seed: '11', seconds: 3 })).violations, [])
+})
+
 for (const { name } of scaled([], backupPlants))
   test(`the simulation finds the planted bug ${name}`, async () => {
     await promisify(execFile)(process.execPath, [join(import.meta.dirname, '../sim/backup/plants.ts'), name])

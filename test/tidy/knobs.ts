@@ -11,7 +11,7 @@ function violationAt(file: string, text: string, index: number, what: string): V
 
 /** Returns the constants that look like thresholds and do not say why they are no knobs. `what` is the name. */
 export function bareThresholds(file: string, text: string): Violation[] {
-  if (!/^src\/(sql|storage|wire|operations|modes|models|backup|jobs)\//.test(file)) return []
+  if (!/^src\/(sql|storage|wire|operations|modes|models|backup|jobs|replication\/stream)\//.test(file)) return []
   return [...text.matchAll(constant)]
     .filter(([, comment = '', name]) => thresholdName.test(name) && !classified.test(comment))
     .map((match) => violationAt(file, text, match.index, match[2]))

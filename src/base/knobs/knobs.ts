@@ -2,6 +2,7 @@
  * The knob registry: thresholds, retention counts, timeouts and fast-path switches that must not change results, like
  * FoundationDB's knobs and CockroachDB's metamorphic constants. Only tests and benchmarks change them.
  */
+
 import { executorKnobs } from './executor.ts'
 import type { Knob } from './knob.ts'
 import { plannerKnobs } from './planner.ts'
@@ -9,11 +10,13 @@ import { replicationKnobs } from './replication.ts'
 import { serviceKnobs } from './service.ts'
 import { sqlKnobs } from './sql.ts'
 import { storageKnobs } from './storage.ts'
+import { syncKnobs } from './sync.ts'
 import { transactionKnobs } from './transaction.ts'
 
 const registry = {
   ...storageKnobs,
   ...replicationKnobs,
+  ...syncKnobs,
   ...transactionKnobs,
   ...sqlKnobs,
   ...plannerKnobs,

@@ -1,4 +1,5 @@
 /** Probes name rare branches, so that a test can assert that it reached them (FoundationDB's CODE_PROBE). */
+
 import { executorProbes } from './executor.ts'
 import { gatewayProbes } from './gateway.ts'
 import { plannerProbes } from './planner.ts'
@@ -6,11 +7,13 @@ import { replicationProbes } from './replication.ts'
 import { serviceProbes } from './service.ts'
 import { sqlProbes } from './sql.ts'
 import { storageProbes } from './storage.ts'
+import { syncProbes } from './sync.ts'
 import { transactionProbes } from './transaction.ts'
 
 export const probesByLayer = {
   storage: storageProbes,
   replication: replicationProbes,
+  sync: syncProbes,
   transaction: transactionProbes,
   gateway: gatewayProbes,
   sql: sqlProbes,

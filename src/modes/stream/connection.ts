@@ -5,7 +5,6 @@ import {
   decodeMessage,
   dominates,
   type Heartbeat,
-  heartbeatMs,
   isBefore,
   join,
   type Link,
@@ -123,13 +122,13 @@ export class Connection {
     this.#urgent = false
     await this.link.sendHeartbeat(this.#host.heartbeat())
     await this.#scope.sleep(tickMs / 10)
-    await this.#scope.until(() => this.#urgent, heartbeatMs)
+    await this.#scope.until(() => this.#urgent, knobs.streamHeartbeatMs)
   }
 
   /** Counts ticks, not time, so that a stall of this process does not look like a broken connection. */
   async #watch(): Promise<void> {
     const { heardMicros } = this.link
-    for (let tick = 0; tick < liveMs / heartbeatMs; tick++) await this.#scope.sleep(heartbeatMs)
+    for (let tick = 0; tick < liveMs / knobs.streamHeartbeatMs; tick++) await this.#scope.sleep(knobs.streamHeartbeatMs)
     if (this.link.heardMicros === heardMicros) throw new DbError('connection_failure', 'the broker does not respond')
   }
 

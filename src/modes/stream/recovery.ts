@@ -13,7 +13,6 @@ import {
   decodeMessage,
   dominates,
   entryOf,
-  heartbeatMs,
   isBefore,
   type Link,
   originsOf,
@@ -90,7 +89,7 @@ export class Recovery {
   /** Moves an origin's position up to a message that left a gap. */
   async fillGap({ origin, message }: Delivery): Promise<void> {
     const { previous, timestamp, part } = message
-    const untilKnownMs = (this.#link.openedMicros - this.#now) / 1000 + 2 * heartbeatMs
+    const untilKnownMs = (this.#link.openedMicros - this.#now) / 1000 + 2 * knobs.streamHeartbeatMs
     await this.#link.scope.until(() => this.#registry.isLive(origin), Math.max(0, untilKnownMs))
     const target = { timestamp: previous, next: timestamp, parts: part }
     if (!(await this.#syncLog(origin, target))) await this.#applier.jump(origin, part > 0 ? timestamp : previous)

@@ -9,7 +9,6 @@ import {
   emptyVector,
   entryOf,
   type Heartbeat,
-  heartbeatMs,
   isBefore,
   join,
   Link,
@@ -239,7 +238,7 @@ export class Replicator implements ConnectionHost {
   async #tick(): Promise<void> {
     const { replica, registry, options } = this
     const { log } = replica
-    await this.scope.sleep(heartbeatMs)
+    await this.scope.sleep(knobs.streamHeartbeatMs)
     if (replica.failure !== undefined) throw replica.failure
     for (const { id, heartbeat } of registry.peers)
       if (replica.progress.position(id).timestamp >= (heartbeat?.head ?? 0)) this.caughtUpMicros.set(id, this.#now)

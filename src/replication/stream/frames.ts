@@ -4,15 +4,15 @@
  *   "LTS" │ version u8 │ CRC-32 of the rest │ sender i64 │ message id u32 │ index u32 │ count u32 │ fragment
  */
 import { crc32 } from 'node:zlib'
-import { checkVersion, DbError, formats } from '../../base/index.ts'
+import { checkVersion, DbError, formats, knobs, probe } from '../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 
 const magic = 0x4c_54_53
 const checkedFrom = 8
+/** Format: the fields before the fragment. */
 const headerBytes = 28
-/** Incomplete messages beyond this size are dropped, oldest first. */
+/** Limit: the largest message. Incomplete messages beyond this total are dropped, oldest first. */
 const maxPartialBytes = 256 * 1024 * 1024
-const maxPartials = 64
 
 export function framesOf(sender: number, id: number, message: Uint8Array, maxFrameBytes: number): Uint8Array[] {
   const step = Math.max(1, maxFrameBytes - headerBytes)
@@ -56,11 +56,15 @@ export class Reassembler {
     if (!fragments.has(index)) this.#bytes += fragment.length
     this.#partials.set(name, fragments.set(index, fragment))
     if (fragments.size === count) {
+      probe('streamMessageReassembled')
       this.#drop(name)
       return { sender, bytes: Buffer.concat(Array.from({ length: count }, (_, i) => fragments.get(i)!)) }
     }
     for (const oldest of this.#partials.keys())
-      if (this.#bytes > maxPartialBytes || this.#partials.size > maxPartials) this.#drop(oldest)
+      if (this.#bytes > maxPartialBytes || this.#partials.size > knobs.maxPartialStreamMessages) {
+        probe('partialStreamMessageDropped')
+        this.#drop(oldest)
+      }
     return undefined
   }
 

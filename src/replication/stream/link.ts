@@ -2,18 +2,13 @@
  * One connection to the broker. The topic `changes` carries all peers' logs. The topic `control` carries heartbeats and
  * requests between peers, so that they never queue behind a backlog; peers need no other route to each other.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs, probe } from '../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import type { BrokerConnector, BrokerMessage, Topic } from '../../io/index.ts'
 import { framesOf, Reassembler } from './frames.ts'
 import { decodeMessage, type LogMessage } from './log-message.ts'
 import { type Heartbeat, liveMs } from './registry.ts'
 import type { Scope } from './scope.ts'
-
-const changesRetentionMs = 7 * 24 * 3_600_000
-const controlRetentionMs = 10 * 60_000
-/** Requests beyond this many in progress are dropped, and time out. */
-const maxServing = 256
 
 export interface Delivery {
   readonly origin: number
@@ -81,8 +76,8 @@ export class Link {
     const disconnect = async (): Promise<void> => (await connecting.catch(() => undefined))?.close()
     scope.onEnd(() => void disconnect())
     const broker = await scope.race(connecting)
-    const changes = await scope.race(broker.topic('changes', changesRetentionMs))
-    const control = await scope.race(broker.topic('control', controlRetentionMs))
+    const changes = await scope.race(broker.topic('changes', knobs.streamChangesRetentionMs))
+    const control = await scope.race(broker.topic('control', knobs.streamControlRetentionMs))
     const subscription = await scope.race(control.subscribe('next'))
     const link = new Link(scope, self, changes, control, handlers)
     const frames = new Reassembler()
@@ -145,7 +140,8 @@ export class Link {
     this.#pending.set(id, slot)
     this.scope.spawn(() => this.#send({ type: 'request', to, id, kind, body }))
     await this.scope.until(() => slot.response !== undefined, timeoutMs).finally(() => this.#pending.delete(id))
-    if (slot.response?.restMs) await this.scope.sleep(slot.response.restMs)
+    if (slot.response === undefined) probe('streamRequestTimedOut')
+    else if (slot.response.restMs) await this.scope.sleep(slot.response.restMs)
     return slot.response as Response<T> | undefined
   }
 
@@ -168,7 +164,7 @@ export class Link {
     else if (envelope.type === 'response') {
       const slot = this.#pending.get(envelope.id)
       if (slot !== undefined) slot.response = { body: envelope.body, restMs: envelope.restMs, payload }
-    } else if (this.#serving < maxServing) this.scope.spawn(() => this.#serve(sender, envelope))
+    } else if (this.#serving < knobs.maxServedStreamRequests) this.scope.spawn(() => this.#serve(sender, envelope))
   }
 
   async #serve(to: number, { id, kind, body }: Envelope & { type: 'request' }): Promise<void> {

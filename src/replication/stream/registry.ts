@@ -13,8 +13,7 @@ export type PeerState =
   | 'duplicate'
   | 'left'
 
-export const heartbeatMs = 1_000
-/** A peer is live for this long after its last heartbeat. */
+/** Deadline: a peer is live for this long after its last heartbeat. */
 export const liveMs = 5_000
 
 export interface Member {

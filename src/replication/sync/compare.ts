@@ -10,20 +10,8 @@
  *
  * Not here: bytes (message.ts), who sends the events then (events/store/sync.ts).
  */
-import { compareBytes, sameBytes } from '../../base/index.ts'
+import { compareBytes, knobs, probe, sameBytes } from '../../base/index.ts'
 import { fingerprintBytes, type KeyRange, type RangeIndex, type RangePart } from './range-index.ts'
-
-/** With so few on one side, ids are cheaper than another round. */
-const fewEntries = 8
-/** Ids of one answer, about: what is left over is asked for again. */
-const idsPerAnswer = 4_000
-/** Ids of ours that one round finds to be missing there, about: they are held in memory. */
-const idsPerLesson = 20_000
-/** Few ranges are cut finely, many into what costs the least bytes for each difference. */
-const fineCut = 16
-const coarseCut = 4
-const fewRanges = 64
-export const rangesPerQuestion = 4_096
 
 export interface RangeId {
   readonly key: Uint8Array
@@ -43,14 +31,19 @@ export type RangeAnswer =
   /** The last part ends with the range. */
   | { readonly kind: 'parts'; readonly parts: readonly RangePart[] }
 
+function fanoutFor(ranges: number): number {
+  return ranges <= knobs.syncFineRanges ? knobs.syncFineFanout : knobs.syncCoarseFanout
+}
+
 export function answerRanges(index: RangeIndex, asked: readonly AskedRange[]): RangeAnswer[] {
-  const cut = asked.length <= fewRanges ? fineCut : coarseCut
-  let budget = idsPerAnswer
+  const cut = fanoutFor(asked.length)
+  let budget = knobs.syncResponseIds
   return asked.map((range) => {
     const [own] = index.split(range, 1)
     if (own.count === range.count && sameBytes(own.fingerprint, range.fingerprint)) return { kind: 'same' }
-    if (Math.min(own.count, range.count) > fewEntries) return { kind: 'parts', parts: index.split(range, cut) }
-    const ids = idsOf(index, range, Math.max(fewEntries, Math.min(own.count, budget)))
+    if (Math.min(own.count, range.count) > knobs.syncListedEntries)
+      return { kind: 'parts', parts: index.split(range, cut) }
+    const ids = idsOf(index, range, Math.max(knobs.syncListedEntries, Math.min(own.count, budget)))
     budget -= ids.length
     const to = ids.length < own.count ? after(ids[ids.length - 1].key) : range.to
     return { kind: 'ids', ids, to }
@@ -72,13 +65,13 @@ export class Comparison {
 
   /** The next ranges to ask for. Their answers go into `learn` before the next call. */
   question(): AskedRange[] {
-    const cut = this.#open.length <= fewRanges ? fineCut : coarseCut
+    const cut = fanoutFor(this.#open.length)
     const out: AskedRange[] = []
-    while (this.#open.length > 0 && out.length + cut <= rangesPerQuestion) {
+    while (this.#open.length > 0 && out.length + cut <= knobs.syncRequestRanges) {
       const range = this.#open.shift()!
       let from = range.from
       const [own] = this.#index.split(range, 1)
-      for (const part of own.count <= fewEntries ? [own] : this.#index.split(range, cut)) {
+      for (const part of own.count <= knobs.syncListedEntries ? [own] : this.#index.split(range, cut)) {
         out.push({ from, to: part.to, count: part.count, fingerprint: part.fingerprint })
         from = part.to
       }
@@ -88,15 +81,17 @@ export class Comparison {
 
   /** Takes answers, one for each asked range: `theirs` gets ids that are only there, `ours` those that are only here. */
   learn(asked: readonly AskedRange[], answers: readonly RangeAnswer[], theirs: RangeId[], ours: RangeId[]): void {
-    let budget = idsPerLesson
+    let budget = knobs.syncRoundIds
     for (let i = 0; i < asked.length; i++) {
       const answer = answers[i]
-      if (answer.kind === 'ids') budget -= this.#ids(asked[i], answer, Math.max(fewEntries, budget), theirs, ours)
+      if (answer.kind === 'ids')
+        budget -= this.#ids(asked[i], answer, Math.max(knobs.syncListedEntries, budget), theirs, ours)
       if (answer.kind === 'parts') this.#parts(asked[i], answer.parts)
     }
   }
 
   #parts(range: AskedRange, parts: readonly RangePart[]): void {
+    probe('syncRangeSplit')
     let { from } = range
     for (const { to, count, fingerprint } of parts) {
       const [own] = this.#index.split({ from, to }, 1)
@@ -132,7 +127,10 @@ export class Comparison {
       }
     }
     const ended = to === undefined || (range.to !== undefined && compareBytes(padded(to), padded(range.to)) >= 0)
-    if (!ended) this.#open.push({ from: to, to: range.to })
+    if (!ended) {
+      probe('syncRangeResumed')
+      this.#open.push({ from: to, to: range.to })
+    }
     return own.length
   }
 }

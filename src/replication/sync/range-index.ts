@@ -19,10 +19,9 @@
  * Not here: what is asked and answered (compare.ts).
  */
 
-import { getU32, putU32 } from '../../base/index.ts'
+import { getU32, knobs, putU32 } from '../../base/index.ts'
 import { digestInto } from './digest.ts'
 
-const leafEntries = 512
 const words = 8
 /** Shorter than a hash: they meet by accident in one of 2^96 comparisons, and they are most of what travels. */
 export const fingerprintBytes = 12
@@ -57,6 +56,7 @@ export interface RangePart {
 
 export class RangeIndex {
   readonly #leaves: Leaf[] = [new Leaf()]
+  readonly #leafEntries = knobs.rangeIndexLeafEntries
   #count = 0
   readonly #probe = new Uint32Array(words)
 
@@ -139,9 +139,9 @@ export class RangeIndex {
 
   #insert(l: number, at: number): void {
     let leaf = this.#leaves[l]
-    if (leaf.count === leafEntries) {
+    if (leaf.count === this.#leafEntries) {
       const right = this.#halve(l, at)
-      if (at > leaf.count || leaf.count === leafEntries) {
+      if (at > leaf.count || leaf.count === this.#leafEntries) {
         at -= leaf.count
         leaf = right
       }
@@ -153,11 +153,11 @@ export class RangeIndex {
   /** What ascends leaves full leaves behind; otherwise a leaf is halved. Answers with the new one to its right. */
   #halve(l: number, at: number): Leaf {
     const leaf = this.#leaves[l]
-    const keep = at === leafEntries && l === this.#leaves.length - 1 ? leafEntries : leafEntries >> 1
+    const keep = at === this.#leafEntries && l === this.#leaves.length - 1 ? this.#leafEntries : this.#leafEntries >> 1
     const right = new Leaf()
-    right.data = new Uint32Array(leafEntries * words)
+    right.data = new Uint32Array(this.#leafEntries * words)
     right.data.set(leaf.data.subarray(keep * words))
-    right.count = leafEntries - keep
+    right.count = this.#leafEntries - keep
     leaf.count = keep
     for (let i = 0; i < right.count; i++) {
       add(right.sum, right.data, i * words + 4)

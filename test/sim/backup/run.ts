@@ -12,6 +12,7 @@ import { visitAll } from '../../../src/storage/index.ts'
 import type { SimCluster } from '../../../src/testing/index.ts'
 import type { SimIo } from '../../../src/testing/sim-io.ts'
 import { LockOwner, type TransactionStore } from '../../../src/transaction/index.ts'
+import { withFeatureKnobs } from '../../knobs/configurations.ts'
 import { runScenario, type Scenario } from '../operations/scenario.ts'
 import { openSimulated } from './standalone.ts'
 
@@ -226,8 +227,10 @@ class BackupSimulation {
 export function runBackupSeed({ seed, seconds }: { seed: string; seconds: number }) {
   const atRest = /[258]$/.test(seed)
   const storage = atRest ? { encrypted: true, coldAfterSeconds: 2 } : {}
-  return runScenario({ nodes: 3, seed, callTimeout: '300s', ...storage }, async (scenario) => {
-    await scenario.cluster.boot()
-    scenario.events.push(await new BackupSimulation(scenario, atRest).run(seconds))
-  })
+  return withFeatureKnobs(seed, () =>
+    runScenario({ nodes: 3, seed, callTimeout: '300s', ...storage }, async (scenario) => {
+      await scenario.cluster.boot()
+      scenario.events.push(await new BackupSimulation(scenario, atRest).run(seconds))
+    }),
+  )
 }

@@ -1,5 +1,6 @@
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
+import { probeCounts, probesByLayer } from '../../../src/base/index.ts'
 import { sampled, scaled } from '../../scale.ts'
 import { plants } from './plants.ts'
 import { runEvents } from './run.ts'
@@ -12,6 +13,7 @@ const replay = (seed: string) => `npm run sim -- --workload events --seed ${seed
 
 test('runs over plain memory: losses, repetitions, backdating, restarts, wiped and restored stores', async () => {
   let events = 0
+  probeCounts.clear()
   for (let i = first; i < first + runs; i++) {
     const seed = `memory-${i}`
     const { violations, ...result } = await runEvents({ seed, on: 'memory', steps: 10, views: i % 20 === 0 })
@@ -19,6 +21,7 @@ test('runs over plain memory: losses, repetitions, backdating, restarts, wiped a
     events += result.events
   }
   assert.ok(events > 10 * runs, `${events}`)
+  for (const name of probesByLayer.sync) if (name.startsWith('sync')) assert.ok(probeCounts.has(name), name)
 })
 
 test('on simulated disks, crashes included; the same seed does the same', async () => {

@@ -9,11 +9,13 @@
  *
  * Not here: many seeds (main.ts).
  */
+
 import { isDeepStrictEqual } from 'node:util'
 import { DbError } from '../../../src/base/index.ts'
 import { type NewEvent, type StoredEvent, type SyncReport, syncWith } from '../../../src/events/store/index.ts'
 import { SimWorld } from '../../../src/testing/index.ts'
 import { SimRandom } from '../../../src/testing/sim-random.ts'
+import { withFeatureKnobs } from '../../knobs/configurations.ts'
 import { Channel, type Faults } from './channel.ts'
 import { LiveStore, type Plant, type Value } from './live-store.ts'
 import { conflicts, contents, Model, signature } from './model.ts'
@@ -44,12 +46,14 @@ const good: Faults = { loss: 0, again: 0 }
 const shared = ['01J00000000000000000000000', '01J00000000000000000000001', '01J00000000000000000000002']
 const expected = ['event_conflict', 'connection_failure', 'store_closed', 'store_restored']
 
-export async function runEvents(order: EventsOrder): Promise<EventsResult> {
-  const world = new SimWorld(`events ${order.seed}`)
-  const run = new EventsRun(order, world)
-  if (order.on === 'memory') await run.main()
-  else await world.run(() => run.main())
-  return run.result(order.on === 'disk' ? world.trace.hash : '')
+export function runEvents(order: EventsOrder): Promise<EventsResult> {
+  return withFeatureKnobs(order.seed, async () => {
+    const world = new SimWorld(`events ${order.seed}`)
+    const run = new EventsRun(order, world)
+    if (order.on === 'memory') await run.main()
+    else await world.run(() => run.main())
+    return run.result(order.on === 'disk' ? world.trace.hash : '')
+  })
 }
 
 class EventsRun {

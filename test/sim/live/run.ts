@@ -2,9 +2,11 @@
  * Live queries under concurrent writes, DDL and faults. Each delivered result must equal the query at its position, read
  * afterwards with `lattice.as_of`. Positions must not fall, and the last result must be the final state.
  */
+
 import { formatTime } from '../../../src/backup/time-text.ts'
 import type { LiveResult } from '../../../src/client/index.ts'
 import { parseLsn } from '../../../src/sql/types/commit-lsn.ts'
+import { withFeatureKnobs } from '../../knobs/configurations.ts'
 import { outcomeOf, runScenario, type Scenario } from '../operations/scenario.ts'
 import { asReader, type Case, canonical, cases, explains, items, randomWrite, schema } from './workload.ts'
 
@@ -18,7 +20,7 @@ interface Follower {
 }
 
 export function runLiveSeed({ seed }: { readonly seed: string }) {
-  return runScenario({ seed, callTimeout: '10m' }, play)
+  return withFeatureKnobs(seed, () => runScenario({ seed, callTimeout: '10m' }, play))
 }
 
 async function play(scenario: Scenario): Promise<void> {

@@ -5,7 +5,9 @@
  *
  *   npm run sim -- --workload quorum --seed 7 [--verbose]
  */
+
 import { SimRandom } from '../../../src/testing/sim-random.ts'
+import { withFeatureKnobs } from '../../knobs/configurations.ts'
 import type { Violation } from '../history.ts'
 import type { RunResult } from '../swarm/run.ts'
 import { type SimNode, SimNodes } from '../swarm/sim-nodes.ts'
@@ -31,7 +33,7 @@ const convergenceSeconds = 90
 const patienceSeconds = 240
 
 export function runQuorumSeed(options: QuorumRunOptions): Promise<RunResult> {
-  return new Run(options).run()
+  return withFeatureKnobs(options.seed, () => new Run(options).run())
 }
 
 class Run {

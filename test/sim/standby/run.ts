@@ -2,8 +2,10 @@
  * One seed of the standby simulation. Three nodes archive transfers and DDL while they, the standby and S3 fail. Every
  * read on the standby must hold the invariants, and after a promotion it must equal the primary.
  */
+
 import { DbError } from '../../../src/base/index.ts'
 import type { SimCluster } from '../../../src/testing/index.ts'
+import { withFeatureKnobs } from '../../knobs/configurations.ts'
 import { runScenario, type Scenario } from '../operations/scenario.ts'
 import { StandbySite, startArchiver } from './site.ts'
 
@@ -33,7 +35,9 @@ async function write(cluster: SimCluster, id: number): Promise<void> {
 }
 
 export function runStandbySeed({ seed, seconds }: { readonly seed: string; readonly seconds: number }) {
-  return runScenario({ nodes: 3, seed }, (scenario) => play(scenario, seconds * roundsPerSecond))
+  return withFeatureKnobs(seed, () =>
+    runScenario({ nodes: 3, seed }, (scenario) => play(scenario, seconds * roundsPerSecond)),
+  )
 }
 
 async function play({ cluster, expect, counts, events }: Scenario, rounds: number): Promise<void> {

@@ -8,6 +8,7 @@
 
 import assert from 'node:assert/strict'
 import type { SimRandom } from '../../../src/testing/sim-random.ts'
+import { withFeatureKnobs } from '../../knobs/configurations.ts'
 import type { Violation } from '../history.ts'
 import type { RunResult } from '../swarm/run.ts'
 import { violation } from './causal-model.ts'
@@ -23,7 +24,7 @@ const convergenceMs = 90_000
 const patienceSeconds = 400
 
 export function runStreamSeed(options: { readonly seed: string; readonly seconds: number }): Promise<RunResult> {
-  return new Run(options.seed, options.seconds).run()
+  return withFeatureKnobs(options.seed, () => new Run(options.seed, options.seconds).run())
 }
 
 class Run {

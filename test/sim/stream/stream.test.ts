@@ -3,8 +3,10 @@
  *
  *   longer: SEED=<n> STREAM_RUNS=<count> node --test test/sim/stream/stream.test.ts
  */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { probeCounts, probesByLayer } from '../../../src/base/index.ts'
 import { scaled } from '../../scale.ts'
 import { describe } from '../history.ts'
 import { runStreamSeed } from './run.ts'
@@ -23,4 +25,10 @@ test('stream tables converge to the causal model under faults, and a seed repeat
   const trace = await traceOf(first)
   for (let seed = first + 1; seed < first + runs; seed++) await traceOf(seed)
   assert.equal(await traceOf(first), trace)
+})
+
+test('they converge with tiny knobs, although messages are dropped and requests time out', async () => {
+  probeCounts.clear()
+  await traceOf(2)
+  for (const name of probesByLayer.sync) if (!name.startsWith('sync')) assert.ok(probeCounts.has(name), name)
 })

@@ -1,4 +1,5 @@
 /** A cluster in this process, with one PostgreSQL port. Only the node behind that port has worker threads. */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -6,6 +7,7 @@ import { nodeIo } from '../../src/io/node/index.ts'
 import { openClusterDatabase } from '../../src/node/database.ts'
 import { PgServer } from '../../src/wire/index.ts'
 import { freePort } from '../cluster/process-cluster.ts'
+import { until } from '../wait.ts'
 
 /** What the gateway has of the data: the lease, another replica, or nothing. */
 export type GatewayRole = 'leader' | 'follower' | 'remote'
@@ -28,7 +30,9 @@ export async function startGateway(role: GatewayRole, threads: number) {
   }
   const gateway = nodes.at(-1)!
   const { io, database } = gateway
-  while (gateway.opened.host.router.routes.some((route) => route.nodes.length < replicas)) await io.tasks.yield()
+  await until('all replicas', 120_000, () =>
+    gateway.opened.host.router.routes.every((route) => route.nodes.length >= replicas),
+  )
   const workers = gateway.workers && (() => gateway.workers)
   const server = await PgServer.start({ io, database, host, port: 0, workers })
   const { port } = server

@@ -1,10 +1,13 @@
 /** Sessions run on the worker threads of a follower in a cluster of three. */
+
 import assert from 'node:assert/strict'
-import { after, type TestContext, test } from 'node:test'
+import { after, before, type TestContext, test } from 'node:test'
+import { open } from '../../../src/client/index.ts'
 import { Mirror } from '../../../src/node/threads/mirror.ts'
 import { firstKey } from '../../../src/replication/index.ts'
 import { PgServer } from '../../../src/wire/index.ts'
 import { startGateway } from '../../clients/cluster-server.ts'
+import { holdsWithin } from '../../wait.ts'
 import { accounts, connectTo } from './sessions.ts'
 import { testSharedBehaviour } from './shared-behaviour.ts'
 
@@ -18,18 +21,36 @@ const { host } = server.opened.opened
 const connect = (t: TestContext) => connectTo(t, server.url, pool)
 const connectToLeader = (t: TestContext) => connectTo(t, server.url.replace(/:\d+/, `:${leaderServer.port}`), pool)
 
+/** Unlike `until`, an error of `step` fails the test at once. */
+async function repeatUntil(what: string, step: () => Promise<boolean>): Promise<void> {
+  assert.ok(
+    await holdsWithin(60_000, step),
+    `waited for ${what}; node 1 leads: ${leader.opened.host.replicaFor(firstKey)!.serving}`,
+  )
+}
+
+const readUntilQuiet = (read: () => Promise<unknown>): Promise<void> =>
+  repeatUntil('a quiet snapshot', () => read().then(() => pool.sessions.signals.quietSerial % 2 === 1))
+
+// The balancer would move the lease to the busy gateway, which then never gets a read lease again.
+before(async () => {
+  await using db = await open(server.url)
+  for (const name of ['split', 'rebalance']) await db.query(`alter system set lattice.auto_${name} = off`)
+})
+
 /** Returns the fewest calls to the ordering thread of several runs. The first ones may lack a read lease. */
 async function callsOf(t: TestContext, run: () => Promise<unknown>): Promise<string[]> {
   const spies = (['relay', 'commit', 'commitOptimistic'] as const).map((name) => t.mock.method(Mirror.prototype, name))
   const runs: string[][] = []
-  while (runs.length < 10) {
+  await repeatUntil('ten runs under a read lease', async () => {
     for (const { mock } of spies) mock.resetCalls()
     await run()
     const [relayed, commits, optimistic] = spies.map(({ mock }) => mock.calls)
     const names = relayed.map((one) => one.arguments[0].call[0])
     names.push(...commits.map(() => 'commit'), ...optimistic.map(() => 'optimistic'))
     if (host.readLeases.from(1) !== undefined) runs.push(names)
-  }
+    return runs.length === 10
+  })
   for (const { mock } of spies) mock.restore()
   return runs.sort((a, b) => a.length - b.length)[0]
 }
@@ -52,7 +73,7 @@ async function holdQuietSnapshot(t: TestContext, read: () => Promise<unknown>): 
     mock.restore()
     show(undefined)
   })
-  while (signals.quietSerial % 2 === 0) await read()
+  await readUntilQuiet(read)
 }
 
 test('a write on another node ends the quiet snapshot', async (t) => {
@@ -68,7 +89,7 @@ test('the quiet snapshot ends with its read lease', async (t) => {
   const [a, b] = [await connect(t), await connectToLeader(t)]
   const table = await accounts(a)
   const total = () => a.value(`select sum(balance)::int from ${table}`)
-  while (pool.sessions.signals.quietSerial % 2 === 0) await total()
+  await readUntilQuiet(total)
   const { mock } = t.mock.method(host.replicaFor(firstKey)!, 'step', () => {})
   await b.value(`update ${table} set balance = 0 where id = 1`)
   assert.equal(await total(), 900)

@@ -1,9 +1,11 @@
 /** Tests of sessions on worker threads that hold on a standalone node and in a cluster. */
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import { knobs, setKnobs } from '../../../src/base/index.ts'
 import type { ThreadPool } from '../../../src/node/threads/thread-pool.ts'
+import { until } from '../../wait.ts'
 import { accounts, type connectTo } from './sessions.ts'
 
 const endless = 'select count(*) from generate_series(1, 1e12::bigint)'
@@ -185,7 +187,7 @@ export function testSharedBehaviour(connect: (t: TestContext) => ReturnType<type
   })
 
   test('the death of a worker ends only its sessions, and releases their locks', async (t) => {
-    while (pool.workers.some(({ sockets }) => sockets.size > 0)) await pool.store.io.tasks.yield()
+    await until('the end of earlier sessions', 60_000, () => pool.workers.every(({ sockets }) => sockets.size === 0))
     const [a, b] = [await connect(t), await connect(t)]
     const table = await accounts(b)
     for (const [i, { value }] of [a, b].entries()) {
@@ -198,7 +200,7 @@ export function testSharedBehaviour(connect: (t: TestContext) => ReturnType<type
     await assert.rejects(a.value('commit'))
     await b.value(`update ${table} set balance = balance + 1 where id = 1`)
     await b.value('commit')
-    while (pool.workers[0] === first) await b.value('select 1')
+    await until('a new worker', 60_000, () => pool.workers[0] !== first)
     await pool.workers[0].started
     const c = await connect(t)
     assert.deepEqual(await c.rows(`select balance from ${table} where id < 3 order by id`), [[101], [0]])

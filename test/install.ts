@@ -7,6 +7,8 @@ import { downloadKafka } from './brokers/servers/kafka.ts'
 import { debeziumClassPath, debeziumVersions } from './recovery/debezium.ts'
 import { download, isInstalled, languages } from './sdk/languages.ts'
 
+const java = languages.find(({ name }) => name === 'java')!
+
 const parts: Record<string, () => Promise<void>> = {
   async npm() {
     for (const folder of ['engines', 'pack/runners', 'sdk/prisma']) {
@@ -22,9 +24,11 @@ const parts: Record<string, () => Promise<void>> = {
     await installFlyway()
     await downloadKafka()
     for (const version of debeziumVersions) debeziumClassPath(version)
+    // Parts may run concurrently, and Maven does not lock its repository.
+    if (isInstalled(java)) await download(java)
   },
   async sdk() {
-    for (const language of languages.filter(isInstalled)) await download(language)
+    for (const language of languages) if (language !== java && isInstalled(language)) await download(language)
   },
 }
 

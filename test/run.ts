@@ -7,11 +7,12 @@
  *   node test/run.ts changed    the tests nearest to the uncommitted changes, or to those since the commit $BASE
  *   node test/run.ts threads    the suites to repeat with THREADS=2
  *
+ * Two batches run at once, and a third while they leave a core idle. $LANES sets a fixed number.
  * After $START_WITHIN seconds no further batch starts, and the files left out fail the run.
  */
 import { appendFileSync, createWriteStream, mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { batchesOf, defaultGroups, filesOf, onThreads, startsServers } from './runner/groups.ts'
+import { batchesOf, defaultGroups, filesOf, longestFirst, onThreads, startsServers } from './runner/groups.ts'
 import { testsForChanges } from './runner/nearest.ts'
 import { allowedSkips, Report } from './runner/report.ts'
 import { runBatches } from './runner/runner.ts'
@@ -44,9 +45,11 @@ const options = {
   report,
   log: (text: string) => log.write(text),
   lanes: Number(process.env.LANES ?? 2),
+  spareLanes: process.env.LANES === undefined ? 1 : 0,
   isLate: () => performance.now() > startWithin * 1000,
 }
-for (const phase of Map.groupBy(batches, ([file]) => startsServers(file)).values()) await runBatches(phase, options)
+for (const phase of Map.groupBy(batches, ([file]) => startsServers(file)).values())
+  await runBatches(longestFirst(phase), options)
 const durations = [...report.durations].map(([file, seconds]) => `${seconds.toFixed(1)}\t${file}\n`)
 appendFileSync(join(root, '.tmp', 'durations.tsv'), durations.join(''))
 process.exitCode = report.end() ? 0 : 1

@@ -1,4 +1,5 @@
 /** The size of a test run: one scenario of each feature by default, and everything with TEST_SCALE=release. */
+import { test } from 'node:test'
 
 const scale = process.env.TEST_SCALE ?? 'ci'
 if (scale !== 'ci' && scale !== 'release') throw new Error(`TEST_SCALE must be ci or release, not '${scale}'`)
@@ -15,3 +16,6 @@ export function sampled<T>(items: readonly T[], stride: number, offset = 0): rea
     items,
   )
 }
+
+/** Declares a test in a release run only: a larger or repeated form of a scenario that CI runs. */
+export const releaseTest = scaled((() => {}) as unknown as typeof test, test)

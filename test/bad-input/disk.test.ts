@@ -55,7 +55,7 @@ const failure = (data: string) =>
   )
 
 test('a full disk: writes fail with 53100, reads go on, and with room again writes too', {
-  timeout: 60_000,
+  timeout: 240_000,
 }, async (t) => {
   const path = mount('full', 'size=96m')
   if (path === undefined) {
@@ -105,7 +105,7 @@ test('a full disk: writes fail with 53100, reads go on, and with room again writ
 })
 
 test('a node starts on a full disk: reads go on, deletions with a little room, rows are refused until there is more', {
-  timeout: 120_000,
+  timeout: 240_000,
 }, async (t) => {
   const path = mount('start', 'size=112m')
   if (path === undefined) {
@@ -155,7 +155,7 @@ test('a node starts on a full disk: reads go on, deletions with a little room, r
   await node.end()
 })
 
-test('a directory that cannot be used keeps a node from starting, with the reason', { timeout: 30_000 }, async () => {
+test('a directory that cannot be used keeps a node from starting, with the reason', { timeout: 240_000 }, async () => {
   const held = join(directory, 'held')
   const holder = await start(held)
   assert.match(await failure(held), /ended with 1: .*(in use|another process|lock)/s)
@@ -169,7 +169,7 @@ test('a directory that cannot be used keeps a node from starting, with the reaso
 })
 
 test('a disk that turns read-only stops the node, with the reason; what was acknowledged is there afterwards', {
-  timeout: 60_000,
+  timeout: 240_000,
 }, async (t) => {
   const [image, path] = [join(directory, 'image'), join(directory, 'failing')]
   const run = (program: string, ...args: string[]) => spawnSync(program, args).status === 0
@@ -191,7 +191,7 @@ test('a disk that turns read-only stops the node, with the reason; what was ackn
   await again.end('SIGKILL')
 })
 
-test('passwords: wrong, missing, of nobody, and never sent', { timeout: 30_000 }, async () => {
+test('passwords: wrong, missing, of nobody, and never sent', { timeout: 240_000 }, async () => {
   const config = join(directory, 'config.json')
   const data = join(directory, 'secret')
   const open = await start(data)

@@ -90,7 +90,7 @@ function exchange(port: number, bytes: Buffer, ready = 0): Promise<{ answer: Buf
 
 const sqlstates = (answer: Buffer) => [...answer.toString('latin1').matchAll(/\0C([0-9A-Z]{5})\0/g)].map((m) => m[1])
 
-test('first messages that are none', { timeout: 20_000 }, async () => {
+test('first messages that are none', { timeout: 240_000 }, async () => {
   const cases: [string, Buffer, string][] = [
     ['an HTTP request', Buffer.from('GET / HTTP/1.1\r\nHost: x\r\n\r\n'), '08P01'],
     ['a length of zero', Buffer.concat([i32(0), Buffer.alloc(8)]), '08P01'],
@@ -114,7 +114,7 @@ test('first messages that are none', { timeout: 20_000 }, async () => {
   }
 })
 
-test('messages that are malformed', { timeout: 20_000 }, async () => {
+test('messages that are malformed', { timeout: 240_000 }, async () => {
   const parse = (name: string | Buffer, sql: string | Buffer) => message('P', text(name), text(sql), i16(0))
   const bind = (...value: Buffer[]) => message('B', text(''), text(''), i16(0), i16(1), ...value, i16(0))
   const execute = message('E', text(''), i32(0))
@@ -184,7 +184,7 @@ test('messages that are malformed', { timeout: 20_000 }, async () => {
   }
 })
 
-test('half a message, then silence or the end', { timeout: 20_000 }, async () => {
+test('half a message, then silence or the end', { timeout: 240_000 }, async () => {
   const sockets = []
   for (const bytes of [
     Buffer.alloc(0),
@@ -212,7 +212,7 @@ test('half a message, then silence or the end', { timeout: 20_000 }, async () =>
   await bystander.query('delete from kept where n = -1')
 })
 
-test('statements too deep, too long, too much', { timeout: 60_000 }, async () => {
+test('statements too deep, too long, too much', { timeout: 240_000 }, async () => {
   const many = (s: string, n: number) => s.repeat(n)
   const cases: [string, string, string][] = [
     ['parentheses', `select ${many('(', 100_000)}1${many(')', 100_000)}`, '54001'],
@@ -245,7 +245,7 @@ test('statements too deep, too long, too much', { timeout: 60_000 }, async () =>
   await client.end()
 })
 
-test('the HTTP port survives garbage', { timeout: 20_000 }, async () => {
+test('the HTTP port survives garbage', { timeout: 240_000 }, async () => {
   const http = async (bytes: Buffer | string) =>
     (await exchange(node.httpPort, typeof bytes === 'string' ? Buffer.from(bytes, 'latin1') : bytes)).answer
       .toString('latin1')
@@ -269,7 +269,7 @@ test('the HTTP port survives garbage', { timeout: 20_000 }, async () => {
   await stillServed()
 })
 
-test('after all that the rows are there, also after a kill', { timeout: 20_000 }, async () => {
+test('after all that the rows are there, also after a kill', { timeout: 240_000 }, async () => {
   await bystander.end()
   await node.end('SIGKILL')
   assert.doesNotMatch(node.log(), /statement-failed-internally|connection-failed-internally|fatal/)

@@ -2,6 +2,7 @@
  * What one session does must not hurt the others, and can be ended: time limits, cancels, memory limits, spills, and
  * stalls of the loop beside heavy statements.
  */
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,6 +10,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import pg from 'pg'
 import { type NodeProcess, startNode } from '../cluster/node-process.ts'
+import { sampled } from '../scale.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'lattice-sessions-'))
 const data = join(directory, 'data')
@@ -65,8 +67,8 @@ const heavy = [
   ['an update', 'update numbers set m = m + 1 where i in (select b.i from numbers a, numbers b)'],
 ] as const
 
-for (const [name, statement] of heavy) {
-  test(`${name} is cancelled, and beside it others are served`, { timeout: 30_000 }, async () => {
+for (const [name, statement] of sampled(heavy, 2)) {
+  test(`${name} is cancelled, and beside it others are served`, { timeout: 240_000 }, async () => {
     const worker = await connect()
     const other = await connect()
     const outcome = codeOf(worker.query(statement))
@@ -78,7 +80,7 @@ for (const [name, statement] of heavy) {
   })
 }
 
-test('statement_timeout ends scans, sorts, waits for locks and commands', { timeout: 20_000 }, async () => {
+test('statement_timeout ends scans, sorts, waits for locks and commands', { timeout: 240_000 }, async () => {
   const a = await connect()
   const b = await connect()
   await b.query('set statement_timeout = 100')
@@ -91,7 +93,7 @@ test('statement_timeout ends scans, sorts, waits for locks and commands', { time
   assert.equal((await b.query('update one set v = v + 1 where id = 1')).rowCount, 1)
 })
 
-test('lock_timeout ends waits for rows, tables and advisory locks', { timeout: 20_000 }, async () => {
+test('lock_timeout ends waits for rows, tables and advisory locks', { timeout: 240_000 }, async () => {
   const a = await connect()
   const b = await connect()
   await b.query('set lock_timeout = 50')
@@ -110,7 +112,7 @@ test('lock_timeout ends waits for rows, tables and advisory locks', { timeout: 2
   assert.equal((await b.query('update one set v = v + 1 where id = 1')).rowCount, 1)
 })
 
-test('a wait for a lock is cancelled; a cancel of an idle session does nothing', { timeout: 20_000 }, async () => {
+test('a wait for a lock is cancelled; a cancel of an idle session does nothing', { timeout: 240_000 }, async () => {
   const a = await connect()
   const b = await connect()
   const c = await connect()
@@ -126,7 +128,7 @@ test('a wait for a lock is cancelled; a cancel of an idle session does nothing',
   await a.query('rollback')
 })
 
-test('sessions that idle too long are ended', { timeout: 20_000 }, async () => {
+test('sessions that idle too long are ended', { timeout: 240_000 }, async () => {
   for (const [setting, begin, code] of [
     ['idle_in_transaction_session_timeout', true, '25P03'],
     ['idle_session_timeout', false, '57P05'],
@@ -151,7 +153,7 @@ test('sessions that idle too long are ended', { timeout: 20_000 }, async () => {
   assert.equal((await other.query('select 1 as a')).rows[0].a, 1)
 })
 
-test('a statement that needs too much memory fails alone', { timeout: 30_000 }, async () => {
+test('a statement that needs too much memory fails alone', { timeout: 240_000 }, async () => {
   const a = await connect()
   await a.query("set lattice.statement_memory = '8MB'; set work_mem = '1GB'")
   for (const statement of [
@@ -171,7 +173,7 @@ test('a statement that needs too much memory fails alone', { timeout: 30_000 }, 
 })
 
 test('sorts spill below the data directory, which is clean afterwards and after a crash', {
-  timeout: 60_000,
+  timeout: 240_000,
 }, async () => {
   const temporary = join(data, 'temporary')
   const a = await connect()

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { type Client, open } from '../../src/client/index.ts'
 import { type NodeProcess, startNode } from '../cluster/node-process.ts'
-import { sampled } from '../scale.ts'
+import { sampled, scaled } from '../scale.ts'
 import { rowsOf } from '../sql/quorum/rows.ts'
 import { until } from '../wait.ts'
 import { missingBroker, startBroker } from './servers/index.ts'
@@ -92,8 +92,8 @@ for (const kind of sampled(['http', 'nats', 'rabbitmq', 'kafka'] as const, 4, 1)
     const underLoad = async (fault: () => Promise<unknown>, victim?: Peer) => {
       const started = Promise.withResolvers<void>()
       const writers = peers.map(async (peer) => {
-        for (let i = 0; i < 100; i++) {
-          if (i === 30) started.resolve()
+        for (let i = 0; i < scaled(50, 100); i++) {
+          if (i === scaled(15, 30)) started.resolve()
           await peer.write().catch((error) => assert.equal(peer, victim, String(error)))
         }
       })

@@ -1,10 +1,12 @@
 /** A demo cluster under load, and a browser tab on its web console. */
+
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join, resolve } from 'node:path'
 import axe from 'axe-core'
 import type { Browser, Locator, Page } from 'playwright-core'
+import { scaled } from '../scale.ts'
 import { screenshots } from './chromium.ts'
 
 export interface Demo {
@@ -98,12 +100,13 @@ export class ConsoleTab {
       .map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`)
   }
 
-  /** Takes a screenshot, and fails on an error notice, a console error or a serious axe finding. */
+  /** Fails on an error notice, a console error or a serious axe finding. A release run also takes a screenshot. */
   async audit(name: string): Promise<void> {
-    await this.page.screenshot({
-      path: join(screenshots, `console-${name.toLowerCase().replace(/\W+/g, '-')}.png`),
-      fullPage: true,
-    })
+    if (scaled(false, true))
+      await this.page.screenshot({
+        path: join(screenshots, `console-${name.toLowerCase().replace(/\W+/g, '-')}.png`),
+        fullPage: true,
+      })
     const notices = await this.page.getByRole('alert').allTextContents()
     assert.deepEqual([...notices, ...this.problems.splice(0), ...(await this.seriousFindings())], [], name)
   }

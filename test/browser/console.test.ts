@@ -1,4 +1,5 @@
-/** The web console in Chromium, on a three-node demo under load. The tests run in order. Screenshots are in .tmp/browser. */
+/** The web console in Chromium, on a three-node demo under load. The tests run in order. A release run saves screenshots in .tmp/browser. */
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,6 +8,7 @@ import { after, before, describe, test } from 'node:test'
 import type { Browser, Route } from 'playwright-core'
 import { type Client, open } from '../../src/client/index.ts'
 import { startNode } from '../cluster/node-process.ts'
+import { releaseTest, sampled, scaled } from '../scale.ts'
 import { launch, screenshots, withoutChromium } from './chromium.ts'
 import { ConsoleTab, type Demo, startDemo } from './console-driver.ts'
 
@@ -41,15 +43,18 @@ describe('the web console', { skip: withoutChromium }, () => {
     await first.query('checkpoint')
     let i = 0
     let inFlight = 0
-    load = setInterval(async () => {
-      if (inFlight > 4) return
-      inFlight++
-      const sql =
-        ++i % 4 === 0 ? 'update counter set n = n + 1 where id = $1' : 'select name from track where track_id = $1'
-      // Statements may fail while a node is being killed.
-      await db.query(sql, [i % 97]).catch(() => {})
-      inFlight--
-    }, 25)
+    load = setInterval(
+      async () => {
+        if (inFlight > 4) return
+        inFlight++
+        const sql =
+          ++i % 4 === 0 ? 'update counter set n = n + 1 where id = $1' : 'select name from track where track_id = $1'
+        // Statements may fail while a node is being killed.
+        await db.query(sql, [i % 97]).catch(() => {})
+        inFlight--
+      },
+      scaled(100, 25),
+    )
     tab = await ConsoleTab.open(browser, demo.consoleUrl)
   })
   after(async () => {
@@ -136,16 +141,17 @@ describe('the web console', { skip: withoutChromium }, () => {
     await tab.audit('table')
   })
 
-  test('a million rows page, and export whole', async () => {
+  test('a long result pages, and exports whole', async () => {
+    const rows = scaled(20_000, 1_000_000)
     await tab.visit('SQL editor')
-    await tab.run('select i from generate_series(1, 1000000) i')
+    await tab.run(`select i from generate_series(1, ${rows}) i`)
     for (let page = 1; page <= 10; page++) {
       await tab.button('Next').click()
       await tab.page.getByRole('cell', { name: `${page * 100 + 1}`, exact: true }).waitFor()
     }
     await tab.page.getByText('1,001–1,100 of 2,000+').waitFor()
     const lines = (await exported()).trimEnd().split('\r\n')
-    assert.deepEqual([lines.length, lines.at(-1)], [1_000_001, '1000000'])
+    assert.deepEqual([lines.length, lines.at(-1)], [rows + 1, String(rows)])
     assert.equal(await tab.page.locator('tbody tr').count(), 100)
   })
 
@@ -243,7 +249,7 @@ describe('the web console', { skip: withoutChromium }, () => {
 
   test('the dark theme, a narrow window and the keyboard', async () => {
     await tab.button('Dark theme').press('Enter')
-    for (const title of ['Overview', 'Topology', 'SQL editor', 'Slow queries']) {
+    for (const title of sampled(['Overview', 'Topology', 'SQL editor', 'Slow queries'], 4)) {
       await tab.visit(title)
       await tab.audit(`${title} dark`)
     }
@@ -298,7 +304,7 @@ describe('the web console', { skip: withoutChromium }, () => {
     await reader.page.close()
   })
 
-  test('1,000 tables and 100 nodes stay usable', async () => {
+  releaseTest('1,000 tables and 100 nodes stay usable', async () => {
     await db.query(
       "do $$ begin for i in 1..1000 loop execute format('create table bulk_%s (id int primary key, v text)', i); end loop; end $$",
     )

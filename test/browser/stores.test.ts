@@ -2,10 +2,12 @@
  * The tests of stores, syncs, views and shared tabs, as they are, in real Chromium; but for the long ones on IndexedDB where
  * they have a map in memory in Node.
  */
+
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import type { Browser, Page } from 'playwright-core'
 import { importMap, type ModuleServer, serveModules } from '../../examples/module-server.ts'
+import { scaled } from '../scale.ts'
 import { launch, withoutChromium } from './chromium.ts'
 import type { Result } from './node-test.ts'
 
@@ -55,7 +57,10 @@ async function newPage(on: string, errors: string[]): Promise<Page> {
   return page
 }
 
-for (const [suite, on] of suites) {
+for (const [suite, on] of scaled(
+  suites.filter(([path, on]) => on === 'indexeddb' || path.endsWith('/views.test.ts')),
+  suites,
+)) {
   test(`${suite} on ${on}`, { skip: withoutChromium }, async (context) => {
     const errors: string[] = []
     const page = await newPage(on, errors)

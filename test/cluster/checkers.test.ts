@@ -136,14 +136,14 @@ test('real processes keep reads linearizable and transactions strictly serializa
   }
   try {
     for (let turn = 0; turn < faultCount; turn++) {
-      await progress(300)
+      await progress(scaled(100, 300))
       const end = await Object.values(faults)[turn % 3](random.pick([...gateways.keys()].sort((a, b) => a - b)))
       await progress(300, random.pick([300, 1_500, 4_000]))
       await end()
       if (turn < joins) await addNode(count - turn)
       else if (turn === joins && joins > 0) await decommission(2)
     }
-    await progress(300)
+    await progress(scaled(100, 300))
   } finally {
     stopping = true
   }

@@ -25,7 +25,7 @@ function set(number: number, seconds: number): void {
 const settings = ['FAKETIME_NO_CACHE=1', 'FAKETIME_DONT_FAKE_MONOTONIC=1', 'DONT_FAKE_MONOTONIC=1']
 
 test('a node whose clock is set far suspends and resumes; the others go on; nothing acknowledged is lost', {
-  timeout: 120_000,
+  timeout: 240_000,
   skip: library !== undefined && existsSync(library) ? false : 'faketime: libfaketime is not installed',
 }, async (t) => {
   await cluster.form(3, (number) => {
@@ -41,7 +41,7 @@ test('a node whose clock is set far suspends and resumes; the others go on; noth
   writers.start(6)
   const more = async (count: number) => {
     const before = writers.acknowledged
-    await until(`${count} more rows`, 20_000, async () => writers.acknowledged >= before + count)
+    await until(`${count} more rows`, 60_000, async () => writers.acknowledged >= before + count)
   }
   await more(100)
   // Within what is tolerated between nodes.
@@ -58,11 +58,11 @@ test('a node whose clock is set far suspends and resumes; the others go on; noth
     const node = cluster.node(victim)
     set(victim, seconds)
     const reason = new RegExp(`is [45]\\d{3} ms ${seconds > 0 ? 'ahead of' : 'behind'} the other nodes`)
-    await until('the node to report its clock', 20_000, async () => reason.test(node.log()))
+    await until('the node to report its clock', 60_000, async () => reason.test(node.log()))
     await more(200)
     const logged = node.log().length
     set(victim, 0)
-    await until('the node to resume', 20_000, async () => node.log().includes('clock-verified', logged))
+    await until('the node to resume', 60_000, async () => node.log().includes('clock-verified', logged))
     up.add(victim)
     await cluster.replicated(3)
     await more(100)

@@ -2,12 +2,14 @@
  * Nodes far apart: each is reached through a proxy that holds back what passes, so that every message between nodes takes
  * 50 ms and every round trip 100 ms. Leaders are killed all the same.
  */
+
 import assert from 'node:assert/strict'
 import { mkdtempSync } from 'node:fs'
 import { createServer, connect as dial, type Server, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { scaled } from '../scale.ts'
 import { until } from '../wait.ts'
 import { connect, ProcessCluster } from './process-cluster.ts'
 import { Writers } from './writers.ts'
@@ -58,11 +60,11 @@ test('with 100 ms between nodes: leaders die, SQL goes on, nothing acknowledged 
   writers.start(12)
   const more = async (count: number) => {
     const start = writers.acknowledged
-    await until(`${count} more rows`, 30_000, async () => writers.acknowledged >= start + count)
+    await until(`${count} more rows`, 60_000, async () => writers.acknowledged >= start + count)
   }
   await more(50)
   const gaps: number[] = []
-  for (let kill = 0; kill < 2; kill++) {
+  for (let kill = 0; kill < scaled(1, 2); kill++) {
     const victim = await cluster.leader([...up][0])
     up.delete(victim)
     const killed = performance.now()

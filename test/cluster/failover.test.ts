@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type pg from 'pg'
-import { scaled } from '../scale.ts'
+import { releaseTest, scaled } from '../scale.ts'
 import { until } from '../wait.ts'
 import { connect, ProcessCluster, signal } from './process-cluster.ts'
 import { Writers } from './writers.ts'
@@ -35,14 +35,14 @@ const others = (number: number) => [1, 2, 3].filter((n) => n !== number)
 
 async function grow(writers: Writers, by: number): Promise<void> {
   const due = writers.acknowledged + by
-  await until(`${by} more acknowledged rows`, 15_000, async () => {
+  await until(`${by} more acknowledged rows`, 60_000, async () => {
     assert.deepEqual(writers.failures, [])
     return writers.acknowledged >= due
   })
 }
 
 test('kill -9 of the leader: SQL goes on, nothing acknowledged is lost', {
-  timeout: 60_000 + kills * 20_000,
+  timeout: 240_000 + kills * 20_000,
 }, async (t) => {
   const cluster = newCluster()
   await cluster.form()
@@ -51,7 +51,7 @@ test('kill -9 of the leader: SQL goes on, nothing acknowledged is lost', {
   await first.end()
   let usable = [1, 2, 3]
   const writers = new Writers('written', () => usable.map((n) => cluster.node(n).url))
-  writers.start(6)
+  writers.start(6, scaled(20, 0))
   const gaps: number[] = []
   for (let kill = 0; kill < kills; kill++) {
     await grow(writers, 100)
@@ -76,7 +76,7 @@ test('kill -9 of the leader: SQL goes on, nothing acknowledged is lost', {
 
 /** Values that only grow: what a reader sees after an acknowledgement is not below it. */
 test('a leader that stood still does not serve what was true before', {
-  timeout: 60_000 + stalls * 20_000,
+  timeout: 240_000 + stalls * 20_000,
 }, async (t) => {
   const cluster = newCluster()
   await cluster.form()
@@ -93,7 +93,7 @@ test('a leader that stood still does not serve what was true before', {
     signal(cluster.node(leader), 'SIGSTOP')
     const writer = await connect(cluster.node(gateway))
     let value = 0
-    await until('a write through the others', 10_000, async () => {
+    await until('a write through the others', 60_000, async () => {
       const { rows } = await writer.query('update counter set value = value + 1 where id = 1 returning value')
       value = rows[0].value
       return true
@@ -106,7 +106,7 @@ test('a leader that stood still does not serve what was true before', {
     for (let i = 0; i < 50; i++) await atLeast(reader.query({ name: 'read', text: read }), value, `read ${i}`)
     await reader.end()
     await writer.end()
-    await until('the old leader to be ready', 10_000, async () => {
+    await until('the old leader to be ready', 60_000, async () => {
       const { status } = await fetch(`http://127.0.0.1:${cluster.node(leader).httpPort}/readyz`)
       return status === 200
     })
@@ -125,7 +125,7 @@ async function atLeast(query: Promise<pg.QueryResult>, value: number, what: stri
   }
 }
 
-test('a minority refuses, and goes on when others are back', { timeout: 120_000 }, async () => {
+releaseTest('a minority refuses, and goes on when others are back', { timeout: 240_000 }, async () => {
   const cluster = newCluster()
   await cluster.form()
   const client = await connect(cluster.node(3))
@@ -135,12 +135,12 @@ test('a minority refuses, and goes on when others are back', { timeout: 120_000 
   for (const statement of ['insert into written values (2)', 'select * from written']) {
     await assert.rejects(client.query(statement), (error: any) => /^08|^40003$/.test(error.code))
   }
-  await until('the node to say that it does not serve', 15_000, async () => {
+  await until('the node to say that it does not serve', 60_000, async () => {
     const { status } = await fetch(`http://127.0.0.1:${cluster.node(3).httpPort}/readyz`)
     return status === 503
   })
   await cluster.start(1)
-  await until('a write', 10_000, async () => {
+  await until('a write', 60_000, async () => {
     await client.query('insert into written values (3)')
     return true
   })

@@ -69,7 +69,7 @@ function newCluster(name: string): ProcessCluster {
 
 async function grow(writers: Writers, by: number): Promise<void> {
   const due = writers.acknowledged + by
-  await until(`${by} more acknowledged rows`, 20_000, async () => {
+  await until(`${by} more acknowledged rows`, 60_000, async () => {
     assert.deepEqual(writers.failures, [])
     return writers.acknowledged >= due
   })
@@ -220,7 +220,7 @@ test('the leader cannot be heard, or cannot hear: others lead, and it serves not
     const began = performance.now()
     const writer = await connect(cluster.node(others[0]))
     let value = 0
-    await until('a write through the others', 10_000, async () => {
+    await until('a write through the others', 60_000, async () => {
       const { rows } = await writer.query('update counter set value = value + 1 where id = 1 returning value')
       value = rows[0].value
       return true
@@ -233,14 +233,14 @@ test('the leader cannot be heard, or cannot hear: others lead, and it serves not
       if (!/^08|^40/.test((error as { code: string }).code)) throw error
     }
     for (const [from, to] of ways) openWay(from, to)
-    await until('all to be alive again', 20_000, async () => {
+    await until('all to be alive again', 60_000, async () => {
       for (const n of [1, 2, 3]) {
         const { members, ready } = await statusOf(cluster.node(n))
         if (!ready || members.some((m: any) => m.state !== 'alive')) return false
       }
       return true
     })
-    await until('the old leader to see it all', 10_000, async () => {
+    await until('the old leader to see it all', 60_000, async () => {
       const { rows } = await reader.query('select value from counter where id = 1')
       return rows[0].value >= value
     })

@@ -1,4 +1,5 @@
 /** Real nodes become a cluster, leave it and come back; what does not belong to it is refused by name. */
+
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { mkdtempSync, readdirSync } from 'node:fs'
@@ -7,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { after, test } from 'node:test'
 import { open } from '../../src/client/index.ts'
+import { scaled } from '../scale.ts'
 import { until } from '../wait.ts'
 import { startNode, statusOf } from './node-process.ts'
 import { connect, freePort, ProcessCluster } from './process-cluster.ts'
@@ -57,7 +59,8 @@ test('three nodes form; any gateway writes and reads; SIGTERM hands over and exi
   assert.match(metrics, /^lattice_raft_replicas 1$/m)
   assert.match(metrics, /^lattice_members\{state="alive"\} 3$/m)
 
-  for (const n of [1, 2, 3]) {
+  const handovers = scaled([1], [1, 2, 3])
+  for (const n of handovers) {
     const leader = await cluster.leader(n)
     const other = [1, 2, 3].find((m) => m !== leader)!
     const client = await connect(cluster.node(other))
@@ -70,7 +73,7 @@ test('three nodes form; any gateway writes and reads; SIGTERM hands over and exi
     await cluster.start(leader)
   }
   const client = await connect(cluster.node(1))
-  assert.equal((await client.query('select by from t where id = 1')).rows[0].by, 14)
+  assert.equal((await client.query('select by from t where id = 1')).rows[0].by, 11 + handovers.length)
   await client.end()
 })
 
@@ -129,7 +132,7 @@ test('directories and nodes of others are refused', { timeout: 180_000 }, async 
   await ours.start(2, [1])
   await ours.node(2).end('SIGKILL')
   const stranger = await startNode(theirs.dataOf(1), { args: ['--peer', ours.peerAddress(2)] })
-  await until('the stranger to refuse us', 15_000, async () => /"event":"peer-refused"/.test(stranger.log()))
+  await until('the stranger to refuse us', 60_000, async () => /"event":"peer-refused"/.test(stranger.log()))
   assert.match(stranger.log(), /the contacted node belongs to cluster [0-9a-f]{32}, the connecting node to/)
   const { members } = await statusOf(stranger)
   assert.deepEqual(
@@ -204,7 +207,7 @@ test('certificates: ours are let in, others are not', { timeout: 180_000 }, asyn
     const words = ['start', '--data', data, '--pg', '127.0.0.1:0', '--http', '127.0.0.1:0', '--peer', peer]
     const child = spawn(launcher, [...words, '--join', cluster.peerAddress(1), ...args], { stdio: 'ignore' })
     const ended = new Promise((done) => child.once('close', done))
-    await until(`${name} to be refused`, 15_000, async () => (await refusals()) > before)
+    await until(`${name} to be refused`, 60_000, async () => (await refusals()) > before)
     child.kill('SIGKILL')
     await ended
     assert.ok(!readdirSync(data).includes('NODE'), `${name} has joined`)

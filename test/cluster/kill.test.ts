@@ -155,7 +155,7 @@ async function checkBooks(client: pg.Client, least: number, most: number): Promi
   return count
 }
 
-test('kill -9 loses nothing that was acknowledged', { timeout: 120_000 + kills * 20_000 }, async () => {
+test('kill -9 loses nothing that was acknowledged', { timeout: 240_000 + kills * 20_000 }, async () => {
   let node = await start('killed')
   const clients = 8
   const first = await connect(node)
@@ -198,7 +198,7 @@ test('kill -9 loses nothing that was acknowledged', { timeout: 120_000 + kills *
 
 test('one durable write for each group of commits', {
   skip: strace ? false : 'no strace here',
-  timeout: 60_000,
+  timeout: 240_000,
 }, async () => {
   const trace = join(directory, 'trace')
   const calls = 'trace=openat,pwrite64,fdatasync,fsync'

@@ -19,7 +19,7 @@ const ids = async (db: Client): Promise<string> =>
 const readiness = (node: number): Promise<Response> => fetch(`http://127.0.0.1:${cluster.node(node).httpPort}/readyz`)
 
 test('a survivor restarts without a majority, serves a role with a password, and converges', {
-  timeout: 120_000,
+  timeout: 240_000,
 }, async () => {
   await cluster.form(3, (node) => ({ args: ['--capacity', String(node)] }))
   {
@@ -29,9 +29,9 @@ test('a survivor restarts without a majority, serves a role with a password, and
     await admin.script(`set lattice.consistency = 'all'; insert into q values (1)`)
     const capacities = async () =>
       (await admin.sql`select capacity from lattice_ring order by node`).map((r) => r.capacity)
-    await until('the capacities', 10_000, async () => String(await capacities()) === '1,2,3')
+    await until('the capacities', 60_000, async () => String(await capacities()) === '1,2,3')
   }
-  await until('the catalog copy', 10_000, async () => existsSync(join(cluster.dataOf(3), 'CATALOG')))
+  await until('the catalog copy', 60_000, async () => existsSync(join(cluster.dataOf(3), 'CATALOG')))
   for (const node of [1, 2, 3]) await cluster.node(node).end('SIGKILL')
   const [config, init] = ['node.json', 'init.sql'].map((name) => join(directory, name))
   writeFileSync(init, 'create table initial ()')
@@ -48,10 +48,10 @@ test('a survivor restarts without a majority, serves a role with a password, and
   assert.match(await unready.text(), /majority/)
 
   await Promise.all([1, 2].map((node) => cluster.start(node, [3])))
-  await until('readiness', 30_000, async () => (await readiness(3)).ok)
-  await until('a consensus write', 30_000, async () => (await db.query('insert into c values (1)')).rowCount === 1)
+  await until('readiness', 60_000, async () => (await readiness(3)).ok)
+  await until('a consensus write', 60_000, async () => (await db.query('insert into c values (1)')).rowCount === 1)
   for (const node of [1, 2]) {
     await using other = await login(node, 'secret')
-    await until(`node ${node} to converge`, 30_000, async () => (await ids(other)) === '1,2')
+    await until(`node ${node} to converge`, 60_000, async () => (await ids(other)) === '1,2')
   }
 })

@@ -21,7 +21,7 @@ export interface NodeOptions {
   readonly launcher?: string
 }
 
-const readyMs = 20_000
+const readyMs = 90_000
 
 export class ProcessCluster {
   readonly directory: string

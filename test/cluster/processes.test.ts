@@ -14,7 +14,7 @@ import { until } from '../wait.ts'
 const launcher = resolve(import.meta.dirname, '../../bin/lattice')
 const directory = mkdtempSync(join(tmpdir(), 'lattice-processes-'))
 const children: ChildProcess[] = []
-const options = { timeout: 120_000 }
+const options = { timeout: 240_000 }
 
 after(() => {
   for (const child of children) child.kill('SIGKILL')

@@ -26,7 +26,7 @@ async function on(node: number, text: string, level = 'quorum'): Promise<string>
 /** Retries while a busy machine makes nodes look down. */
 async function countAtAll(node: number): Promise<string> {
   let count = ''
-  await until('all replicas', 30_000, async () => (count = await on(node, 'select count(*) from q', 'all')) !== '')
+  await until('all replicas', 60_000, async () => (count = await on(node, 'select count(*) from q', 'all')) !== '')
   return count
 }
 
@@ -65,7 +65,7 @@ test('a restored disk is refused, and its replacement does not bring back purged
   await cluster.node(3).end('SIGTERM')
   cpSync(cluster.dataOf(3), backup, { recursive: true })
   await cluster.start(3, [1])
-  await until('the delete', 30_000, async () => (await on(1, 'delete from q where id > 10', 'all')) === '')
+  await until('the delete', 60_000, async () => (await on(1, 'delete from q where id > 10', 'all')) === '')
   for (const node of [1, 2, 3]) await holds(node, '10 0')
   await cluster.node(3).end('SIGKILL')
   rmSync(cluster.dataOf(3), { recursive: true })

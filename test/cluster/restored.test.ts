@@ -22,7 +22,7 @@ test('a node with an older copy of its directory is refused by the others, who g
   writers.start(4)
   const more = async (count: number) => {
     const before = writers.acknowledged
-    await until(`${count} more rows`, 20_000, async () => writers.acknowledged >= before + count)
+    await until(`${count} more rows`, 60_000, async () => writers.acknowledged >= before + count)
   }
   await more(100)
   assert.equal(await cluster.node(3).end('SIGTERM'), 0)

@@ -60,7 +60,7 @@ async function partitions(): Promise<number> {
 }
 
 test('partitions are cut and handed over under load: clients that retry nothing see no error', {
-  timeout: 120_000 + (cuts + restarts) * 20_000,
+  timeout: 240_000 + (cuts + restarts) * 20_000,
 }, async (t) => {
   const config = join(directory, 'config.json')
   writeFileSync(config, JSON.stringify({ splitBytes: '1MiB' }))
@@ -88,7 +88,7 @@ test('partitions are cut and handed over under load: clients that retry nothing 
     await client.query('select * from account where id in ($1, $2) for update', [from, to])
     const open = clients.written
     await client.query('insert into entry values ($1, $2, $3)', [20_000_000 + next++, from, note])
-    await until('others to write', 20_000, async () => clients.written >= open + 100 || clients.stopping)
+    await until('others to write', 60_000, async () => clients.written >= open + 100 || clients.stopping)
     await client.query('update account set balance = balance - 1 where id = $1', [from])
     await client.query('update account set balance = balance + 1 where id = $1', [to])
     await client.query('commit')

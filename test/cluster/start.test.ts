@@ -1,4 +1,5 @@
 /** Real nodes as processes: start to ready, statements, restart, signals, demo. */
+
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -7,6 +8,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { open } from '../../src/client/index.ts'
+import { releaseTest } from '../scale.ts'
 
 const launcher = fileURLToPath(new URL('../../bin/lattice', import.meta.url))
 const directory = mkdtempSync(join(tmpdir(), 'lattice-start-'))
@@ -155,7 +157,7 @@ test('demo loads its sample data once', { timeout: 180_000 }, async () => {
   for (let i = 0; i < 2; i++) await demo('--nodes', '1', '--data', 'alone')
 })
 
-test('demo of three nodes: data is loaded once, all nodes end with it', { timeout: 180_000 }, async () => {
+releaseTest('demo of three nodes: data is loaded once, all nodes end with it', { timeout: 180_000 }, async () => {
   assert.match(await demo('--peer', '127.0.0.1:0', '--data', 'three'), /with the sample data/)
   const again = await demo('--peer', '127.0.0.1:0', '--data', 'three')
   assert.doesNotMatch(again, /with the sample data/)

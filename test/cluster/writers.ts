@@ -36,9 +36,10 @@ export class Writers {
     this.#gateways = gateways
   }
 
-  start(count: number): void {
+  /** @param pauseMs between two writes of a writer, which leaves CPU to nodes that start */
+  start(count: number, pauseMs = 0): void {
     for (let i = 0; i < count; i++) {
-      this.#running.push(this.#write(i).catch((error) => void this.failures.push(error)))
+      this.#running.push(this.#write(i, pauseMs).catch((error) => void this.failures.push(error)))
     }
   }
 
@@ -52,7 +53,7 @@ export class Writers {
     assert.deepEqual(this.failures, [])
   }
 
-  async #write(writer: number): Promise<void> {
+  async #write(writer: number, pauseMs: number): Promise<void> {
     for (let turn = writer; !this.#stopping; turn++) {
       const gateways = this.#gateways()
       const gateway = gateways[turn % gateways.length]
@@ -69,7 +70,8 @@ export class Writers {
         await new Promise((done) => setTimeout(done, 10))
         continue
       }
-      while (!this.#stopping && this.#gateways().includes(gateway) && (await this.#insert(client))) {}
+      while (!this.#stopping && this.#gateways().includes(gateway) && (await this.#insert(client)))
+        if (pauseMs > 0) await new Promise((done) => setTimeout(done, pauseMs))
       await client.end().catch(() => {})
     }
   }

@@ -1,4 +1,5 @@
 /** Random operations, restarts and failed writes on the MVCC layer, compared with the memory engine. SEED=n replays. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspectBackend } from '../../src/storage/adapters/inspect-backend.ts'
@@ -10,6 +11,7 @@ import { VersionStore } from '../../src/storage/adapters/version-store.ts'
 import { diskFull } from '../../src/storage/ballast.ts'
 import { buildTables, changed, drain, get, scan, span, versions, write } from '../../src/storage/engine.conformance.ts'
 import { MemoryEngine } from '../../src/storage/index.ts'
+import { scaled } from '../scale.ts'
 import { adapters } from './bindings.ts'
 import { io, newDirectory, openAdapter } from './open-engine.ts'
 
@@ -20,7 +22,7 @@ function openWrapped(name: BackendName, directory: string, wrap: Wrap): MvccEngi
   return new MvccEngine(name, new VersionStore(wrap(backend), directory), { io, memtableBytes: 1 << 20 })
 }
 
-async function compare(name: BackendName, seed: number, wrap: Wrap = (backend) => backend): Promise<void> {
+async function compare(name: BackendName, seed: number, wrap: Wrap = (backend) => backend, steps = 250): Promise<void> {
   let word = seed
   const below = (n: number) => {
     word = (Math.imul(word, 1_664_525) + 1_013_904_223) >>> 0
@@ -39,7 +41,7 @@ async function compare(name: BackendName, seed: number, wrap: Wrap = (backend) =
   const model = new MemoryEngine()
   let engine = openWrapped(name, directory, wrap)
   try {
-    for (let now = 1; now <= 250; now++) {
+    for (let now = 1; now <= steps; now++) {
       const entries = Object.fromEntries(Array.from({ length: 6 }, () => [key(), below(4) ? `v${now}` : undefined]))
       for (const one of [engine, model]) write(one, now, { ...entries, tab1hot: `${now}` })
       const where = someSpan()
@@ -92,7 +94,7 @@ const rows = (prefix: string, count: number, value: string | undefined) =>
   Object.fromEntries(Array.from({ length: count }, (_, i) => [`${prefix}${100_000 + i}`, value]))
 
 for (const name of adapters) {
-  test(`${name}: agrees with the memory engine (SEED=${seed})`, () => compare(name, seed))
+  test(`${name}: agrees with the memory engine (SEED=${seed})`, () => compare(name, seed, undefined, scaled(80, 250)))
 
   test(`${name}: a flush that is interrupted leaves nothing, and one that is retried everything`, async () => {
     const directory = newDirectory()

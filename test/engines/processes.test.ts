@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { open } from '../../src/client/index.ts'
 import { startNode, statusOf } from '../cluster/node-process.ts'
-import { sampled, scaled } from '../scale.ts'
+import { scaled } from '../scale.ts'
 import { chosenAdapters } from './bindings.ts'
 import { newDirectory } from './open-engine.ts'
 
@@ -17,7 +17,7 @@ const reused = [
 ]
 
 for (const engine of chosenAdapters) {
-  for (const [file, pattern] of sampled(reused, chosenAdapters.length, chosenAdapters.indexOf(engine))) {
+  for (const [file, pattern] of scaled(engine === 'rocksdb' ? [reused[1]] : [], reused)) {
     test(`${engine}: ${pattern}`, (t) => {
       const args = [
         '--test',

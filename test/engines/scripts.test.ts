@@ -11,7 +11,7 @@ import { chosenAdapters } from './bindings.ts'
 import { io, newDirectory } from './open-engine.ts'
 
 for (const engine of chosenAdapters) {
-  for (const name of sampled(scripts, 12, chosenAdapters.indexOf(engine))) {
+  for (const name of sampled(scripts, 36, chosenAdapters.indexOf(engine))) {
     test(`${engine}: ${name}`, async (t) => {
       const { database, opened, close } = await openDatabase({ io, directory: newDirectory(), engine })
       const server = await PgServer.start({ io, database, host: '127.0.0.1', port: 0 })

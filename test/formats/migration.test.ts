@@ -1,4 +1,5 @@
 /** The first start on a directory of an earlier release loses power at each of its disk operations in turn. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { formats } from '../../src/base/index.ts'
@@ -9,11 +10,14 @@ import { checkFormat } from '../../src/storage/index.ts'
 import type { DiskOperation } from '../../src/testing/sim-disk.ts'
 import type { SimIo } from '../../src/testing/sim-io.ts'
 import { SimWorld, simIo } from '../../src/testing/sim-world.ts'
+import { releaseTest, scaled } from '../scale.ts'
 import { afterFixturesMicros, type Files, fixtureNames, loadFixture, writeSimDisk } from './archive.ts'
 import { checkReads } from './contents.ts'
 
 const files = loadFixture('0.0.1', 'standalone')
 /** A power cut at one of these leaves the same disk as a power cut just before the next operation. */
+/** The distance between crash points. */
+const stride = scaled(6, 1)
 const readOnly = new Set(['list', 'size', 'read', 'close'])
 
 const storage = { directory: '/data', cacheBytes: 1 << 20, segmentBytes: 1 << 20, memtableBytes: 4 << 20 }
@@ -32,8 +36,12 @@ async function openAndCheck(io: SimIo, open: typeof standalone): Promise<void> {
 }
 
 /** Returns the number of crash points. `skips` plants a bug by dropping disk operations. */
-async function crashEverywhere(skips: (operation: DiskOperation) => boolean, open = standalone): Promise<number> {
-  for (let point = 1; ; point++) {
+async function crashEverywhere(
+  skips: (operation: DiskOperation) => boolean,
+  open = standalone,
+  step = 1,
+): Promise<number> {
+  for (let point = 1; ; point += step) {
     const { world, disk, io } = simIo(`migration ${point}`)
     if (open === clusterNode) world.nowMicros = afterFixturesMicros
     writeSimDisk(disk, files)
@@ -46,7 +54,7 @@ async function crashEverywhere(skips: (operation: DiskOperation) => boolean, ope
       () => openAndCheck(io, open),
       () => io.dead,
     )
-    if (!io.dead) return point - 1
+    if (!io.dead) return point - step
     disk.onOperation = undefined
     await world
       .run(() => openAndCheck(world.node(disk), open))
@@ -57,18 +65,18 @@ async function crashEverywhere(skips: (operation: DiskOperation) => boolean, ope
 }
 
 test('a migration resumes after a crash at any disk operation', async (t) => {
-  const points = await crashEverywhere(() => false)
+  const points = await crashEverywhere(() => false, standalone, stride)
   t.diagnostic(`${points} crash points`)
   assert.ok(points > 15)
 })
 
 test('conversion to a cluster resumes after a crash at any disk operation', async (t) => {
-  const points = await crashEverywhere(() => false, clusterNode)
+  const points = await crashEverywhere(() => false, clusterNode, stride)
   t.diagnostic(`${points} crash points`)
   assert.ok(points > 30)
 })
 
-test('planted bug: conversion does not sync its SSTable', async () => {
+releaseTest('planted bug: conversion does not sync its SSTable', async () => {
   const skips = ({ kind, path }: DiskOperation) => kind === 'sync' && path.endsWith('.table')
   await assert.rejects(crashEverywhere(skips, clusterNode), /after a crash/)
 })
@@ -78,7 +86,7 @@ test("the migration of a cluster node's directory resumes after a crash at any d
   const fixture = Object.entries(loadFixture<Record<string, Files>>('0.0.1', 'cluster'))
     .filter(([host]) => host !== 'clients')
     .slice(0, 2)
-  for (let point = 1; ; point++) {
+  for (let point = 1; ; point += stride) {
     const world = new SimWorld(point)
     world.nowMicros = 3_600_000_000
     const disks = fixture.map(([host]) => world.disk(host))
@@ -93,8 +101,8 @@ test("the migration of a cluster node's directory resumes after a crash at any d
       () => io.dead || world.nowMicros > 3_601_000_000,
     )
     if (!io.dead) {
-      t.diagnostic(`${point - 1} crash points`)
-      return assert.ok(point > 15)
+      t.diagnostic(`${point - stride} crash points`)
+      return assert.ok(point - stride >= 15)
     }
     await world.run(() =>
       Promise.all([

@@ -5,8 +5,8 @@ import { configuration } from './configurations.ts'
 import { scripts, testMatrix } from './matrix.ts'
 import { cachedScript, compareWithFreshPlans } from './suites.ts'
 
-testMatrix(cachedScript, 'standalone', scripts, { defaults: 12, general: 0, tiny: 20, draw: 30 })
-testMatrix(cachedScript, 'gateway', scripts, { defaults: 0, general: 0, tiny: 0, draw: 60 })
+testMatrix(cachedScript, 'standalone', scripts, { defaults: 24, general: 0, tiny: 60, draw: 60 })
+testMatrix(cachedScript, 'gateway', scripts, { defaults: 0, general: 0, tiny: 0, draw: 120 })
 
 test('a plan that assumes a parameter is not reused for another', async () => {
   const setup = ['create table t as select generate_series(1, 9) as id']

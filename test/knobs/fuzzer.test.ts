@@ -3,7 +3,7 @@ import { scaled } from '../scale.ts'
 import { cachedFuzzer, fuzzer } from './fuzzer.ts'
 import { seed, testMatrix } from './matrix.ts'
 
-const subjects = [`${seed}:0-${scaled(19, 149)}`]
+const subjects = [`${seed}:0-${scaled(7, 149)}`]
 
 testMatrix(fuzzer, 'standalone', subjects, { defaults: 0, general: 1, tiny: 1, draw: 1 })
 testMatrix(fuzzer, 'gateway', subjects, { defaults: 0, general: 0, tiny: 0, draw: 1 })

@@ -1,11 +1,13 @@
 /** Random geometries through every function, against PostGIS. SEED and STEPS choose the run. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Client, open } from '../../src/client/index.ts'
+import { scaled } from '../scale.ts'
 import { hasPostgis, startPostgis } from './postgis-peer.ts'
 import { Shapes, seed } from './random-shapes.ts'
 
-const steps = Number(process.env.STEPS ?? 150)
+const steps = Number(process.env.STEPS ?? scaled(50, 150))
 const each = (names: string, args: string) => names.split(' ').map((name) => `${name}(${args})`)
 /** Libraries may start a ring elsewhere, so constructed geometries are compared by their measures. */
 const measures = (shape: string) =>

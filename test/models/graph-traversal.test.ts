@@ -1,8 +1,10 @@
 /** Searches against the enumeration of paths, their requests in a cluster, and their limits. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Client, type Graph, open } from '../../src/client/index.ts'
 import { simCluster } from '../../src/testing/index.ts'
+import { sampled } from '../scale.ts'
 import { gateway, splitAround } from '../sql/gateway/placement.ts'
 import { seed, seededRandom } from './random.ts'
 
@@ -36,7 +38,7 @@ async function compare(graph: Graph, plant = (text: string) => text): Promise<vo
   }
 }
 
-for (const type of ['int', 'text', 'numeric'])
+for (const type of sampled(['int', 'text', 'numeric'], 3))
   test(`searches agree with the enumeration of paths, with ${type} keys`, async () => {
     await using db = await open(':memory:')
     const graph = await randomGraph(db, 10, 13, type)

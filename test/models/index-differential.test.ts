@@ -1,4 +1,5 @@
 /** Spatial indexes, hash indexes and index intersection against a table without indexes. SEED and STEPS choose the run. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Client, open } from '../../src/client/index.ts'
@@ -8,9 +9,10 @@ import { defaultOperatorClass } from '../../src/sql/functions/registry.ts'
 import { spaceOf } from '../../src/sql/indexes/spatial/spaces.ts'
 import { geographyOid, geometryOid } from '../../src/sql/types/oids.ts'
 import { simCluster } from '../../src/testing/index.ts'
+import { sampled, scaled } from '../scale.ts'
 import { Shapes, seed } from './random-shapes.ts'
 
-const steps = Number(process.env.STEPS ?? 12)
+const steps = Number(process.env.STEPS ?? scaled(4, 12))
 
 interface Subject {
   readonly rows: number
@@ -212,7 +214,7 @@ async function embedded(subject: Subject) {
 
 for (const [name, subject] of Object.entries(subjects)) test(name, () => embedded(subject))
 
-for (const name of ['geography', 'dense points', 'hash', 'intersection'])
+for (const name of sampled(['geography', 'dense points', 'hash', 'intersection'], 2))
   test(`${name}, split and through a non-leaseholder`, async () => {
     await using cluster = await simCluster({ nodes: 3, seed })
     await compare(cluster.connect(2), subjects[name], 3, async () => {
@@ -242,7 +244,7 @@ const planted: [string, string, object, string, unknown][] = [
   ],
 ] satisfies [string, string, object, string, (...args: any[]) => unknown][]
 
-for (const [bug, subject, owner, method, replacement] of planted)
+for (const [bug, subject, owner, method, replacement] of sampled(planted, 4, 2))
   test(`planted: ${bug}`, async (t) => {
     t.mock.method(owner as any, method, replacement as any)
     await assert.rejects(embedded(subjects[subject]), /index differs from scan/)

@@ -1,12 +1,14 @@
 /** Random pipelines, find-and-modify calls and bulk writes on BSON values, against MongoDB. SEED and STEPS choose the run. */
+
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { type Client, open } from '../../src/client/index.ts'
+import { scaled } from '../scale.ts'
 import { driver, findProgram, startPeer } from './peers.ts'
 import { seed, seededRandom } from './random.ts'
 
-const steps = Number(process.env.STEPS ?? 100)
+const steps = Number(process.env.STEPS ?? scaled(30, 100))
 let { below, pick } = seededRandom()
 let bson: any
 const list = (make: () => any, most = 4) => Array.from({ length: below(most) }, make)
@@ -239,7 +241,7 @@ describe('beside MongoDB', { skip: !findProgram('mongod') && 'mongodb is not ins
       const aggregate = (pipeline: any[]) => real.aggregate(pipeline.filter((one) => !('$limit' in one)))
       return Object.assign(db.collection(name, { bson: true }), { aggregate })
     }
-    await assert.rejects(compare(mongo.db('planted'), { collection }), /SEED=/)
+    await assert.rejects(compare(mongo.db('planted'), { collection }, 100), /SEED=/)
   })
 
   test('$text finds the same documents', async () => {

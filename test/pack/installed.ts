@@ -31,7 +31,14 @@ export function environment(node: Runtime): NodeJS.ProcessEnv {
   const inherited = Object.entries(process.env).filter(([name]) => !ours.test(name))
   const path = process.env.PATH!.split(delimiter).filter((entry) => !entry.startsWith(root))
   const PATH = [dirname(node.path), ...path].join(delimiter)
-  return { ...Object.fromEntries(inherited), PATH, CI: '1', NO_COLOR: '1', npm_config_prefer_offline: 'true' }
+  return {
+    ...Object.fromEntries(inherited),
+    PATH,
+    CI: '1',
+    NO_COLOR: '1',
+    npm_config_prefer_offline: 'true',
+    npm_config_audit: 'false',
+  }
 }
 
 export interface Outcome {
@@ -54,6 +61,11 @@ export class Project {
 
   write(name: string, text: string): void {
     writeFileSync(join(this.directory, name), text)
+  }
+
+  /** Makes the directory a git repository with one commit. */
+  async commit(): Promise<void> {
+    await this.run('git init -q && git add -A && git -c user.name=test -c user.email=test@example.com commit -qm test')
   }
 
   attempt(command: string, node = pinned): Promise<Outcome> {
@@ -79,7 +91,7 @@ export async function freshClone(directory: string): Promise<Project> {
     if (file !== '' && existsSync(join(root, file))) cpSync(join(root, file), join(directory, file))
   }
   const clone = new Project(directory)
-  await clone.run('git init -q && git add -A && git -c user.name=test -c user.email=test@example.com commit -qm test')
+  await clone.commit()
   return clone
 }
 

@@ -1,50 +1,30 @@
 /** Both install routes as the README gives them, outside the checkout, on each supported major version of Node. */
+
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs'
 import { connect } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { after, before, describe, test } from 'node:test'
+import { describe, test } from 'node:test'
 import { version } from '../../src/base/index.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
-import { scaled } from '../scale.ts'
+import { releaseTest, sampled, scaled } from '../scale.ts'
 import { startDemo } from './demo.ts'
-import { freshClone, install, Project, pinned, root, runtime, tools } from './installed.ts'
+import { Project, pinned, root, runtime, tools } from './installed.ts'
 import * as programs from './programs.ts'
+import { below, clone, fromTarball, installFrom, old, scratch, snippets, withoutPeers } from './routes.ts'
 
-const scratch = mkdtempSync(join(tmpdir(), 'lattice-pack-'))
 const floor = runtime('node-22-floor')
-const old = runtime('node-20')
 const supported = scaled([floor], [floor, runtime('node-24'), pinned])
-const readme = ['README.md', 'docs/tour/examples.md'].map((page) => readFileSync(join(root, page), 'utf8')).join('')
-const snippets = [...readme.matchAll(/^```(\w*)\n([\s\S]*?)^```/gm)].map(([, language, text]) => ({ language, text }))
 const needsPsql = { skip: spawnSync('psql', ['--version']).error && 'psql, pgbench: not installed' }
-let clone: Project
-let fromGit: Project
-let fromTarball: Project
-
-before(async () => {
-  clone = await freshClone(join(scratch, 'clone'))
-  const [git, tarball] = snippets[0].text.replaceAll('/path/to/latticedb', clone.directory).split('\n')
-  const withReact = (command: string) => command.replace('npm install', 'npm install react@19.3.1')
-  ;[fromGit, fromTarball] = await Promise.all([
-    install(join(scratch, 'git'), withReact(git)),
-    clone.run('npm pack', old.skip ? pinned : old).then(() => install(join(scratch, 'tarball'), withReact(tarball))),
-  ])
-  for (const name of ['drizzle-orm', 'pg'])
-    symlinkSync(join(root, 'node_modules', name), join(fromTarball.directory, 'node_modules', name))
-})
-after(() => rmSync(scratch, { recursive: true }))
+// An install from git builds the package again, so CI takes that route only with a miniature package.
+const fromGit = scaled(false, true) ? await installFrom('git', clone) : withoutPeers
 
 function filesOf(project: Project): string[] {
   const files = readdirSync(project.package, { recursive: true, encoding: 'utf8' })
   return files.filter((file) => !file.startsWith('node_modules')).sort()
 }
-
-/** An empty directory that resolves the project's packages. */
-const below = (project: Project) => new Project(mkdtempSync(join(project.directory, 'run-')))
 
 /** A project below one that also has Drizzle and node-postgres, with the to-do example. */
 function withTodos(): Project {
@@ -55,8 +35,23 @@ function withTodos(): Project {
 }
 
 describe('the installed package', { concurrency: 2 }, () => {
-  test('both routes install the same files, without sources, tests or the pinned runtime', () => {
+  releaseTest('both routes install the same files', () => {
     assert.deepEqual(filesOf(fromGit), filesOf(fromTarball))
+  })
+
+  test('an install from git runs the build', async () => {
+    const miniature = new Project(join(scratch, 'miniature'))
+    const { name, type, scripts, files } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+    const devDependencies = { typescript: 'file:tools' }
+    miniature.write('package.json', JSON.stringify({ name, version, type, scripts, files, devDependencies }))
+    cpSync(join(root, 'tools/npm-lifecycle.js'), join(miniature.directory, 'tools/npm-lifecycle.js'))
+    miniature.write('tools/package.json', JSON.stringify({ version, type }))
+    miniature.write('tools/pack-in-place.ts', "import { cpSync } from 'node:fs'; cpSync('package.json', 'lib/built')")
+    await miniature.commit()
+    assert.deepEqual(filesOf(await installFrom('git', miniature)), ['lib', 'lib/built', 'package.json'])
+  })
+
+  test('it has no sources, tests or pinned runtime', () => {
     const unwanted = /(?<!\.d)\.ts$|\.(test|conformance|fixture|harness)\.|golden/
     assert.deepEqual(
       filesOf(fromGit).filter((file) => unwanted.test(file)),
@@ -123,8 +118,8 @@ describe('the installed package', { concurrency: 2 }, () => {
 
     test(`npx lattice demo serves the sample data on ${node.name}`, { skip: node.skip }, async () => {
       const here = below(fromTarball)
-      await using demo = await startDemo(here, 'npx lattice demo', node)
-      const count = `npx lattice sql postgres://127.0.0.1:${demo.ports[2]} --format csv -c 'select count(*) from artist'`
+      await using demo = await startDemo(here, scaled('npx lattice demo --nodes 1', 'npx lattice demo'), node)
+      const count = `npx lattice sql postgres://127.0.0.1:${demo.ports.at(-1)} --format csv -c 'select count(*) from artist'`
       assert.deepEqual(await here.attempt(count, node), { status: 0, stdout: 'count\n275\n', stderr: '' })
       const script = await fetch(`${/Web console: (\S+)/.exec(demo.greeting)![1]}_console/app.js`)
       assert.match(await script.text(), /Slow-query log/)
@@ -183,7 +178,7 @@ describe('the installed package', { concurrency: 2 }, () => {
     here.write('no-execve.cjs', 'process.execve = undefined')
     const launcher = `node -r ./no-execve.cjs ${fromTarball.package}/bin/lattice.cjs`
     assert.equal((await here.attempt(`${launcher} start --colour`)).status, 2)
-    for (const signal of ['SIGINT', 'SIGTERM', 'SIGKILL'] as const) {
+    for (const signal of sampled(['SIGINT', 'SIGTERM', 'SIGKILL'] as const, 2)) {
       await using demo = await startDemo(here, `${launcher} demo --nodes 1 --empty`, pinned)
       demo.child.kill(signal)
       assert.deepEqual(await demo.closed, signal === 'SIGKILL' ? [null, signal] : [0, null])

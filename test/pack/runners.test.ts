@@ -2,15 +2,15 @@
  * The package in the test runners that users have, on the versions of Node that it supports: node:test, vitest, and jest
  * as it comes, which takes CommonJS only.
  */
-import assert from 'node:assert/strict'
-import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { after, before, test } from 'node:test'
-import { sampled } from '../scale.ts'
-import { install, Project, pinned, root, runtime, tools } from './installed.ts'
 
-const scratch = mkdtempSync(join(tmpdir(), 'lattice-runners-'))
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { releaseTest, sampled, scaled } from '../scale.ts'
+import { pinned, root, runtime, tools } from './installed.ts'
+import { below, fromTarball } from './routes.ts'
+
 const body = readFileSync(join(import.meta.dirname, 'runners/body.js.txt'), 'utf8')
 const versions = [...['node-22-floor', 'node-22', 'node-24'].map(runtime), pinned]
 
@@ -63,16 +63,9 @@ const commands: Record<string, string> = {
   jest: `node ${tools}/jest/bin/jest.js --ci`,
 }
 
-let here: Project
-
-before(async () => {
-  await new Project(scratch).run(`node ${root}/tools/pack.ts dist && npm pack ./dist`)
-  here = await install(join(scratch, 'project'), 'npm install ../latticedb-*.tgz')
-  for (const [name, text] of Object.entries(files)) here.write(name, text)
-  symlinkSync(join(tools, 'vitest'), join(here.directory, 'node_modules/vitest'))
-  symlinkSync(join(root, 'node_modules/pg'), join(here.directory, 'node_modules/pg'))
-})
-after(() => rmSync(scratch, { recursive: true }))
+const here = below(fromTarball)
+here.write('package.json', '{"private":true}')
+for (const [name, text] of Object.entries(files)) here.write(name, text)
 
 for (const [runner, command] of Object.entries(commands)) {
   for (const node of sampled(versions, versions.length)) {
@@ -82,7 +75,9 @@ for (const [runner, command] of Object.entries(commands)) {
     })
   }
   test(`a failure in ${runner} tells its seed and how to replay it`, async () => {
-    const { status, stdout, stderr } = await here.attempt(`PLANTED=1 ${command}`)
+    const onlyPlanted =
+      runner === 'node:test' ? command.replace('--test', '$& --test-name-pattern=planted') : `${command} -t planted`
+    const { status, stdout, stderr } = await here.attempt(`PLANTED=1 ${scaled(onlyPlanted, command)}`)
     assert.notEqual(status, 0)
     assert.match(
       stdout + stderr,
@@ -91,3 +86,13 @@ for (const [runner, command] of Object.entries(commands)) {
     assert.match(stdout + stderr, /Expected|expected/)
   })
 }
+
+releaseTest('tools/pack.ts writes the same library to a directory', async () => {
+  const elsewhere = below(fromTarball)
+  assert.equal(
+    await elsewhere.run(
+      `node ${root}/tools/pack.ts dist >&2 && diff -rq dist/lib ${fromTarball.package}/lib | sed -n /^Only/p`,
+    ),
+    '',
+  )
+})

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { formats } from '../../src/base/index.ts'
 import { covers } from '../../src/replication/index.ts'
 import { type SimCluster, simCluster } from '../../src/testing/index.ts'
-import { scaled } from '../scale.ts'
+import { sampled, scaled } from '../scale.ts'
 import { eventually } from './scenario.ts'
 
 async function splitTable(seed: number) {
@@ -50,7 +50,7 @@ for (const victims of scaled([[1, 2, 3]], [[1], [3], [1, 2, 3]]))
     assert.deepEqual([...outcomes].sort(), [1, 2])
   })
 
-for (const splitsAgain of [undefined, 11, 5, 15])
+for (const splitsAgain of sampled([undefined, 11, 5, 15], 2))
   test(`a replica that missed the commit gets a snapshot${splitsAgain ? `, after a split at ${splitsAgain}` : ''}`, async () => {
     const made = await splitTable(1)
     await using cluster = made.cluster

@@ -1,4 +1,5 @@
 /** Transfers on three real nodes that archive, with the leader killed during a backup. SEED=n repeats the random times. */
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,6 +11,7 @@ import { nodeIo } from '../../src/io/node/index.ts'
 import { restoreDirectory } from '../../src/node/recovery/restore.ts'
 import { SimRandom } from '../../src/testing/sim-random.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
+import { scaled } from '../scale.ts'
 import { until } from '../wait.ts'
 
 const seed = process.env.SEED ?? '1'
@@ -70,7 +72,7 @@ test(`restores equal the recorded state (SEED=${seed})`, async (t) => {
   await archivedPast(end)
 
   const [backup] = (await listBackups(await Repository.open(io, backups, {}))).backups
-  const times = Array.from({ length: 20 }, () => [archive, start + random.below(end - start)] as const)
+  const times = Array.from({ length: scaled(3, 20) }, () => [archive, start + random.below(end - start)] as const)
   await using past = await open(survivor.url)
   for (const [i, [from, at]] of [[backups, parseTime(backup.time)] as const, ...times].entries()) {
     const data = join(directory, `restored-${i}`)

@@ -1,13 +1,17 @@
 /** `lattice import` of a pgbench database under load, on three real nodes. */
+
 import assert from 'node:assert/strict'
-import { execFile, execFileSync, spawn } from 'node:child_process'
-import { mkdtempSync } from 'node:fs'
+import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process'
+import { mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
+import { scaled } from '../scale.ts'
 import { until } from '../wait.ts'
 import { needsPostgres, postgresBin, rowsAt, startSource } from './postgres-source.ts'
+
+const accounts = scaled(10_000, 100_000)
 
 test('an import under load survives the loss of its node and a crash of the source', needsPostgres, async (t) => {
   using source = await startSource()
@@ -16,8 +20,16 @@ test('an import under load survives the loss of its node and a crash of the sour
   execFileSync(`${postgresBin}/pgbench`, ['-iq', '--foreign-keys', source.url()], { stdio: 'ignore' })
   // The history has no key, so a commit that applied twice would leave a duplicate there.
   await rowsAt(source.url(), 'alter table pgbench_history replica identity full, add id bigserial')
+  await rowsAt(source.url(), `delete from pgbench_accounts where aid > ${accounts}`)
+  const script = join(cluster.directory, 'transfer.sql')
+  const builtin = spawnSync(`${postgresBin}/pgbench`, ['--show-script=tpcb-like'], { encoding: 'utf8' }).stderr
+  writeFileSync(script, builtin.replace('100000', String(accounts)))
   const load = () => {
-    const child = spawn(`${postgresBin}/pgbench`, ['-n', '-c2', '-R100', '-T600', source.url()], { stdio: 'ignore' })
+    const child = spawn(
+      `${postgresBin}/pgbench`,
+      ['-n', '-c2', `-R${scaled(25, 100)}`, '-T600', '-f', script, source.url()],
+      { stdio: 'ignore' },
+    )
     t.after(() => child.kill())
     return child
   }
@@ -67,13 +79,13 @@ test('an import under load survives the loss of its node and a crash of the sour
 
   const equal = await lattice(other, '--verify')
   assert.ok(!equal.failed, equal.output)
-  assert.match(equal.output, /pgbench_accounts: 100000 rows are equal/)
+  assert.match(equal.output, new RegExp(`pgbench_accounts: ${accounts} rows are equal`))
   assert.match((await lattice(other, '--cut-over')).output, /still being written/)
   writer.kill()
-  await ours("update pgbench_accounts set filler = 'planted' where aid = 77777")
+  await ours("update pgbench_accounts set filler = 'planted' where aid = 7777")
   const planted = await lattice(other, '--verify')
   assert.ok(planted.failed)
-  assert.match(planted.output, /pgbench_accounts DIFFERS[\s\S]*only on the target: 77777\t.*planted/)
+  assert.match(planted.output, /pgbench_accounts DIFFERS[\s\S]*only on the target: 7777\t.*planted/)
 
   const finished = await lattice(other, '--cut-over')
   assert.ok(!finished.failed, finished.output)

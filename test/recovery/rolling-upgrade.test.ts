@@ -99,7 +99,7 @@ async function upgrade(t: TestContext, { commit, clusterVersion, name }: (typeof
   const insertLong = "insert into snippet values (repeat('x', 9000))"
   const backup = `select lattice_backup('${join(cluster.directory, 'backup')}')`
   await query(1, backup)
-  writers.start(3)
+  writers.start(3, scaled(40, 0))
 
   for (const node of [1, 2]) {
     await restart(node, undefined)
@@ -123,9 +123,9 @@ async function upgrade(t: TestContext, { commit, clusterVersion, name }: (typeof
   await query(3, backup)
   await query(3, 'create index concurrently on w ((n + 1))')
   await query(3, 'checkpoint')
-  for (const node of [3, 1, 2]) await restart(node, previous)
+  for (const node of scaled([1], [3, 1, 2])) await restart(node, previous)
   await query(1, backup)
-  for (const node of [2, 3, 1]) await restart(node, undefined)
+  for (const node of scaled([1], [2, 3, 1])) await restart(node, undefined)
 
   const { url, httpPort } = cluster.node(2)
   const output = await runRunbook('docs/operating/upgrading.md', { URL: url, HTTP: `127.0.0.1:${httpPort}` })

@@ -106,7 +106,13 @@ const helpersWithHooks = /\/(at-rest-helpers|held-workers\.fixture|open-engine)\
 const textOf = (file: string): string => readFileSync(resolve(import.meta.dirname, '../..', file), 'utf8')
 
 function runsAlone(file: string): boolean {
-  return alone.includes(file) || helpersWithHooks.test(textOf(file))
+  // queryObjects walks the whole heap, including the leftovers of earlier files.
+  return alone.includes(file) || helpersWithHooks.test(textOf(file)) || /\bqueryObjects\(/.test(textOf(file))
+}
+
+/** Only files of one kind share a process. A fork takes time in proportion to the heap, which simulations enlarge. */
+function kindOf(file: string): string {
+  return startsServers(file) ? 'servers' : textOf(file).includes("'node:child_process'") ? 'programs' : 'in process'
 }
 
 /** Whether the file starts server processes. Their timeouts run in real time, so they never share the cores with simulations. */
@@ -135,13 +141,12 @@ const groups: Record<string, Group> = {
   models: { patterns: ['test/models/*.test.ts'], batch: 7 },
   engines: { patterns: ['test/engines/*.test.ts'], batch: 1 },
   cluster: { patterns: ['test/cluster/*.test.ts'], batch: 1 },
-  recovery: { patterns: ['test/recovery/*.test.ts'], batch: 6 },
+  recovery: { patterns: ['test/recovery/*.test.ts'], batch: 3 },
   apps: { patterns: ['test/apps/*.test.ts'], batch: 1 },
   brokers: { patterns: ['test/brokers/*.test.ts'], batch: 1 },
   browser: { patterns: ['test/browser/*.test.ts'], batch: 1 },
   sdk: { patterns: ['test/sdk/*.test.ts'], batch: 1 },
-  pack: { patterns: ['test/pack/pack.test.ts'], batch: 1 },
-  runners: { patterns: ['test/pack/runners.test.ts'], batch: 1 },
+  pack: { patterns: ['test/pack/*.test.ts'], batch: 2 },
 }
 
 export const groupNames = Object.keys(groups)
@@ -160,10 +165,28 @@ export function filesOf(root: string, group: string): string[] {
 /** Splits the files into batches of about equal length. The same files give the same batches, so a run can be repeated. */
 export function batchesOf(files: readonly string[], group?: string): string[][] {
   const shared = files.filter((file) => !runsAlone(file))
-  const batches = [...Map.groupBy(shared, startsServers).values()].flatMap((alike) => {
+  const batches = [...Map.groupBy(shared, kindOf).values()].flatMap((alike) => {
     const count = group === undefined ? 1 : Math.ceil(alike.length / groups[group].batch)
     const bound = (i: number): number => Math.floor((i * alike.length) / count)
     return Array.from({ length: count }, (_, i) => alike.slice(bound(i), bound(i + 1)))
   })
   return [...batches, ...files.filter(runsAlone).map((file) => [file])]
+}
+
+/** Rough durations in seconds. The first match counts. */
+const estimates: readonly [files: RegExp, seconds: number][] = [
+  [/^test\/pack\//, 100],
+  [/\/(sdk|console|sql\/scripts\/scripts)\.test/, 60],
+  [/\/(kafka|rabbitmq|applications|form|faults|processes|quorum-disks|diagnostics|balancing|tiers)\.test/, 35],
+  [/^test\/(cluster|brokers|browser|recovery|engines|knobs|models|pool)\//, 15],
+  [/^test\//, 4],
+  [/^/, 1.5],
+]
+
+/** Orders batches so that a phase ends with short ones, and no lane stays idle for long. */
+export function longestFirst(batches: readonly string[][]): string[][] {
+  const secondsOf = (file: string): number =>
+    extended.includes(file) || slow.includes(file) ? 10 : estimates.find(([files]) => files.test(file))![1]
+  const total = (batch: string[]): number => batch.reduce((sum, file) => sum + secondsOf(file), 0)
+  return batches.toSorted((a, b) => total(b) - total(a))
 }

@@ -1,8 +1,16 @@
 /** The flags and environment of a process that runs tests. */
 import { join } from 'node:path'
 
-/** Test processes fill every core, so V8's background threads would only add work. */
-export const testFlags = ['--single-threaded', '--import', import.meta.resolve('../../src/cli/own-modules.ts')]
+export const testFlags = [
+  // Test processes fill every core, so V8's background threads would only add work.
+  '--single-threaded',
+  // Most code runs too briefly to repay its optimization.
+  '--invocation-count-for-maglev=2000',
+  '--invocation-count-for-turbofan=40000',
+  '--no-flush-bytecode',
+  '--min-semi-space-size=32',
+  ...['--import', import.meta.resolve('../../src/cli/own-modules.ts')],
+]
 
 export function testEnvironment(): NodeJS.ProcessEnv {
   return {

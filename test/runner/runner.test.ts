@@ -8,14 +8,15 @@ import { batchesOf, defaultGroups, filesOf, groupNames, startsServers } from './
 
 const root = join(import.meta.dirname, '../..')
 
-/** Runs the files as one batch, in a process that is not a test itself. */
-function runFiles(files: Record<string, string>, late = false) {
+/** Runs the files as one batch, or each as its own with a spare lane, in a process that is not a test itself. */
+function runFiles(files: Record<string, string>, late = false, spareLanes = 0) {
   const cwd = mkdtempSync(join(tmpdir(), 'lattice-runner-'))
   const names = Object.keys(files)
   const main = `import { allowedSkips, Report } from '${import.meta.resolve('./report.ts')}'
     import { runBatches } from '${import.meta.resolve('./runner.ts')}'
     const report = new Report(${names.length}, console.log, allowedSkips())
-    await runBatches([${JSON.stringify(names)}], { cwd: process.cwd(), report, log() {}, lanes: 1, isLate: () => ${late} })
+    await runBatches(${JSON.stringify(spareLanes === 0 ? [names] : names.map((name) => [name]))},
+      { spareLanes: ${spareLanes}, idleCores: () => 1, cwd: process.cwd(), report, log() {}, lanes: 1, isLate: () => ${late} })
     process.exitCode = report.end() ? 0 : 1`
   writeFileSync(join(cwd, 'main.mjs'), main)
   for (const name of names) writeFileSync(join(cwd, name), `import { after, test } from 'node:test'\n${files[name]}`)
@@ -69,6 +70,15 @@ test('files that are left out for lack of time are named, and fail the run', () 
   const { stdout, status } = runFiles({ 'one.mjs': `test('passes', () => {})` }, true)
   assert.match(stdout, /lack of time: one\.mjs\n0 passed/)
   assert.equal(status, 1)
+})
+
+test('a batch that leaves a core idle lets the next one start', () => {
+  const prelude = `import fs from 'node:fs'; import { until } from '${import.meta.resolve('../wait.ts')}'`
+  const files = {
+    'waits.mjs': `${prelude}; test('waits', () => until('the other batch', 60_000, () => fs.existsSync('started')))`,
+    'next.mjs': `${prelude}; test('starts', () => fs.writeFileSync('started', ''))`,
+  }
+  assert.match(runFiles(files, false, 1).stdout, /2 passed, 0 failed/)
 })
 
 test('every test file is in one batch of one group', () => {

@@ -1,8 +1,11 @@
 /** Runs batches of test files, each batch in one process (batch.ts). */
+
 import { join } from 'node:path'
 import { run } from 'node:test'
 import type { TestEvent } from 'node:test/reporters'
+import { setTimeout } from 'node:timers/promises'
 import { inspect } from 'node:util'
+import { idleCoreMeter } from './idle-cores.ts'
 import { testEnvironment, testFlags } from './process.ts'
 import type { Report } from './report.ts'
 
@@ -14,6 +17,9 @@ export interface RunOptions {
   readonly log: (text: string) => void
   /** The number of batches that run at once. */
   readonly lanes: number
+  /** Further batches that may start while the running ones leave a core idle, as tests that wait for timers do. */
+  readonly spareLanes?: number
+  readonly idleCores?: () => number
   /** No batch starts once this returns true. */
   readonly isLate: () => boolean
 }
@@ -22,15 +28,27 @@ const batchFile = join(import.meta.dirname, 'batch.ts')
 /** Makes a hanging test fail by name. It covers a whole file, and the longest takes five minutes on a busy machine. */
 const timeout = 1_200_000
 
+const idleCheckMs = 2_000
+const minIdleCores = 0.6
+
 export async function runBatches(batches: readonly (readonly string[])[], options: RunOptions): Promise<void> {
-  const queue = [...batches]
-  const lane = async (): Promise<void> => {
-    for (let batch = queue.shift(); batch !== undefined; batch = queue.shift()) {
-      if (options.isLate()) options.report.late(batch)
-      else for (let left = batch; left.length > 0; ) left = await runBatch(left, options)
+  const { lanes, spareLanes = 0, idleCores = idleCoreMeter() } = options
+  const running = new Set<Promise<unknown>>()
+  for (const batch of batches) {
+    while (running.size >= lanes) {
+      idleCores()
+      const event = await Promise.race([...running, setTimeout(idleCheckMs, 'check', { ref: false })])
+      if (event === 'check' && running.size < lanes + spareLanes && idleCores() >= minIdleCores) break
     }
+    const done: Promise<unknown> = runWhole(batch, options).then(() => running.delete(done))
+    running.add(done)
   }
-  await Promise.all(Array.from({ length: options.lanes }, lane))
+  await Promise.all(running)
+}
+
+async function runWhole(batch: readonly string[], options: RunOptions): Promise<void> {
+  if (options.isLate()) options.report.late(batch)
+  else for (let left = batch; left.length > 0; ) left = await runBatch(left, options)
 }
 
 /** Returns the files that never started, because an earlier one ended the process. */

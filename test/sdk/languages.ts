@@ -11,7 +11,7 @@ export interface Language {
   readonly name: string
   /** Commands that succeed if the toolchain is installed. */
   readonly probes: readonly (readonly string[])[]
-  /** Commands that fetch its dependencies ahead of the steps. */
+  /** Commands that fetch and compile its dependencies ahead of the steps. */
   readonly downloads: readonly (readonly string[])[]
   /** Run in the SDK's folder. */
   readonly steps: readonly (readonly string[])[]
@@ -25,6 +25,8 @@ const pythonPackage = [
   [python, '-m', 'pip', 'install', '--quiet', '--no-compile', '.[binary,dev]'],
 ]
 const target = ['--target-dir', join(out, 'rust')]
+const cargoBuild = ['cargo', 'build', '--examples', ...target]
+const goBuild = ['go', 'build', '-buildvcs=false', '-o', `${out}/go/`, './...']
 const jars = ['latticedb-0.1.0.jar', 'dependency/*'].map((path) => join(root, 'sdk/java/target', path)).join(delimiter)
 const source = (language: string, program: string, file: string) =>
   join(root, 'sdk', language, program === 'scenario' ? 'scenario' : 'examples', file)
@@ -45,10 +47,10 @@ export const languages: readonly Language[] = [
       ['cargo', 'clippy', '--version'],
       ['cargo', 'fmt', '--version'],
     ],
-    downloads: [['cargo', 'fetch']],
+    downloads: [cargoBuild],
     steps: [
       ['cargo', 'fmt', '--check'],
-      ['cargo', 'build', '--examples', ...target],
+      cargoBuild,
       ['cargo', 'test', '--lib', ...target],
       // Each of these compiles the dependencies again.
       ...scaled(
@@ -64,12 +66,13 @@ export const languages: readonly Language[] = [
   {
     name: 'go',
     probes: [['go', 'version']],
-    downloads: [['go', 'mod', 'download']],
+    downloads: [['go', 'mod', 'download'], goBuild],
     steps: [
       ['sh', '-c', '! gofmt -l . | grep .'],
-      ['go', 'build', '-buildvcs=false', '-o', `${out}/go/`, './...'],
-      ['go', 'vet', './...'],
-      ['go', 'test', '.'],
+      goBuild,
+      ['go', 'test', '-vet=off', '.'],
+      // It analyzes the dependencies and the standard library too.
+      ...scaled([], [['go', 'vet', './...']]),
     ],
     command: (program, url) => [join(out, 'go', program), url],
   },

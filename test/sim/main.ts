@@ -37,7 +37,6 @@ const seedFlags = [
   ...testFlags,
   '--initial-old-space-size=700',
   '--max-old-space-size=3000',
-  '--no-flush-bytecode',
   '--max-semi-space-size=64',
   '--fast-properties-soft-limit=128',
 ]

@@ -16,7 +16,7 @@ import { type RunResult, runSeed } from './swarm/run.ts'
 const seconds = 12
 const first = Number(process.env.SEED ?? 1) * 1000
 const longSeconds = Number(process.env.LONG_SECONDS ?? 0)
-const fewest = scaled(3, 5)
+const fewest = scaled(1, 5)
 
 async function run(seed: number): Promise<RunResult> {
   const result = await runSeed({ seed: String(seed), seconds, leastCommitted: 200, leastFaults: 4 })

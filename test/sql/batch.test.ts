@@ -3,6 +3,7 @@
  * table of many types with NULLs, extremes, NaNs and infinities, whose rows are deleted, superseded, of older layouts, in
  * tables and in memory, committed and not. SEED=n draws others; a failure prints the statement and its seed.
  */
+
 import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -11,10 +12,11 @@ import { after, before, test } from 'node:test'
 import { type Client, open, type Queryable } from '../../src/client/index.ts'
 import { inlines } from '../../src/sql/execute/batch/batch-inline.ts'
 import { Aggregation } from '../../src/sql/execute/operators/aggregate.ts'
+import { sampled, scaled } from '../scale.ts'
 import { Draw } from './differential/random.ts'
 
 const seed = Number(process.env.SEED ?? 1)
-const statements = Number(process.env.COUNT ?? 500)
+const statements = Number(process.env.COUNT ?? scaled(150, 500))
 
 const pools: Record<string, readonly string[]> = {
   i2: ['0', '1', '-1', '3', '32767', '-32768', '100'],
@@ -401,7 +403,7 @@ test('sorts by abbreviated keys agree with sorts by whole values', async () => {
     't::char(12)',
     `t collate "und-x-icu"`,
   ]
-  for (const key of [...columns, ...texts])
+  for (const key of [...sampled(columns, 2), ...texts])
     for (const order of ['', 'desc']) {
       // Arrays are not abbreviated.
       const sorted = (by: string) => answer(db, `select id from t order by ${by} ${order}, id`, 0)
@@ -413,7 +415,7 @@ test('sorts by abbreviated keys agree with sorts by whole values', async () => {
 
 test('a top-N filter drops only rows that the limit would', async () => {
   await db.query('create table many as select t.*, copy from t, generate_series(1, 3) copy')
-  for (const column of ['i4', 'i8', 'f8', 'd', 'ts', 'added', 'id'])
+  for (const column of sampled(['i4', 'i8', 'f8', 'd', 'ts', 'added', 'id'], 2))
     for (const order of ['', 'desc', 'nulls first', 'desc nulls last']) {
       const sql = `select id, copy from many order by ${column} ${order}, id desc, copy limit 30 offset 5`
       for (const text of [
@@ -434,7 +436,7 @@ test('a sort of batches agrees with a sort of rows', async () => {
   await db.script(`create table wide as select id, t, repeat(t, 900) as body from t where id <= 1500;
     set enable_nestloop = off`)
   const joined = 't left join (values (1, 2.5), (1, null), (2, 7)) v (i4, copy) using (i4)'
-  const statements = columns.flatMap((key) => [
+  const statements = sampled(columns, 4, 1).flatMap((key) => [
     `select * from t where i2 <> 3 order by ${key} desc, id`,
     `select id, copy from ${joined} order by ${key}, copy, id desc limit 40`,
   ])

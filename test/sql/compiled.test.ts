@@ -1,9 +1,11 @@
 /** Generated code returns the rows and raises the errors of the interpreter. Replay with SEED=n. */
+
 import assert from 'node:assert/strict'
 import { after, before, mock, test } from 'node:test'
 import { type Client, open } from '../../src/client/index.ts'
 import { Source } from '../../src/sql/plan/expressions/generate.ts'
 import { Queries } from '../../src/sql/plpgsql/queries.ts'
+import { scaled } from '../scale.ts'
 import { Draw } from './differential/random.ts'
 import { routineScript } from './differential/routines.ts'
 
@@ -33,7 +35,7 @@ async function outcome(script: string, threshold: number): Promise<unknown> {
 
 test('random functions give the same rows and errors, compiled or not', async (t) => {
   const finish = t.mock.method(Source.prototype, 'finish')
-  const count = Number(process.env.ROUTINES ?? 150)
+  const count = Number(process.env.ROUTINES ?? scaled(50, 150))
   let failures = 0
   for (let number = 0; number < count; number++) {
     const script = routineScript(new Draw(seed * 10_007 + number))

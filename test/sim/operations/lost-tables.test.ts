@@ -6,7 +6,7 @@ import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
 import { SimRandom } from '../../../src/testing/sim-random.ts'
 import { scaled } from '../../scale.ts'
 
-const seeds = process.env.SEED?.split(',').map(Number) ?? Array.from({ length: scaled(3, 100) }, (_, i) => i + 1)
+const seeds = process.env.SEED?.split(',').map(Number) ?? Array.from({ length: scaled(1, 100) }, (_, i) => i + 1)
 const backup = "select lattice_backup('s3://sim/b')"
 const kept = 'create table kept (id int primary key); insert into kept values (1)'
 

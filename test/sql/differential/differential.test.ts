@@ -3,8 +3,10 @@
  * every run, so that it says the same everywhere; SEED=n draws others, and the runner beside this file replays single
  * cases and runs long with seeds of its own.
  */
+
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
+import { scaled } from '../../scale.ts'
 import type { Answer } from './databases.ts'
 import { Exemptions } from './explained.ts'
 import { Comparison, coverage } from './runner.ts'
@@ -27,7 +29,8 @@ after(() => comparison.close())
 
 for (const [kind, share] of Object.entries(shares)) {
   test(`${kind} statements`, async (t) => {
-    const count = process.env.DIFFERENTIAL_COUNT === undefined ? share : Number(process.env.DIFFERENTIAL_COUNT)
+    const count =
+      process.env.DIFFERENTIAL_COUNT === undefined ? share / scaled(3, 1) : Number(process.env.DIFFERENTIAL_COUNT)
     const report = await comparison.run({ seed, kind, count })
     t.diagnostic(
       `SEED=${seed}: ${report.ran} statements, ${report.failedOnBoth} refused by both; ${coverage(report.vocabulary)}`,

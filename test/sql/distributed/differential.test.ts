@@ -1,13 +1,15 @@
 /** Generated queries return the same rows distributed as on a standalone node. SEED=n draws others. */
+
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { open, type Queryable } from '../../../src/client/index.ts'
+import { scaled } from '../../scale.ts'
 import { joinQuery, joinSetup } from '../differential/joins.ts'
 import { Draw } from '../differential/random.ts'
 import { runningFragments, splitCluster } from './cluster.ts'
 
 const seed = Number(process.env.SEED ?? 1)
-const count = Number(process.env.DIFFERENTIAL_COUNT ?? 120)
+const count = Number(process.env.DIFFERENTIAL_COUNT ?? scaled(45, 120))
 
 const standalone = await open(':memory:')
 for (const statement of joinSetup) await standalone.query(statement)

@@ -1,10 +1,12 @@
 /** Distributed queries under node loss, cancellation, slow clients, skew, privileges and concurrent writes. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { knobs } from '../../../src/base/index.ts'
 import type { Queryable } from '../../../src/client/index.ts'
 import type { FragmentRun } from '../../../src/sql/distributed/fragment-run.ts'
 import { DiskSpill } from '../../../src/sql/session/database/spill-files.ts'
+import { scaled } from '../../scale.ts'
 import { fragmentsOn, runningFragments, splitCluster } from './cluster.ts'
 
 const rows = 4000
@@ -140,7 +142,7 @@ for (const mode of ['off', 'on']) {
     const heavy =
       'select sum(v)::int as sum, max(v)::int as most from t, generate_series(1, 1) where (select count(*) from t a join t b using (k)) > 0'
     const sql = mode === 'on' ? 'select sum(v)::int as sum, max(v)::int as most from t' : heavy
-    for (let round = 1; round <= 10; round++) {
+    for (let round = 1; round <= scaled(5, 10); round++) {
       const reader = 1 + (round % 5)
       const lag = cluster.slow(
         reader,

@@ -5,7 +5,7 @@ import { closeSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { scaled } from '../../scale.ts'
+import { releaseTest, scaled } from '../../scale.ts'
 
 /** Ends a loop that charges nothing. The whole sweep takes a small part of this. */
 const timeout = 600_000
@@ -52,7 +52,7 @@ function callAll(pattern: string, planted = ''): { failures: string[]; calls: nu
 }
 
 test('every function takes huge, deep and repetitive arguments under a 512 MiB heap', () => {
-  const pattern = process.env.FUNCTIONS ?? scaled('^(re|string_|jsonb_[a-e]|array_[a-f])', '')
+  const pattern = process.env.FUNCTIONS ?? scaled('^(rep|regexp_m|string_to|jsonb_[ab]|array_[cf])', '')
   const { failures, calls } = callAll(pattern)
   assert.deepEqual(failures, [], `Replay: SEED=${seed} FUNCTIONS=name node --test test/sql/effort/effort.test.ts`)
   assert.ok(calls > (pattern === '' ? 20_000 : 0), `${calls} calls`)
@@ -62,10 +62,10 @@ test('a function that does not reserve its result is caught', () => {
   assert.match(callAll('^string_to_array$', 'unreserved-result').failures.join(), /returns \d+ bytes/)
 })
 
-test('a function that does not reserve its working memory is caught', () => {
+releaseTest('a function that does not reserve its working memory is caught', () => {
   assert.match(callAll('^upper$', 'unreserved-allocation').failures.join(), /exhausts the heap/)
 })
 
-test('an aggregate that does not reserve its result is caught', () => {
+releaseTest('an aggregate that does not reserve its result is caught', () => {
   assert.match(callAll('^string_agg$', 'unreserved-aggregate').failures.join(), /returns \d+ bytes/)
 })

@@ -10,6 +10,7 @@
  * deadlock, where the victims differ, and row locks that no change comes with: PostgreSQL tells them from changes, here
  * an insert of the same key waits for both.
  */
+
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -17,6 +18,7 @@ import { test } from 'node:test'
 import pg from 'pg'
 import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
 import { startMember, startTestServer } from '../../clients/server.ts'
+import { releaseTest, sampled } from '../../scale.ts'
 import { Draw } from '../differential/random.ts'
 import { gateway } from '../gateway/placement.ts'
 import { isRecording } from '../oracle.ts'
@@ -208,23 +210,25 @@ if (recording) {
     writeFileSync(fileOf('meetings'), parts.join('\n'))
   })
 } else {
-  test('meetings through a non-leaseholder of three simulated nodes', async (t) => {
+  // THREADS changes only the server of startTestServer.
+  const unlessThreads = process.env.THREADS === undefined ? test : releaseTest
+  unlessThreads('meetings through a non-leaseholder of three simulated nodes', async (t) => {
     await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m' })
     // A new cluster grants no advisory lock in its first seconds.
     await cluster.advance('3s')
     for (const [title, ...lines] of partsOf('meetings'))
       await t.test(title.slice(3), async () => assert.equal(await play(cluster, written(lines)), lines.join('\n')))
   })
-  for (const [where, start] of [
-    ['a node of its own', () => startTestServer('interleaved')],
-    ['the node of a cluster', startMember],
+  for (const [where, start, declare] of [
+    ['a node of its own', () => startTestServer('interleaved'), test],
+    ['the node of a cluster', startMember, unlessThreads],
   ] as const)
-    test(`interleaved statements at ${where}`, async (t) => {
+    declare(`interleaved statements at ${where}`, async (t) => {
       const server = await start()
       t.after(() => server.close())
       for (const isolation of isolations)
         await t.test(isolation, async () => {
-          for (const [title, ...lines] of partsOf(isolation))
+          for (const [title, ...lines] of sampled(partsOf(isolation), 4))
             assert.equal(
               await play(server.url, drawn(Number(title.slice(3)), isolation)),
               lines.join('\n'),

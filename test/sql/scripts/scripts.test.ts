@@ -8,11 +8,13 @@
  *
  * It must have been started with shared_preload_libraries=pg_stat_statements.
  */
+
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { startTestServer, useDatabase } from '../../clients/server.ts'
+import { sampled } from '../../scale.ts'
 import { isRecording } from '../oracle.ts'
 import { answersTo, scripts } from './run-script.ts'
 
@@ -29,7 +31,7 @@ async function check(name: string, url: string): Promise<void> {
 const shared = process.env.THREADS === undefined ? undefined : await startTestServer('scripts')
 after(() => shared?.close())
 
-for (const name of scripts) {
+for (const name of shared === undefined ? scripts : sampled(scripts, 6, 1)) {
   test(name, async (t) => {
     const suite = `script_${name.slice(0, -'.sql'.length).replaceAll('-', '_')}`
     const server = await (shared === undefined ? startTestServer(suite) : useDatabase(shared.url, suite))

@@ -1,7 +1,9 @@
 /** A whole cluster as one peer: through any node, with split tables and failovers. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sim, simCluster } from '../../../src/testing/index.ts'
+import { scaled } from '../../scale.ts'
 import { rowsOf } from '../quorum/rows.ts'
 
 const schema = 'create table stock (id int primary key, count int) with (replication = stream, conflict = keep_both)'
@@ -17,7 +19,7 @@ test(
     await office.splitAt('stock', 1000)
     await office.transferPartition(1, 2)
     const pair = (id: number) => `insert into stock values (${id}, 1), (${1000 + id}, -1)`
-    for (let round = 0; round < 6; round++) {
+    for (let round = 0; round < scaled(3, 6); round++) {
       for (let i = 0; i < 5; i++) {
         await anyNode(pair(10 * round + i))
         await till(pair(500 + 10 * round + i))

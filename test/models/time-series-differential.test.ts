@@ -8,9 +8,8 @@ import { withFeatureKnobs } from '../knobs/configurations.ts'
 import { scaled } from '../scale.ts'
 import { completed, engineOf, lines, storedEntries } from './time-series-support.ts'
 
-const seeds =
-  process.env.LATTICE_SEED === undefined ? scaled(['1', '2'], ['1', '2', '3', '4']) : [process.env.LATTICE_SEED]
-const steps = scaled(20, 70)
+const seeds = process.env.LATTICE_SEED === undefined ? scaled(['1'], ['1', '2', '3', '4']) : [process.env.LATTICE_SEED]
+const steps = 70
 const at = (minute: number | string) => `(timestamptz '1999-12-31 20:00Z' + (${minute}) * interval '1 minute')`
 const hourly = `select time_bucket('1 hour', ts) as hour, host, count(*) as n, sum(big) as total, max(value) as peak
   from TABLE group by 1, 2`

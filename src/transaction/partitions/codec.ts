@@ -179,6 +179,7 @@ export const prepareRequest = struct<PrepareRequest>({
   anchor: block,
   checks,
   writes: block,
+  started,
 })
 
 export const validateRequest = struct<ValidateRequest>({

@@ -144,7 +144,7 @@ export class Commits {
     for (;;) {
       // A prepare now would block the transaction's own next attempt until recovery resolves it.
       if (turn.givenUp) throw conflict('recovery intervened before it was prepared')
-      const replica = this.#at.leases.writable(first, keys)
+      const replica = this.#at.leases.writable(first, keys, request.started)
       if (this.#at.machine.state(replica).hasOtherShare(transaction, first)) throw this.#at.leases.regroup(replica)
       this.#at.leases.inside(replica, request.checks)
       this.requireUnfenced(replica, request)

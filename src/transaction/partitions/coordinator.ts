@@ -218,7 +218,7 @@ async function commitSeveral(
   shares: readonly Share[],
   cachedFences: readonly Span[],
 ): Promise<Timestamp> {
-  const { store, owner, transaction } = attempt
+  const { store, owner, transaction, started } = attempt
   const { routing } = store
   probe('twoPhaseCommit')
   const written = shares.filter((s) => s.writes !== undefined)
@@ -226,7 +226,14 @@ async function commitSeveral(
   const isSingle = (key: Uint8Array): number => Number(store.host.router.find(key)?.nodes.length === 1)
   const [anchor, ...participants] = written.map((s) => s.key).sort((a, b) => isSingle(a) - isSingle(b))
   const prepare = (share: Share): Promise<Timestamp> =>
-    routing.ask(prepareOperation, share.key, { owner, transaction, anchor, writes: share.writes!, checks: share })
+    routing.ask(prepareOperation, share.key, {
+      owner,
+      transaction,
+      started,
+      anchor,
+      writes: share.writes!,
+      checks: share,
+    })
   let timestamp: Timestamp
   try {
     const prepared = await allOf(written.map(prepare))

@@ -162,9 +162,8 @@ export interface UpdateResponse {
   readonly row: Uint8Array | undefined
 }
 
-export interface PrepareRequest {
+export interface PrepareRequest extends AttemptId {
   readonly owner: OwnerId
-  readonly transaction: number
   readonly anchor: Uint8Array
   /** A write set without timestamp. */
   readonly writes: Uint8Array

@@ -122,3 +122,18 @@ test('a locking cursor goes on after rows of its join, or their keys, have chang
   await writer.query('update account set id = 50 where id = 29')
   assert.deepEqual(await column(reader, 'fetch all d'), [27, 28, 50])
 })
+
+for (const parallelCommits of [true, false])
+  test(`a later commit through the same node stays above a snapshot, ${parallelCommits ? 'in parallel' : 'in two phases'}`, async (t) => {
+    const cluster = await start(t, accounts, { parallelCommits })
+    await spread(cluster)
+    cluster.skew(3, '300ms')
+    await cluster.advance('5s')
+    const [reader, writer] = await sessions(cluster, 3, 3)
+    for (let balance = 100; balance < 105; balance++) {
+      await reader.query('begin; declare c cursor for select balance from account where id in (1, 11)')
+      await writer.query('update account set balance = balance + 1 where id in (1, 11)')
+      assert.deepEqual(await column(reader, 'fetch all c'), [balance, balance])
+      await reader.query('commit')
+    }
+  })

@@ -36,6 +36,12 @@ export const longTransactionPlants: readonly Plant[] = [
     /five minutes/,
     edit('node/cluster/snapshot-gossip', "|| state === 'left'", "|| state !== 'alive'"),
   ),
+  snapshots(
+    'prepare-ignores-gateway-clock',
+    'A two-phase commit lands below an earlier snapshot.',
+    /in two phases/,
+    edit('codec', 'writes: block,\n  started,', 'writes: block,'),
+  ),
   outcomes(
     'mark-lost-in-split',
     'The right side of a split takes forgotten for aborted.',

@@ -10,8 +10,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { type Client, open, type Queryable } from '../../src/client/index.ts'
-import { inlines } from '../../src/sql/execute/batch/batch-inline.ts'
 import { Aggregation } from '../../src/sql/execute/operators/aggregate.ts'
+import { formulas } from '../../src/sql/functions/number/formulas.ts'
 import { sampled, scaled } from '../scale.ts'
 import { Draw } from './differential/random.ts'
 
@@ -476,13 +476,13 @@ test('groups that fill the memory stay in their table, and the other groups spil
 })
 
 test('additions that subtract are found', async () => {
-  const right = [...inlines].filter(([name]) => /^int\d+pl$/.test(name))
-  for (const [name, inline] of right) inlines.set(name, { ...inline, code: (a, b) => `${a} - ${b}` })
+  const right = [...formulas].filter(([name]) => /^int\d+pl$/.test(name))
+  for (const [name, inline] of right) formulas.set(name, { ...inline, code: (a, b) => `${a} - ${b}` })
   try {
     const { differences } = await compare(1_000_000, 150)
     assert.ok(differences.length > 0)
   } finally {
-    for (const [name, inline] of right) inlines.set(name, inline)
+    for (const [name, inline] of right) formulas.set(name, inline)
   }
 })
 

@@ -41,6 +41,7 @@ import { jsonPathMakers, jsonPathSetMakers } from './json/jsonpath-functions.ts'
 import { multirangeCode, multirangeMakers, multirangeSetMakers, rangeAggregates } from './multiranges.ts'
 import { networkCode } from './network.ts'
 import { floatCode } from './number/float.ts'
+import { formulaCode } from './number/formulas.ts'
 import { integerCode } from './number/integer.ts'
 import { numericCode } from './number/numeric.ts'
 import { rangeCode, rangeMakers } from './ranges.ts'
@@ -68,6 +69,7 @@ export const builtinCode: Record<string, FunctionCode> = {
   ...encodingCode,
   ...floatCode,
   ...floatVectorCode,
+  ...formulaCode,
   ...fuzzyCode,
   ...generalCode,
   ...hashCode,

@@ -70,9 +70,6 @@ const bpchar = 1042
 const varchar = 1043
 
 export const castCode: Record<string, FunctionCode> = {
-  i2tod: (a: number) => a,
-  i4tod: (a: number) => a,
-  i8tod: (a: Int8) => Number(a),
   i2tof: (a: number) => a,
   i4tof: (a: number) => Math.fround(a),
   i8tof: (a: Int8) => Math.fround(Number(a)),

@@ -1,8 +1,7 @@
 /**
- * Comparison operators of the types that compare by their Type, and of booleans, texts, dates and timestamps, which are
- * hot enough for functions of their own.
+ * Comparison functions of the types that compare by their Type, and of texts.
  *
- * Not here: numbers (integer.ts, float.ts, numeric.ts), dates against timestamps (datetime-compare.ts).
+ * Not here: the operators of numbers, booleans and times (number/formulas.ts), dates against timestamps (datetime-compare.ts).
  */
 import type { Micros } from '../types/datetime/calendar.ts'
 import { builtinType } from '../types/registry.ts'
@@ -35,12 +34,6 @@ function ofType(prefix: string, oid: number): Record<string, FunctionCode> {
 }
 
 const booleans: Record<string, FunctionCode> = {
-  booleq: (a: boolean, b: boolean) => a === b,
-  boolne: (a: boolean, b: boolean) => a !== b,
-  boollt: (a: boolean, b: boolean) => !a && b,
-  boolle: (a: boolean, b: boolean) => !a || b,
-  boolgt: (a: boolean, b: boolean) => a && !b,
-  boolge: (a: boolean, b: boolean) => a || !b,
   btboolcmp: (a: boolean, b: boolean) => (a === b ? 0 : a ? 1 : -1),
   booland_statefunc: (a: boolean, b: boolean) => a && b,
   boolor_statefunc: (a: boolean, b: boolean) => a || b,
@@ -66,30 +59,12 @@ const texts: Record<string, FunctionCode> = {
 }
 
 const days: Record<string, FunctionCode> = {
-  date_eq: (a: number, b: number) => a === b,
-  date_ne: (a: number, b: number) => a !== b,
-  date_lt: (a: number, b: number) => a < b,
-  date_le: (a: number, b: number) => a <= b,
-  date_gt: (a: number, b: number) => a > b,
-  date_ge: (a: number, b: number) => a >= b,
   date_cmp: (a: number, b: number) => (a < b ? -1 : a > b ? 1 : 0),
   date_larger: (a: number, b: number) => (a > b ? a : b),
   date_smaller: (a: number, b: number) => (a < b ? a : b),
-  time_eq: (a: number, b: number) => a === b,
-  time_ne: (a: number, b: number) => a !== b,
-  time_lt: (a: number, b: number) => a < b,
-  time_le: (a: number, b: number) => a <= b,
-  time_gt: (a: number, b: number) => a > b,
-  time_ge: (a: number, b: number) => a >= b,
   time_cmp: (a: number, b: number) => (a < b ? -1 : a > b ? 1 : 0),
   time_larger: (a: number, b: number) => (a > b ? a : b),
   time_smaller: (a: number, b: number) => (a < b ? a : b),
-  timestamp_eq: (a: Micros, b: Micros) => a === b,
-  timestamp_ne: (a: Micros, b: Micros) => a !== b,
-  timestamp_lt: (a: Micros, b: Micros) => a < b,
-  timestamp_le: (a: Micros, b: Micros) => a <= b,
-  timestamp_gt: (a: Micros, b: Micros) => a > b,
-  timestamp_ge: (a: Micros, b: Micros) => a >= b,
   timestamp_cmp: (a: Micros, b: Micros) => (a < b ? -1 : a > b ? 1 : 0),
   timestamp_larger: (a: Micros, b: Micros) => (a > b ? a : b),
   timestamp_smaller: (a: Micros, b: Micros) => (a < b ? a : b),

@@ -13,12 +13,12 @@
  * Not here: loops around it (batch-kernel.ts).
  */
 import type { RowLayout } from '../../../encoding/index.ts'
+import { formulas } from '../../functions/number/formulas.ts'
 import type { Numeric } from '../../types/number/numeric.ts'
 import { numericTypmod } from '../../types/number/numeric-type.ts'
 import type { Value } from '../../types/type.ts'
 import type { TableAccess } from '../tables.ts'
 import { type BatchExpr, type BatchInputs, columnsOf, type Form, firstJoinedColumn } from './batch-expression.ts'
-import { inlines } from './batch-inline.ts'
 
 /** A computed expression: code without effects that may be used more than once. */
 export interface Piece {
@@ -177,7 +177,7 @@ export class BatchCode {
   }
 
   #inline(e: BatchExpr & { kind: 'inline' }): Piece {
-    const inline = inlines.get(e.name)!
+    const inline = formulas.get(e.name)!
     const args = e.args.map((a) => this.emit(a))
     const isNull = this.#nullName(args)
     const [a, b] = args.map((p) => p.code)

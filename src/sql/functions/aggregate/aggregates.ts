@@ -13,7 +13,8 @@ import type { Type, TypeContext, Value } from '../../types/type.ts'
 import { divideInterval } from '../datetime/interval.ts'
 import type { AggregateCode } from '../function.ts'
 import { overflow } from '../number/float.ts'
-import { addInt8, type Int8, subtractInt8, toInt8 } from '../number/integer.ts'
+import { addInt8, subtractInt8 } from '../number/formulas.ts'
+import { type Int8, toInt8 } from '../number/integer.ts'
 
 const numericOid = 1700
 

@@ -17,11 +17,12 @@ import {
 import { type Interval, negateInterval } from '../../types/datetime/interval.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { AggregateCode, FunctionCode } from '../function.ts'
+import { formulas } from '../number/formulas.ts'
 import { type Int8, toInt8 } from '../number/integer.ts'
 import { addToTimestamp, toLocal, zoneNamed } from './datetime.ts'
 
 /** Monday 2000-01-03, so that weeks start on Mondays. Months count from 2000-01-01. */
-export const bucketOrigin = 2 * dayMicros
+const bucketOrigin = 2 * dayMicros
 
 function invalidWidth(problem: string): DbError {
   return new DbError('invalid_parameter_value', `the width of a time bucket ${problem}`, {
@@ -43,6 +44,16 @@ function floorTo(value: Micros, width: Micros): Micros {
   const rest = BigInt(value) % BigInt(width)
   return canonicalMicros(BigInt(value) - rest - (rest < 0n ? BigInt(width) : 0n))
 }
+
+// For batches, whose planner passes the `fixedWidth`.
+formulas.set('time_bucket', {
+  form: 'number',
+  code: (width, time) => `Math.floor((${time} - ${bucketOrigin}) / ${width}) * ${width} + ${bucketOrigin}`,
+  // Within 2^52 of the origin, the quotient is not rounded up to the next integer.
+  unusable: (_t, width, time) => `!(Math.abs(${time}) + ${width} < ${2 ** 52 - bucketOrigin})`,
+  // The width is the same for all rows.
+  stillHolds: (t, width, time) => `${time} >= ${t} && ${time} < ${t} + ${width}`,
+})
 
 function monthNumber(value: Micros): number {
   const { year, month } = civilOf(dayOf(value))

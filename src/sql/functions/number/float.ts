@@ -1,44 +1,24 @@
 /**
- * Arithmetic, comparison and mathematical functions of float4 and float8, with PostgreSQL's checks: a finite operation
+ * Ordering and mathematical functions of float4 and float8, with PostgreSQL's checks: a finite operation
  * that overflows or underflows is an error, NaN equals NaN and is greater than every number.
  *
- * Not here: casts to and from numeric (casts.ts).
+ * Not here: operators (formulas.ts), casts to and from numeric (casts.ts).
  */
 import { DbError } from '../../../base/index.ts'
 import { roundEven } from '../../types/datetime/calendar.ts'
 import { compareFloat } from '../../types/number/floats.ts'
-import { divisionByZero } from '../../types/number/numeric.ts'
 import type { FunctionCode } from '../function.ts'
 
 export function overflow(): DbError {
   return new DbError('numeric_value_out_of_range', 'value out of range: overflow')
 }
 
-function underflow(): DbError {
+export function underflow(): DbError {
   return new DbError('numeric_value_out_of_range', 'value out of range: underflow')
 }
 
 function inputRange(): DbError {
   return new DbError('numeric_value_out_of_range', 'input is out of range')
-}
-
-/** Infinity out of finite operands is an overflow. */
-function sum8(result: number, a: number, b: number): number {
-  if (!Number.isFinite(result) && Number.isFinite(a) && Number.isFinite(b)) throw overflow()
-  return result
-}
-
-/** As sum8, and zero out of nonzero factors is an underflow. */
-function product8(result: number, a: number, b: number): number {
-  if (result === 0 && a !== 0 && b !== 0) throw underflow()
-  return sum8(result, a, b)
-}
-
-function divide8(a: number, b: number): number {
-  if (b === 0 && !Number.isNaN(a)) throw divisionByZero()
-  const result = a / b
-  if (result === 0 && a !== 0 && Number.isFinite(b)) throw underflow()
-  return sum8(result, a, b)
 }
 
 /** A double as a float4. */
@@ -49,56 +29,7 @@ export function toFloat4(value: number): number {
   return result
 }
 
-const arithmetic: Record<string, FunctionCode> = {
-  float8pl: (a: number, b: number) => {
-    const sum = a + b
-    return Number.isFinite(sum) ? sum : sum8(sum, a, b)
-  },
-  float8mi: (a: number, b: number) => {
-    const difference = a - b
-    return Number.isFinite(difference) ? difference : sum8(difference, a, b)
-  },
-  float8mul: (a: number, b: number) => product8(a * b, a, b),
-  float8div: divide8,
-  float4pl: (a: number, b: number) => sum8(Math.fround(a + b), a, b),
-  float4mi: (a: number, b: number) => sum8(Math.fround(a - b), a, b),
-  float4mul: (a: number, b: number) => product8(Math.fround(a * b), a, b),
-  float4div: (a: number, b: number) => {
-    if (b === 0 && !Number.isNaN(a)) throw divisionByZero()
-    const result = Math.fround(a / b)
-    if (result === 0 && a !== 0 && Number.isFinite(b)) throw underflow()
-    return sum8(result, a, b)
-  },
-  float8um: (a: number) => -a,
-  float4um: (a: number) => -a,
-  float8up: (a: number) => a,
-  float4up: (a: number) => a,
-  float8abs: (a: number) => Math.abs(a),
-  float4abs: (a: number) => Math.abs(a),
-}
-for (const mixed of ['float48', 'float84']) {
-  arithmetic[`${mixed}pl`] = (a: number, b: number) => sum8(a + b, a, b)
-  arithmetic[`${mixed}mi`] = (a: number, b: number) => sum8(a - b, a, b)
-  arithmetic[`${mixed}mul`] = (a: number, b: number) => product8(a * b, a, b)
-  arithmetic[`${mixed}div`] = (a: number, b: number) => divide8(a, b)
-}
-
-const comparisons: Record<string, FunctionCode> = {
-  float8eq: (a: number, b: number) => a === b || (Number.isNaN(a) && Number.isNaN(b)),
-  float8ne: (a: number, b: number) => a !== b && !(Number.isNaN(a) && Number.isNaN(b)),
-  float8lt: (a: number, b: number) => a < b || (Number.isNaN(b) && !Number.isNaN(a)),
-  float8le: (a: number, b: number) => a <= b || Number.isNaN(b),
-  float8gt: (a: number, b: number) => a > b || (Number.isNaN(a) && !Number.isNaN(b)),
-  float8ge: (a: number, b: number) => a >= b || Number.isNaN(a),
-}
-for (const prefix of ['float4', 'float48', 'float84']) {
-  comparisons[`${prefix}eq`] = (a: number, b: number) => a === b || (Number.isNaN(a) && Number.isNaN(b))
-  comparisons[`${prefix}ne`] = (a: number, b: number) => a !== b && !(Number.isNaN(a) && Number.isNaN(b))
-  comparisons[`${prefix}lt`] = (a: number, b: number) => a < b || (Number.isNaN(b) && !Number.isNaN(a))
-  comparisons[`${prefix}le`] = (a: number, b: number) => a <= b || Number.isNaN(b)
-  comparisons[`${prefix}gt`] = (a: number, b: number) => a > b || (Number.isNaN(a) && !Number.isNaN(b))
-  comparisons[`${prefix}ge`] = (a: number, b: number) => a >= b || Number.isNaN(a)
-}
+const comparisons: Record<string, FunctionCode> = {}
 for (const prefix of ['float4', 'float8', 'float48', 'float84']) comparisons[`bt${prefix}cmp`] = compareFloat
 for (const prefix of ['float4', 'float8']) {
   comparisons[`${prefix}larger`] = (a: number, b: number) => (compareFloat(a, b) > 0 ? a : b)
@@ -282,7 +213,6 @@ const functions: Record<string, FunctionCode> = {
     return Math.acosh(a)
   },
   datanh: ofUnit(Math.atanh),
-  ftod: (a: number) => a,
   dtof: toFloat4,
 }
 
@@ -299,4 +229,4 @@ function cubeRoot(a: number): number {
   return near ** 3 === a ? near : root
 }
 
-export const floatCode: Record<string, FunctionCode> = { ...arithmetic, ...comparisons, ...functions }
+export const floatCode: Record<string, FunctionCode> = { ...comparisons, ...functions }

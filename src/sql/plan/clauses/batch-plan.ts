@@ -18,7 +18,6 @@ import {
   membersOf,
 } from '../../execute/batch/batch-expression.ts'
 import { BatchFilter } from '../../execute/batch/batch-filter.ts'
-import { equalities, inlines } from '../../execute/batch/batch-inline.ts'
 import type { AggregateProgram, BatchCall } from '../../execute/batch/batch-kernel.ts'
 import { type BatchSource, ScanBatches } from '../../execute/batch/row-batch.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
@@ -30,6 +29,7 @@ import type { TableAccess } from '../../execute/tables.ts'
 import { accumulatorOf, decimalSum } from '../../functions/aggregate/accumulators.ts'
 import { fixedWidth } from '../../functions/datetime/time-bucket.ts'
 import type { AggregateCode } from '../../functions/function.ts'
+import { formulas } from '../../functions/number/formulas.ts'
 import type { Aggregate, Expr, Func } from '../../query.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { firstUserOid } from '../../types/oids.ts'
@@ -268,7 +268,7 @@ function call(
   if (width !== undefined) return { kind: 'inline', form, name: row.source, args: [width, args[1]] }
   if ((row.source === 'texteq' || row.source === 'textne') && foldingOf(scope, expr.args) === undefined)
     return { kind: 'sametext', form, left: args[0], right: args[1], negated: row.source === 'textne' }
-  const inline = inlines.get(row.source)
+  const inline = formulas.get(row.source)
   // int2 becomes an oid by way of int4.
   if (row.source === 'i2toi4' && expr.type !== 23) return undefined
   if (inline !== undefined && inline.form === form && args.every((a) => a.form === 'number' || a.form === 'boolean'))
@@ -341,7 +341,7 @@ function among(
   const right = expr.right.kind === 'relabel' ? expr.right.arg : expr.right
   const row = functionRow(scope.builder.context, expr.func)
   if (!expr.any || arg === undefined || row === undefined || foldingOf(scope, [expr.left, expr.right])) return undefined
-  const numbers = arg.form === 'number' && equalities.has(row.source)
+  const numbers = arg.form === 'number' && formulas.has(row.source) && row.source.endsWith('eq')
   if (!numbers && !(arg.form === 'text' && row.source === 'texteq')) return undefined
   if (right.kind === 'param' || right.kind === 'const') {
     const list = compile(scope, right).eval

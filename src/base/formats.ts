@@ -105,9 +105,10 @@ export const formats = {
   feedRpc: { title: 'change feed RPC', current: 1, oldest: 1, media: ['peer'] },
   /** Requests to all other services in cluster/services.ts. Version 2 adds services, merges and the cluster version in joins, and 3 the table lock registry. */
   serviceRpc: { title: 'service RPC', current: 3, oldest: 1, media: ['peer'] },
-  /** Plan fragments, their exchange and the read barrier. */
-  fragment: { title: 'plan fragment', current: 1, oldest: 1, media: ['peer'] },
-  scanProgram: { title: 'scan program', current: 2, oldest: 1, media: ['peer'] },
+  /** Plan fragments, their exchange and the read barrier. Version 2 carries a program. A node declines other versions. */
+  fragment: { title: 'plan fragment', current: 2, oldest: 1, media: ['peer'] },
+  /** Since version 3, also the programs of updates and fragments. A node declines other versions. */
+  scanProgram: { title: 'program', current: 3, oldest: 1, media: ['peer'] },
 
   /** Keys, tokens and records of quorum tables, token rings, and their outbox entries. */
   quorumRecord: { title: 'quorum record', current: 1, oldest: 1, media: ['disk', 'peer'] },

@@ -1,6 +1,8 @@
 /** Conditions tested and aggregates begun where the rows are: answers are those of a plain scan, and fewer rows travel. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Database } from '../sql/session/database/database.ts'
 import { type SimCluster, simCluster } from './index.ts'
 
 const columns = ['id', 'a', 'b', 'c', 'd', 'e', 'f'] as const
@@ -206,6 +208,27 @@ test('groups: own writes, errors, parameters, tables that change, and what trave
     'select a, count(*), sum(c), count(distinct b) from things group by a',
   )
   assert.ok(10 * gathered < plain, `${gathered} bytes, ${plain} bytes`)
+})
+
+test('scans share compiled code but not values, and a declined program changes no result', async (t) => {
+  const { cluster, remote, leader } = await withTable(5)
+  await using _cluster = cluster
+  const { database, opened } = cluster.opened(leader)
+  const { reads } = opened.store.leaseholder
+  const compile = reads.compileProgram!
+  const decoded = t.mock.method((database as Database).programs, 'decode').mock
+  const sql = 'select count(*)::int as n from things where id % $1 = 0'
+  const count = async (k: number) => (await cluster.connect(remote).query(sql, [k])).rows[0].n
+  assert.deepEqual(await Promise.all([2, 3, 5].map(count)), [1500, 1000, 600])
+  assert.equal(decoded.callCount(), 1)
+  const otherDigest = (text: string) => text.replace(/"\]\]/, '0"]]')
+  const earlierFormat = (text: string) => JSON.stringify(JSON.parse(text)[1])
+  for (const change of [otherDigest, earlierFormat]) {
+    decoded.resetCalls()
+    reads.compileProgram = (bytes) => compile(Buffer.from(change(Buffer.from(bytes).toString())))
+    assert.equal(await count(6), 500)
+    assert.deepEqual(new Set(decoded.calls.map(({ result }) => result)), new Set([undefined]))
+  }
 })
 
 test('large rows come a few at a time, and too large ones are refused', async () => {

@@ -50,7 +50,6 @@ export type WantedFetch = () => Promise<number>
 /** How to compute a row's next version from its newest one (partitions/hot-rows.ts). Only the SQL layer reads the bytes. */
 export interface RowUpdate {
   readonly program: Uint8Array
-  readonly values: Uint8Array
   /** The gateway needs the version that was written, even if the response is lost. */
   readonly returnsRow: boolean
 }

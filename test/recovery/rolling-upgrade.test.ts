@@ -57,6 +57,41 @@ async function checkTransactions(url: string, rivalUrl: string, isMixed: boolean
   }
 }
 
+/** Runs a pushed-down filter and aggregate, a distributed query and a contended update through every node. */
+async function checkPrograms(urls: readonly string[], version: number, isMixed: boolean): Promise<void> {
+  await using stack = new AsyncDisposableStack()
+  const gateways = await Promise.all(urls.map(async (url) => stack.use(await open(url))))
+  // A read lease would make the scans local.
+  if (version > 3) await gateways[0].query('alter system set lattice.read_leases = off')
+  const filter = 'select id from item where n * 2 = 84'
+  const total = (table: string) => `select count(*)::int, sum(n)::int from ${table} where n % 3 = 0`
+  for (const db of gateways)
+    for (const [mode, sql, row, operator] of [
+      ['off', filter, { id: 42 }, /Remote Filter/],
+      ['off', total('item'), { count: 100, sum: 15_150 }, /Remote Agg/],
+      ['on', total('sharded'), { count: 100, sum: 15_150 }, /Gather/],
+    ] as const) {
+      if (version > 3) await db.query(`set lattice.distributed_execution = ${mode}`)
+      assert.deepEqual((await db.query(sql)).rows, [row], sql)
+      const plan = JSON.stringify((await db.query(`explain analyze ${sql}`)).rows)
+      if (version > 3) assert.match(plan, operator)
+      if (!isMixed) assert.doesNotMatch(plan, /Ran Locally/)
+    }
+  if (version > 3) await gateways[0].query('alter system reset lattice.read_leases')
+  await gateways[0].query('update hot set n = 0')
+  const returned: number[] = []
+  const add = 'update hot set n = n + $1 where id = 1 returning n'
+  await Promise.all(
+    gateways.map(async (db) => {
+      for (let i = 0; i < 15; i++) returned.push((await db.query<{ n: number }>(add, [2])).rows[0].n)
+    }),
+  )
+  assert.deepEqual(
+    returned.sort((a, b) => a - b),
+    Array.from({ length: 45 }, (_, i) => 2 * i + 2),
+  )
+}
+
 for (const release of releases)
   test(`a rolling upgrade from ${release.commit} is reversible until it is finalized`, (t) => upgrade(t, release))
 
@@ -96,6 +131,12 @@ async function upgrade(t: TestContext, { commit, clusterVersion, name }: (typeof
   await query(1, 'create table counter (id int primary key, n int) with (shards = 3)')
   await query(1, 'insert into counter select generate_series(1, 9), 0')
   await query(1, 'create table snippet (body text, exclude using hash (body with =))')
+  await query(1, 'create table item as select i as id, i as n from generate_series(1, 300) i')
+  await query(1, 'create table sharded (id int primary key, n int) with (shards = 3)')
+  await query(1, 'insert into sharded table item')
+  await query(1, 'create table hot (id int primary key, n int)')
+  await query(1, 'insert into hot values (1, 0)')
+  const urls = () => [1, 2, 3].map((node) => cluster.node(node).url)
   const insertLong = "insert into snippet values (repeat('x', 9000))"
   const backup = `select lattice_backup('${join(cluster.directory, 'backup')}')`
   await query(1, backup)
@@ -105,6 +146,7 @@ async function upgrade(t: TestContext, { commit, clusterVersion, name }: (typeof
     await restart(node, undefined)
     await checkTransactions(cluster.node(node).url, cluster.node(3).url, true)
     await checkTransactions(cluster.node(3).url, cluster.node(node).url, true)
+    await checkPrograms(urls(), clusterVersion, true)
     await assert.rejects(query(node, insertLong), { sqlstate: '55000' })
   }
   // The features of the active cluster version stay available.
@@ -123,7 +165,10 @@ async function upgrade(t: TestContext, { commit, clusterVersion, name }: (typeof
   await query(3, backup)
   await query(3, 'create index concurrently on w ((n + 1))')
   await query(3, 'checkpoint')
-  for (const node of scaled([1], [3, 1, 2])) await restart(node, previous)
+  await restart(1, previous)
+  // The upgraded nodes now hold the leases.
+  await checkPrograms(urls(), clusterVersion, true)
+  for (const node of scaled([], [3, 2])) await restart(node, previous)
   await query(1, backup)
   for (const node of scaled([1], [2, 3, 1])) await restart(node, undefined)
 
@@ -134,6 +179,7 @@ async function upgrade(t: TestContext, { commit, clusterVersion, name }: (typeof
     new RegExp(`cluster version ${clusterVersion}.*finalized at cluster version 5`, 's'),
   )
   await checkTransactions(url, cluster.node(3).url, false)
+  await checkPrograms(urls(), 5, false)
   await query(1, insertLong)
   await assert.rejects(query(3, insertLong), { sqlstate: '23P01' })
   await query(3, backup)

@@ -107,10 +107,12 @@ export const executorKnobs = {
   fragmentOutputBytes: threshold(512 * 1024, 256),
   /** The smallest part of one bucket. */
   minFragmentBucketBytes: threshold(64 * 1024, 64),
-  /** Entries of a node's cache of fragment plans. */
+  /** Entries of a node's cache of programs from gateways. */
+  maxPrograms: threshold(464, 3),
+  /** The fragment plans among them. */
   maxFragmentPlans: threshold(64, 2),
   /** The total length of their texts. */
-  maxFragmentPlanCharacters: threshold(4_000_000, 10_000),
+  maxProgramCharacters: threshold(4_000_000, 10_000),
   /** Entries that a spatial window scan reads at once. */
   localSpatialEntries: threshold(256, 2),
   /** Regions that it requests together. */

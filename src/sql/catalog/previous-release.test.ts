@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { newBuiltinOf, newFeatureOf } from './previous-release.ts'
+import { newFeatureOf } from './previous-release.ts'
 
 const call = { kind: 'func', func: 870, type: 25, typmod: -1, args: [] }
 const column = { number: 1, name: 'a', type: 25, typmod: -1, notNull: false, dropped: false, default: call }
@@ -28,5 +28,5 @@ test('anything that the previous release lacks is found without being listed', (
     /setting lattice.future/,
   )
   assert.match(featureOf({ kind: 'future' })!, /kind is "future"/)
-  assert.match(newBuiltinOf({ tests: [{ ...call, func: 16_002 }] })!, /OID 16002/)
+  assert.match(changed({ default: { ...call, func: 16_002 } })!, /OID 16002/)
 })

@@ -71,11 +71,6 @@ function newField(field: string, value: unknown): string | undefined {
   return field === 'method' && !known.indexMethods.includes(value) ? `a ${value} index` : undefined
 }
 
-/** Names a built-in object that bound expressions use and the previous release lacks. */
-export function newBuiltinOf(expressions: object): string | undefined {
-  return search(expressions, '', newBuiltin)
-}
-
 /** Names a feature that a descriptor uses and the previous release lacks. */
 export function newFeatureOf(descriptor: Descriptor): string | undefined {
   if (descriptor.kind === 'extension' && !known.extensions.includes(descriptor.name))

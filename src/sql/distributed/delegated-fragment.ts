@@ -7,7 +7,6 @@ import { copyOf } from '../../encoding/index.ts'
 import { difference, type Span } from '../../storage/index.ts'
 import { type ClusterTransaction, LockOwner, settle } from '../../transaction/index.ts'
 import { emptyQuery } from '../bind/select.ts'
-import type { Catalog } from '../catalog/catalog.ts'
 import { Exchange, type Pulled } from '../execute/distributed/exchange.ts'
 import { type Fragment, spanOfText } from '../execute/distributed/fragment.ts'
 import { merged } from '../plan/distributed/assignment.ts'
@@ -17,7 +16,8 @@ import { lockList } from '../plan/plan.ts'
 import type { FragmentWorkers } from '../ports/cluster.ts'
 import type { Entry } from '../query.ts'
 import type { Database } from '../session/database/database.ts'
-import { type RunningFragment, requireSameTables } from './fragment-run.ts'
+import { type FragmentQuery, queryOf } from './fragment-plans.ts'
+import type { RunningFragment } from './fragment-run.ts'
 
 export class DelegatedFragment implements RunningFragment {
   readonly finished: Promise<void>
@@ -33,12 +33,12 @@ export class DelegatedFragment implements RunningFragment {
    * @param runHere starts it on this thread instead, if a worker would lack rows
    */
   constructor(database: Database, id: string, fragment: Fragment, runHere: () => RunningFragment) {
-    const catalog = requireSameTables(database, fragment)
+    const source = queryOf(database, fragment)
     this.#id = id
     this.#workers = database.hosts!.workers!
     this.#exchange = new Exchange(this.#workers.hosts, database.io.tasks)
     this.#tx = database.store.begin(new LockOwner(0), 'repeatable read', true) as ClusterTransaction
-    this.#started = this.#start(catalog, fragment).then((run) => run ?? runHere())
+    this.#started = this.#start(source, fragment).then((run) => run ?? runHere())
     this.finished = Promise.all([this.#started, this.#cancelled.promise])
       .then(([run, error]) => {
         run.cancel(error)
@@ -52,11 +52,11 @@ export class DelegatedFragment implements RunningFragment {
       })
   }
 
-  async #start(catalog: Catalog, fragment: Fragment): Promise<RunningFragment | undefined> {
+  async #start({ catalog, query }: FragmentQuery, fragment: Fragment): Promise<RunningFragment | undefined> {
     const tx = this.#tx
     const spansOf = (entries: Entry[]): Span[] =>
       storedSpans(catalog, lockList({ ...emptyQuery(), entries }, catalog).locks)
-    const entries = tableEntries(fragment.query)
+    const entries = tableEntries(query)
     const all = spansOf(entries)
     tx.readAt(fragment.at, this.#id)
     tx.startStatement()

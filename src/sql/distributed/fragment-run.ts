@@ -1,20 +1,18 @@
 /** Runs one fragment at the gateway's snapshot. The gateway has checked the privileges. */
 import { DbError, END, ROW, type Step, WAIT } from '../../base/index.ts'
-import type { Catalog } from '../catalog/catalog.ts'
 import { instrument } from '../commands/instrument.ts'
 import { PlanReport } from '../commands/plan-report.ts'
 import type { Pulled } from '../execute/distributed/exchange.ts'
 import type { Fragment } from '../execute/distributed/fragment.ts'
 import { type KeyPart, keyValue } from '../execute/join/join.ts'
 import { RowSerializer } from '../execute/spill.ts'
-import { digestOf } from '../plan/distributed/portable.ts'
 import type { Plan } from '../plan/plan.ts'
 import type { QueryContext, TransactionControl } from '../session/contexts.ts'
 import type { Database } from '../session/database/database.ts'
 import { PlanRun } from '../session/portals/run-plan.ts'
 import { textOid } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'
-import type { FragmentPlanner, FragmentPlans } from './fragment-plans.ts'
+import { FragmentPlanner } from './fragment-plans.ts'
 import { Outflow } from './outflow.ts'
 
 export interface RunningFragment {
@@ -34,16 +32,15 @@ export class FragmentRun implements RunningFragment {
   #hasSucceeded = false
 
   /** Throws if this node defines a table differently. */
-  constructor(database: Database, id: string, fragment: Fragment, plans: FragmentPlans) {
-    requireSameTables(database, fragment)
+  constructor(database: Database, id: string, fragment: Fragment) {
     this.#fragment = fragment
-    const planner = plans.take(fragment)
+    const planner = FragmentPlanner.take(database, fragment)
     this.#session = planner.session
     this.outflow = new Outflow(database.io.tasks, fragment.buckets)
     this.finished = this.#run(id, planner)
       .then(() => (this.#hasSucceeded = true))
       .catch((error: unknown) => this.outflow.fail(typeof error === 'symbol' ? needsGateway() : error))
-      .then(() => plans.release(planner, this.#hasSucceeded))
+      .then(() => planner.release(fragment, this.#hasSucceeded))
   }
 
   pull(bucket: number): Promise<Pulled> {
@@ -124,20 +121,6 @@ export class FragmentRun implements RunningFragment {
       if (this.#session.cancelled !== undefined) throw this.#session.cancelled
     }
   }
-}
-
-/** Returns the catalog of the fragment's database. */
-export function requireSameTables(database: Database, fragment: Fragment): Catalog {
-  const catalog = database.catalog(fragment.database)
-  for (const [oid, digest] of fragment.tables) {
-    const table = catalog.relation(oid)
-    if (table === undefined || digestOf(table) !== digest)
-      throw new DbError(
-        'object_not_in_prerequisite_state',
-        `node ${database.hosts!.nodeId} has another definition of a table`,
-      )
-  }
-  return catalog
 }
 
 function needsGateway(): DbError {

@@ -6,19 +6,16 @@ import type { Fragment } from '../execute/distributed/fragment.ts'
 import type { Database } from '../session/database/database.ts'
 import type { DatabaseService } from '../session/modules.ts'
 import { DelegatedFragment } from './delegated-fragment.ts'
-import { FragmentPlans } from './fragment-plans.ts'
 import { FragmentRun, type RunningFragment } from './fragment-run.ts'
 
 export class FragmentService extends Exchange implements DatabaseService {
   readonly running = new Map<string, { readonly run: RunningFragment; expiry: Timer }>()
   readonly #database: Database
-  readonly #plans: FragmentPlans
   #serving = false
 
   constructor(database: Database) {
     super(database.hosts!, database.io.tasks)
     this.#database = database
-    this.#plans = new FragmentPlans(database)
     this.serve((request) => this.#handle(request))
   }
 
@@ -54,7 +51,7 @@ export class FragmentService extends Exchange implements DatabaseService {
     const limit = knobs.maxFragmentsPerThread * (workers?.count ?? 1)
     if (this.running.size >= limit) throw this.#lost(`it runs ${limit} fragments already`)
     probe('fragmentStarted')
-    const runHere = (): FragmentRun => new FragmentRun(this.#database, id, fragment, this.#plans)
+    const runHere = (): FragmentRun => new FragmentRun(this.#database, id, fragment)
     const delegates = workers !== undefined && fragment.readsLocally
     if (delegates) probe('fragmentDelegated')
     const run = delegates ? new DelegatedFragment(this.#database, id, fragment, runHere) : runHere()

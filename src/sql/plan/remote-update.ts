@@ -1,6 +1,6 @@
 /**
  * An UPDATE of one row as a program for its leaseholder (transaction/partitions/hot-rows.ts). The statement must change
- * nothing but the row's tuple, by expressions that any node computes alike. session/database/remote-updates.ts runs it.
+ * nothing but the row's tuple, by expressions that any node computes alike. session/database/remote-programs.ts runs it.
  */
 
 import { DbError } from '../../base/index.ts'
@@ -15,20 +15,13 @@ import { ownCollationOf } from './expressions/collation.ts'
 import { compile } from './expressions/compile.ts'
 import { standaloneWriter } from './modify/plan-modify.ts'
 import type { Plan } from './plan.ts'
+import { encodeProgram, type Program } from './program.ts'
 import type { PlanBuilder, PlanScope } from './scope.ts'
-import { isInvariant, isPortable, type ProgramTarget, ProgramValues, plainTypes } from './shipped-expressions.ts'
-
-export interface UpdateProgram extends ProgramTarget {
-  /** The types of $1, $2, …, whose texts travel beside the program. */
-  readonly types: readonly number[]
-  readonly where: Expr | undefined
-  readonly assignments: readonly (readonly [column: number, value: Expr])[]
-}
+import { gatewayValues, isInvariant, isPortable, plainTypes, type RowWork } from './shipped-expressions.ts'
 
 export class RemoteUpdate {
   readonly #builder: PlanBuilder
-  readonly #values: ProgramValues
-  readonly #program: Uint8Array
+  readonly #program: Program
   readonly #returned: RowDecoder | undefined
 
   /** @param builder a new one, with the plan's parameters. Returns undefined if the statement must run at the gateway. */
@@ -56,20 +49,11 @@ export class RemoteUpdate {
   private constructor({ query, catalog, fields }: Plan, scope: PlanScope, isValue: (e: Expr) => boolean) {
     const { relation, columns, returning } = query.modify!
     const { builder } = scope
-    const values = new ProgramValues(isValue, (e) => compile(scope, e).eval)
-    const where = query.where && values.lift(query.where)
-    const assignments = query.targets.map(({ expr }, i) => [columns[i], values.lift(expr)] as const)
-    const program: UpdateProgram = {
-      database: catalog.databaseOid,
-      table: relation,
-      fence: builder.context.fenceOf!(relation),
-      types: values.types,
-      where,
-      assignments,
-    }
+    const assignments = query.targets.map(({ expr }, i) => [columns[i], expr] as const)
+    const work: RowWork = { entry: 0, tests: query.where ? [query.where] : [], assignments }
+    const values = gatewayValues(work, (e) => (isValue(e) ? compile(scope, e).eval : undefined))
     this.#builder = builder
-    this.#values = values
-    this.#program = Buffer.from(JSON.stringify(program))
+    this.#program = encodeProgram(scope, [catalog.relationOf(relation)], work, values)
     const returned = returning?.map(({ expr }) => (expr as Expr & { kind: 'var' }).column)
     const slots = fields?.map(({ slot }) => slot)
     this.#returned = returned && new RowDecoder(builder.tableAccess(relation), returned, slots!)
@@ -80,8 +64,7 @@ export class RemoteUpdate {
     const x = new Execution(this.#builder.registers, p, tx, session)
     for (const reset of this.#builder.resets) reset(x)
     try {
-      const values = Buffer.from(JSON.stringify(this.#values.texts(x)))
-      return { program: this.#program, values, returnsRow: this.#returned !== undefined }
+      return { program: Buffer.from(this.#program(x)), returnsRow: this.#returned !== undefined }
     } catch (error) {
       if (error instanceof DbError) return undefined
       throw error

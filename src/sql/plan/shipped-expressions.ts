@@ -1,14 +1,13 @@
 /**
- * Which expressions another node computes alike, and how their values travel. Scan programs, update programs and plan
- * fragments all ship bound expressions over immutable built-in functions. The gateway evaluates the rest, and sends it as text.
+ * The rules for expressions that another node computes alike: immutable built-in functions, whose results depend on no
+ * setting, session or time. The gateway evaluates the invariant rest, and sends the values in the program (program.ts).
  */
 import { functionRow } from '../bind/calls.ts'
 import type { BindContext } from '../bind/context.ts'
-import { forEachChild, mapChildren } from '../bind/scope.ts'
-import type { Eval, Execution } from '../execute/execution.ts'
-import type { Expr } from '../query.ts'
+import { forEachChild } from '../bind/scope.ts'
+import type { Eval } from '../execute/execution.ts'
+import type { Aggregate, Expr } from '../query.ts'
 import { firstUserOid } from '../types/oids.ts'
-import { plainContext } from '../types/type.ts'
 import type { PlanScope } from './scope.ts'
 
 /** Types whose text, written and read with the default settings, is their value, and arrays of them. */
@@ -75,38 +74,28 @@ export function isPortable(scope: PlanScope, entry: number, e: Expr, isValue?: (
   return holds
 }
 
-/** Names the table of a program, and the commit as of which its gateway knows the definition. */
-export interface ProgramTarget {
-  readonly database: number
-  readonly table: number
-  readonly fence: number
+/** The body of a program for single rows of one table. */
+export interface RowWork {
+  /** The entry by which the expressions name the table. */
+  readonly entry: number
+  readonly tests: readonly Expr[]
+  /** A scan returns partial aggregates in place of rows. */
+  readonly gather?: { readonly keys: readonly Expr[]; readonly calls: readonly Aggregate[] } | undefined
+  readonly assignments?: readonly (readonly [column: number, value: Expr])[]
 }
 
-/** The values that a program takes from the gateway's execution, as $1, $2, … */
-export class ProgramValues {
-  readonly types: number[] = []
-  readonly #evals: Eval[] = []
-  readonly #isValue: (e: Expr) => boolean
-  readonly #compile: (e: Expr) => Eval
-
-  constructor(isValue: (e: Expr) => boolean, compile: (e: Expr) => Eval) {
-    this.#isValue = isValue
-    this.#compile = compile
+/** Returns the largest subexpressions for which `evaluator` has code. */
+export function gatewayValues(
+  { tests, gather, assignments = [] }: RowWork,
+  evaluator: (e: Expr) => Eval | undefined,
+): Map<Expr, Eval> {
+  const values = new Map<Expr, Eval>()
+  const visit = (e: Expr): void => {
+    const value = evaluator(e)
+    if (value === undefined) forEachChild(e, visit)
+    else values.set(e, value)
   }
-
-  /** Returns the expression over entry 0, with parameters in place of its values. */
-  readonly lift = (expr: Expr): Expr => {
-    if (expr.kind === 'var') return { ...expr, entry: 0 }
-    if (!this.#isValue(expr)) return mapChildren(expr, this.lift)
-    this.#evals.push(this.#compile(expr))
-    return { kind: 'param', type: expr.type, typmod: expr.typmod, number: this.types.push(expr.type) }
-  }
-
-  texts(x: Execution): (string | null)[] {
-    const plain = plainContext(x.types)
-    return this.#evals.map((evaluate, i) => {
-      const value = evaluate(x)
-      return value === null ? null : x.types.types.type(this.types[i]).format(value, plain)
-    })
-  }
+  for (const e of tests.concat(gather?.keys ?? [], gather?.calls ?? [])) visit(e)
+  for (const [, e] of assignments) visit(e)
+  return values
 }

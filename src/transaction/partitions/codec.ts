@@ -16,6 +16,7 @@ import {
   listOf,
   maybe,
   optionalBlock,
+  retiredBlock,
   struct,
   trailing,
   u8,
@@ -204,7 +205,7 @@ export const validity = struct<Validity>({ timestamp: i64, validTo: i64 })
 export const handoverRequest = struct<HandoverRequest>({ partition: u32, term: i64, key: block, locks: block })
 export const updateRequest = struct<UpdateRequest>({
   commit: struct<Omit<CommitRequest, 'started'>>(commitFields),
-  update: struct<RowUpdate>({ program: block, values: block, returnsRow: flag }),
+  update: struct<RowUpdate & { values?: undefined }>({ program: block, values: retiredBlock, returnsRow: flag }),
   started,
 })
 export const updateResponse = struct<UpdateResponse>({ timestamp: i64, row: optionalBlock })

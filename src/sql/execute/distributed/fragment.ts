@@ -3,19 +3,17 @@
  * and says which rows of its tables are that node's share. docs/formats/fragments.md describes the messages.
  */
 import type { Span } from '../../../storage/index.ts'
-import type { Query } from '../../query.ts'
 
 export interface Fragment {
-  readonly database: number
+  /** A program (plan/program.ts) whose body is the query. */
+  readonly program: string
   /** The snapshot. The gateway has made sure that no version is uncertain. */
   readonly at: number
   /** Of the gateway's transaction and statement, for conditions on expiry. */
   readonly micros: readonly [transaction: number, statement: number]
   readonly settings: Readonly<Record<string, string>>
-  /** Every table that it reads. A node whose descriptor has another digest refuses. */
-  readonly tables: readonly (readonly [oid: number, digest: string, rows: number])[]
-  /** Has no parameters. */
-  readonly query: Query
+  /** The gateway's row counts. */
+  readonly rows: readonly (readonly [table: number, count: number])[]
   /** Aggregates return their states as text. */
   readonly partial: boolean
   /** The node has replicas of all that the fragment reads. */

@@ -5,8 +5,10 @@
  *
  *   int4pl: (a, b) => { t = a + b; if (t > 2147483647 || t < -2147483648) return slow(a, b, t); return t }
  */
+
 import { compareFloat } from '../../types/number/floats.ts'
 import { divisionByZero } from '../../types/number/numeric.ts'
+import type { Value } from '../../types/type.ts'
 import type { FunctionCode } from '../function.ts'
 import { overflow, underflow } from './float.ts'
 import { type Int8, toInt2, toInt4, toInt8 } from './integer.ts'
@@ -22,7 +24,7 @@ export interface Formula {
   /** Tests whether `code` takes an argument. Only the row tier needs it, since a batch holds no bigint or NaN. */
   readonly accepts?: (argument: string) => string
   /** Returns the exact result, or throws. `result` is the unusable one. */
-  readonly slow?: (a: any, b: any, result: number) => unknown
+  readonly slow?: (a: Value, b: Value, result: number) => unknown
 }
 
 export const formulas = new Map<string, Formula>()

@@ -1,17 +1,18 @@
 /** Decides whether a SELECT runs on several nodes, and plans the Gather that takes the place of its FROM and WHERE. */
+
 import { DbError, knobs, probe } from '../../../base/index.ts'
 import { exprKey, queryUsesLevel } from '../../bind/scope.ts'
 import type { Fragment, FragmentInput } from '../../execute/distributed/fragment.ts'
 import { type Dispatch, Gather, type Task } from '../../execute/distributed/gather.ts'
 import type { Execution, Operator } from '../../execute/execution.ts'
-import type { Query } from '../../query.ts'
 import { textOid } from '../../types/oids.ts'
 import { relationRows } from '../cost/estimate.ts'
 import { typeOf } from '../expressions/compile.ts'
 import { planQuery } from '../plan-query.ts'
+import type { Program } from '../program.ts'
 import { type PlanScope, refersOut } from '../scope.ts'
 import { divide } from './assignment.ts'
-import { type Binder, digestOf, type Portable, portable, tablesOf } from './portable.ts'
+import { type Portable, portable, tablesOf } from './portable.ts'
 import { type SplitQuery, splitsOf } from './split-query.ts'
 import { Strategies, type Strategy, sliceInputs } from './strategies.ts'
 
@@ -42,7 +43,7 @@ export function planDistributed(
   builder.distributes = false
   const local = planQuery(builder, split.query, undefined, scope.reader)
   builder.distributes = builder.isDistributed = true
-  const sent = [choice, ...strategy.producers].map(({ portable }) => ({ ...portable, bind: portable.compile() }))
+  const sent = [choice, ...strategy.producers].map(({ portable }) => ({ ...portable, program: portable.encode() }))
   const types = [...split.values.map((e) => e.type), ...split.aggregates.map(() => textOid)].map((t) =>
     typeOf(scope, t),
   )
@@ -114,7 +115,7 @@ function describe(
   ]
 }
 
-type SentQuery = Portable & { readonly bind: Binder }
+type SentQuery = Portable & { readonly program: Program }
 
 /**
  * Assigns the work by where the replicas are now.
@@ -130,15 +131,13 @@ function stagesOf(
   const { context } = scope.builder
   const { driver, producers } = choice.strategy
   const settings = Object.fromEntries(sharedSettings.map((name) => [name, String(x.session.numberSetting(name))]))
-  const taskMaker = ({ tables, entries, planned, bind }: SentQuery, partial: boolean, buckets: number) => {
-    const query: Query = bind(x)
+  const taskMaker = ({ tables, entries, planned, program }: SentQuery, partial: boolean, buckets: number) => {
     const common: Omit<Fragment, 'inputs'> = {
-      database: context.names.catalog.databaseOid,
+      program: program(x),
       at: dispatch.at,
       micros: [x.types.transactionMicros, x.types.statementMicros],
       settings,
-      tables: tables.map((table) => [table.oid, digestOf(table), relationRows(scope, table.oid)]),
-      query,
+      rows: tables.map(({ oid }) => [oid, relationRows(scope, oid)]),
       partial,
       readsLocally: buckets > 0 || choice.strategy.readsLocally,
       buckets,

@@ -3,7 +3,7 @@
  *
  * A portable query reads only tables of the transactional store, without row security, and calls only immutable built-in
  * functions. The gateway evaluates its parameters and stable expressions, such as `now() - interval '1 day'`, and sends them as
- * constants. It does the same with a scalar subquery that is not correlated, which every fragment would otherwise repeat.
+ * values. It does the same with a scalar subquery that is not correlated, which every fragment would otherwise repeat.
  */
 
 import { deriveAll } from '../../bind/collation.ts'
@@ -12,14 +12,14 @@ import type { Catalog } from '../../catalog/catalog.ts'
 import { isNondeterministic } from '../../catalog/collations.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { supports } from '../../catalog/table-traits.ts'
-import type { Eval, Execution } from '../../execute/execution.ts'
-import { hashCode } from '../../functions/hash.ts'
+import type { Eval } from '../../execute/execution.ts'
 import type { Entry, Expr, Query, SubLink } from '../../query.ts'
 import { isReadable } from '../../types/container/record.ts'
 import { firstUserOid } from '../../types/oids.ts'
-import { plainContext, type Type } from '../../types/type.ts'
+import type { Type } from '../../types/type.ts'
 import { compile, typeOf } from '../expressions/compile.ts'
 import { lockList } from '../plan.ts'
+import { encodeProgram, type Program } from '../program.ts'
 import type { PlanScope } from '../scope.ts'
 import { isInvariant, isPure } from '../shipped-expressions.ts'
 
@@ -30,12 +30,9 @@ export interface Portable {
   /** The `tableEntries` of the query as it is planned, and of what remains of it in a fragment. */
   readonly planned: readonly TableEntry[]
   readonly entries: readonly TableEntry[]
-  /** Compiles the expressions that the gateway evaluates. */
-  compile(): Binder
+  /** Compiles the expressions that the gateway evaluates, so call it while planning. */
+  encode(): Program
 }
-
-/** Returns the query with this execution's values. Throws what evaluating them throws, and may suspend. */
-export type Binder = (x: Execution) => Query
 
 /** The entries of tables in a query and its subqueries, in an order that survives serialization. */
 export function tableEntries(query: Query, out: TableEntry[] = []): TableEntry[] {
@@ -51,13 +48,6 @@ export function tableEntries(query: Query, out: TableEntry[] = []): TableEntry[]
 
 export function tablesOf(query: Query, catalog: Catalog): RelationDescriptor[] {
   return lockList(query, catalog).locks.map(({ key }) => catalog.relationOf(Number(key)))
-}
-
-const digests = new WeakMap<RelationDescriptor, string>()
-
-export function digestOf(table: RelationDescriptor): string {
-  if (!digests.has(table)) digests.set(table, String(hashCode.hashtextextended(JSON.stringify(table), 0)))
-  return digests.get(table)!
 }
 
 /** Whether values of the type keep their meaning on another node, as bytes and as text. */
@@ -123,22 +113,6 @@ export function portable(scope: PlanScope, query: Query): Portable | undefined {
   const planned = tableEntries(query)
   const evaluated = new Set([...invariants].flatMap((e) => (e.kind === 'sublink' ? tableEntries(e.query) : [])))
   const entries = planned.filter((entry) => !evaluated.has(entry))
-  return { tables, planned, entries, compile: () => compileBinder(scope, query, [...invariants]) }
-}
-
-function compileBinder(scope: PlanScope, query: Query, invariants: readonly Expr[]): Binder {
-  const constants = new Map<unknown, { readonly value: Eval; readonly type: Type }>(
-    invariants.map((e) => [e, { value: compile(scope, e).eval, type: typeOf(scope, e.type) }]),
-  )
-  return (x) => {
-    const plain = plainContext(x.types)
-    const withValue = (_key: string, part: unknown): unknown => {
-      const constant = constants.get(part)
-      if (constant === undefined) return part
-      const value = constant.value(x)
-      const { type, typmod } = part as Expr
-      return { kind: 'const', type, typmod, text: value === null ? undefined : constant.type.format(value, plain) }
-    }
-    return JSON.parse(JSON.stringify(query, withValue))
-  }
+  const values = (): Map<Expr, Eval> => new Map(Array.from(invariants, (e) => [e, compile(scope, e).eval]))
+  return { tables, planned, entries, encode: () => encodeProgram(scope, tables, query, values()) }
 }

@@ -54,6 +54,7 @@ import { CatalogCopy } from './catalog-copy.ts'
 import { CatalogSync } from './catalog-sync.ts'
 import { deadStorages } from './dead-storages.ts'
 import { PasswordQueue } from './passwords.ts'
+import { Programs } from './programs.ts'
 import { RemotePrograms } from './remote-programs.ts'
 import { DiskSpill } from './spill-files.ts'
 import { within } from './within.ts'
@@ -135,6 +136,7 @@ export class Database implements SqlDatabase {
   readonly sync: CatalogSync | undefined
   /** See BindContext. */
   fenceOf: ((table: number) => number) | undefined
+  readonly programs: Programs = new Programs(this)
   readonly sequences: Sequences
   readonly jobs: JobRunner
   /** By parse node: may take over a statement that is alone in its transaction, and commit it. */

@@ -1,38 +1,35 @@
 /**
- * Runs the programs that other nodes send: the filters and partial aggregates of scans, and updates (remote-updates.ts).
- *
- * A program is compiled once and kept by its bytes. It is run only while this node knows the table by the same definition
- * as the sender; else all rows are answered, and the sender does the testing. A row that a test raises an error for is
- * answered too: whether the error counts is the sender's to find out.
- *
- * Not here: what can be sent (plan/remote-program.ts).
+ * Runs programs over single rows: the filters and partial aggregates of scans, and the updates of hot rows. An error is
+ * never raised here. A scan returns the row and an update declines, so that the gateway decides whether the error counts.
  */
 
-import { DbError, TextCache } from '../../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 import { hasOutOfLine, OutOfLine } from '../../../encoding/index.ts'
 import type { RowGatherer, RowProgram, RowUpdate } from '../../../transaction/index.ts'
 import { ParameterTypes } from '../../bind/context.ts'
 import { relationEntry } from '../../bind/from.ts'
 import { emptyQuery } from '../../bind/select.ts'
-import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { type Eval, Execution } from '../../execute/execution.ts'
+import { RowEncoder } from '../../execute/modify/row-encoder.ts'
+import type { RowWriter } from '../../execute/modify/row-writer.ts'
 import { type AggregateCall, keyPart } from '../../execute/operators/aggregate.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
+import type { TableAccess } from '../../execute/tables.ts'
 import { planCall } from '../../plan/clauses/aggregate-plan.ts'
 import { compile, typeOf } from '../../plan/expressions/compile.ts'
-import type { Gathering, RemoteProgram } from '../../plan/remote-program.ts'
+import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
+import type { ProgramCode } from '../../plan/program.ts'
+import type { Gathering } from '../../plan/remote-program.ts'
 import { PlanScope } from '../../plan/scope.ts'
-import type { ProgramTarget } from '../../plan/shipped-expressions.ts'
-import type { Query } from '../../query.ts'
+import type { RowWork } from '../../plan/shipped-expressions.ts'
 import { plainContext, type Type, type TypeContext, type Value } from '../../types/type.ts'
 import type { WorkerContext } from '../contexts.ts'
 import type { Database } from './database.ts'
 import { OwnSessions } from './internal-sessions.ts'
-import { compileUpdate } from './remote-updates.ts'
+import { valuesOf } from './programs.ts'
 
 export class RemotePrograms {
   readonly #database: Database
-  readonly #compiled = new TextCache<{ readonly program: ProgramTarget; readonly run: unknown }>(400, 2_000_000)
   readonly #sessions: OwnSessions
 
   constructor(database: Database) {
@@ -42,85 +39,103 @@ export class RemotePrograms {
 
   /** Returns a scan's program, or undefined if this node cannot run it. */
   compile(bytes: Uint8Array): RowProgram | undefined {
-    return unlessFailed(() => this.#load(bytes, compileScan))
+    return this.#run(bytes, (program, x) => program.scan!(x))
   }
 
-  /** Returns a row's next version, or undefined if it no longer matches, or on an error, which the gateway will raise itself. */
-  update({ program, values }: RowUpdate, key: Uint8Array, row: Uint8Array): Uint8Array | undefined {
-    return unlessFailed(() =>
-      this.#load(program, compileUpdate)?.(JSON.parse(Buffer.from(values).toString()), key, row),
-    )
+  /** Returns a row's next version, or undefined if it no longer matches or this node cannot compute it. */
+  update(update: RowUpdate, key: Uint8Array, row: Uint8Array): Uint8Array | undefined {
+    return hasOutOfLine(row, 0) ? undefined : this.#run(update.program, (program, x) => program.update!(x, key, row))
   }
 
-  #load<Program extends ProgramTarget, Run>(
-    bytes: Uint8Array,
-    make: (session: WorkerContext, table: RelationDescriptor, program: Program) => Run,
-  ): Run | undefined {
+  readonly #compile = (code: ProgramCode<RowWork>): Compiled => compileRows(this.#sessions.of(code.database), code)
+
+  #run<T>(bytes: Uint8Array, run: (program: Compiled, x: Execution) => T): T | undefined {
     const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()
-    const known = this.#compiled.get(text)
-    const program: Program = known?.program ?? JSON.parse(text)
-    if (!this.#database.knows(program.database) || this.#database.fenceOf!(program.table) !== program.fence)
-      return undefined
-    if (known !== undefined) return known.run as Run
-    const session = this.#sessions.of(program.database)
-    const table = session.catalog.relation(program.table)
-    const run = table && make(session, table, program)
-    if (run !== undefined) this.#compiled.set(text, { program, run })
-    return run
-  }
-}
-
-function unlessFailed<T>(work: () => T): T | undefined {
-  try {
-    return work()
-  } catch (error) {
-    if (error instanceof DbError) return undefined
-    throw error
-  }
-}
-
-function compileScan(
-  session: WorkerContext,
-  descriptor: RelationDescriptor,
-  { tests, values, gather }: RemoteProgram,
-): RowProgram {
-  const { catalog } = session
-  const access = session.tables.access(catalog, descriptor)
-  const parameters = new ParameterTypes(values.map(([type]) => type))
-  const builder = session.planBuilder(session.bindContext('', parameters))
-  const query: Query = { ...emptyQuery(), entries: [relationEntry(descriptor, undefined)] }
-  const scope = new PlanScope(builder, query, undefined)
-  const evals = tests.map((test) => compile(scope, test).eval)
-  const groups = gather === undefined ? undefined : planGroups(scope, gather)
-  const source = scope.source(0)
-  const registers = source.kind === 'registers' ? source.byColumn : new Map<number, number>()
-  const decoder = new RowDecoder(access, [...registers.keys()], [...registers.values()])
-  const context = plainContext(session.types)
-  const constants = values.map(([type, text]) =>
-    text === null ? null : context.types.type(type).parse(text, -1, context),
-  )
-  // Immutable functions ask nothing of a transaction: this one is over.
-  const tx = session.transaction()
-  session.block.abort()
-  const x = new Execution(builder.registers, constants, tx, session)
-  builder.running = x
-  let failed = false
-  const test = (bytes: Uint8Array, view: DataView, start: number) => {
-    failed = false
     try {
-      decoder.decode(x.r, bytes, view, start)
-      // The gateway fetches out-of-line values, and tests the row itself.
-      failed = hasOutOfLine(bytes, start) && decoder.registers.some((r) => x.r[r] instanceof OutOfLine)
-      if (failed) return true
-      for (let i = 0; i < evals.length; i++) if (evals[i](x) !== true) return false
-      return true
+      const program = this.#database.programs.load(text, this.#compile)
+      return program && run(program, program.start(text))
     } catch (error) {
-      if (!(error instanceof DbError)) throw error
-      failed = true
-      return true
+      if (error instanceof DbError) return undefined
+      throw error
     }
   }
-  return { test, gatherer: groups && (() => new Groups(x, groups, context, () => failed)) }
+}
+
+interface Compiled {
+  /** Returns an execution with the values of a program's text. Several may be in use at once. */
+  start(text: string): Execution
+  scan?(x: Execution): RowProgram
+  update?(x: Execution, key: Uint8Array, row: Uint8Array): Uint8Array | undefined
+}
+
+function compileRows(session: WorkerContext, { tables, types, body }: ProgramCode<RowWork>): Compiled {
+  const builder = session.planBuilder(session.bindContext('', new ParameterTypes([...types])))
+  const access = builder.tableAccess(tables[0][0])
+  const writing = body.assignments && standaloneWriter(builder, access.descriptor)
+  const entries = new Array(body.entry + 1).fill(relationEntry(access.descriptor, undefined))
+  const scope = writing?.scope ?? new PlanScope(builder, { ...emptyQuery(), entries }, undefined)
+  const tests = body.tests.map((test) => compile(scope, test).eval)
+  const plain = plainContext(session.types)
+  // Immutable functions need no open transaction.
+  const tx = session.transaction()
+  session.block.abort()
+  let lastText = ''
+  let values: Value[] = []
+  const start = (text: string): Execution => {
+    if (text !== lastText)
+      values = valuesOf(text).map((v, i) => (v === null ? null : plain.types.type(types[i]).parse(v, -1, plain)))
+    lastText = text
+    const x = (builder.running = new Execution(builder.registers, values, tx, session))
+    for (const reset of builder.resets) reset(x)
+    return x
+  }
+  if (writing) return { start, update: compileUpdate(scope, writing.writer, tests, body) }
+  return { start, scan: compileScan(scope, access, tests, body) }
+}
+
+function compileUpdate(scope: PlanScope, writer: RowWriter, tests: Eval[], work: RowWork): Compiled['update'] {
+  const evals = work.assignments!.map(([column, value]) => ({ column, value: compile(scope, value).eval }))
+  const { access } = writer.options
+  const { columns } = access.descriptor
+  const decoder = RowDecoder.into(
+    access,
+    new Map(columns.flatMap((c) => (c.dropped ? [] : [[c.number, c.number - 1]]))),
+  )
+  const encoder = new RowEncoder(access, 2)
+  return (x, key, row) => {
+    const next: Value[] = columns.map(() => null)
+    decoder.decode(next, row, new DataView(row.buffer, row.byteOffset, row.length), 0)
+    writer.load(x, next)
+    for (const test of tests) if (test(x) !== true) return undefined
+    for (const { column, value } of evals) next[column - 1] = value(x)
+    writer.complete(x, next)
+    encoder.encode(x, next, key.length)
+    return hasOutOfLine(encoder.bytes, 0) ? undefined : new Uint8Array(encoder.bytes.subarray(0, encoder.length))
+  }
+}
+
+function compileScan(scope: PlanScope, access: TableAccess, tests: Eval[], work: RowWork): Compiled['scan'] {
+  const groups = work.gather && planGroups(scope, work.gather)
+  const source = scope.source(work.entry)
+  const decoder = RowDecoder.into(access, source.kind === 'registers' ? source.byColumn : new Map())
+  const plain = plainContext(scope.builder.context.types)
+  return (x) => {
+    let failed = false
+    const test: RowProgram['test'] = (bytes, view, start) => {
+      try {
+        decoder.decode(x.r, bytes, view, start)
+        // The gateway fetches out-of-line values, and tests the row itself.
+        failed = hasOutOfLine(bytes, start) && decoder.registers.some((r) => x.r[r] instanceof OutOfLine)
+        if (failed) return true
+        for (let i = 0; i < tests.length; i++) if (tests[i](x) !== true) return false
+      } catch (error) {
+        if (!(error instanceof DbError)) throw error
+        failed = true
+      }
+      return true
+    }
+    return { test, gatherer: groups && (() => new Groups(x, groups, plain, () => failed)) }
+  }
 }
 
 interface GroupPlan {
@@ -139,7 +154,7 @@ class Groups implements RowGatherer {
   readonly #plan: GroupPlan
   readonly #plain: TypeContext
   readonly #failed: () => boolean
-  readonly #groups = new Map<string, { readonly keys: readonly Value[]; readonly states: any[] }>()
+  readonly #groups = new Map<string, { readonly keys: readonly Value[]; readonly states: unknown[] }>()
 
   /** @param failed whether testing the current row has raised an error */
   constructor(x: Execution, plan: GroupPlan, plain: TypeContext, failed: () => boolean) {

@@ -11,8 +11,8 @@ export const hotRowPlants: readonly Plant[] = [
     replace: 'commit.payload',
   }),
   plant('hot-row-untested', 'The leaseholder updates a row that no longer matches.', /must match the condition/, {
-    file: 'sql/session/database/remote-updates.ts',
-    find: 'test !== undefined && test(x) !== true',
+    file: 'sql/session/database/remote-programs.ts',
+    find: 'test(x) !== true',
     replace: 'false',
   }),
   plant('hot-row-unindexed', 'The leaseholder changes an indexed column.', /a partial index/, {

@@ -1,0 +1,62 @@
+/**
+ * A program: the one encoding in which bound expressions travel to another node or thread (docs/formats/programs.md).
+ * The gateway encodes its code once per plan, and appends the values of each execution on a second line.
+ *
+ *   [version,{ database, tables, types, body },
+ *   [the texts of $1, $2, …]]
+ *
+ * session/database/programs.ts decodes it.
+ */
+import { formats } from '../../base/index.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import type { Eval, Execution } from '../execute/execution.ts'
+import { hashCode } from '../functions/hash.ts'
+import type { Expr } from '../query.ts'
+import { plainContext } from '../types/type.ts'
+import type { PlanScope } from './scope.ts'
+
+export interface ProgramCode<Body> {
+  readonly database: number
+  /** A node whose descriptor has another digest declines the program. */
+  readonly tables: readonly (readonly [oid: number, digest: string])[]
+  /** The types of $1, $2, … */
+  readonly types: readonly number[]
+  readonly body: Body
+}
+
+/** Returns the program's text with this execution's values. Throws what evaluating them throws, and may suspend. */
+export type Program = (x: Execution) => string
+
+export const programPrefix = `[${formats.scanProgram.current},`
+
+const digests = new WeakMap<RelationDescriptor, string>()
+
+export function digestOf(table: RelationDescriptor): string {
+  if (!digests.has(table)) digests.set(table, String(hashCode.hashtextextended(JSON.stringify(table), 0)))
+  return digests.get(table)!
+}
+
+/** @param values the parts of the body that the gateway evaluates. They become $1, $2, … */
+export function encodeProgram<Body>(
+  scope: PlanScope,
+  read: readonly RelationDescriptor[],
+  body: Body,
+  values: ReadonlyMap<Expr, Eval>,
+): Program {
+  const types: number[] = []
+  const parameters = new Map<unknown, Expr>()
+  for (const e of values.keys())
+    parameters.set(e, { kind: 'param', number: types.push(e.type), type: e.type, typmod: e.typmod })
+  const tables = read.map((table) => [table.oid, digestOf(table)] as const)
+  const code: ProgramCode<Body> = { database: scope.builder.context.names.catalog.databaseOid, tables, types, body }
+  const head = `${programPrefix}${JSON.stringify(code, (_, part) => parameters.get(part) ?? part)},\n`
+  const evals = [...values.values()]
+  return (x) => {
+    const plain = plainContext(x.types)
+    const texts = evals.map((evaluate, i) => {
+      const value = evaluate(x)
+      return value === null ? null : plain.types.type(types[i]).format(value, plain)
+    })
+    return `${head}${JSON.stringify(texts)}]`
+  }
+}

@@ -64,6 +64,32 @@ export const lastRelease = {
   diskFormats: { indexEntries: 2, catalog: 4 } as Readonly<Record<string, number>>,
 } as const
 
+/**
+ * ROLLING UPGRADES: each feature that waits for a cluster version. When `formats.cluster.oldest` reaches that version,
+ * delete the entry, and the compiler finds the fallbacks to delete with it. Programs (sql/plan/program.ts) need no entry,
+ * because nodes of different releases decline each other's.
+ */
+export const since = {
+  earlyPlacement: 4,
+  hotRowUpdates: 4,
+  indexLayouts: 4,
+  lockHandover: 4,
+  messageRelays: 4,
+  newDefinitions: 4,
+  newDiskFormats: 4,
+  newStorages: 4,
+  parallelCommits: 4,
+  poolRepair: 4,
+  readBarriers: 4,
+  readLeases: 4,
+  routeDirectory: 4,
+  rowFormat2: 4,
+  segments: 4,
+  clockRounds: 5,
+  exclusionDigests: 5,
+  replacedStorages: 5,
+} as const
+
 /** Returns the newest disk formats that a node writes at a cluster version. */
 export function diskFormatsAt(version: number): Readonly<Record<string, number>> {
   if (version < lastRelease.clusterVersion) return previousRelease.diskFormats
@@ -94,19 +120,19 @@ export class VersionGate {
     this.#cell[0] = version
   }
 
-  /** Whether the upgrade from `previousRelease` is finalized. */
-  get finalized(): boolean {
-    return this.version >= lastRelease.clusterVersion
+  /** @param version an entry of `since` */
+  allows(version: number): boolean {
+    return this.version >= version
   }
 
   /** Throws object_not_in_prerequisite_state, naming the feature, until the cluster version that added it is active. */
-  check(feature: string, since: number = lastRelease.clusterVersion): void {
-    if (this.version >= since) return
+  check(feature: string, version: number = since.newDefinitions): void {
+    if (this.allows(version)) return
     throw new DbError(
       'object_not_in_prerequisite_state',
       `${feature} is not available until the upgrade is finalized`,
       {
-        detail: `It needs cluster version ${since}, whose formats the previous release cannot read.`,
+        detail: `It needs cluster version ${version}, whose formats the previous release cannot read.`,
         hint: 'Upgrade every node, then run "lattice upgrade finalize" or SELECT lattice_finalize_upgrade().',
       },
     )

@@ -6,6 +6,7 @@ import {
   maxTimestamp,
   ROW,
   type Step,
+  since,
   storageOfKey,
   successor,
   type Timestamp,
@@ -149,7 +150,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
 
   put(key: Uint8Array, value: Uint8Array, start = 0, end = value.length, isNew = false): void {
     const { overlay, statement, store } = this
-    if (!isNew && !store.versionGate.finalized) store.versionGate.requireStorage(storageOfKey(key))
+    if (!isNew && !store.versionGate.allows(since.newStorages)) store.versionGate.requireStorage(storageOfKey(key))
     if (this.admitsWrite(end - start) && !(isNew && overlay.add(key, key.length, value, start, end, statement, -1)))
       overlay.write(key, key.length, value, start, end, statement, false)
   }

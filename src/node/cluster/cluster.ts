@@ -15,6 +15,7 @@ import {
   HybridClock,
   type MemoryBudget,
   Mutex,
+  since,
   storageIds,
   type Timestamp,
   type VersionRange,
@@ -198,7 +199,8 @@ class Opening {
     const raising = new Mutex()
     const raise = (version: number) => raising.run(() => raiseVersions(io, directory, version))
     this.#version = new ClusterVersion(io, file, this.#supported, raise)
-    if (this.#version.gate.finalized && (await isUnfinalized(io, directory))) await raise(this.#version.active)
+    if (this.#version.gate.allows(since.newDiskFormats) && (await isUnfinalized(io, directory)))
+      await raise(this.#version.active)
     this.#allocator = new IdentifierAllocator(file)
     if (this.#allocator.size > 0) await this.#allocator.ready()
     const transport = await this.#listen(identity)
@@ -231,7 +233,7 @@ class Opening {
       messages: {
         now: () => host.now(),
         responds: (node) => host.liveness.responded(node),
-        mayRelayTo: (node) => this.#version.gate.finalized && membership.get(node)?.state === 'alive',
+        mayRelayTo: (node) => this.#version.gate.allows(since.messageRelays) && membership.get(node)?.state === 'alive',
       },
       blocked: (service) => (this.#started && service === serviceTransaction ? clockGuard.problem : undefined),
     })
@@ -316,7 +318,7 @@ class Opening {
     const controller = new Controller({ ...this.#options, host, membership, rpc })
     const { map } = controller
     host.readLeaseRules = {
-      isEnabled: () => store.versionGate.finalized && map.policy.readLeases,
+      isEnabled: () => store.versionGate.allows(since.readLeases) && map.policy.readLeases,
       isNear: (node) => map.regionOf(node) === map.regionOf(host.nodeId),
       extendsTo: (node, { start }) =>
         map.spanRules.at(start).readLeaseRegions?.includes(map.regionOf(node) ?? '') === true,

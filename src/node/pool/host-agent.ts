@@ -1,4 +1,5 @@
 /** A node's periodic work for itself: its admission, its status and its identifiers. */
+import { since } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
 import { PeriodicTask } from '../../io/index.ts'
 import { updateCopysets } from './copyset-keeper.ts'
@@ -41,7 +42,7 @@ export class HostAgent {
       ),
       new PeriodicTask(host.io, 'stranded replicas', periodMs, () => publishStranded(host, membership)),
       new PeriodicTask(host.io, 'lost partitions and copysets', periodMs, async () => {
-        if (map.controller !== host.nodeId || !supply.store?.versionGate.finalized) return
+        if (map.controller !== host.nodeId || !supply.store?.versionGate.allows(since.poolRepair)) return
         await lost.replace()
         await updateCopysets(supply.store, membership, map)
       }),

@@ -1,6 +1,6 @@
 /** Derives the span rules of the placement controller from the catalogs, and places the storage of a rewrite. */
 
-import { knobs } from '../../base/index.ts'
+import { knobs, since } from '../../base/index.ts'
 import { type SpanRule, SpanRules, storageKey } from '../../cluster/index.ts'
 import { sleep } from '../../io/index.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
@@ -63,7 +63,7 @@ export class TablePlacement implements DatabaseService {
       const isDue = before !== undefined && this.#arePlaced(rulesOf(committed, before))
       return isDue ? rulesOf(session.catalog, session.catalog.relationOf(oid)) : []
     })
-    if (!store.versionGate.finalized || this.#arePlaced(rules)) return
+    if (!store.versionGate.allows(since.earlyPlacement) || this.#arePlaced(rules)) return
     const own = (): readonly SpanRule[] => this.#pending.get(this.#cluster.nodeId) ?? []
     this.#announce([...own(), ...rules])
     session.block.open().onEnd(() => this.#announce(own().filter((rule) => !rules.includes(rule))))

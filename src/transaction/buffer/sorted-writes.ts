@@ -4,6 +4,7 @@ import {
   knobs,
   ROW,
   type Step,
+  since,
   storageIds,
   storageOfKey,
   successor,
@@ -101,7 +102,7 @@ export async function* sortedWrites(
     const storage = storageOfKey(low)
     const isLarge = storage === loadedStorage || 4 * writes.length >= targetBytes
     const isTable = storage >= storageIds.firstUser && storage === storageOfKey(high)
-    if (isLarge && isTable && versionGate.finalized && engine.segmentOf !== undefined) {
+    if (isLarge && isTable && versionGate.allows(since.segments) && engine.segmentOf !== undefined) {
       loadedStorage = storage
       const built = engine.segmentOf(writes, { start: low, end: successor(high) })
       building.push(built.then((segment) => ({ low, high, writes: segment })))

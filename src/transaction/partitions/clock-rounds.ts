@@ -2,7 +2,7 @@
  * Finds a snapshot without uncertainty: the highest clock of the nodes that, together, hold every lease. Each commit
  * timestamp came from a leaseholder's clock, so none that was acknowledged before the round is above it.
  */
-import { DbError, lastRelease, probe, type Timestamp } from '../../base/index.ts'
+import { DbError, probe, since, type Timestamp } from '../../base/index.ts'
 import { sleep } from '../../io/index.ts'
 import { covers, firstKey, uncertaintyMicros } from '../../replication/index.ts'
 import type { ClusterStore } from './cluster-store.ts'
@@ -32,7 +32,7 @@ export class ClockRounds {
     const { clock, host, io, versionGate } = this.#store
     const at = await this.read()
     // During a rolling upgrade every round may fail, and readers must not all wait.
-    if (at > 0 || versionGate.version <= lastRelease.clusterVersion || !host.clockGuard.trusted) return at
+    if (at > 0 || !versionGate.allows(since.clockRounds) || !host.clockGuard.trusted) return at
     probe('uncertaintyWaitedOut')
     const end = clock.next() + uncertaintyMicros
     await sleep(io.tasks, uncertaintyMicros / 1000)

@@ -7,7 +7,7 @@
  * Not here: SQL, replicas (replication/partitions).
  */
 
-import { DbError, knobs, probe, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, probe, since, type Timestamp } from '../../base/index.ts'
 import { serviceEnded } from '../../cluster/index.ts'
 import { encode, i64 } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
@@ -110,7 +110,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
     this.routing = this.leaseholder.staging.routing = new Routing(options.host, this.leaseholder)
     this.resolution = this.leaseholder.staging.resolution = new Resolution(options.io, this.routing)
     this.leaseholder.handover.send = (key, request) => {
-      if (this.versionGate.finalized && !this.host.lifecycle.stopped)
+      if (this.versionGate.allows(since.lockHandover) && !this.host.lifecycle.stopped)
         this.resolution.background(this.routing.ask(handoverOperation, key, request))
     }
     this.leaseholder.commits.fences.read = async (key) => (await this.readLatest(key)).timestamp

@@ -13,6 +13,7 @@ import {
   probe,
   ROW,
   type Step,
+  since,
   storageOfKey,
   successor,
   type Timestamp,
@@ -193,7 +194,13 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
 
   passBarrier(spans: readonly Span[]): Step {
     const { current, pending, store, statement } = this
-    if (this.run.mode !== 'normal' || current.stale || !store.versionGate.finalized || spans.length === 0) return ROW
+    if (
+      this.run.mode !== 'normal' ||
+      current.stale ||
+      !store.versionGate.allows(since.readBarriers) ||
+      spans.length === 0
+    )
+      return ROW
     if (!pending.byName.has('barrier') && current.prepare(false) === WAIT) return WAIT
     const known =
       current.barrierOver(spans) ?? (pending.byName.has('barrier') ? undefined : current.leases?.barrier(spans))
@@ -419,7 +426,9 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     // Without a write nothing would validate the reads.
     if (this.overlay.empty || this.overlay.spilled || this.overlay.bytes > this.store.largeBytes) throw abandoned
     try {
-      return this.#commit(this.store.versionGate.finalized && knobs.hotRowUpdates ? update : undefined)
+      return this.#commit(
+        this.store.versionGate.allows(since.hotRowUpdates) && knobs.hotRowUpdates ? update : undefined,
+      )
     } catch (error) {
       this.state = 'active'
       if (!(error instanceof DbError) || error.code !== 'serialization_failure') throw error

@@ -13,7 +13,7 @@
  *
  * Not here: recovery of what a dead gateway left (cluster-store.ts).
  */
-import { assert, DbError, knobs, maxTimestamp, probe, type Timestamp } from '../../base/index.ts'
+import { assert, DbError, knobs, maxTimestamp, probe, since, type Timestamp } from '../../base/index.ts'
 import { Backoff, equalJitter, sleep } from '../../io/index.ts'
 import type { Span } from '../../storage/index.ts'
 import type { PendingUpdate } from '../batched-access.ts'
@@ -135,7 +135,11 @@ async function tryCommit(attempt: Attempt): Promise<Timestamp> {
   if (!manyLocks && cachedFences.length === 0 && isOnePhase(attempt, shares)) return commitOne(attempt, shares)
   const isSmall = !manyLocks && shares.every(({ chunks }) => chunks === 0)
   const isParallel =
-    knobs.parallelCommits && isSmall && attempt.first && fenced.length === 0 && store.versionGate.finalized
+    knobs.parallelCommits &&
+    isSmall &&
+    attempt.first &&
+    fenced.length === 0 &&
+    store.versionGate.allows(since.parallelCommits)
   const groups = isParallel ? groupByLeader(store, shares) : undefined
   if (groups === undefined) return commitSeveral(attempt, shares, cachedFences)
   const result = await commitInParallel(attempt, groups)

@@ -1,5 +1,5 @@
 /** Upgrades the disks of a previous release's cluster, tries the new features, and finalizes while a node crashes. */
-import { formats, previousRelease, storageIds } from '../../../src/base/index.ts'
+import { formats, previousRelease, since, storageIds } from '../../../src/base/index.ts'
 import { storageEnd, transact } from '../../../src/transaction/index.ts'
 import { type Files, loadFixture, readSimDisk, writeSimDisk } from '../../formats/archive.ts'
 import { outcomeOf, runScenario, type Scenario } from './scenario.ts'
@@ -61,7 +61,7 @@ async function play(scenario: Scenario): Promise<void> {
   counts.faults += 2
   events.push(`node ${victim} crashed while finalizing: ${await finalizing}`)
   await cluster.advance('10s')
-  if (cluster.alive.some((node) => cluster.opened(node).opened.version.gate.finalized))
+  if (cluster.alive.some((node) => cluster.opened(node).opened.version.gate.allows(since.newDiskFormats)))
     expect(
       nodes.every(isRaised),
       'gate-unprepared',

@@ -1,6 +1,6 @@
 /** Indexes: CREATE INDEX, and the filling of a new index from the rows that are there. */
 
-import { DbError, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { DbError, ROW, type Step, since, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter, copyOf } from '../../../encoding/index.ts'
 import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
 import { shareRowExclusive } from '../../../transaction/index.ts'
@@ -656,7 +656,7 @@ function laidOut(session: DdlContext, table: RelationDescriptor, info: IndexInfo
         hint: 'Store the key in lower case, or use a consensus table.',
       },
     )
-  const isAvailable = session.database.store.versionGate.finalized && replication === 'consensus'
+  const isAvailable = session.database.store.versionGate.allows(since.indexLayouts) && replication === 'consensus'
   return { ...info, columns: withLayouts(session.catalog, info, isAvailable) }
 }
 

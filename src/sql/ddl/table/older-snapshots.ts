@@ -1,14 +1,12 @@
 /** Records in a table's descriptor what older snapshots see after it moves to new storage. */
+import { since } from '../../../base/index.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { DdlContext } from '../context.ts'
-
-/** The cluster version that added both fields. */
-const fieldsSince = 5
 
 /** Limit: the replaced copies of one table that old snapshots can keep on disk. */
 const maxReplacedStorages = 64
 
-const mayRecord = (session: DdlContext): boolean => session.database.store.versionGate.version >= fieldsSince
+const mayRecord = (session: DdlContext): boolean => session.database.store.versionGate.allows(since.replacedStorages)
 
 /** Returns the table's next `emptiedStorage`. While it stays unchanged, older snapshots get serialization_failure. */
 export function emptiedStorageOf(session: DdlContext, table: RelationDescriptor): number | undefined {

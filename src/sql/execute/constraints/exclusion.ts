@@ -14,7 +14,7 @@
  * Not here: which operators may be excluded by (ddl/index/exclusion.ts), how they are compiled (plan/modify/exclusion-plan.ts).
  */
 import { hash } from 'node:crypto'
-import { END, ROW, WAIT } from '../../../base/index.ts'
+import { END, ROW, since, WAIT } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { maxKeyBytes } from '../../../storage/index.ts'
 import { forUpdate } from '../../../transaction/index.ts'
@@ -49,8 +49,6 @@ export interface Excluding {
 
 const guardMark = 0xff
 const digestMark = 0xfe
-/** The cluster version that adds digests. */
-const digestsSince = 5
 /** Format: shorter prefixes are never replaced by their digest, so that a search for them reads one span. */
 const minDigestedBytes = 1024
 const nothing = new Uint8Array(0)
@@ -124,7 +122,8 @@ export function putExcluded(
   const values = excludedValues(x, writer, e, row)
   if (values === undefined) return
   const entry = entryOf(e, values, key)
-  if (entry[4] === digestMark) x.tx.store.versionGate.check('a long value under an exclusion constraint', digestsSince)
+  if (entry[4] === digestMark)
+    x.tx.store.versionGate.check('a long value under an exclusion constraint', since.exclusionDigests)
   const out = new ByteWriter(64)
   out.u32(key.length - 4)
   out.range(key, 4, key.length)

@@ -1,5 +1,5 @@
 /** Writes the tuples of one table, and the values that they keep out of line (../large-values.ts reads them). */
-import { assert, knobs, ROW } from '../../../base/index.ts'
+import { assert, knobs, ROW, since } from '../../../base/index.ts'
 import {
   ByteWriter,
   columnStart,
@@ -41,7 +41,7 @@ export class RowEncoder {
 
   /** Whether rows and index entries may be written in format 2. */
   usesFormat2({ tx }: Execution): boolean {
-    return this.#format === 2 && tx.store.versionGate.finalized
+    return this.#format === 2 && tx.store.versionGate.allows(since.rowFormat2)
   }
 
   /** Encodes a row. After its tuple is written, call `putMoved`. @param kept values that stay where they are */

@@ -1,5 +1,6 @@
 /** Transactional DDL: writes descriptors and schema fences, installs them at commit, and tracks new and dropped storages. */
 
+import { since } from '../../../base/index.ts'
 import { type OwnedTransaction, rowExclusive, share } from '../../../transaction/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
 import { rewriteMarker } from '../../catalog/catalog-history.ts'
@@ -63,7 +64,7 @@ export class CatalogWriter {
     const tx = this.#block.open()
     const { kind, oid, sub, descriptor } = change
     const { versionGate } = this.#database.store
-    const feature = versionGate.finalized ? undefined : descriptor && newFeatureOf(descriptor)
+    const feature = versionGate.allows(since.newDefinitions) ? undefined : descriptor && newFeatureOf(descriptor)
     if (feature !== undefined) versionGate.check(feature)
     if (kind === 'relation') {
       const storage = (descriptor as RelationDescriptor | undefined)?.storage ?? 0

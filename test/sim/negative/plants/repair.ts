@@ -109,7 +109,7 @@ export const repairPlants: readonly Plant[] = [
     'a rewrite fills its new storage before that is placed',
     /rewrite and TRUNCATE/,
     'operations/placement/table-rules.ts',
-    '!store.versionGate.finalized ||',
+    '!store.versionGate.allows(since.earlyPlacement) ||',
     'true ||',
   ),
   lossPlant(

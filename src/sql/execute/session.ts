@@ -10,7 +10,6 @@ import type { Rights } from '../catalog/privileges.ts'
 import type { SystemSession } from '../catalog/system-schema.ts'
 import type { SqlRecord } from '../types/container/record.ts'
 import type { TypeContext, Value } from '../types/type.ts'
-import type { Check } from './constraints/checks.ts'
 import type { NamedTransition } from './constraints/transition-tables.ts'
 import type { TriggerCall } from './constraints/triggers.ts'
 import type { Currvals } from './currvals.ts'
@@ -101,7 +100,7 @@ export interface ExecutionSession extends SystemSession, Participating {
   defaultOf(table: TableAccess, column: number): Eval | undefined
   /** Compiles a writer of the table's present definition for a running statement. */
   compileWriter(x: Execution, table: number): RowWriter
-  readonly deferred: { isDeferred(constraint: Deferrable): boolean; readonly last: Check | undefined }
+  readonly deferred: { isDeferred(constraint: Deferrable): boolean }
   /** Puts a constraint's check off to the commit; false when the constraint is not deferred now. */
   defer(constraint: Deferrable, check: (x: Execution) => Writing): boolean
   /**

@@ -4,7 +4,7 @@
  *
  * Not here: checks deferred to the commit (session/transaction/deferred-checks.ts).
  */
-import { knobs, probe, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { knobs, probe, ROW, requireOrderingThread, type Step, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import type { Deferrable } from '../../catalog/descriptors.ts'
 import { isReadable } from '../../types/container/record.ts'
@@ -21,6 +21,8 @@ export interface Check {
   prefetches?: boolean
   /** Set if it stands for many packed checks. */
   block?: CheckBlock
+  /** Its deferrable constraint, until the end of the statement has decided whether to defer it. */
+  deferrable?: Deferrable | undefined
 }
 
 /** A check of one row. All that differs between rows is in `values`. */
@@ -34,12 +36,16 @@ export interface RowCheck {
   shape(): { readonly name: string; readonly types: readonly Type[] }
 }
 
-/** Queues a check for the end of the statement, or of the transaction while its constraint is deferred. */
+/** Queues a check for the end of the statement, which passes it on to the transaction if its constraint is deferred then. */
 export function queueCheck(x: Execution, row: RowCheck): void {
   if (isDry(x)) return
+  const deferrable = row.constraint?.deferrable ? row.constraint : undefined
+  // A deferred check cannot move to another thread, and the statement can move only until it has returned rows.
+  if (deferrable && x.session.deferred.isDeferred(deferrable)) requireOrderingThread()
   if (++x.queuedChecks > knobs.maxUnpackedChecks && pack(x, row)) return
   const check = checkOf(row, row.values)
-  if (!row.constraint?.deferrable || !x.session.defer(row.constraint, check)) x.afterStatement.push(check)
+  if (deferrable) check.deferrable = deferrable
+  x.afterStatement.push(check)
 }
 
 function checkOf({ run, prefetches }: RowCheck, values: readonly Value[]): Check {
@@ -50,10 +56,10 @@ function checkOf({ run, prefetches }: RowCheck, values: readonly Value[]): Check
 
 /** Consecutive checks of one queue, in order: [u32 position in `#shapes` │ serialized values]*. */
 class CheckBlock {
-  /** The execution that may add rows. Undefined once the block is full or has begun to run. */
-  writer: Execution | undefined
-  /** The deferred constraints for which the block is queued. */
-  readonly constraints = new Set<number>()
+  /** False once the block is full, or its round has begun. */
+  isOpen = true
+  /** The constraints whose checks wait for the commit. */
+  readonly #deferred = new Set<number>()
   readonly #shapes: { readonly name: string; readonly first: RowCheck; readonly serializer: RowSerializer }[] = []
   readonly #rows = new ByteWriter(64)
 
@@ -65,47 +71,63 @@ class CheckBlock {
     if (at < 0) at = this.#shapes.push({ name, first: row, serializer: new RowSerializer(types) }) - 1
     this.#rows.u32(at)
     this.#shapes[at].serializer.write(row.values, this.#rows)
-    if (this.#rows.length >= knobs.checkBlockBytes) this.writer = undefined
+    if (this.#rows.length >= knobs.checkBlockBytes) this.isOpen = false
     return true
   }
 
-  /** @param only the deferred constraints that are due */
+  /** Passes the block to the transaction, once for each deferred constraint. Returns whether all its checks are deferred. */
+  defer(x: Execution, check: Check): boolean {
+    this.isOpen = false
+    const constraints = this.#shapes.map(({ first }) => first.constraint)
+    for (const c of constraints)
+      if (c?.deferrable && !this.#deferred.has(c.oid) && x.session.defer(c, check)) this.#deferred.add(c.oid)
+    return constraints.every((c) => c?.deferrable && this.#deferred.has(c.oid))
+  }
+
+  /** @param only the deferred constraints that are due. Without it, the immediate checks run. */
   run(x: Execution, only?: ReadonlySet<number>): Checking {
     probe('packedChecks')
-    this.writer = undefined
     const { bytes } = this.#rows
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
     const checks: Check[] = []
     for (let at = 0; at < bytes.length; at += 8 + view.getUint32(at + 4)) {
       const { first, serializer } = this.#shapes[view.getUint32(at)]
-      if (only === undefined || only.has(first.constraint!.oid))
-        checks.push(checkOf(first, serializer.read(bytes, view, at + 4)))
+      const oid = first.constraint?.deferrable ? first.constraint.oid : -1
+      if (only?.has(oid) ?? !this.#deferred.has(oid)) checks.push(checkOf(first, serializer.read(bytes, view, at + 4)))
     }
     return runQueue(x, checks)
   }
 }
 
-function newBlock(x: Execution): Check {
+function newBlock(): Check {
   const block = new CheckBlock()
-  block.writer = x
   return Object.assign((y: Execution) => block.run(y), { block })
 }
 
 /** Adds the check to a block at the end of its queue. Returns false if it cannot be packed. */
 function pack(x: Execution, row: RowCheck): boolean {
-  const { constraint } = row
-  const { deferred } = x.session
-  const isDeferred = constraint?.deferrable === true && deferred.isDeferred(constraint)
-  const last = isDeferred ? deferred.last : x.afterStatement.at(-1)
-  const check = last?.block?.writer === x ? last : newBlock(x)
-  const block = check.block!
-  if (!block.add(row)) return false
-  if (!isDeferred && check !== last) x.afterStatement.push(check)
-  if (isDeferred && !block.constraints.has(constraint.oid)) {
-    block.constraints.add(constraint.oid)
-    x.session.defer(constraint, check)
-  }
+  const last = x.afterStatement.at(-1)
+  const check = last?.block?.isOpen ? last : newBlock()
+  if (!check.block!.add(row)) return false
+  if (check !== last) x.afterStatement.push(check)
   return true
+}
+
+/**
+ * Begins a round over the rest of the queue, and returns its end. As in PostgreSQL, its deferred checks go to the transaction
+ * now: after those of statements in BEFORE triggers, and before those of statements in its AFTER triggers.
+ */
+function beginRound(x: Execution, queue: (Check | undefined)[], start: number): number {
+  let end = start
+  for (let i = start; i < queue.length; i++) {
+    const check = queue[i]
+    if (check === undefined) continue
+    const { block, deferrable } = check
+    if (deferrable) check.deferrable = undefined
+    const isDeferred = block ? block.defer(x, check) : deferrable && x.session.defer(deferrable, check)
+    if (!isDeferred) queue[end++] = check
+  }
+  return (queue.length = end)
 }
 
 /** Runs the queue, including what it adds. After WAIT, the blocker is set on both `x` and its session. */
@@ -125,14 +147,16 @@ function* runQueue(x: Execution, queue: (Check | undefined)[]): Checking {
   const prefetcher = x.tx.prefetcher({ locking: true, dryRun })
   try {
     // Not `shift`, which moves all the rest of a long array.
-    for (let i = 0; i < queue.length; i++) {
-      const check = queue[i]!
+    for (let i = 0, end = 0; i < queue.length; i++) {
+      if (i === end) end = beginRound(x, queue, i)
+      const check = queue[i]
+      if (check === undefined) continue
       if (x.spent) yield YIELD
       if (prefetcher !== undefined && check.prefetches) {
         if (item === window.length) {
           window = queue
-            .slice(i, i + 8 * knobs.prefetchWindowRows)
-            .filter((one): one is Check => one!.prefetches === true)
+            .slice(i, Math.min(end, i + 8 * knobs.prefetchWindowRows))
+            .filter((one): one is Check => one?.prefetches === true)
           item = 0
           prefetcher.start(window.length)
         }

@@ -190,7 +190,7 @@ export class TableTriggers implements RowKeeper {
   finish(x: Execution, event: TriggerEvent): void {
     const { after } = this.#changes(x, event)!
     const queued = x.afterStatement.lastIndexOf(after)
-    if (queued >= 0) x.afterStatement.splice(queued, 1)
+    if (queued >= 0) x.afterStatement[queued] = undefined
     x.afterStatement.push(after)
   }
 

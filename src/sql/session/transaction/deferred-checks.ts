@@ -35,10 +35,6 @@ export class DeferredChecks {
     return { entries: this.#entries.length, done: this.#done.length, modes: this.#modes }
   }
 
-  get last(): Check | undefined {
-    return this.#entries.at(-1)?.check
-  }
-
   /** False when the constraint is not deferred now. */
   defer(constraint: Deferrable, check: Check): boolean {
     if (!this.isDeferred(constraint)) return false

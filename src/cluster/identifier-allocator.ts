@@ -52,9 +52,9 @@ export class IdentifierAllocator {
     return id
   }
 
-  /** Waits until an identifier is at hand. Raises program_limit_exceeded when this node has none left. */
-  async ready(): Promise<void> {
-    while (this.#available === 0) {
+  /** Waits until so many identifiers are at hand. Raises program_limit_exceeded when this node has too few. */
+  async ready(count = 1): Promise<void> {
+    while (this.#available < count) {
       if (this.#unused.size === 0 && this.#refilling === undefined) {
         throw new DbError('program_limit_exceeded', 'this node has run out of identifiers', {
           hint: 'Create the object through another node.',

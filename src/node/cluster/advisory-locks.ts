@@ -103,17 +103,19 @@ export class AdvisoryLocks {
     }
   }
 
-  unlock(session: number, key: string, mode: number): void {
+  unlock(session: number, key: string, mode: number): Promise<unknown> | undefined {
     const name = nameOf({ session, key, mode })
     const held = this.#wanted.get(name)
-    if (held === undefined || held.count === 0) return
+    if (held === undefined || held.count === 0) return undefined
     held.count--
-    this.#letGo(held)
     this.#tidy(name, held)
+    return this.#letGo(held)
   }
 
-  #letGo({ count, leader, lock }: Held): void {
-    if (count === 0 && leader !== 0) this.#ask(leader, { act: 'unlock', locks: [lock] }).catch(() => {})
+  /** If the request is lost, the leader's sweep releases the lock before the request times out. */
+  #letGo({ count, leader, lock }: Held): Promise<unknown> | undefined {
+    if (count > 0 || leader === 0) return undefined
+    return this.#ask(leader, { act: 'unlock', locks: [lock] }, 3 * sweepMs).catch(() => {})
   }
 
   #tidy(name: string, held: Held): void {

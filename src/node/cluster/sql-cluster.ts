@@ -3,6 +3,7 @@
  *
  * Not here: rows (transaction/), what is broadcast (sql/).
  */
+
 import { DbError, type Timestamp } from '../../base/index.ts'
 import {
   type IdentifierAllocator,
@@ -21,6 +22,7 @@ import type {
   PlacementPolicy,
   ReplicatedSpan,
 } from '../../sql/ports/cluster.ts'
+import { ObjectIdsExhausted } from '../../sql/ports/cluster.ts'
 import type { Span } from '../../storage/index.ts'
 import { type ClusterStore, catalogLeaseMs, grantOperation, leaseLeftOperation } from '../../transaction/index.ts'
 import { LostPartitions } from '../pool/lost-partitions.ts'
@@ -37,7 +39,7 @@ const marginMs = catalogLeaseMs / 10
 /** Row ids numbered out of one identifier. */
 const rowsPerIdentifier = 0x20_0000
 
-/** Identifiers that DDL leaves for transactions and replicas, which cannot wait for more. */
+/** Identifiers left for transactions and replicas, which cannot wait for more. DDL leaves four times as many, for jobs and row ids too. */
 const keptIdentifiers = 32
 
 const broadcastRpc = new Rpc<{ readonly topic: string; readonly message: unknown }, unknown>(serviceBroadcast)
@@ -117,10 +119,14 @@ export class NodeSqlCluster implements SqlCluster {
     this.#advisory.stop()
   }
 
-  newObjectId(): number {
-    const id = this.#identifiers.next(keptIdentifiers)
-    if (id === undefined) throw new DbError('program_limit_exceeded', 'no object identifiers are available; try again')
+  newObjectId(canWait = false): number {
+    const id = this.#identifiers.next((canWait ? 4 : 1) * keptIdentifiers)
+    if (id === undefined) throw new ObjectIdsExhausted()
     return id
+  }
+
+  reserveObjectIds(count: number): Promise<void> {
+    return this.#opened.supply.provide(count + 4 * keptIdentifiers)
   }
 
   newRowId(count = 1): number {
@@ -275,7 +281,7 @@ export class NodeSqlCluster implements SqlCluster {
     this.#advisory.onLost = handler
   }
 
-  unlockAdvisory(session: number, key: string, mode: number): void {
-    this.#advisory.unlock(session, key, mode)
+  unlockAdvisory(session: number, key: string, mode: number): Promise<unknown> | undefined {
+    return this.#advisory.unlock(session, key, mode)
   }
 }

@@ -73,6 +73,14 @@ export class IdentifierSupply {
     await allocator.ready()
   }
 
+  /** Waits until so many identifiers are at hand. Throws program_limit_exceeded if they cannot be had. */
+  async provide(count: number): Promise<void> {
+    const { allocator } = this.#options
+    if (allocator.size < count) await this.#withdraw(Math.max(count, working))
+    if (allocator.size < count) await this.#refill()
+    await allocator.ready(count)
+  }
+
   /** Returns a range for a joining node. One at a time, since each may need a refill first. */
   grant(): Promise<IdentifierRange> {
     return this.#mutex.run(async () => {

@@ -1,7 +1,7 @@
 /**
  * DDL beside DDL. A command works on the catalog as it finds it; then what its changes lay claim to is locked until the
  * transaction ends. If others have committed something meanwhile that it would have had to see, it is taken back and
- * runs again, with the locks that it has.
+ * runs again, with the locks that it has. It also runs again if it has used up the node's object ids, once there are more.
  *
  *   written   descriptors that it replaces or drops, names that it takes    row locks, on keys of the catalog
  *   used      objects that its descriptors name                             table locks by their ids, ACCESS SHARE
@@ -10,7 +10,7 @@
  * Not here: keeping readers and writers of rows away, which each command does (context.ts); why (docs/decisions/ddl-locking.md).
  */
 
-import { type Step, WAIT, YIELD } from '../../base/index.ts'
+import { knobs, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { accessExclusive, accessShare, keyText, share, textKey } from '../../transaction/index.ts'
 import { usesOf } from '../bind/dependencies.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
@@ -20,6 +20,7 @@ import { extensionOf } from '../catalog/extensions.ts'
 import { nameOf } from '../catalog/layer.ts'
 import { parseAcl } from '../catalog/privileges.ts'
 import { awaited } from '../execute/awaited.ts'
+import { ObjectIdsExhausted } from '../ports/cluster.ts'
 import { lastOf } from '../session/database/catalog-sync.ts'
 import { granted, lockKeys } from '../session/transaction/table-locks.ts'
 import { firstUserOid } from '../types/oids.ts'
@@ -36,8 +37,10 @@ export function* withClaims(session: DdlContext, run: () => Command): Command {
   session.block.savepoint('')
   const start = session.block.savepoints.pop()!
   const effects = session.effects.mark
+  let wantedIds = knobs.oidBlock
   for (;;) {
     const found = committed()
+    session.catalogWriter.restartableCommands++
     try {
       const result = yield* run()
       const ours = new Claims(found, lastOf(session.catalogWriter.changes.slice(start.catalog.changes)))
@@ -52,7 +55,11 @@ export function* withClaims(session: DdlContext, run: () => Command): Command {
         return result
       }
     } catch (error) {
-      if (!(error instanceof Outdated)) throw error
+      if (error instanceof ObjectIdsExhausted)
+        yield* awaited(session, session.database.cluster!.reserveObjectIds((wantedIds *= 4)))
+      else if (!(error instanceof Outdated)) throw error
+    } finally {
+      session.catalogWriter.restartableCommands--
     }
     session.effects.rewind(effects)
     session.block.savepoints.push({ ...start, store: { ...tx.savepoint(), overlay: start.store.overlay } })

@@ -687,7 +687,9 @@ export class Interpreter {
       throw error
     }
     const where = this.#session.procedures.context
-    this.#session.notice(error.message, s.level, { detail: error.detail, hint: error.hint, where })
+    // The other lines of the context quote statements, whose texts may be computed.
+    const origin = `${s.format} ${where.match(/^PL\/pgSQL function .*/gm)}`
+    this.#session.notice(error.message, s.level, { detail: error.detail, hint: error.hint, where }, origin)
   }
 
   #diagnostic(item: string, stacked: boolean): [value: Value, type: number] {

@@ -3,6 +3,7 @@
  *
  * Not here: where rows are (the transaction layer finds them).
  */
+import { DbError } from '../../base/index.ts'
 import type { HostRole, HostState, HostStatus, MemberState, SpanRules } from '../../cluster/index.ts'
 import type { Span } from '../../storage/index.ts'
 import type { ClusterStore } from '../../transaction/index.ts'
@@ -104,8 +105,13 @@ export interface FragmentWorkers {
 export interface SqlCluster extends FragmentHosts {
   /** The database's store, with the operations that only a cluster has. */
   readonly store: ClusterStore
-  /** An id that no object of the cluster has had: of objects and of storages. */
-  newObjectId(): number
+  /**
+   * Returns an id that no object or storage of the cluster has had. Throws `ObjectIdsExhausted` if none is at hand.
+   * @param canWait the caller then awaits `reserveObjectIds`, so it leaves the last ids to callers that cannot
+   */
+  newObjectId(canWait?: boolean): number
+  /** Resolves once so many ids are at hand. Throws program_limit_exceeded if no node can supply them. */
+  reserveObjectIds(count: number): Promise<void>
   /** Tells every other node that can be reached; resolves with the answers, by node, of those that have handled it in time. */
   broadcast(topic: string, message: unknown): Promise<Map<number, unknown>>
   /** Sends a message to the handler on the leaseholder of a key. Resolves to null if that node is unknown or unreachable. */
@@ -145,7 +151,14 @@ export interface SqlCluster extends FragmentHosts {
   leads(key: Uint8Array): boolean
   /** Takes a cluster-wide advisory lock for a session. False when it is not free and `wait` is false, or `signal` has given it up. */
   lockAdvisory(session: number, key: string, mode: number, wait: boolean, signal: AbortSignal): Promise<boolean>
-  unlockAdvisory(session: number, key: string, mode: number): void
+  /** If that frees the lock, resolves once its leader has confirmed it or has proved unreachable. Never rejects. */
+  unlockAdvisory(session: number, key: string, mode: number): Promise<unknown> | undefined
   /** The handler runs when another session may have had a lock that the session holds. */
   onAdvisoryLockLost(handler: (session: number) => void): void
+}
+
+export class ObjectIdsExhausted extends DbError {
+  constructor() {
+    super('program_limit_exceeded', 'no object identifiers are available; try again')
+  }
 }

@@ -77,7 +77,13 @@ export interface SettingsAccess extends Shared<'epoch'> {
 export interface Notices extends Pick<SqlSession, 'events'> {
   readonly notifications: Notifications
   /** @param fields `code` is the condition that clients know it by, where PostgreSQL gives it one. */
-  notice(message: string, severity?: string, fields?: ErrorFields & { readonly code?: ErrorCode }): void
+  /** @param origin identifies the notice if the statement runs again. The default is the message without its counts. */
+  notice(
+    message: string,
+    severity?: string,
+    fields?: ErrorFields & { readonly code?: ErrorCode },
+    origin?: string,
+  ): void
 }
 
 export interface NodeAccess extends Shared<'clock' | 'service' | 'sequences'> {

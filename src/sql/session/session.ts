@@ -207,7 +207,12 @@ export class Session implements SqlSession, CommandContext {
     const [first] = explicitPath(this.names)
     return first === undefined ? undefined : schemaName(this.names, first)
   }
-  notice(message: string, severity = 'NOTICE', fields?: ErrorFields & { readonly code?: ErrorCode }): void {
+  notice(
+    message: string,
+    severity = 'NOTICE',
+    fields?: ErrorFields & { readonly code?: ErrorCode },
+    origin?: string,
+  ): void {
     const order = ['DEBUG', 'LOG', 'INFO', 'NOTICE', 'WARNING']
     const least = this.settings
       .get('client_min_messages')
@@ -215,7 +220,7 @@ export class Session implements SqlSession, CommandContext {
       .replace(/^DEBUG.*/, 'DEBUG')
     if (severity !== 'INFO' && order.indexOf(severity) < (least === 'ERROR' ? 9 : order.indexOf(least))) return
     requireFinalRun(this.block.tx)
-    if (!this.effects.isNewNotice(`${severity} ${message} ${fields?.detail}`)) return
+    if (!this.effects.isNewNotice(`${severity} ${origin ?? message.replace(/ \d+ /g, ' ')}`)) return
     this.events.notice({
       severity,
       error: new DbError(
@@ -378,6 +383,7 @@ export class Session implements SqlSession, CommandContext {
     }
     this.repetition.end()
     this.effects.clear()
+    if (this.advisory.awaitReleases() === WAIT) return WAIT
     this.notifications.deliver()
     // It has the transaction, with all that it has written.
     this.running = undefined
@@ -492,7 +498,7 @@ export class Session implements SqlSession, CommandContext {
     this.catalogWriter.changeIn(this.databaseOid, kind, oid, descriptor, sub)
   }
   newOid(): number {
-    return this.database.newOid()
+    return this.database.newOid(this.catalogWriter.restartableCommands > 0)
   }
 
   // ---- temporary objects

@@ -165,3 +165,23 @@ test('a release reaches a lock that has moved with its lease', async (t) => {
   }
   assert.ok(probeCounts.has('releaseRepeated'))
 })
+
+test('a released lock is free on every node when the request ends', async (t) => {
+  const cluster = await start(t, '')
+  const [holder, rival] = await sessions(cluster, 2, 3)
+  cluster.slow(1, 2, '20ms')
+  const isFreeNow = async () => (await rival.query('select pg_try_advisory_xact_lock(1) as free')).rows[0].free
+  for (const [take, release] of [
+    ['select pg_advisory_lock(1)', 'select pg_advisory_unlock(1)'],
+    ['select pg_advisory_lock_shared(1)', 'select pg_advisory_unlock_all()'],
+    ['select pg_advisory_lock(1)', 'discard all'],
+    ['begin; select pg_advisory_xact_lock(1)', 'commit'],
+    ['begin; select pg_advisory_xact_lock(1)', 'rollback'],
+    ['begin; savepoint s; select pg_advisory_xact_lock(1)', 'rollback to s'],
+  ]) {
+    await holder.query(take)
+    assert.equal(await isFreeNow(), false, take)
+    await holder.query(release)
+    assert.equal(await isFreeNow(), true, release)
+  }
+})

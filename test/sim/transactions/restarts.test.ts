@@ -43,10 +43,44 @@ for (const text of [join, `do $$ begin ${join}; end $$`])
       true,
       false,
     ])
-    // An unlock does not wait for the node that keeps the locks.
-    await cluster.advance('100ms')
     assert.deepEqual(await column(rival, 'select pg_try_advisory_lock(k) from unnest(array[0, 1]) k'), [true, false])
   })
+
+test('a restart repeats no notice whose text changes', async (t) => {
+  const cluster = await start(
+    t,
+    `${effects}; create function loud(k int) returns int language plpgsql as $$ begin
+      raise notice 'time %: %', k, clock_timestamp();
+      raise warning using message = format('count %s: %s', k, (select count(*) from card)), detail = random();
+      execute format('do $x$ begin raise notice ''nested %%: %%'', %s, %s; end $x$', k, random());
+      return k;
+    end $$`,
+  )
+  const [app, rival] = await sessions(cluster, 2, 3)
+  const notices: string[] = []
+  app.on('notice', ({ message }) => notices.push(message!.split(':')[0]))
+  await rival.query('begin; update account set balance = 0 where id = 2; insert into card values (99)')
+  const update = app.query('update account a set balance = loud(a.id) from card c where c.id = a.id')
+  await cluster.advance('1s')
+  assert.equal(notices.length, 6)
+  await rival.query('commit')
+  await update
+  assert.deepEqual(
+    notices,
+    [0, 1, 2, 3].flatMap((k) => [`time ${k}`, `count ${k}`, `nested ${k}`]),
+  )
+})
+
+test('a migration waits for object ids', async (t) => {
+  const [app] = await sessions(await start(t, ''), 2)
+  const labels = (count: number) => Array.from({ length: count }, (_, i) => `'l${i}'`)
+  await app.query(`begin; create type wide as enum (${labels(2500)})`)
+  await app.query(`do $$ begin for i in 1..8 loop
+    execute format($f$create type e%s as enum (${labels(600)}); create table t%1$s as select 1$f$, i); end loop; end $$`)
+  await app.query('commit')
+  assert.deepEqual(await column(app, 'select count(distinct oid)::int from pg_enum'), [7300])
+  assert.deepEqual(await column(app, 'table t8'), [1])
+})
 
 test('an autocommit statement that is retried skips no sequence value', async (t) => {
   const cluster = await start(t, effects)

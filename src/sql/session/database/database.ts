@@ -515,8 +515,8 @@ export class Database implements SqlDatabase {
   }
 
   /** An object id, also used as storage id, that no object has had. */
-  newOid(): number {
-    if (this.cluster !== undefined) return this.cluster.newObjectId()
+  newOid(canWait = false): number {
+    if (this.cluster !== undefined) return this.cluster.newObjectId(canWait)
     if (this.#nextOid >= this.#oidLimit) {
       const limit = this.#nextOid + knobs.oidBlock
       // The commit of any object with one of these ids comes later in the log.

@@ -4,8 +4,8 @@
  *
  * Not here: the functions that take them (session-functions.ts), who else has them (LockTable, node/cluster/advisory-locks.ts).
  */
-import { DbError, WAIT } from '../../../base/index.ts'
-import type { CallContext, PreparedStatements } from '../contexts.ts'
+import { DbError, END, type Step, WAIT } from '../../../base/index.ts'
+import type { CallContext, PreparedStatements, Waiting } from '../contexts.ts'
 
 interface Held {
   readonly key: string
@@ -24,7 +24,7 @@ interface Request {
 }
 
 export class SessionAdvisoryLocks {
-  readonly #session: CallContext & PreparedStatements
+  readonly #session: CallContext & PreparedStatements & Waiting
   readonly #kept: Held[] = []
   readonly #transactions: Held[] = []
   /** How often each was taken, by `nameOf`. */
@@ -39,8 +39,10 @@ export class SessionAdvisoryLocks {
   /** After `rewind`: the locks that the earlier run took, by `nameOf`, and those that it released. */
   readonly #retaken = new Map<string, Held[]>()
   #rereleased: Held[] = []
+  /** The releases that the locks' leader has yet to confirm. */
+  readonly #releasing = new Set<Promise<unknown>>()
 
-  constructor(session: CallContext & PreparedStatements) {
+  constructor(session: CallContext & PreparedStatements & Waiting) {
     this.#session = session
   }
 
@@ -182,12 +184,22 @@ export class SessionAdvisoryLocks {
     if (this.#transactions.length > mark) this.#letGo(this.#transactions.splice(mark))
   }
 
+  /** END or WAIT. Call before a request ends, so that its client finds the released locks free on every node. */
+  awaitReleases(): Step {
+    if (this.#releasing.size === 0) return END
+    this.#session.blocker = { ready: async () => void (await Promise.all(this.#releasing)) }
+    return WAIT
+  }
+
   #letGo(locks: readonly Held[]): void {
     const { cluster, store } = this.#session.database
     for (const { key, mode } of locks) {
       const left = this.#count(key, mode, -1)
-      if (cluster !== undefined) cluster.unlockAdvisory(this.#session.processId, key, mode)
-      else if (left === 0) store.advisory.release(this.#session.owner, key, mode)
+      const sent: Promise<unknown> | undefined = cluster
+        ?.unlockAdvisory(this.#session.processId, key, mode)
+        ?.then(() => this.#releasing.delete(sent!))
+      if (sent !== undefined) this.#releasing.add(sent)
+      if (cluster === undefined && left === 0) store.advisory.release(this.#session.owner, key, mode)
     }
   }
 }

@@ -20,6 +20,8 @@ export interface CatalogMark {
 }
 
 export class CatalogWriter {
+  /** The running commands that start over when the node's object ids are used up (ddl/object-locks.ts). */
+  restartableCommands = 0
   readonly #database: Database
   readonly #databaseOid: number
   readonly #own: OwnCatalog

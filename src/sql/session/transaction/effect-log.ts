@@ -24,7 +24,7 @@ export class EffectLog {
   readonly #session: ConnectionState
   /** By the sequence's OID. */
   readonly #draws = new Map<number, SequenceDraws>()
-  /** Checksums of the notices that were sent. */
+  /** For each notice that was sent, the checksum of its origin. */
   readonly #notices: number[] = []
   /** How often each of them has yet to be raised again. */
   readonly #repeatedNotices = new Map<number, number>()
@@ -52,9 +52,9 @@ export class EffectLog {
     this.#draws.delete(sequence)
   }
 
-  /** Records a notice. Returns false if an earlier run has sent it. */
-  isNewNotice(text: string): boolean {
-    const checksum = crc32(text)
+  /** Records a notice. Returns false if an earlier run has sent as many from the same origin, whatever their texts. */
+  isNewNotice(origin: string): boolean {
+    const checksum = crc32(origin)
     const repeats = this.#repeatedNotices.get(checksum) ?? 0
     if (this.#notices.length < maxNotices) this.#notices.push(checksum)
     if (repeats > 0) this.#repeatedNotices.set(checksum, repeats - 1)

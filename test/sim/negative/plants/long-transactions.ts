@@ -92,6 +92,24 @@ export const longTransactionPlants: readonly Plant[] = [
     /had its advisory lock/,
     edit('node/cluster/advisory-locks', 'this.#granted?.has(key) === false && ', ''),
   ),
+  locks(
+    'advisory-release-unconfirmed',
+    'A request ends before its locks are free.',
+    /released lock is free/,
+    edit('sql/session/transaction/advisory-locks', 'this.#releasing.size === 0', 'true'),
+  ),
+  restarts(
+    'notices-matched-by-text',
+    'A restart repeats a notice with the time in it.',
+    /whose text changes/,
+    edit('sql/plpgsql/interpreter', 'where }, origin)', 'where })'),
+  ),
+  restarts(
+    'object-ids-not-awaited',
+    'DDL fails when it has used up a block of ids.',
+    /waits for object ids/,
+    edit('sql/ddl/object-locks', 'error instanceof ObjectIdsExhausted', 'false'),
+  ),
   snapshots(
     'clock-round-takes-lowest',
     'A certain snapshot misses a commit.',

@@ -6,7 +6,7 @@ import { sampled } from '../../scale.ts'
 import { answersTo, scripts } from './run-script.ts'
 import { measuresTime, throughGateway } from './through-gateway.ts'
 
-for (const name of sampled(scripts, 6))
+for (const name of sampled(scripts, 8))
   test(name, async () => {
     const answers = await throughGateway((config, between) => answersTo(name, config, between))
     const expected = readFileSync(new URL(name.replace(/sql$/, 'out'), import.meta.url), 'utf8')

@@ -19,7 +19,8 @@ test(
     await office.splitAt('stock', 1000)
     await office.transferPartition(1, 2)
     const pair = (id: number) => `insert into stock values (${id}, 1), (${1000 + id}, -1)`
-    for (let round = 0; round < scaled(3, 6); round++) {
+    const rounds = scaled(3, 6)
+    for (let round = 0; round < rounds; round++) {
       for (let i = 0; i < 5; i++) {
         await anyNode(pair(10 * round + i))
         await till(pair(500 + 10 * round + i))
@@ -33,7 +34,7 @@ test(
       await office.restart(victim)
     }
     const count = 'select count(*)::int from stock'
-    await office.until(async () => `${await till(count)} ${await anyNode(count)}` === '120 120')
+    await office.until(async () => `${await till(count)} ${await anyNode(count)}` === `${20 * rounds} ${20 * rounds}`)
 
     office.broker.stop()
     await till('update stock set count = 5 where id = 1001')

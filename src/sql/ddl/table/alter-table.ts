@@ -67,7 +67,7 @@ import {
   sparesParts,
 } from './partitions.ts'
 import { withoutStatisticsOf } from './statistics.ts'
-import { refuseSelfHolding, renewHolders, viewsOfField, withoutField } from './stored-rows.ts'
+import { holdersWithField, refuseSelfHolding, renewHolders, viewsOfField, withoutField } from './stored-rows.ts'
 import { checkRows, recompute } from './table-rewrite.ts'
 import { mergeAttributes } from './tables.ts'
 import { addType, refuseTyped, removeType, tablesChangedWith } from './typed-tables.ts'
@@ -430,6 +430,7 @@ function* addColumn(
   const layouts = [...table.layouts, columns.filter((c) => !c.dropped).map((c) => c.number)]
   let next: RelationDescriptor = { ...table, columns, layouts }
   refuseNestedGeneration(next)
+  const holders = yield* holdersWithField(session, table, column)
   // An older snapshot may have rows in an empty table.
   if (value !== undefined && (!empty || (table.relkind === 'r' && isConstant(session, value)))) {
     const constant = isConstant(session, value) ? yield* evaluate(session, value) : undefined
@@ -449,6 +450,7 @@ function* addColumn(
       )
     else yield* recompute(session, table, next, column.number, value)
   } else saved(session, next)
+  for (const holder of holders) saved(session, { ...session.catalog.relationOf(holder.oid), columns: holder.columns })
   const names = new ConstraintNames(session, session.catalog.relationOf(table.oid))
   for (const w of mergeAttributes(written)) {
     if (['CONSTR_PRIMARY', 'CONSTR_UNIQUE', 'CONSTR_CHECK', 'CONSTR_FOREIGN'].includes(w.node.contype)) {

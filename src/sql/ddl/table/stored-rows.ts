@@ -125,6 +125,30 @@ export function* withoutField(
   for (const [oid, columns] of withMissing) saved(session, { ...session.catalog.relationOf(oid), columns })
 }
 
+/**
+ * Returns the holders whose `missing` values contain rows of the table, with a null field appended. Call it before the table
+ * gains the column, and save the result afterwards: the text of a row parses only with the right number of fields.
+ */
+export function* holdersWithField(
+  session: DdlContext,
+  table: RelationDescriptor,
+  column: Column,
+): Generator<Step, RelationDescriptor[], void> {
+  const holds = holding(session, table.rowType)
+  const convert = converting(session, table.rowType, (value) => {
+    const { types, values } = value as SqlRecord
+    return new SqlRecord([...types, session.types.types.type(column.type)], [...values, null])
+  })
+  const isAffected = (c: Column): boolean => !c.dropped && c.missing !== undefined && holds(c.type)
+  const extended = (c: Column): Column =>
+    isAffected(c) ? { ...c, missing: convertedText(session, convert, c.type, c.missing!) } : c
+  const affected = holdersOf(session, table).filter(({ columns }) => columns.some(isAffected))
+  for (const { oid } of affected) yield* lockRelation(session, oid, shareUpdateExclusive)
+  return affected
+    .map(({ oid }) => session.catalog.relationOf(oid))
+    .map((r) => ({ ...r, columns: r.columns.map(extended) }))
+}
+
 /** Whoever has read such values by the table's old definition reads them by the new one. */
 export function* renewHolders(session: DdlContext, table: number): Generator<Step, void, void> {
   for (const { oid } of holdersOf(session, session.catalog.relationOf(table))) {

@@ -27,7 +27,7 @@ const batches = [
       group === 'changed'
         ? batchesOf(testsForChanges(root))
         : group === 'threads'
-          ? batchesOf(onThreads, 'slow')
+          ? [0, 1].flatMap((lane) => batchesOf(onThreads.filter((_, i) => i % 2 === lane)))
           : batchesOf(filesOf(root, group), group),
     ),
   ...batchesOf(asked.filter(isFile)),

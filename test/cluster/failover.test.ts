@@ -75,44 +75,48 @@ test('kill -9 of the leader: SQL goes on, nothing acknowledged is lost', {
 })
 
 /** Values that only grow: what a reader sees after an acknowledgement is not below it. */
-test('a leader that stood still does not serve what was true before', {
-  timeout: 240_000 + stalls * 20_000,
-}, async (t) => {
-  const cluster = newCluster()
-  await cluster.form()
-  const first = await connect(cluster.node(1))
-  await first.query('create table counter (id int primary key, value int not null)')
-  await first.query('insert into counter values (1, 0)')
-  await first.end()
-  const read = 'select value from counter where id = 1'
-  for (let stall = 0; stall < stalls; stall++) {
-    const leader = await cluster.leader(1)
-    const [gateway] = others(leader)
-    const reader = await connect(cluster.node(leader))
-    await reader.query({ name: 'read', text: read })
-    signal(cluster.node(leader), 'SIGSTOP')
-    const writer = await connect(cluster.node(gateway))
-    let value = 0
-    await until('a write through the others', 60_000, async () => {
-      const { rows } = await writer.query('update counter set value = value + 1 where id = 1 returning value')
-      value = rows[0].value
-      return true
-    })
-    // Asked while it stands still: it answers as soon as it goes on, before it has heard of anything.
-    const early = reader.query({ name: 'read', text: read })
-    await new Promise<void>((done) => setImmediate(done))
-    signal(cluster.node(leader), 'SIGCONT')
-    await atLeast(early, value, 'the read that waited')
-    for (let i = 0; i < 50; i++) await atLeast(reader.query({ name: 'read', text: read }), value, `read ${i}`)
-    await reader.end()
-    await writer.end()
-    await until('the old leader to be ready', 60_000, async () => {
-      const { status } = await fetch(`http://127.0.0.1:${cluster.node(leader).httpPort}/readyz`)
-      return status === 200
-    })
-    t.diagnostic(`node ${leader} stood still; the value is ${value}`)
-  }
-})
+releaseTest(
+  'a leader that stood still does not serve what was true before',
+  {
+    timeout: 240_000 + stalls * 20_000,
+  },
+  async (t) => {
+    const cluster = newCluster()
+    await cluster.form()
+    const first = await connect(cluster.node(1))
+    await first.query('create table counter (id int primary key, value int not null)')
+    await first.query('insert into counter values (1, 0)')
+    await first.end()
+    const read = 'select value from counter where id = 1'
+    for (let stall = 0; stall < stalls; stall++) {
+      const leader = await cluster.leader(1)
+      const [gateway] = others(leader)
+      const reader = await connect(cluster.node(leader))
+      await reader.query({ name: 'read', text: read })
+      signal(cluster.node(leader), 'SIGSTOP')
+      const writer = await connect(cluster.node(gateway))
+      let value = 0
+      await until('a write through the others', 60_000, async () => {
+        const { rows } = await writer.query('update counter set value = value + 1 where id = 1 returning value')
+        value = rows[0].value
+        return true
+      })
+      // Asked while it stands still: it answers as soon as it goes on, before it has heard of anything.
+      const early = reader.query({ name: 'read', text: read })
+      await new Promise<void>((done) => setImmediate(done))
+      signal(cluster.node(leader), 'SIGCONT')
+      await atLeast(early, value, 'the read that waited')
+      for (let i = 0; i < 50; i++) await atLeast(reader.query({ name: 'read', text: read }), value, `read ${i}`)
+      await reader.end()
+      await writer.end()
+      await until('the old leader to be ready', 60_000, async () => {
+        const { status } = await fetch(`http://127.0.0.1:${cluster.node(leader).httpPort}/readyz`)
+        return status === 200
+      })
+      t.diagnostic(`node ${leader} stood still; the value is ${value}`)
+    }
+  },
+)
 
 async function atLeast(query: Promise<pg.QueryResult>, value: number, what: string): Promise<void> {
   try {

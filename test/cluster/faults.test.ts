@@ -5,12 +5,14 @@
  *
  *   CUTS=10 node --test test/cluster/faults.test.ts      (power cuts and network cuts; one and two without it)
  */
+
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { releaseTest } from '../scale.ts'
 import { until } from '../wait.ts'
 import { statusOf } from './node-process.ts'
 import { connect, ProcessCluster } from './process-cluster.ts'
@@ -75,42 +77,46 @@ async function grow(writers: Writers, by: number): Promise<void> {
   })
 }
 
-test('a full disk under the leader: writes are refused or go on, reads go on, nothing acknowledged is lost', {
-  skip: tmpfs ? false : 'no tmpfs can be mounted here',
-  timeout: 240_000,
-}, async (t) => {
-  const cluster = newCluster('full')
-  const small = join(cluster.directory, 'small')
-  mkdirSync(small)
-  must('mount', '-t', 'tmpfs', '-o', 'size=96m', 'none', small)
-  undo.push(() => void run('umount', '-l', small))
-  undo.push(() => cluster.end())
-  await cluster.form(3, (n) => (n === 1 ? { data: join(small, 'node') } : {}))
-  const client = await connect(cluster.node(2))
-  await client.query('create table written (n int primary key, filler text default repeat(md5(random()::text), 300))')
-  assert.equal(await cluster.leader(2), 1)
-  const { bavail, bsize } = statfsSync(small)
-  const filler = join(small, 'filler')
-  writeFileSync(filler, Buffer.alloc(bavail * bsize))
-  const writers = new Writers('written', () => [cluster.node(2).url, cluster.node(3).url])
-  writers.start(4)
-  await until('the full disk to be noticed', 120_000, async () => {
-    assert.deepEqual(writers.failures, [])
+releaseTest(
+  'a full disk under the leader: writes are refused or go on, reads go on, nothing acknowledged is lost',
+  {
+    skip: tmpfs ? false : 'no tmpfs can be mounted here',
+    timeout: 240_000,
+  },
+  async (t) => {
+    const cluster = newCluster('full')
+    const small = join(cluster.directory, 'small')
+    mkdirSync(small)
+    must('mount', '-t', 'tmpfs', '-o', 'size=96m', 'none', small)
+    undo.push(() => void run('umount', '-l', small))
+    undo.push(() => cluster.end())
+    await cluster.form(3, (n) => (n === 1 ? { data: join(small, 'node') } : {}))
+    const client = await connect(cluster.node(2))
+    await client.query('create table written (n int primary key, filler text default repeat(md5(random()::text), 300))')
+    assert.equal(await cluster.leader(2), 1)
+    const { bavail, bsize } = statfsSync(small)
+    const filler = join(small, 'filler')
+    writeFileSync(filler, Buffer.alloc(bavail * bsize))
+    const writers = new Writers('written', () => [cluster.node(2).url, cluster.node(3).url])
+    writers.start(4)
+    await until('the full disk to be noticed', 120_000, async () => {
+      assert.deepEqual(writers.failures, [])
+      const ended = cluster.node(1).child.exitCode !== null
+      return writers.acknowledged > 4_000 || ended || writers.errors.some((e) => e.outcome === 'refused')
+    })
+    const { rows } = await client.query('select count(*)::int as n from written')
+    assert.ok(rows[0].n > 0)
+    rmSync(filler)
     const ended = cluster.node(1).child.exitCode !== null
-    return writers.acknowledged > 4_000 || ended || writers.errors.some((e) => e.outcome === 'refused')
-  })
-  const { rows } = await client.query('select count(*)::int as n from written')
-  assert.ok(rows[0].n > 0)
-  rmSync(filler)
-  const ended = cluster.node(1).child.exitCode !== null
-  if (ended) await cluster.start(1)
-  await grow(writers, 50)
-  await writers.stop()
-  await cluster.replicated(3)
-  await writers.check(client)
-  t.diagnostic(`${writers.acknowledged} rows, errors: ${summary(writers)}; the node ${ended ? 'ended' : 'went on'}`)
-  await client.end()
-})
+    if (ended) await cluster.start(1)
+    await grow(writers, 50)
+    await writers.stop()
+    await cluster.replicated(3)
+    await writers.check(client)
+    t.diagnostic(`${writers.acknowledged} rows, errors: ${summary(writers)}; the node ${ended ? 'ended' : 'went on'}`)
+    await client.end()
+  },
+)
 
 function summary(writers: Writers): string {
   const counts = new Map<string, number>()
@@ -194,60 +200,64 @@ const cutWay = (from: number, to: number) =>
 const openWay = (from: number, to: number) =>
   must('ip', '-n', `lattice-${from}`, 'route', 'del', 'blackhole', `${network(to)}/32`)
 
-test('the leader cannot be heard, or cannot hear: others lead, and it serves nothing old', {
-  skip: netns ? false : 'netns: no network namespaces here',
-  timeout: 180_000 + cuts * 30_000,
-}, async (t) => {
-  buildNetwork()
-  const cluster = newCluster('cut')
-  undo.push(() => cluster.end())
-  await cluster.form(3, (n) => ({
-    host: network(n),
-    under: ['ip', 'netns', 'exec', `lattice-${n}`],
-    args: ['--insecure'],
-  }))
-  const first = await connect(cluster.node(1))
-  await first.query('create table counter (id int primary key, value int not null)')
-  await first.query('insert into counter values (1, 0)')
-  await first.end()
-  for (let cut = 0; cut < (cuts || 2); cut++) {
-    const leader = await cluster.leader(1)
-    const others = [1, 2, 3].filter((n) => n !== leader)
-    const ways = others.map((n) => (cut % 2 === 0 ? [leader, n] : [n, leader]))
-    const reader = await connect(cluster.node(leader))
-    await reader.query('select value from counter where id = 1')
-    for (const [from, to] of ways) cutWay(from, to)
-    const began = performance.now()
-    const writer = await connect(cluster.node(others[0]))
-    let value = 0
-    await until('a write through the others', 60_000, async () => {
-      const { rows } = await writer.query('update counter set value = value + 1 where id = 1 returning value')
-      value = rows[0].value
-      return true
-    })
-    const gap = performance.now() - began
-    try {
-      const { rows } = await reader.query('select value from counter where id = 1')
-      assert.ok(rows[0].value >= value, `the old leader served ${rows[0].value} after ${value} was acknowledged`)
-    } catch (error) {
-      if (!/^08|^40/.test((error as { code: string }).code)) throw error
-    }
-    for (const [from, to] of ways) openWay(from, to)
-    await until('all to be alive again', 60_000, async () => {
-      for (const n of [1, 2, 3]) {
-        const { members, ready } = await statusOf(cluster.node(n))
-        if (!ready || members.some((m: any) => m.state !== 'alive')) return false
+releaseTest(
+  'the leader cannot be heard, or cannot hear: others lead, and it serves nothing old',
+  {
+    skip: netns ? false : 'netns: no network namespaces here',
+    timeout: 180_000 + cuts * 30_000,
+  },
+  async (t) => {
+    buildNetwork()
+    const cluster = newCluster('cut')
+    undo.push(() => cluster.end())
+    await cluster.form(3, (n) => ({
+      host: network(n),
+      under: ['ip', 'netns', 'exec', `lattice-${n}`],
+      args: ['--insecure'],
+    }))
+    const first = await connect(cluster.node(1))
+    await first.query('create table counter (id int primary key, value int not null)')
+    await first.query('insert into counter values (1, 0)')
+    await first.end()
+    for (let cut = 0; cut < (cuts || 2); cut++) {
+      const leader = await cluster.leader(1)
+      const others = [1, 2, 3].filter((n) => n !== leader)
+      const ways = others.map((n) => (cut % 2 === 0 ? [leader, n] : [n, leader]))
+      const reader = await connect(cluster.node(leader))
+      await reader.query('select value from counter where id = 1')
+      for (const [from, to] of ways) cutWay(from, to)
+      const began = performance.now()
+      const writer = await connect(cluster.node(others[0]))
+      let value = 0
+      await until('a write through the others', 60_000, async () => {
+        const { rows } = await writer.query('update counter set value = value + 1 where id = 1 returning value')
+        value = rows[0].value
+        return true
+      })
+      const gap = performance.now() - began
+      try {
+        const { rows } = await reader.query('select value from counter where id = 1')
+        assert.ok(rows[0].value >= value, `the old leader served ${rows[0].value} after ${value} was acknowledged`)
+      } catch (error) {
+        if (!/^08|^40/.test((error as { code: string }).code)) throw error
       }
-      return true
-    })
-    await until('the old leader to see it all', 60_000, async () => {
-      const { rows } = await reader.query('select value from counter where id = 1')
-      return rows[0].value >= value
-    })
-    await reader.end()
-    await writer.end()
-    t.diagnostic(
-      `node ${leader} ${cut % 2 === 0 ? 'was not heard' : 'did not hear'}: written again after ${Math.round(gap)} ms`,
-    )
-  }
-})
+      for (const [from, to] of ways) openWay(from, to)
+      await until('all to be alive again', 60_000, async () => {
+        for (const n of [1, 2, 3]) {
+          const { members, ready } = await statusOf(cluster.node(n))
+          if (!ready || members.some((m: any) => m.state !== 'alive')) return false
+        }
+        return true
+      })
+      await until('the old leader to see it all', 60_000, async () => {
+        const { rows } = await reader.query('select value from counter where id = 1')
+        return rows[0].value >= value
+      })
+      await reader.end()
+      await writer.end()
+      t.diagnostic(
+        `node ${leader} ${cut % 2 === 0 ? 'was not heard' : 'did not hear'}: written again after ${Math.round(gap)} ms`,
+      )
+    }
+  },
+)

@@ -42,11 +42,13 @@ test('each fast path is taken while its switch is on, and only then', async () =
 test('threads start with the knobs of their parent', () =>
   withKnobs(drawKnobs(1), async () => {
     const source = `import { knobs } from '${import.meta.resolve('../../src/base/index.ts')}'
-      export const read = () => knobs, main = (parent) => parent.calls.post(knobs)`
+      export const read = () => knobs, main = ({ calls }) => calls.onMessage(() => calls.post(knobs))`
     const module = `data:text/javascript,${encodeURIComponent(source)}`
     const pool = new WorkerPool(1)
     assert.deepEqual(await pool.run(module, 'read', undefined, []).finally(() => pool.stop()), drawKnobs(1))
     const thread = nodeThreads.start(module, undefined)
+    // The thread waits for requests, because the last message of one that has ended may be lost.
+    thread.calls.post({})
     const posted = await new Promise((resolve) => thread.calls.onMessage(resolve))
     thread.terminate()
     assert.deepEqual(posted, drawKnobs(1))

@@ -1,14 +1,15 @@
 /** Transfers on three real nodes with a standby, which is killed, promoted and grown into a cluster. */
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { test } from 'node:test'
 import { runPromote } from '../../src/cli/admin/promote-command.ts'
 import { type Client, open } from '../../src/client/index.ts'
 import { SimRandom } from '../../src/testing/sim-random.ts'
 import { startNode } from '../cluster/node-process.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
+import { releaseTest } from '../scale.ts'
 import { until } from '../wait.ts'
 
 const seed = process.env.SEED ?? '1'
@@ -17,7 +18,7 @@ const state = `select sum(balance)::int as total, md5(string_agg(balance::text, 
   (select count(*)::int from transfer) as transfers from account`
 const stateOf = async (db: Client) => (await db.query(state)).rows[0]
 
-test(`sums hold on a standby and after its promotion (SEED=${seed})`, async (t) => {
+releaseTest(`sums hold on a standby and after its promotion (SEED=${seed})`, async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'lattice-standby-bank-'))
   const archive = join(directory, 'archive')
   const [cluster, grown] = [new ProcessCluster(directory), new ProcessCluster(join(directory, 'grown'))]

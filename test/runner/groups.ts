@@ -1,6 +1,8 @@
 /** The groups of test files, and their division into batches. */
+
 import { globSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { scaled } from '../scale.ts'
 
 /** Files that are too long for `npm test`. */
 const extended = [
@@ -77,10 +79,9 @@ export const onThreads = [
   'test/sql/scripts/scripts.test.ts',
   'test/sql/interleaved/interleaved.test.ts',
   'test/sql/rights.test.ts',
-  'test/sql/tenants.test.ts',
   'test/sql/lock-timeout.test.ts',
   'test/sql/portal-rows.test.ts',
-  'test/sql/concurrent-bookings.test.ts',
+  ...scaled([], ['test/sql/tenants.test.ts', 'test/sql/concurrent-bookings.test.ts']),
   'test/sql/deferrable-unique.test.ts',
   'test/clients/node-postgres.test.ts',
   'test/clients/postgres-js.test.ts',

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { probeCounts } from '../../src/base/knobs/probes.ts'
 import { SimRandom } from '../../src/testing/index.ts'
-import { scaled } from '../scale.ts'
+import { releaseTest, scaled } from '../scale.ts'
 import { describe } from './history.ts'
 import { draw, plainWishes } from './swarm/draw.ts'
 import { parseOptions, replayCommand } from './swarm/options.ts'
@@ -34,7 +34,7 @@ test('simulated clusters keep their promises whatever goes wrong', async (t) => 
   }
 })
 
-test('one seed is one run', async () => {
+releaseTest('one seed is one run', async () => {
   const one = await run(first + 1)
   const two = await run(first + 1)
   assert.equal(two.hash, one.hash, replayCommand(String(first + 1), { seconds, wishes: {} }))

@@ -182,3 +182,29 @@ test('SKIP LOCKED takes one request however many rows its last run skipped', asy
   }
   assert.equal(requests, 1)
 })
+
+test('a dry run leaves a null primary key to the NOT NULL check', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 1 })
+  const db = cluster.connect(3)
+  await db.query('create extension citext')
+  for (const [type, value] of Object.entries({
+    citext: 'a',
+    numeric: '1',
+    interval: '1 day',
+    'char(2)': 'a',
+    'int[]': '{1}',
+    jsonb: '1',
+    int: '1',
+  })) {
+    await db.script(
+      `drop table if exists t; create table t (id ${type} primary key, u int unique); insert into t values ('${value}', 1)`,
+    )
+    for (const sql of [
+      'update t set id = null',
+      'insert into t values (null, 2), (null, 3)',
+      'insert into t table t on conflict (u) do update set id = null',
+      'merge into t using (select) s on true when matched then update set id = null',
+    ])
+      await assert.rejects(db.query(sql), { sqlstate: '23502' }, `${type}: ${sql}`)
+  }
+})

@@ -502,7 +502,9 @@ export class RowWriter {
     _assigned?: readonly number[],
   ): Writing {
     const { access, indexes } = this.options
-    const differs = (c: number) => access.types[c - 1].key(oldValues[c - 1]) !== access.types[c - 1].key(values[c - 1])
+    // A dry run has not checked NOT NULL.
+    const differs = (c: number) =>
+      values[c - 1] === null || access.types[c - 1].key(oldValues[c - 1]) !== access.types[c - 1].key(values[c - 1])
     const keyChanged = access.leadingIndex
       ? differs(access.leadingIndex.info.columns[0].column)
       : access.keyColumns.some(differs)

@@ -71,11 +71,7 @@ async function lockInOrder(): Promise<void> {
 test('writers that lock in key order do not deadlock, however long they wait', lockInOrder)
 
 test('planted: prefetched locks that are kept through a wait deadlock', async (t) => {
-  const { releaseSpare } = GatewayLocks.prototype
-  t.mock.method(GatewayLocks.prototype, 'releaseSpare', function (this: GatewayLocks) {
-    this.nodes.clear()
-    releaseSpare.call(this)
-  })
+  t.mock.method(GatewayLocks.prototype, 'releaseEarly', () => {})
   await assert.rejects(lockInOrder, { code: 'deadlock_detected' })
 })
 

@@ -5,7 +5,7 @@ import type { Knobs } from '../../src/base/index.ts'
 import { answersTo } from '../sql/scripts/run-script.ts'
 import { measuresTime } from '../sql/scripts/through-gateway.ts'
 import { PreparedRuns } from './cached-plans.ts'
-import { configuration, withKnobs } from './configurations.ts'
+import { configuration, defaultKnobs, withKnobs } from './configurations.ts'
 import { connected, type Server, servers, tableContents } from './servers.ts'
 
 /** @param subject the name of a script, or the fuzzer's cases (fuzzer.ts) */
@@ -80,6 +80,9 @@ const isRandom = /gen_salt|gen_random_bytes|tablesample \w+ \([^)]*\)(?! repeata
 export const cachedScript: Suite = (server, values, name) =>
   compareWithFreshPlans(
     server,
-    values,
+    // pg_stat_statements shows a long list as its template of two items.
+    name === 'statement-statistics.sql'
+      ? { ...values, minTemplateListItems: defaultKnobs.minTemplateListItems }
+      : values,
     paragraphsOf(name).filter((sql) => !measuresTime.test(sql) && !isRandom.test(sql)),
   )

@@ -13,7 +13,7 @@ const statements: Record<string, Case['sql']> = {
   'one group of a subquery': 'select * from (select customer, count(*) from purchase group by 1) p where customer = 8',
   'underestimated join, first run': (i) => `select count(c.title) as n${i} from generate_series(1, (select 50000)) g
     join product c on c.id = g % 5000 where g % 1 = 0 and g + 0 = g`,
-  'underestimated join': `with a as materialized (select id from product where id < 1000) select count(*) from a, a b
+  'underestimated join': `with a as materialized (select id from product where id < 1500) select count(*) from a, a b
     where a.id = b.id and a.id + 0 = a.id and b.id + 0 = b.id and a.id % 1 = 0 and b.id % 1 = 0`,
   'subquery without an index':
     'select sum((select count(*) from product where price = c.id)) from category c where id < 100',

@@ -18,7 +18,6 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
         sharedLiteralPlans: 'OFFSET page',
         listTemplates: 'long IN list',
         batchExecution: 'filtered count',
-        steadyExpressions: 'ranked search, rare and common word',
         compiledRoutines: 'PL/pgSQL arithmetic',
         jsonItemAccess: 'path into a 90 KB jsonb',
         carriedColumns: 'update beside a 90 KB jsonb',
@@ -49,6 +48,7 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
         bulkInsert: 'INSERT of many rows (directed)',
       },
       clinic: {
+        steadyExpressions: 'count under row security',
         indexUnion: 'either of two keys',
         simpleExpressions: 'loop over a query',
         'stagedSortRows=1': 'moving average',

@@ -1,0 +1,33 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { counted, readLeases, timed } from '../../bench/fast-paths/evidence.ts'
+import { knobs } from '../../src/base/index.ts'
+import { read } from './rules.ts'
+
+const page = read('ARCHITECTURE.md')
+const switches = Object.entries(knobs).flatMap(([name, value]) => (typeof value === 'boolean' ? name : []))
+
+/** Returns the switches of the rows that have a condition and a reason. */
+function listed(text: string): string[] {
+  const section = text.split(/^## /m).find((one) => one.startsWith('Fast paths'))!
+  return [...section.matchAll(/^\| `(\S+)` \| [^|]+ \| [^|]+ \|$/gm)].map(([, name]) => name)
+}
+
+function mismatches(names: readonly string[]): string[] {
+  const unknown = names.filter((name) => !(name in knobs) && name !== readLeases)
+  return [...switches.filter((name) => !names.includes(name)), ...unknown]
+}
+
+test('the table of fast paths has every switch of the registry, and no unknown one', () => {
+  assert.deepEqual(mismatches(listed(page)), [])
+})
+
+test('planted: a renamed row is reported as missing and as unknown', () => {
+  assert.deepEqual(mismatches(listed(page.replace('| `skipScan`', '| `hopScan`'))), ['skipScan', 'hopScan'])
+})
+
+test('the benchmark measures every path of the table that exists for speed', () => {
+  const byPath = [counted, ...timed.flatMap(([, byApplication]) => Object.values(byApplication))]
+  const measured = byPath.flatMap(Object.keys).map((path) => path.split('=')[0])
+  assert.deepEqual([...measured, 'slowStatementReplan'].sort(), listed(page).sort())
+})

@@ -148,3 +148,15 @@ test('a snapshot that is taken while a refresh commits can read the view', async
   await admin.query('refresh materialized view v')
   for (const reader of readers) assert.deepEqual(await column(reader, 'table v'), [1])
 })
+
+test('only an empty table accepts a default that cannot be evaluated yet', async (t) => {
+  const tenant =
+    "create function tenant() returns text stable language plpgsql as $$ begin return current_setting('app.tenant'); end $$"
+  const [db] = await sessions(await start(t, `create table doc (id int); ${tenant}`), 2)
+  await db.query(
+    "alter table doc add a text not null default current_setting('app.tenant'), add b text default tenant()",
+  )
+  await db.query("set app.tenant = 'x'; insert into doc values (1)")
+  assert.deepEqual(await column(db, 'select doc::text from doc'), ['(1,x,x)'])
+  assert.equal(await send(db, "alter table doc add c text default current_setting('app.other')").ended, '42704')
+})

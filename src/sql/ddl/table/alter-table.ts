@@ -433,7 +433,7 @@ function* addColumn(
   const holders = yield* holdersWithField(session, table, column)
   // An older snapshot may have rows in an empty table.
   if (value !== undefined && (!empty || (table.relkind === 'r' && isConstant(session, value)))) {
-    const constant = isConstant(session, value) ? yield* evaluate(session, value) : undefined
+    const constant = isConstant(session, value) ? yield* missingValue(session, value, empty) : undefined
     if (constant !== undefined) {
       if (constant === null && column.notNull && !empty) throw containsNull(table, column.name)
       // Rows that are there get the value when they are read: nothing is rewritten.
@@ -465,6 +465,17 @@ function isConstant(session: DdlContext, expr: Expr): boolean {
   const builder = session.planBuilder(contextOf(session))
   const { scope } = standaloneWriter(builder, { ...[...session.catalog.relations()][0], constraints: [], indexes: [] })
   return !scope.isVolatile(expr)
+}
+
+/** An empty table accepts a default that cannot be evaluated yet, such as one that reads a setting of the application. */
+function* missingValue(session: DdlContext, expr: Expr, isEmptyTable: boolean): ReturnType<typeof evaluate> {
+  try {
+    return yield* evaluate(session, expr)
+  } catch (error) {
+    // Connection failures, conflicts, cancellations and system errors do not come from the expression.
+    if (!isEmptyTable || !(error instanceof DbError) || /^(08|40|5[378]|XX)/.test(error.sqlstate)) throw error
+    return null
+  }
 }
 
 /** Whether an exclusion constraint reads the column in an expression. */

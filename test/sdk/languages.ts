@@ -67,13 +67,7 @@ export const languages: readonly Language[] = [
     name: 'go',
     probes: [['go', 'version']],
     downloads: [['go', 'mod', 'download'], goBuild],
-    steps: [
-      ['sh', '-c', '! gofmt -l . | grep .'],
-      goBuild,
-      ['go', 'test', '-vet=off', '.'],
-      // It analyzes the dependencies and the standard library too.
-      ...scaled([], [['go', 'vet', './...']]),
-    ],
+    steps: [['sh', '-c', '! gofmt -l . | grep .'], goBuild, ['go', 'vet', './...'], ['go', 'test', '.']],
     command: (program, url) => [join(out, 'go', program), url],
   },
   {

@@ -3,9 +3,15 @@ import { test } from 'node:test'
 import { checkErrors } from './errors.ts'
 
 /** The fault lasts from second 10 to second 12. */
-function isExplained(fault: string, sqlstate: string, fromSeconds: number, toSeconds: number): boolean {
+function isExplained(
+  fault: string,
+  sqlstate: string,
+  fromSeconds: number,
+  toSeconds: number,
+  retentionMs = 9_000,
+): boolean {
   const error = { index: 0, sqlstate, description: '', invokedMicros: fromSeconds * 1e6, failedMicros: toSeconds * 1e6 }
-  return checkErrors([error], [{ fault, startMicros: 10e6, endMicros: 12e6 }]).length === 0
+  return checkErrors([error], [{ fault, startMicros: 10e6, endMicros: 12e6 }], retentionMs).length === 0
 }
 
 test('a fault explains errors of operations that overlap it or its recovery', () => {
@@ -23,6 +29,7 @@ test('a fault explains only the errors that it can cause', () => {
 
 test('a fault explains 72000 only if it spans the time between announcing a snapshot and collecting it', () => {
   assert.ok(isExplained('stall', '72000', 3, 20))
+  assert.ok(!isExplained('stall', '72000', 3, 20, 60_000))
   assert.ok(!isExplained('stall', '72000', 1, 20))
   assert.ok(!isExplained('stall', '72000', 9, 20))
 })

@@ -20,13 +20,17 @@ export interface Disruption {
 
 /** Reconnection, elections and the recovery of abandoned transactions outlast a fault. */
 const recoveryMicros = 5_000_000
-const [announcedMicros, gossipMicros, retentionMicros] = [7_500_000, 1_500_000, 9_000_000]
+const [announcedMicros, gossipMicros] = [7_500_000, 1_500_000]
 const outageStates = ['40001', '40003', '08006', '57P03']
 const statesByFault: Record<string, readonly string[]> = { fillDisk: ['53100'], failSync: ['58030'] }
 
-export function checkErrors(errors: readonly UnexpectedError[], disruptions: readonly Disruption[]): Violation[] {
+export function checkErrors(
+  errors: readonly UnexpectedError[],
+  disruptions: readonly Disruption[],
+  retentionMs = 60_000,
+): Violation[] {
   return errors
-    .filter((error) => !disruptions.some((disruption) => explains(disruption, error)))
+    .filter((error) => !disruptions.some((disruption) => explains(disruption, error, retentionMs * 1000)))
     .map(({ index, sqlstate, description, invokedMicros, failedMicros }) => ({
       kind: 'unexplained-error',
       message: `${sqlstate} in ${description}; from ${invokedMicros / 1000} to ${failedMicros / 1000} ms`,
@@ -34,9 +38,13 @@ export function checkErrors(errors: readonly UnexpectedError[], disruptions: rea
     }))
 }
 
-function explains({ fault, startMicros, endMicros }: Disruption, error: UnexpectedError): boolean {
+function explains(
+  { fault, startMicros, endMicros }: Disruption,
+  error: UnexpectedError,
+  retentionMicros: number,
+): boolean {
   const overlaps = startMicros <= error.failedMicros && error.invokedMicros <= endMicros + recoveryMicros
-  // Under the shortest retention, a fault can keep a snapshot from being announced before its versions are collected.
+  // A fault can keep a snapshot from being announced before its versions are collected.
   if (error.sqlstate === '72000')
     return (
       startMicros < error.invokedMicros + announcedMicros &&

@@ -118,7 +118,9 @@ class Run {
     for (const error of strays) this.#say('stray-rejection', error instanceof Error ? error.stack! : String(error))
     for (const reason of this.#nodes.fatal) this.#say('fatal', reason)
     this.#violations.push(...this.#watch.violations)
-    this.#violations.push(...checkErrors(this.#bench.unexpected, this.#nemesis.disruptions))
+    this.#violations.push(
+      ...checkErrors(this.#bench.unexpected, this.#nemesis.disruptions, this.#nodes.options.retentionMs),
+    )
     return this.#result()
   }
 

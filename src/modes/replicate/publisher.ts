@@ -61,7 +61,7 @@ export class Publisher {
         keys.push(copyOf(own!.slab.bytes, own!.keyStart, own!.keyEnd))
         own!.advance()
       }
-      for (const key of keys) {
+      for (const key of this.#committed.isRemote('read') ? keys : []) {
         this.#committed.want(key)
         if (sink.companionKey !== undefined) this.#committed.want(sink.companionKey(key))
       }

@@ -83,7 +83,6 @@ const identifiers = { first: storageIds.firstUser, end: 0xffff_ff00 }
 /** The id of a cluster's first node. */
 export const founder = 1
 const housekeepingMs = 5_000
-/** Of gossip: the oldest snapshot of each node that has an old one. */
 /** A node that was removed is talked to for so long. */
 const forgetAfterMs = 10_000
 /** Transactions numbered out of one identifier. */

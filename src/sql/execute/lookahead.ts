@@ -1,5 +1,5 @@
 /**
- * Buffers a window of an operator's rows, so that dry runs (prefetch.ts) can request the remote reads and locks of all of them
+ * Buffers a window of an operator's rows, so that dry runs (transaction/prefetcher.ts) can request the remote reads and locks of all of them
  * together. This batches nested loops, lateral joins, recursive CTEs, correlated subqueries, row locks and writes.
  */
 import { DbError, END, knobs, ROW, type Step } from '../../base/index.ts'
@@ -34,7 +34,7 @@ export interface LookaheadOptions {
 export class Lookahead extends Operator {
   readonly #input: Operator
   readonly #options: LookaheadOptions
-  readonly #prefetch: PrefetchOptions<Execution> | undefined
+  readonly #prefetch: PrefetchOptions<Execution>
   #registers: readonly number[] | undefined
   /** Undefined while all reads are local. */
   #prefetcher: Prefetcher<Execution> | undefined
@@ -57,10 +57,9 @@ export class Lookahead extends Operator {
     super()
     this.#input = input
     this.#options = options
-    const { kind, single, work } = options
+    const { kind, single } = options
     const external = kind === 'read'
-    if (work.length > 0)
-      this.#prefetch = { locking: !external, external, single, dryRun: (x, item) => this.#dryRun(x, item) }
+    this.#prefetch = { locking: !external, external, single, dryRun: (x, item) => this.#dryRun(x, item) }
   }
   produces(): readonly number[] {
     return this.#input.produces()
@@ -77,7 +76,7 @@ export class Lookahead extends Operator {
 
   open(x: Execution): void {
     this.#clear()
-    this.#prefetcher = this.#prefetch && x.tx.prefetcher(this.#prefetch)
+    this.#prefetcher = x.tx.prefetcher(this.#prefetch)
     this.#windows = 0
     this.#ended = false
     this.#stopped = false
@@ -107,8 +106,7 @@ export class Lookahead extends Operator {
     if (this.#stopped) return this.#passThrough(x)
     const { work, kind } = this.#options
     // Even the leader of all partitions makes requests when it reads a leaderless table.
-    if (x.tx.run.requests > 0 && this.#count === 0 && this.#prefetch?.external)
-      this.#prefetcher ??= x.tx.prefetcher(this.#prefetch)
+    if (x.tx.run.requests > 0 && this.#prefetch.external) this.#prefetcher ??= x.tx.prefetcher(this.#prefetch)
     const prefetcher = this.#prefetcher
     if (prefetcher === undefined) return this.#input.next(x)
     if (this.#at === this.#count) {

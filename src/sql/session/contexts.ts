@@ -76,8 +76,10 @@ export interface SettingsAccess extends Shared<'epoch'> {
 
 export interface Notices extends Pick<SqlSession, 'events'> {
   readonly notifications: Notifications
-  /** @param fields `code` is the condition that clients know it by, where PostgreSQL gives it one. */
-  /** @param origin identifies the notice if the statement runs again. The default is the message without its counts. */
+  /**
+   * @param fields `code` is the condition that clients know it by, where PostgreSQL gives it one.
+   * @param origin identifies the notice if the statement runs again. The default is the message without its counts.
+   */
   notice(
     message: string,
     severity?: string,

@@ -509,7 +509,7 @@ export class ValuesScan extends Operator {
   next(x: Execution): Step {
     if (this.#at >= this.count) return END
     if (x.tick()) return YIELD
-    if (this.#reads && this.#prefetched < this.#at) {
+    if (this.#reads && this.#prefetched < this.#at && x.tx.isRemote('read')) {
       const step = this.#prefetch(x)
       if (step !== ROW) return step
       this.#prefetched = this.#at
@@ -526,8 +526,7 @@ export class ValuesScan extends Operator {
     this.#prefetcher ??= x.tx.prefetcher<Execution>({
       locking: false,
       dryRun: (y, cell) => patiently(y, this.row(this.#window + Math.floor(cell / width))[cell % width]),
-    })
-    if (this.#prefetcher === undefined) return ROW
+    })!
     if (this.#window < 0 || this.#at >= this.#window + knobs.prefetchWindowRows) {
       this.#window = this.#at
       this.#prefetcher.start(width * Math.min(knobs.prefetchWindowRows, this.count - this.#at))

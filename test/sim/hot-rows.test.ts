@@ -255,9 +255,9 @@ for (const [name, padding] of [
     await cluster.advance('200ms')
     for (const collides of [false, true]) {
       const tx = await app.begin()
-      const { traffic } = [...cluster.opened(gateway).opened.store.active].find((one) => one.owner.id !== 0)!.batch!
+      const { run } = [...cluster.opened(gateway).opened.store.active].find((one) => one.owner.id !== 0)!
       await tx.query('update t set n = $1', [padding])
-      assert.ok(traffic.requests < 50, `${traffic.requests} requests`)
+      assert.ok(run.requests < 50, `${run.requests} requests`)
       const [{ id }] = (await tx.query('select max(id) - 100 as id from history')).rows
       if (collides) await cluster.connect(1).query('insert into history values ($1, 0)', [id])
       await (collides ? assert.rejects(tx.commit(), { sqlstate: '23505' }) : tx.commit())

@@ -63,7 +63,7 @@ test('only the first rows are kept', () => {
       r: [],
       spent: false,
       tick: () => false,
-      session: { workMemory: 1 << 22 },
+      session: { cachedSettings: { workMemory: 1 << 22 } },
       grow(bytes: number) {
         held += bytes
         most = Math.max(most, held)
@@ -112,7 +112,14 @@ test('a large limit and an ordered aggregate sort in slices', () => {
     ),
     new Aggregation(new Rows(keys), grouping as never),
   ]) {
-    const x = { r: [], spent: true, session: {}, tick: () => false, grow() {}, shrink() {} } as unknown as Execution
+    const x = {
+      r: [],
+      spent: true,
+      session: { cachedSettings: {} },
+      tick: () => false,
+      grow() {},
+      shrink() {},
+    } as unknown as Execution
     operator.require(new Set([0]))
     operator.open(x)
     for (let more = true; more; compared = 0) {

@@ -489,7 +489,7 @@ export class Session implements SqlSession, CommandContext {
   }
 
   requireFilled(relation: RelationDescriptor): void {
-    this.#own.requireFilled(relation, snapshotOrigin(this))
+    this.#own.requireFilled(relation, snapshotOrigin(this) === 'own')
   }
 
   // ---- catalog changes

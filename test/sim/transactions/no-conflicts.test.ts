@@ -37,7 +37,7 @@ test('a snapshot is read without the indexes that were built after it', async (t
   await reader.query('commit')
   await admin.query('truncate account')
   await reader.query(imports)
-  assert.equal(await send(reader, count).ended, '72000')
+  assert.equal(await send(reader, count).ended, '40001')
 })
 
 test('a table that was truncated or rewritten after the snapshot is empty', async (t) => {

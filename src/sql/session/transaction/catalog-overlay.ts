@@ -86,23 +86,18 @@ export class OwnCatalog {
 
   /**
    * Throws if a scan would miss rows of the snapshot.
-   * @param snapshot undefined for a transaction that is retried instead of reading replaced rows
+   * @param isOwnSnapshot whether a client took the snapshot itself, at REPEATABLE READ
    */
-  requireFilled(relation: RelationDescriptor, snapshot: 'own' | 'imported' | undefined): void {
+  requireFilled(relation: RelationDescriptor, isOwnSnapshot: boolean): void {
     if (!this.isNewerThanSnapshot(relation)) return
     const { oid, name, emptiedStorage, replacedStorages } = relation
     const past = this.#atSnapshot!.relation(oid)
     const isEmptied = emptiedStorage !== past?.emptiedStorage
     // PostgreSQL shows it as empty too. The copy that precedes a change stream must not be.
-    if (isEmptied && snapshot === 'own') return
+    if (isEmptied && isOwnSnapshot) return
     // WHERE CURRENT OF would change a replaced row.
-    const isReadable = snapshot === 'own' && this.beforeRebuild(oid) !== undefined
-    if (
-      isReadable ||
-      snapshot === undefined ||
-      !(isEmptied || replacedStorages) ||
-      this.#changes.some((change) => change.oid === oid)
-    )
+    const isReadable = this.beforeRebuild(oid) !== undefined
+    if (isReadable || !isOwnSnapshot || !replacedStorages || this.#changes.some((change) => change.oid === oid))
       throw concurrentRebuild(name)
     const hint = 'Read it at a new snapshot.'
     if (past?.unpopulated)
@@ -110,7 +105,7 @@ export class OwnCatalog {
         hint,
       })
     throw new DbError('snapshot_too_old', 'snapshot too old', {
-      detail: `"${name}" was truncated or rebuilt, and its rows at the snapshot are not kept.`,
+      detail: `"${name}" was rebuilt, and its rows at the snapshot are not kept.`,
       hint,
     })
   }

@@ -27,7 +27,7 @@ export function requireSnapshotImport({ block }: TransactionAccess, command: str
     throw new DbError('active_sql_transaction', `${command} must be called before any query`)
 }
 
-/** Reading a table whose rows at the timestamp were truncated or discarded then fails with snapshot_too_old. */
+/** Reading a table whose rows at the timestamp were truncated or discarded then fails with serialization_failure. */
 export function* importSnapshot(session: CallContext & TransactionControl, at: Timestamp): Writing {
   const catalog = yield* awaited(session, readCatalogAt(session.database.store, session.databaseOid, at))
   session.block.open().readAt(at)

@@ -64,7 +64,8 @@ export type TestNode = Awaited<ReturnType<typeof start>>
 
 /** Stores 3,000 uncompressed rows with the marker in an SSTable, and one more only in the log. */
 export async function fill({ sql, engine }: TestNode): Promise<void> {
-  await sql(`create table t (k text primary key, v text) with (compression = 'none');
+  // An automatic ANALYZE would fill the block cache, and later reads would not reach the files.
+  await sql(`create table t (k text primary key, v text) with (compression = 'none', autovacuum_enabled = false);
     insert into t select '${marker}' || i, repeat('${marker}', 20) from generate_series(1, 3000) i`)
   await engine.flush()
   await sql(`insert into t values ('last', '${marker}')`)

@@ -33,7 +33,8 @@ test('two nodes share a bucket, and survive its loss', { skip }, async (t) => {
   assert.deepEqual(await withMarker(), [false, true])
   for (const node of [plain, sealed]) assert.equal(await node.value(countRows), 3001)
   const { cacheBytes, coldBytes, warmBytes } = sealed.engine.stats().tiers!
-  assert.ok(cacheBytes > 0 && cacheBytes <= 600 * 1024 && coldBytes > 600 * 1024 && warmBytes === 0)
+  assert.ok(cacheBytes > 0 && cacheBytes <= 600 * 1024, `${cacheBytes} bytes are cached`)
+  assert.ok(coldBytes > 600 * 1024 && warmBytes === 0, `${coldBytes} bytes are cold and ${warmBytes} warm`)
   assert.match(await sealed.metrics(), new RegExp(`^lattice_tier_bytes{tier="cold"} ${coldBytes}$`, 'm'))
   await plain.sql(`update t set v = v`)
   await plain.engine.flush()

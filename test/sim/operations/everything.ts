@@ -88,6 +88,8 @@ class Run {
       cluster.disk(node).fill(0)
       await cluster.advance('2s')
       cluster.disk(node).heal()
+      // A node looks for free space periodically.
+      await cluster.until(() => !cluster.opened(node).opened.store.full, '5s')
     },
     clockSkew: async (node) => {
       const { cluster } = this.#scenario

@@ -141,6 +141,8 @@ export const transactionKnobs = {
   heldLockedBytes: threshold(4 * 1024 * 1024, 64),
   /** Catalog versions that are kept for worker threads, besides those that their snapshots have claimed. */
   recentCatalogs: threshold(4096, 16),
+  /** How long a commit waits for the response of a live node that has lost the lease. */
+  formerLeaderWaitMs: threshold(1_000, 3_000),
 }
 
 export const transactionProbes = [
@@ -153,6 +155,7 @@ export const transactionProbes = [
   'commitGaveWay',
   'commitRegrouped',
   'earlyInstall',
+  'formerLeaderAwaited',
   'hotRowRecomputed',
   'hotRowReplyLost',
   'lapsedLeaseOffersLocks',

@@ -9,7 +9,7 @@
  * Not here: what is asked (leaseholder.ts), bytes (codec.ts).
  */
 
-import { DbError, knobs, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, probe, type Timestamp } from '../../base/index.ts'
 import { RemoteFailure, serviceTransaction, type Transport } from '../../cluster/index.ts'
 import { block, type Codec, flag, i64, listOf, maybe, nothing, u16, u32 } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter, beginMessage, endMessage } from '../../encoding/index.ts'
@@ -141,6 +141,9 @@ interface Wait {
   readonly leader: number
   /** Until when it is waited for if that one still leads. Monotonic microseconds. */
   readonly guessUntil: number
+  readonly repeatable: boolean
+  /** When another node was first known to lead. Monotonic microseconds. */
+  movedMicros: number | undefined
   readonly fail: (error: DbError) => void
 }
 
@@ -232,6 +235,8 @@ export class Routing {
         sinceMicros: this.#host.now(),
         leader: this.leaderOf(key),
         guessUntil,
+        repeatable,
+        movedMicros: undefined,
         fail,
       }
       this.#waits.add(wait)
@@ -250,7 +255,8 @@ export class Routing {
   /** Fails the requests whose node has lost the lease or become unreachable. */
   #checkWaits(): void {
     this.#watching = this.#waits.size > 0
-    for (const { key, node, heard, sinceMicros, leader, guessUntil, fail } of this.#waits) {
+    for (const wait of this.#waits) {
+      const { key, node, heard, sinceMicros, leader, guessUntil, fail } = wait
       if (this.#host.now() - sinceMicros >= watchMs * 1000) this.#host.heartbeats.monitor(node)
       if (!this.#host.liveness.hears(node)) this.#host.directory.refreshSoon(key)
       if (heard && !this.#host.liveness.hears(node)) {
@@ -260,9 +266,17 @@ export class Routing {
       const now = this.leaderOf(key)
       // Asked though another was known to lead, it would have said at once that it does not.
       const guessed = now === leader && this.#host.now() < guessUntil
-      if (now === 0 || now === node || guessed) continue
+      if (now === 0 || now === node || guessed || this.#awaitsFormerLeader(wait)) continue
       fail(new RemoteFailure('connection_failure', `node ${node} no longer leads the partition`, true))
     }
+  }
+
+  /** After a lease transfer the former leaseholder still responds, and its response spares a commit the fence. */
+  #awaitsFormerLeader(wait: Wait): boolean {
+    if (wait.repeatable || !this.#host.liveness.responded(wait.node)) return false
+    probe('formerLeaderAwaited')
+    wait.movedMicros ??= this.#host.now()
+    return this.#host.now() - wait.movedMicros < knobs.formerLeaderWaitMs * 1000
   }
 
   /** Who leads the key's partition, as far as this node knows; 0 when nobody is known to. */

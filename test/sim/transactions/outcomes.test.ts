@@ -1,6 +1,7 @@
 /** A commit whose response is lost takes effect at most once, and its client hears the truth or 40003. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { probeCounts } from '../../../src/base/index.ts'
 import { OutcomeUnknown, Regroup } from '../../../src/transaction/partitions/misrouted.ts'
 import { commitOperation } from '../../../src/transaction/partitions/routing.ts'
 import { accounts, column, send, session, start } from './sessions.ts'
@@ -82,3 +83,22 @@ for (const isForgotten of [false, true])
     await Promise.all([assert.rejects(ask(commitOperation, ...delayed), Regroup), cluster.advance('1s')])
     assert.deepEqual(await column(writer, 'table note'), [])
   })
+
+test('a commit whose lease moves before its response arrives needs no fence', async (t) => {
+  const cluster = await start(t, accounts, { keptOutcomes: 2 })
+  const payer = await session(cluster, 2)
+  await payer.query('begin; update account set balance = balance - 10 where id = 1')
+  const responds = Promise.withResolvers<void>()
+  const { run } = commitOperation
+  const delayed = (...args) => run(...args).finally(() => responds.promise)
+  t.mock.method(commitOperation, 'run', delayed, { times: 1 })
+  const commit = send(payer, 'commit')
+  await cluster.advance('20ms')
+  await traffic(cluster, 4)
+  await cluster.transferPartition(0, 3)
+  await cluster.advance('300ms')
+  responds.resolve()
+  assert.equal(await commit.ended, 'ok')
+  assert.ok(probeCounts.has('formerLeaderAwaited'))
+  assert.deepEqual(await column(payer, 'select balance from account where id = 1'), [90])
+})

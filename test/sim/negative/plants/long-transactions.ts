@@ -12,6 +12,12 @@ const edit = (file: string, find: string, replace: string): Edit => ({
 })
 
 export const longTransactionPlants: readonly Plant[] = [
+  guardedBy('test/sim/transactions/outcomes.test.ts')(
+    'former-leader-abandoned',
+    'A lease transfer makes a gateway give up the response to its commit.',
+    /needs no fence/,
+    edit('transaction/partitions/routing', '< knobs.formerLeaderWaitMs * 1000', '< 0'),
+  ),
   guardedBy('test/sim/transactions/rebuilt-tables.test.ts')(
     'replaced-storage-discarded',
     'A replaced storage is discarded under an older snapshot.',

@@ -77,6 +77,7 @@ export class ListTemplates {
       if (lifted === undefined) return undefined
       template.query = lifted.query
       template.listColumns = lifted.columns
+      if (types.length === 0) template.listLiterals = lists.lists.flatMap(({ marks }) => marks)
       return template
     } catch (error) {
       if (error instanceof DbError) return undefined

@@ -41,9 +41,10 @@ export function queryText(statement: PreparedStatement): StatementText {
   return known
 }
 
-function describe({ text, source, startByte, parameterTypes, lifted }: PreparedStatement, query: Query): StatementText {
+function describe(statement: PreparedStatement, query: Query): StatementText {
+  const { text, source, startByte, parameterTypes, lifted } = statement
   // Places are counted in bytes.
-  const places = new Set<number>()
+  const places = new Set(statement.listLiterals)
   const isConstant = (value: any) => value?.kind === 'const' || (lifted !== undefined && value?.kind === 'param')
   const shape = JSON.stringify(query, function (this: any, key, value) {
     if (unseen.has(key) && this.kind !== 'cte') return undefined
@@ -53,7 +54,7 @@ function describe({ text, source, startByte, parameterTypes, lifted }: PreparedS
   })
   if (lifted !== undefined) {
     const { items } = literalKey(text)!
-    for (const { literal } of lifted.parameters) places.add(items[literal].start)
+    for (const { literal } of lifted.parameters) places.add(Buffer.byteLength(text.slice(0, items[literal].start)))
   }
   return {
     id: hashCode.hashtextextended(shape, 0),

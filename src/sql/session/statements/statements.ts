@@ -53,6 +53,8 @@ export class PreparedStatement implements Prepared {
   lists: Lists | undefined
   /** Of such a template: the types of the values in each list. */
   listColumns: readonly (readonly ListColumn[])[] | undefined
+  /** Of such a template: the byte offsets of the literals in its lists. */
+  listLiterals: readonly number[] | undefined
   readonly preparedMicros: number
   /** Where its text begins in that which places of its parts are counted in. Bytes. */
   startByte = 0

@@ -152,4 +152,6 @@ export const executorProbes = [
   'runtimeFilters',
   'indexOnlyScans',
   'sortedFetch',
+  'lockAssumed',
+  'snapshotCatalogRead',
 ] as const

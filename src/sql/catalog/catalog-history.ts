@@ -1,7 +1,7 @@
 /** A database's catalog as of a past timestamp, and its changes as the change feed delivers them. */
 import type { Timestamp } from '../../base/index.ts'
 import { type Span, visitAll } from '../../storage/index.ts'
-import { LockOwner, type TransactionStore } from '../../transaction/index.ts'
+import { LockOwner, type Transaction, type TransactionStore } from '../../transaction/index.ts'
 import { Catalog, type Change } from './catalog.ts'
 import { decodeStoredChange, descriptorKey, isDescriptorKey } from './catalog-store.ts'
 import { kinds } from './descriptors.ts'
@@ -41,14 +41,19 @@ export function catalogAfter(catalog: Catalog, changes: readonly Change[]): Cata
 /** The result has no shared objects. Throws snapshot_too_old, or invalid_parameter_value for a future timestamp. */
 export async function readCatalogAt(store: TransactionStore, database: number, at: Timestamp): Promise<Catalog> {
   const transaction = store.beginAt(new LockOwner(0), at)
-  const changes: (Change | undefined)[] = []
   try {
-    await visitAll(transaction.cursor(databaseCatalogSpan(database)), (key, value) => {
-      changes.push(decodeCatalogChange(key, value))
-    })
+    return await readCatalog(transaction, database)
   } finally {
     transaction.rollback()
   }
+}
+
+/** Reads a database's own objects at a transaction's snapshot. */
+export async function readCatalog(transaction: Transaction, database: number): Promise<Catalog> {
+  const changes: (Change | undefined)[] = []
+  await visitAll(transaction.cursor(databaseCatalogSpan(database)), (key, value) => {
+    changes.push(decodeCatalogChange(key, value))
+  })
   return catalogAfter(
     Catalog.empty(database),
     changes.filter((change) => change !== undefined),

@@ -1,6 +1,7 @@
 /** A REPEATABLE READ transaction first reads a table after DDL has moved it to new storage. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { probeCounts } from '../../../src/base/index.ts'
 import { accounts, column, send, sessions, spread, start } from './sessions.ts'
 
 const repeatable = 'begin isolation level repeatable read; select 1'
@@ -147,6 +148,23 @@ test('a snapshot that is taken while a refresh commits can read the view', async
   await refreshes
   await admin.query('refresh materialized view v')
   for (const reader of readers) assert.deepEqual(await column(reader, 'table v'), [1])
+})
+
+test('a snapshot that is taken while a rebuild commits can read the table after further rebuilds', async (t) => {
+  const cluster = await start(t, accounts)
+  const [admin, ...readers] = await sessions(cluster, 1, ...Array(60).fill(2))
+  const rebuild = (i) =>
+    admin.query(`alter table account add c${i} int not null default 0; update account set c${i} = 1, balance = 101 + ${i};
+      alter table account drop constraint account_pkey, add primary key (c${i}, id)`)
+  const rebuilds = (async () => {
+    for (let i = 0; i < 6; i++) await rebuild(i)
+  })()
+  for (const reader of readers) await reader.query(repeatable)
+  await rebuilds
+  await rebuild(6)
+  const total = 'select sum(balance - c0 - c1 - c2 - c3 - c4 - c5 - c6)::int from account where c6 = 0'
+  for (const reader of readers) assert.deepEqual(await column(reader, total), [3000])
+  assert.ok(probeCounts.has('snapshotCatalogRead'))
 })
 
 test('only an empty table accepts a default that cannot be evaluated yet', async (t) => {

@@ -1,9 +1,13 @@
 /** Reads a table that was rebuilt after the snapshot: the replaced storage, then the transaction's own rows in the new one. */
-import { DbError, END, ROW, type Step, WAIT } from '../../../base/index.ts'
-import { decodeStoredChange } from '../../catalog/catalog-store.ts'
+import { DbError, END, probe, ROW, type Step, WAIT } from '../../../base/index.ts'
+import type { Catalog } from '../../catalog/catalog.ts'
+import { readCatalog } from '../../catalog/catalog-history.ts'
+import { decodeStoredChange, descriptorKey } from '../../catalog/catalog-store.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { Value } from '../../types/type.ts'
+import { awaited } from '../awaited.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
+import type { Writing } from '../modify/row-writer.ts'
 import type { SeqScan } from './scan.ts'
 
 export function concurrentRebuild(name: string): DbError {
@@ -12,13 +16,24 @@ export function concurrentRebuild(name: string): DbError {
   })
 }
 
-export interface ReplacedScanOptions {
-  /** Returns the scan of the storage that the table had at the snapshot, if its layout is known. */
-  replaced(stored: RelationDescriptor): SeqScan | undefined
-  readonly present: SeqScan
-  readonly descriptorKey: Uint8Array
+export function notPopulated(name: string): DbError {
+  return new DbError('object_not_in_prerequisite_state', `materialized view "${name}" has not been populated`, {
+    hint: 'Read it at a new snapshot.',
+  })
+}
+
+export interface ReplacedRows {
+  readonly scan: SeqScan
   /** Give the registers of a replaced row the values of the present definition. */
   readonly conversions: readonly (readonly [register: number, convert: (value: Value) => Value])[]
+}
+
+export interface ReplacedScanOptions {
+  /** The catalog that the session noted shortly before it took its snapshot. */
+  readonly past: Catalog
+  /** Plans the scan of the storage that the table has in a past catalog. */
+  replacedAt(catalog: Catalog): ReplacedRows
+  readonly present: SeqScan
   /** The plan locks or changes the rows, which replaced rows do not allow. */
   readonly locksRows: boolean
 }
@@ -26,6 +41,8 @@ export interface ReplacedScanOptions {
 export class ReplacedScan extends Operator {
   readonly #options: ReplacedScanOptions
   #scan: SeqScan | undefined
+  #rows: ReplacedRows | undefined
+  #choosing: Writing<ReplacedRows> | undefined
 
   constructor(options: ReplacedScanOptions) {
     super()
@@ -43,8 +60,14 @@ export class ReplacedScan extends Operator {
   }
 
   next(x: Execution): Step {
-    const { present, conversions } = this.#options
-    if (this.#scan === undefined && this.#start(x) === WAIT) return WAIT
+    const { present } = this.#options
+    if (this.#rows === undefined) {
+      const chosen = (this.#choosing ??= this.#choose(x)).next()
+      if (!chosen.done) return chosen.value
+      this.#rows = chosen.value
+    }
+    const { scan, conversions } = this.#rows
+    if (this.#scan === undefined) this.#switchTo(x, scan)
     const step = this.#scan!.next(x)
     if (this.#scan === present) return step
     if (step === ROW) for (const [register, convert] of conversions) x.r[register] = convert(x.r[register])
@@ -53,22 +76,27 @@ export class ReplacedScan extends Operator {
     return present.next(x)
   }
 
-  /** The stored descriptor decides, because a session notes its catalog shortly before it takes its snapshot. */
-  #start(x: Execution): Step {
-    const { replaced, present, descriptorKey, locksRows } = this.#options
-    const step = x.tx.get(descriptorKey)
-    if (step === WAIT) {
+  /** Finds the storage that the table had at the snapshot. The plan serves only this snapshot. */
+  *#choose(x: Execution): Writing<ReplacedRows> {
+    const { past, replacedAt, present, locksRows } = this.#options
+    const { oid, name, storage } = present.options.access.descriptor
+    const key = descriptorKey(past.databaseOid, 'relation', oid, 0)
+    let step: Step
+    while ((step = x.tx.get(key)) === WAIT) {
       x.blocker = x.tx.blocker
-      return WAIT
+      yield WAIT
     }
     const { slab, valueStart, valueEnd } = x.tx.found
     const value = step === ROW ? slab.bytes.subarray(valueStart, valueEnd) : undefined
-    const stored = decodeStoredChange(descriptorKey, value).descriptor as RelationDescriptor | undefined
-    const scan = stored?.storage === present.options.access.descriptor.storage ? present : stored && replaced(stored)
-    if (scan === undefined || (scan !== present && locksRows))
-      throw concurrentRebuild(present.options.access.descriptor.name)
-    this.#switchTo(x, scan)
-    return ROW
+    const stored = decodeStoredChange(key, value).descriptor as RelationDescriptor | undefined
+    if (stored?.storage === storage) return { scan: present, conversions: [] }
+    if (stored === undefined || locksRows) throw concurrentRebuild(name)
+    if (stored.unpopulated) throw notPopulated(name)
+    const noted = past.relationOf(oid)
+    if (stored.storage === noted.storage && stored.columns.length === noted.columns.length) return replacedAt(past)
+    // DDL committed between the session's note and its snapshot.
+    probe('snapshotCatalogRead')
+    return replacedAt(yield* awaited(x, readCatalog(x.tx, past.databaseOid)))
   }
 
   #switchTo(x: Execution, scan: SeqScan): void {
@@ -80,6 +108,7 @@ export class ReplacedScan extends Operator {
   close(): void {
     this.#scan?.close()
     this.#scan = undefined
+    this.#choosing = undefined
   }
 
   describe(): NodeDescription {

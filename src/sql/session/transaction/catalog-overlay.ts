@@ -13,7 +13,7 @@ import { DbError } from '../../../base/index.ts'
 import type { Catalog, Change } from '../../catalog/catalog.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { PresentPrivileges } from '../../catalog/present-privileges.ts'
-import { concurrentRebuild } from '../../execute/scan/replaced-scan.ts'
+import { concurrentRebuild, notPopulated } from '../../execute/scan/replaced-scan.ts'
 import type { SessionEpoch } from '../../execute/session-epoch.ts'
 
 export class OwnCatalog {
@@ -99,14 +99,10 @@ export class OwnCatalog {
     const isReadable = this.beforeRebuild(oid) !== undefined
     if (isReadable || !isOwnSnapshot || !replacedStorages || this.#changes.some((change) => change.oid === oid))
       throw concurrentRebuild(name)
-    const hint = 'Read it at a new snapshot.'
-    if (past?.unpopulated)
-      throw new DbError('object_not_in_prerequisite_state', `materialized view "${name}" has not been populated`, {
-        hint,
-      })
+    if (past?.unpopulated) throw notPopulated(name)
     throw new DbError('snapshot_too_old', 'snapshot too old', {
       detail: `"${name}" was rebuilt, and its rows at the snapshot are not kept.`,
-      hint,
+      hint: 'Read it at a new snapshot.',
     })
   }
 

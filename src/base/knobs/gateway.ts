@@ -5,6 +5,7 @@ export const gatewayProbes = [
   'fragmentDelegated',
   'fragmentFallback',
   'exclusionConflict',
+  'quietSnapshot',
   'relayedRequest',
   'relayedOptimisticCommit',
   'relayedPinnedRead',

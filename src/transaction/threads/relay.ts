@@ -1,5 +1,5 @@
 /** Sends a worker's calls to the mirror transaction, one at a time, and adapts the responses to the WAIT protocol. */
-import { knobs, leaveWorker } from '../../base/index.ts'
+import { knobs, leaveWorker, probe } from '../../base/index.ts'
 import { abandoned, deferred } from '../batched-access.ts'
 import { rerunStatement } from '../transaction.ts'
 import type { RelayedCall, RelayRequest, RelayResponse } from './relay-protocol.ts'
@@ -46,8 +46,10 @@ export class Relay {
     if (!knobs.quietSnapshots) return
     const { snapshot, tx } = this
     if (tx.isolation !== 'read committed' || snapshot.at !== 0 || this.#snapshots.has(snapshot)) return
-    if (snapshot.takeQuiet()) this.#snapshots.add(snapshot)
-    else this.#wantsQuiet = true
+    if (snapshot.takeQuiet()) {
+      probe('quietSnapshot')
+      this.#snapshots.add(snapshot)
+    } else this.#wantsQuiet = true
   }
 
   newCursorId(): number {

@@ -5,7 +5,17 @@
  * A statement that is its own transaction assumes its locks, and takes them with its commit. The commit also checks that the
  * newest versions that the statement has read are still the newest. If either fails, the statement moves.
  */
-import { assert, END, leaveWorker, leaveWorkerNow, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import {
+  assert,
+  END,
+  leaveWorker,
+  leaveWorkerNow,
+  probe,
+  ROW,
+  type Step,
+  type Timestamp,
+  WAIT,
+} from '../../base/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { LocalTransaction } from '../local-transaction.ts'
 import type { LockOwner } from '../lock-table.ts'
@@ -107,6 +117,7 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
 
   #assume(text: string, mode: number): Timestamp {
     if (this.#assumptions.length === maxAssumedKeys) throw leaveWorker
+    if (this.#assumptions.length === 0) probe('lockAssumed')
     const at = this.store.visible
     this.#assumptions.push([text, mode, at])
     return at

@@ -17,5 +17,7 @@ export function sampled<T>(items: readonly T[], stride: number, offset = 0): rea
   )
 }
 
-/** Declares a test in a release run only: a larger or repeated form of a scenario that CI runs. */
-export const releaseTest = scaled((() => {}) as unknown as typeof test, test)
+const skipped = (name: string) => test(name, { skip: 'runs in test:release' })
+
+/** Declares a larger or repeated form of a scenario that CI runs. Only a release run does not skip it. */
+export const releaseTest = scaled(skipped as typeof test, test)

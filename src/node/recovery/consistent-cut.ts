@@ -107,6 +107,16 @@ function lacksOlderLog({ source: { survivor, replica }, evidence }: RecoveredRan
   return evidence.merged || stream !== partition.id || survivor.log.firstIndex(stream) > state.baseIndex + 1
 }
 
+/**
+ * Returns the outcome of a transaction with this prepare or commit timestamp, if the replica knows it.
+ * A record or fence that arrives after a commit was forgotten is noted as an abort, which proves nothing.
+ */
+function outcomeAt({ state, source }: RecoveredRange, transaction: number, at: Timestamp): Timestamp | undefined {
+  const outcome = state.outcome(transaction)
+  if (outcome !== 0 || at > state.recent.commitMark) return outcome
+  return source.survivor.machine.abortedPrepares!.has(transaction) ? 0 : undefined
+}
+
 /** Returns the ranges that are behind, each with the first commit that it may lack. */
 function findTorn(
   ranges: readonly RecoveredRange[],
@@ -123,7 +133,7 @@ function findTorn(
     const keys = record ? [record.anchor, ...record.participants] : [anchors.get(transaction)]
     for (const range of keys.map((key) => key && rangeOf(key))) {
       if (range === undefined) continue
-      const outcome = range.state.outcome(transaction)
+      const outcome = outcomeAt(range, transaction, timestamp)
       // Without the record the other participants are unknown, so a prepared anchor proves nothing.
       const isWhole = range.state.prepared.has(transaction)
         ? record !== undefined
@@ -133,8 +143,10 @@ function findTorn(
   }
   for (const range of ranges)
     for (const { transaction, timestamp, anchor } of range.state.prepared.values()) {
-      const state = rangeOf(anchor)?.state
-      const isKnown = commits.has(transaction) || state?.prepared.has(transaction) || state?.outcome(transaction) === 0
+      const deciding = rangeOf(anchor)
+      const isUncommitted =
+        deciding && (deciding.state.prepared.has(transaction) || outcomeAt(deciding, transaction, timestamp) === 0)
+      const isKnown = commits.has(transaction) || isUncommitted
       // Its outcome may have left the logs.
       if (!isKnown && timestamp < checkedFrom) note(range, timestamp)
     }

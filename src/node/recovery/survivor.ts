@@ -55,6 +55,7 @@ export async function openSurvivor(
   const clock = new HybridClock(() => 0, engine.newestInTables)
   const machine = new TransactionMachine(engine, clock, io)
   machine.installsEarly = false
+  machine.abortedPrepares = new Set()
   machine.events = {
     leaseAcquired() {},
     leaseLost() {},

@@ -4,9 +4,11 @@ import { WriteSetReader } from '../../encoding/index.ts'
 import { mergeCommitOf, type PartitionReplica } from '../../replication/index.ts'
 import type { CommitLog } from '../../storage/index.ts'
 import {
+  anchorEntry,
   decodeEntry,
   decodePrepare,
   isPrepare,
+  kindForget,
   kindRecord,
   kindResolve,
   kindWrite,
@@ -48,12 +50,9 @@ export async function readLogEvidence(
     evidence.first ||= timestamp
     evidence.last = Math.max(evidence.last, timestamp)
   }
-  const noteRecord = (record: RecordEntry): void => {
-    // A fence may have aborted the transaction before its record arrived.
-    if (record.timestamp === 0 || state.outcome(record.transaction) === 0) return
-    evidence.records.set(record.transaction, record)
-    evidence.commits.set(record.transaction, record.timestamp)
-  }
+  const records: RecordEntry[] = []
+  /** Only the record of a commit is deleted. */
+  const deleted = new Set<number>()
   const [from, to] = [Math.max(1, log.firstIndex(stream)), log.lastIndex(stream)]
   if (from <= to)
     await log.read(stream, from, to, ({ payload }) => {
@@ -62,7 +61,8 @@ export async function readLogEvidence(
         evidence.merged = true
         evidence.first = evidence.last = merge.timestamp
       } else if (payload[0] === kindWrite) noteWrites(payload.subarray(writeHeader))
-      else if (payload[0] === kindRecord) noteRecord(decodeEntry(recordEntry, new Uint8Array(payload)))
+      else if (payload[0] === kindRecord) records.push(decodeEntry(recordEntry, new Uint8Array(payload)))
+      else if (payload[0] === kindForget) deleted.add(decodeEntry(anchorEntry, payload).transaction)
       else if (isPrepare(payload)) {
         const { transaction, anchor, writes } = decodePrepare(payload)
         evidence.anchors.set(transaction, new Uint8Array(anchor))
@@ -72,6 +72,12 @@ export async function readLogEvidence(
         if (timestamp > 0) evidence.commits.set(transaction, timestamp)
       }
     })
-  for (const record of state.records.values()) noteRecord(record)
+  for (const record of [...records, ...state.records.values()]) {
+    const { transaction, timestamp } = record
+    // A fence may have aborted the transaction before its record arrived.
+    if (timestamp === 0 || (state.outcome(transaction) === 0 && !deleted.has(transaction))) continue
+    evidence.records.set(transaction, record)
+    evidence.commits.set(transaction, timestamp)
+  }
   return evidence
 }

@@ -89,6 +89,8 @@ export class TransactionMachine implements PartitionMachine {
   events!: MachineEvents
   /** False while entries that may be uncommitted are applied, as recovery after quorum loss does. */
   installsEarly: boolean = knobs.earlyInstall
+  /** Set by that recovery: collects the transactions whose prepares its replay aborts. */
+  abortedPrepares: Set<number> | undefined
 
   constructor(engine: Engine, clock: HybridClock, io: Io) {
     this.#engine = engine
@@ -523,7 +525,10 @@ export class TransactionMachine implements PartitionMachine {
     const bytes = timestamp > 0 ? joinSets([prepared.writes, ends.finish(0)], at) : ends.finish(at)
     this.#engine.apply(bytes, replica.stream, index)
     if (timestamp > 0) this.history.recent.record(bytes, timestamp)
-    else this.#reclaim(replica, prepared.chunked)
+    else {
+      this.#reclaim(replica, prepared.chunked)
+      this.abortedPrepares?.add(transaction)
+    }
     this.#clock.observe(at)
     state.recent.note(transaction, timestamp, index)
     this.#drop(state, prepared)

@@ -12,6 +12,12 @@ const edit = (file: string, find: string, replace: string): Edit => ({
 })
 
 export const longTransactionPlants: readonly Plant[] = [
+  guardedBy('test/sim/transactions/forgotten-commits.test.ts')(
+    'late-fence-trusted',
+    'Recovery after quorum loss takes the fence of a forgotten commit for its abort.',
+    /late fence/,
+    edit('node/recovery/consistent-cut', 'at > state.recent.commitMark', 'true'),
+  ),
   guardedBy('test/sim/transactions/outcomes.test.ts')(
     'former-leader-abandoned',
     'A lease transfer makes a gateway give up the response to its commit.',

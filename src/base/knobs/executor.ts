@@ -91,8 +91,6 @@ export const executorKnobs = {
   maxDictionaryStrings: threshold(4096, 2),
   /** The longest of them. */
   maxDictionaryStringBytes: threshold(128, 2),
-  /** A hash join indexes integer keys directly if their range is at most this multiple of their count. */
-  maxDirectJoinSparseness: threshold(8, 1, 0),
   /** Memory of an automatic index, in multiples of work_mem. */
   automaticIndexMemoryFactor: threshold(8, 0.0001),
   /** Unread rows at which a consumer stops pulling from fragments. */

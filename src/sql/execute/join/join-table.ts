@@ -7,14 +7,12 @@
  *
  * and once all rows are there
  *
- *   direct      key − lowest → first row + 1      for integers that lie close together, as numbered rows do
- *   slots       key, first row + 1 │ …            for integers that do not: open addressing
+ *   slots       key, first row + 1 │ …            for integers: open addressing
  *   others      key → first row                   for all other keys
  *
  * Not here: what a key is (Type.key), how much a table may hold (hash-join.ts).
  */
 
-import { knobs } from '../../../base/index.ts'
 import type { Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import { isShort, KeyMap } from '../key-map.ts'
@@ -28,10 +26,7 @@ export class JoinTable {
   readonly width: number
   #integers = new Int32Array(512)
   #integerCount = 0
-  #lowest = 2 ** 31 - 1
-  #highest = -(2 ** 31)
   #following = new Int32Array(256)
-  #direct: Int32Array | undefined
   #slots = new Int32Array(0)
   /** How far right a hash goes to be the number of a slot. */
   #shift = 0
@@ -65,8 +60,6 @@ export class JoinTable {
       if (at === this.#integers.length) this.#integers = twice(this.#integers)
       this.#integers[at] = row
       this.#integers[at + 1] = key
-      if (key < this.#lowest) this.#lowest = key
-      if (key > this.#highest) this.#highest = key
     } else if (key === undefined) {
       this.#following[row] = this.#keyless
       this.#keyless = row
@@ -80,12 +73,8 @@ export class JoinTable {
   index(first: 'newest' | 'oldest'): void {
     if (first === 'oldest') this.#others.update((newest) => this.#turned(newest))
     const count = this.#integerCount
-    const range = Math.max(this.#highest - this.#lowest + 1, 0)
-    if (range <= knobs.maxDirectJoinSparseness * count) this.#direct = new Int32Array(range)
-    else {
-      this.#shift = Math.clz32(2 * count - 1)
-      this.#slots = new Int32Array(2 * 2 ** (32 - this.#shift))
-    }
+    this.#shift = Math.clz32(2 * Math.max(1, count) - 1)
+    this.#slots = new Int32Array(2 * 2 ** (32 - this.#shift))
     const integers = this.#integers
     const following = this.#following
     // The row that is put before the others last is the first one.
@@ -93,26 +82,17 @@ export class JoinTable {
     for (let n = 0, i = first === 'newest' ? 0 : count - 1; n < count; n++, i += step) {
       const row = integers[2 * i]
       const key = integers[2 * i + 1]
-      if (this.#direct !== undefined) {
-        const at = key - this.#lowest
-        following[row] = this.#direct[at] - 1
-        this.#direct[at] = row + 1
-      } else {
-        const at = this.#slotOf(key)
-        following[row] = this.#slots[at + 1] - 1
-        this.#slots[at] = key
-        this.#slots[at + 1] = row + 1
-      }
+      const at = this.#slotOf(key)
+      following[row] = this.#slots[at + 1] - 1
+      this.#slots[at] = key
+      this.#slots[at + 1] = row + 1
     }
   }
 
   /** The first row of a key, −1: there is none. `after` leads to the others. */
   find(key: unknown): number {
     if (typeof key !== 'number' || (key | 0) !== key) return this.#others.get(key) ?? none
-    const direct = this.#direct
-    if (direct === undefined) return this.#slots[this.#slotOf(key) + 1] - 1
-    const at = (key - this.#lowest) >>> 0
-    return at < direct.length ? direct[at] - 1 : none
+    return this.#slots[this.#slotOf(key) + 1] - 1
   }
 
   /** `find` for the first `count` keys, of which undefined matches nothing. */

@@ -1,4 +1,4 @@
-/** A PostgreSQL 15 on loopback that can publish, and be restarted. */
+/** A PostgreSQL 15 or 18 on loopback that can publish, and be restarted. */
 import { execFileSync } from 'node:child_process'
 import { chmodSync, existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -8,14 +8,12 @@ import { freePort } from '../cluster/process-cluster.ts'
 
 export const postgresBin = '/usr/lib/postgresql/15/bin'
 export const needsPostgres = { skip: !existsSync(`${postgresBin}/initdb`) && 'postgresql-15' }
+export const postgres18Bin = process.env.PG18_BIN ?? join(import.meta.dirname, '../../.tmp/pg18/bin')
+export const needsPostgres18 = { skip: !existsSync(`${postgres18Bin}/initdb`) && 'postgresql-18' }
 
 /** PostgreSQL does not run as root. */
-function run(program: string, ...args: string[]): void {
-  const command = [
-    ...(process.getuid?.() === 0 ? ['runuser', '-u', 'postgres', '--'] : []),
-    `${postgresBin}/${program}`,
-    ...args,
-  ]
+function runProgram(program: string, ...args: string[]): void {
+  const command = [...(process.getuid?.() === 0 ? ['runuser', '-u', 'postgres', '--'] : []), program, ...args]
   execFileSync(command[0], command.slice(1), { stdio: 'ignore', cwd: tmpdir() })
 }
 
@@ -30,7 +28,9 @@ export async function rowsAt(url: string, text: string): Promise<any[][]> {
   }
 }
 
-export async function startSource() {
+export async function startSource(version: 15 | 18 = 15) {
+  const bin = version === 18 ? postgres18Bin : postgresBin
+  const run = (program: string, ...args: string[]): void => runProgram(join(bin, program), ...args)
   const directory = mkdtempSync(join(tmpdir(), 'lattice-source-'))
   const data = join(directory, 'data')
   const port = await freePort()
@@ -49,6 +49,8 @@ export async function startSource() {
   const crash = (): void => run('pg_ctl', '-D', data, '-m', 'immediate', 'stop')
   start()
   return {
+    bin,
+    data,
     port,
     url: (database = 'postgres'): string => `postgres://postgres:hunter2@127.0.0.1:${port}/${database}`,
     start,

@@ -20,8 +20,11 @@ const source = join(__dirname, '../src/cli/main.ts')
 const main = existsSync(source) ? source : join(__dirname, '../lib/cli/main.js')
 const modules = require('node:module')
 
+// Bun and Deno report a version of Node, but take none of its flags.
+const isNode = !process.versions.bun && !process.versions.deno
+
 // Module hooks arrived in 22.15, and in 23.5 on the following release line.
-if (modules.registerHooks === undefined) {
+if (isNode && modules.registerHooks === undefined) {
   const needed = process.versions.node.startsWith('23.') ? '23.5' : '22.15'
   process.stderr.write(`LatticeDB needs Node ${needed} or later, but this is Node ${process.versions.node}.\n`)
   process.exit(1)
@@ -37,14 +40,14 @@ if (!process.env.NODE_COMPILE_CACHE) {
   process.env.NODE_COMPILE_CACHE = join(process.env.XDG_CACHE_HOME || tmpdir(), `lattice-compile-cache${user}`)
 }
 
-if (args[0] === 'start' || args[0] === 'demo') {
+if (isNode && (args[0] === 'start' || args[0] === 'demo')) {
   const command = [...serverFlags(), ...process.execArgv, main, ...args]
   // execve keeps the process id. Windows lacks it, and it would close an IPC channel to the parent.
   if (process.execve && process.platform !== 'win32' && !process.channel) {
     process.execve(process.execPath, [process.execPath, ...command], process.env)
   } else supervise(command)
 } else {
-  modules.enableCompileCache(process.env.NODE_COMPILE_CACHE)
+  if (isNode) modules.enableCompileCache(process.env.NODE_COMPILE_CACHE)
   import(pathToFileURL(main).href)
 }
 

@@ -6,16 +6,16 @@
  *
  * Not here: packages, which Node finds.
  */
-import { registerHooks } from 'node:module'
+import modules from 'node:module'
 
 const root = new URL('..', import.meta.url).href
-const format = import.meta.url.endsWith('.ts') ? 'module-typescript' : 'module'
-const extension = format === 'module' ? '.js' : '.ts'
 
-registerHooks({
-  resolve(specifier, context, next) {
-    const own = specifier.startsWith('.') && specifier.endsWith(extension) && context.parentURL?.startsWith(root)
-    if (!own) return next(specifier, context)
-    return { url: new URL(specifier, context.parentURL).href, format, shortCircuit: true }
-  },
-})
+// The package is bundled, so only a checkout has so many modules.
+if (import.meta.url.endsWith('.ts'))
+  modules.registerHooks?.({
+    resolve(specifier, context, next) {
+      const own = specifier.startsWith('.') && specifier.endsWith('.ts') && context.parentURL?.startsWith(root)
+      if (!own) return next(specifier, context)
+      return { url: new URL(specifier, context.parentURL).href, format: 'module-typescript', shortCircuit: true }
+    },
+  })

@@ -19,9 +19,12 @@ export function checkOptions(options: object, known: readonly string[], what: st
 export function warnOfOptions(options: object, known: readonly string[], call: string): void {
   for (const name in options) {
     if (known.includes(name) || (options as Record<string, unknown>)[name] === undefined) continue
-    const message = `${call}() ignores the unknown option "${name}". ${remedy(known)}`
-    if (warned.has(message) || warned.size >= maxWarnings) continue
-    warned.add(message)
-    process.emitWarning(message, { code: 'LATTICE_UNKNOWN_OPTION' })
+    warnOnce('LATTICE_UNKNOWN_OPTION', `${call}() ignores the unknown option "${name}". ${remedy(known)}`)
   }
+}
+
+export function warnOnce(code: string, message: string): void {
+  if (warned.has(message) || warned.size >= maxWarnings) return
+  warned.add(message)
+  process.emitWarning(message, { code })
 }

@@ -24,8 +24,8 @@ export function createPool(db: Client, options: PoolOptions = {}): pg.Pool {
   const { user, database, isRemote } = endpoint
   const { password } = options
   const stream = (): Duplex => endpoint.connect(async () => (typeof password === 'function' ? password() : password))
-  // An idle timer would keep the process of an embedded database alive.
-  const idle = isRemote ? {} : { idleTimeoutMillis: 0 }
+  // Idle sessions of an embedded database cost little, and must not keep the process running.
+  const idle = isRemote ? {} : { idleTimeoutMillis: 0, allowExitOnIdle: true }
   const pool = new pg.Pool({ user, database, ...idle, ...options, ssl: false, stream })
   // A lost connection fails its queries. It also emits an event, which would end the process if nobody listened.
   pool.on('error', () => {})

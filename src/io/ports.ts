@@ -4,6 +4,8 @@
  *
  * Every port belongs to one incarnation of a node: after `Io.dead` is true a pending continuation must not act.
  */
+
+import type { DbError } from '../base/index.ts'
 import type { Machine } from './machine.ts'
 import type { ObjectStore } from './object-store.ts'
 import type { Problems } from './problems.ts'
@@ -167,6 +169,8 @@ export interface TlsClientOptions extends TlsPolicy {
   readonly role: 'client'
   /** The name that the server's certificate must have; also sent in the handshake. */
   readonly serverName: string
+  /** Names that the certificate may have instead. */
+  readonly aliases?: readonly string[]
   /** Authority to trust instead of the well-known ones. */
   readonly authority?: string
   /** false: encrypt without asking who is there. */
@@ -202,6 +206,8 @@ export interface Listener {
 export interface Socket {
   /** HOST:PORT, or '[local]' over a Unix domain socket. */
   readonly remoteAddress: string
+  /** False if the system has refused the last write, or would refuse the next. */
+  readonly isWritable?: boolean
   /** Returns false when the peer reads too slowly: stop producing until `onDrain`. The bytes are not copied. */
   write(bytes: Uint8Array): boolean
   /** Chunks are the handler's to keep: their memory is not used again. */
@@ -226,6 +232,18 @@ export interface Log {
   child(fields: LogFields): Log
 }
 
+/** The link between an embedded database and the application's process, which it neither ends nor keeps running when idle. */
+export interface Guest {
+  /** Set by `Io.fatal`. */
+  readonly failure: DbError | undefined
+  /** Keeps the process running until the returned function is called, or the database fails. */
+  hold(): () => void
+  /** Holds the process during the work. Rejects with `failure` as soon as that is set, since the work may never end. */
+  during<T>(work: Promise<T>): Promise<T>
+  /** The directory stays locked until the listener's promise settles. Returns a function that removes the listener. */
+  onFailure(listener: (failure: DbError) => unknown): () => void
+}
+
 export interface Io {
   readonly clock: Clock
   readonly random: Random
@@ -238,6 +256,8 @@ export interface Io {
   readonly machine?: Machine
   /** Absent in simulation and in browsers. */
   readonly threads?: Threads
+  /** Set inside an application. Timers and threads then do not keep the process running. */
+  readonly guest?: Guest
   /** Opens an `s3://` location. Callers use `openObjectStore`. */
   readonly openS3?: (location: string) => ObjectStore
   /** True once this incarnation has crashed or stopped. */

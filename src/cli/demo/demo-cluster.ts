@@ -172,6 +172,8 @@ export class DemoCluster {
   /** The process stands still: what others see as a node that does not answer. */
   pause(number: number): void {
     const node = this.#running(number)
+    if (process.platform === 'win32')
+      throw new DbError('feature_not_supported', 'Windows cannot pause a process', { hint: 'Kill the node instead.' })
     node.child!.kill('SIGSTOP')
     node.state = 'paused'
   }
@@ -188,8 +190,12 @@ export class DemoCluster {
   async stop(): Promise<void> {
     const running = this.nodes.filter((node) => node.child !== undefined)
     for (const node of running.toReversed()) {
-      node.child!.kill('SIGCONT')
-      node.child!.kill('SIGTERM')
+      if (process.platform !== 'win32') {
+        node.child!.kill('SIGCONT')
+        node.child!.kill('SIGTERM')
+      }
+      // On Windows every signal kills at once. A node also drains when its IPC channel closes.
+      else if (node.child!.connected) node.child!.disconnect()
     }
     const late = this.#io.tasks.after(stopMs, () => {
       for (const node of running) node.child?.kill('SIGKILL')

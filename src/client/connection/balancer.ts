@@ -8,6 +8,7 @@ import type { Io } from '../../io/index.ts'
 import { Backoff } from '../../io/timers.ts'
 import type { Host, RemoteAddress } from '../../wire/pg-client/connection-string.ts'
 import type { NodeStatus } from '../client.ts'
+import { warnOnce } from '../options.ts'
 import type { Channel } from './channel.ts'
 import { RemoteChannel } from './remote-channel.ts'
 
@@ -25,7 +26,7 @@ const failuresToOpen = 3
 const maxCooldownFactor = 32
 
 /** Loopback addresses count only if the client reached this node by one. Through a tunnel they name other servers. */
-const members = String.raw`select sql_address, liveness = 'alive' and state in ('write', 'read')
+const members = String.raw`select sql_address, liveness = 'alive' and state in ('write', 'read'), address
   from pg_catalog.lattice_nodes where liveness <> 'left' and sql_address is not null
   and (sql_address !~ '^(127\.|localhost:|\[::1?\]|0\.0\.0\.0:)'
     or replace($1, 'localhost:', '127.0.0.1:') in (select sql_address from pg_catalog.lattice_nodes))`
@@ -42,6 +43,11 @@ interface Node {
   failures: number
   readonly cooldown: Backoff
   openUntilMs: number
+}
+
+function parseHost(address: string): Host | undefined {
+  const [, host, port] = /^\[?(.+?)\]?:(\d+)$/.exec(address) ?? []
+  return host === undefined ? undefined : { host, port: Number(port) }
 }
 
 export class Balancer {
@@ -129,9 +135,11 @@ export class Balancer {
     await channel.close()
     const listed = new Map<string, boolean>(result?.rows)
     if (listed.size === 0) return
-    for (const address of listed.keys()) {
-      const [, host, port] = /^\[?(.+?)\]?:(\d+)$/.exec(address) ?? []
-      if (host !== undefined && !this.#nodes.has(address)) this.#add({ host, port: Number(port) }, false)
+    for (const [address, , peerAddress] of result!.rows) {
+      const host = parseHost(address)
+      // A node that listens on an IP address may have a certificate for the cluster's name, or for the one that it advertises.
+      const aliases = [...this.#address.hosts, parseHost(peerAddress)].flatMap((known) => known?.host ?? [])
+      if (host !== undefined && !this.#nodes.has(address)) this.#add({ ...host, aliases }, false)
     }
     for (const node of this.#nodes.values()) {
       node.serving = listed.get(node.address) === true
@@ -175,6 +183,11 @@ export class Balancer {
     const channel = await RemoteChannel.connect(this.#io, { ...this.#address, ...login, hosts: [node.host] }).catch(
       (error) => {
         this.#ended(node, true)
+        if (!node.seed && error.cause?.code === 'ERR_TLS_CERT_ALTNAME_INVALID')
+          warnOnce(
+            'LATTICE_UNVERIFIED_NODE',
+            `Discovery skips the node at ${node.address}: its certificate has none of its names. Start the node with --advertise and a name in its certificate.`,
+          )
         throw error
       },
     )

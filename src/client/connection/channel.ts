@@ -43,6 +43,8 @@ export interface Channel {
   readonly status: 'I' | 'T' | 'E'
   /** The connection is lost: to be thrown away. */
   readonly broken: boolean
+  /** Set with `broken` if the server has certainly not begun the last request, and no transaction was open. */
+  readonly wasRefused?: boolean
   /** As `pg_backend_pid()` returns it. */
   readonly processId: number
   onMessage: (message: Message) => void

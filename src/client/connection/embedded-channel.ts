@@ -110,6 +110,7 @@ export class EmbeddedChannel implements Channel {
     databaseName: string,
     applicationName: string,
   ) {
+    if (io.guest?.failure !== undefined) throw io.guest.failure
     this.#io = io
     this.#session = database.connect({
       user,
@@ -143,7 +144,7 @@ export class EmbeddedChannel implements Channel {
   /** Awaits what a step says. */
   async #settle(step: Step, ready: () => Promise<void>): Promise<void> {
     if (step === WAIT) {
-      this.#wait = ready()
+      this.#wait = this.#io.guest?.during(ready()) ?? ready()
       await this.#wait
     } else if (step !== END && step !== ROW) await this.#io.tasks.yield()
     this.#requireLive()
@@ -151,7 +152,8 @@ export class EmbeddedChannel implements Channel {
 
   /** Raises what has ended the session. */
   #requireLive(): void {
-    if (this.#reason !== undefined) throw this.#reason
+    const reason = this.#io.guest?.failure ?? this.#reason
+    if (reason !== undefined) throw reason
   }
 
   /** Runs a portal to its end, or to its row limit. */
@@ -178,16 +180,17 @@ export class EmbeddedChannel implements Channel {
    * when the session can repeat it.
    */
   async #guarded<T>(body: () => Promise<T>, single = false): Promise<T> {
-    if (this.broken) throw new DbError('connection_does_not_exist', 'the session is closed')
+    if (this.broken) throw this.#io.guest?.failure ?? new DbError('connection_does_not_exist', 'the session is closed')
     const repeats = single && this.status === 'I'
     for (let waits = false; ; ) {
       try {
-        if (waits) await this.#session.ready()
+        if (waits) await this.#settle(WAIT, () => this.#session.ready())
         this.#session.syncFollows = repeats
         const result = await body()
         await this.#sync()
         return result
       } catch (error) {
+        if (this.#io.guest?.failure !== undefined) throw this.#io.guest.failure
         waits = repeats && this.#session.repeat(error)
         if (waits) continue
         this.#session.fail()
@@ -446,6 +449,7 @@ export class EmbeddedChannel implements Channel {
 
   /** A commit on its way to the log cannot be taken back, and is waited for; other waits are cancelled. */
   async #end(): Promise<void> {
+    if (this.#io.guest?.failure !== undefined) return
     this.#session.cancel()
     await this.#wait?.catch(() => {})
     this.#session.close()

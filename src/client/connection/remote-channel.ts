@@ -65,6 +65,11 @@ export class RemoteChannel implements Channel {
   #closing = false
   status: 'I' | 'T' | 'E' = 'I'
   broken = false
+  wasRefused = false
+  /** Whether the request in flight is outside a transaction, uses the extended protocol, and has had no response. */
+  #isUnanswered = false
+  /** Ends the hold on the process for the request in flight. */
+  #release: (() => void) | undefined
   onMessage: (message: Message) => void = () => {}
   onBroken: (error: Error) => void = () => {}
   /** Called once when the connection ends. `lost` is false after `close`. */
@@ -164,6 +169,7 @@ export class RemoteChannel implements Channel {
       while (this.#frames.next()) {
         this.#body.open(this.#frames)
         this.#message(this.#frames.type, this.#body)
+        this.#isUnanswered = false
       }
     } catch (error) {
       this.#lose(error as Error)
@@ -182,6 +188,7 @@ export class RemoteChannel implements Channel {
         this.#authenticator?.finish()
         this.#authenticator = undefined
         this.#exchange = undefined
+        this.#release?.()
         exchange?.mark('ready')
         return
       case backend.error:
@@ -240,6 +247,8 @@ export class RemoteChannel implements Channel {
   }
 
   #error(report: { severity: string; sqlstate: string; error: DbError }): void {
+    // A server confirms Bind before it executes anything.
+    this.wasRefused ||= this.#isUnanswered && report.sqlstate === '57P01'
     this.#exchange?.fail(report.error)
     if (report.severity !== 'ERROR') this.#lose(report.error)
   }
@@ -247,6 +256,7 @@ export class RemoteChannel implements Channel {
   #lose(cause: Error | undefined): void {
     if (this.broken) return
     this.broken = true
+    this.#release?.()
     this.#end(true)
     const error =
       cause instanceof DbError
@@ -282,14 +292,18 @@ export class RemoteChannel implements Channel {
   }
 
   /** Sends what was written; the exchange gets the answers. */
-  #begin(manner: RowManner = 'objects'): Exchange {
+  #begin(manner: RowManner = 'objects', isSimple = false): Exchange {
     if (this.broken) {
       this.#out.reset()
+      this.wasRefused = this.status === 'I'
       throw new DbError('connection_failure', 'the connection to the server was lost')
     }
     const exchange = new Exchange(manner)
     this.#exchange = exchange
+    this.#release = this.#io.guest?.hold()
+    this.#isUnanswered = this.status === 'I' && !isSimple
     this.#flush()
+    this.wasRefused = this.status === 'I' && this.#socket.isWritable === false
     return exchange
   }
 
@@ -349,7 +363,7 @@ export class RemoteChannel implements Channel {
 
   async script(text: string, manner: RowManner = 'objects'): Promise<StatementResult[]> {
     wire.writeQuery(this.#out, text)
-    const exchange = this.#begin(manner)
+    const exchange = this.#begin(manner, true)
     await this.#through(exchange, true)
     return exchange.results
   }
@@ -437,7 +451,7 @@ export class RemoteChannel implements Channel {
   /** Runs a COPY up to its beginning. */
   async #beginCopy(text: string, direction: 'copyIn' | 'copyOut'): Promise<Exchange> {
     wire.writeQuery(this.#out, text)
-    const exchange = this.#begin()
+    const exchange = this.#begin('objects', true)
     const mark = await exchange.next()
     if (mark === direction) return exchange
     if (mark === 'copyIn') {
@@ -530,6 +544,6 @@ export class RemoteChannel implements Channel {
     wire.writeBare(this.#out, frontend.terminate)
     this.#flush()
     this.#socket.end()
-    await closed
+    await (this.#io.guest?.during(closed) ?? closed)
   }
 }

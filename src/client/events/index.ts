@@ -56,17 +56,17 @@ async function openInDirectory(name: string, path: string, options: OpenOptions)
   // Loaded only here: a store in memory has no use for storage.
   const { acquireDirectory } = await import('../open/shared-directory.ts')
   const { io, events, release } = await acquireDirectory(path, options)
-  const { store, views } = await events.open(name, false).catch(async (error: unknown) => {
+  const { store, views } = await io.guest.during(events.open(name, false)).catch(async (error: unknown) => {
     await release()
     throw error
   })
   const ports = { web, tasks: io.tasks, random: io.random }
-  const handle = storeHandle(store)
+  const handle = storeHandle(store, io.guest)
   const opened: OpenedEvents = {
     store: handle,
     views,
-    meet: (url, options) => meetOnce(store, ports, url, options),
-    stayInTouch: (url, options) => stayInTouch(store, ports, url, options),
+    meet: (url, options) => io.guest.during(meetOnce(store, ports, url, options)),
+    stayInTouch: (url, options) => io.guest.during(stayInTouch(store, ports, url, options)),
     close: () => handle.close().then(release),
   }
   return { io, opened }

@@ -1,7 +1,7 @@
 /** A connection in memory between a driver, which sees a stream, and a server, which sees a `Socket`. */
 import { Duplex } from 'node:stream'
 import { microtask } from '../../base/index.ts'
-import type { Socket } from '../../io/index.ts'
+import type { Guest, Socket } from '../../io/index.ts'
 import { localAddress } from '../../wire/index.ts'
 
 type Callback = (error?: Error | null) => void
@@ -14,13 +14,19 @@ export class DriverStream extends Duplex {
   #paused = false
   /** Completes the write that the server's pause holds up. */
   #written: Callback | undefined
+  readonly #guest: Guest | undefined
+  #release: (() => void) | undefined
 
-  constructor(accept: (socket: Socket) => Promise<void>) {
+  /** @param guest lets the stream keep the process running, as a socket does */
+  constructor(accept: (socket: Socket) => Promise<void>, guest?: Guest) {
     super({ allowHalfOpen: false })
     this.#accept = accept
+    this.#guest = guest
+    this.once('close', () => this.unref())
   }
 
   connect(): this {
+    this.ref()
     this.#accept(this.#serverEnd()).then(
       () => this.emit('connect'),
       (error: Error) => this.destroy(error),
@@ -30,8 +36,17 @@ export class DriverStream extends Duplex {
 
   readonly setNoDelay = (): this => this
   readonly setKeepAlive = (): this => this
-  readonly ref = (): this => this
-  readonly unref = (): this => this
+
+  ref(): this {
+    if (!this.destroyed) this.#release ??= this.#guest?.hold()
+    return this
+  }
+
+  unref(): this {
+    this.#release?.()
+    this.#release = undefined
+    return this
+  }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: Callback): void {
     // Drivers reuse their buffers.

@@ -1,11 +1,11 @@
 /** The SQL layer of a database in this process, which all clients of its directory share, and its listeners. */
 import { DbError } from '../../base/index.ts'
-import type { Socket } from '../../io/index.ts'
 import { openStandaloneSql } from '../../node/database.ts'
 import type { LoopbackListener } from '../../node/loopback-listener.ts'
+import type { Database } from '../../sql/session/database/database.ts'
 import type { SqlDatabase } from '../../sql/session-api.ts'
 import type { ListenOptions } from '../client.ts'
-import { InProcessServer } from './in-process-server.ts'
+import { LockServer } from './lock-server.ts'
 import type { DirectoryReference } from './shared-directory.ts'
 
 export type SqlOptions = Pick<Parameters<typeof openStandaloneSql>[0], 'streams' | 'threads' | 'forkOf'>
@@ -25,17 +25,19 @@ export class EmbeddedDatabase {
   readonly sql: SqlDatabase
   readonly #directory: DirectoryReference
   readonly #opened: OpenedSql
-  /** Serves `lattice sql DIRECTORY`. */
-  readonly #attached: InProcessServer
+  readonly #attached: LockServer
+  /** Undo the registrations with the process. */
+  readonly #cleanups: (() => void)[]
   #listener: Promise<LoopbackListener> | undefined
 
-  private constructor(directory: DirectoryReference, opened: OpenedSql) {
+  private constructor(directory: DirectoryReference, opened: OpenedSql, replicates: boolean) {
     this.sql = opened.database
     this.#directory = directory
     this.#opened = opened
-    this.#attached = new InProcessServer(directory.io, opened.database)
-    const accept = (socket: Socket): void => void this.#attached.accept(socket).catch(() => socket.destroy())
-    if (directory.directory !== undefined) directory.io.disk.acceptAtLock?.(directory.directory, accept)
+    const { io } = directory
+    this.#attached = new LockServer(io, opened.database)
+    if (directory.directory !== undefined) io.disk.acceptAtLock(directory.directory, this.#attached.accept)
+    this.#cleanups = [io.guest.onFailure((failure) => this.#fail(failure)), ...(replicates ? [io.guest.hold()] : [])]
   }
 
   /** Starts SQL on the directory, or shares it. Each success needs one call of `release`. */
@@ -47,7 +49,9 @@ export class EmbeddedDatabase {
     const key = directory.opened
     while (entries.get(key)?.closing !== undefined) await Promise.allSettled([entries.get(key)?.closing])
     const entry = entries.get(key) ?? {
-      opened: openStandaloneSql({ ...directory, ...options }).then((opened) => new EmbeddedDatabase(directory, opened)),
+      opened: openStandaloneSql({ ...directory, ...options }).then(
+        (opened) => new EmbeddedDatabase(directory, opened, options.streams?.broker !== undefined),
+      ),
       streamSettings,
       users: 0,
     }
@@ -102,5 +106,13 @@ export class EmbeddedDatabase {
     await (await this.#listener?.catch(() => undefined))?.close()
     await this.#attached.close()
     await this.#opened.close()
+    for (const cleanup of this.#cleanups) cleanup()
+  }
+
+  /** Tells every session the cause, and closes the ports and the connections to brokers. */
+  async #fail(failure: DbError): Promise<void> {
+    for (const session of [...(this.sql as Database).sessions.values()]) session.events.terminate(failure)
+    const listener = this.#listener?.then((started) => started.close())
+    await Promise.allSettled([listener, this.#attached.close(), this.#opened.close()])
   }
 }

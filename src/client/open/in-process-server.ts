@@ -18,13 +18,15 @@ export class InProcessServer {
   }
 
   async accept(socket: Socket): Promise<void> {
+    if (this.#io.guest?.failure !== undefined) throw this.#io.guest.failure
     if (this.#closed) throw new DbError('connection_does_not_exist', 'the database is closed')
     this.#server ??= PgServer.start({ io: this.#io, database: this.#database, host: '', port: 0 })
     ;(await this.#server).accept(socket)
   }
 
-  async close(): Promise<void> {
+  /** @param graceMs how long running statements may take to end */
+  async close(graceMs = 0): Promise<void> {
     this.#closed = true
-    await (await this.#server)?.stop(0)
+    await (await this.#server)?.stop(graceMs)
   }
 }

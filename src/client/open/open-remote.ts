@@ -30,6 +30,13 @@ export interface OpenOptions extends DirectoryOptions {
    *   await open('postgres://db1,db2/shop', { discovery: true })
    */
   readonly discovery?: boolean | DiscoveryOptions
+  /**
+   * Lets several processes open a directory. One owns it and the others attach, and one of them takes over when the owner
+   * ends. Other targets accept the option, so that one call serves development and production.
+   *
+   *   await open(process.env.DATABASE_URL ?? './data', { shared: true })
+   */
+  readonly shared?: boolean
   /** The storage engine of a new data directory. Default 'lsm'. An existing directory keeps its own. */
   readonly engine?: 'lsm' | 'sqlite' | 'rocksdb' | 'lmdb'
   /** The compaction strategy of a data directory. Default 'leveled'. Other targets reject it. */

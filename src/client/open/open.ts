@@ -3,7 +3,7 @@
  *
  *   ':memory:'                          in this process, gone when closed
  *   'postgres://user@host:port/name'    over the network
- *   anything else                       a directory, in this process; one process at a time, whose clients share it
+ *   anything else                       a directory, in this process; with `shared`, in the process that owns it
  *
  * Not here: sessions (the channels), building the database (node/).
  */
@@ -15,6 +15,7 @@ import type { Client } from '../client.ts'
 import { warnOfOptions } from '../options.ts'
 import { directoryOptions, streamSettings } from './directory-options.ts'
 import { requireTarget } from './directory-path.ts'
+import { openLocal } from './open-local.ts'
 import { type OpenOptions, openRemote } from './open-remote.ts'
 
 const sessionSettings = ['user', 'password', 'database', 'applicationName', 'maxSessions', 'discovery']
@@ -35,11 +36,13 @@ async function openTarget(target: string, options: OpenOptions): Promise<Client>
   requireTarget(target)
   warnOfOptions(
     options,
-    [...sessionSettings, 'engine', 'compaction', 'threads', ...directoryOptions, ...streamSettings],
+    [...sessionSettings, 'engine', 'compaction', 'threads', 'shared', ...directoryOptions, ...streamSettings],
     'open',
   )
   if (typeof options.discovery === 'object')
     warnOfOptions(options.discovery, ['refreshMs', 'breakerCooldownMs'], 'open')
+  if (typeof (options.shared ?? false) !== 'boolean')
+    throw new DbError('invalid_parameter_value', 'the option "shared" must be true or false')
   const local = (['engine', 'compaction', 'threads', ...directoryOptions] as const).find(
     (name) => options[name] !== undefined,
   )
@@ -55,7 +58,5 @@ async function openTarget(target: string, options: OpenOptions): Promise<Client>
   if (isConnectionString(target)) return openRemote(target, options)
   if (options.discovery)
     throw new DbError('invalid_parameter_value', 'the option "discovery" applies only to a connection string')
-  // Loaded only here: a remote client has no use for a whole node.
-  const { openEmbedded } = await import('./open-embedded.ts')
-  return openEmbedded(target, options)
+  return openLocal(target, options)
 }

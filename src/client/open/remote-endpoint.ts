@@ -8,13 +8,39 @@ import { ByteWriter } from '../../encoding/index.ts'
 import type { Io, Socket } from '../../io/index.ts'
 import { FrameReader } from '../../wire/index.ts'
 import { writeError } from '../../wire/pg/server-messages.ts'
-import { readFirstMessage } from '../../wire/pg/startup.ts'
+import { readFirstMessage, type StartupMessage } from '../../wire/pg/startup.ts'
 import type { RemoteAddress } from '../../wire/pg-client/connection-string.ts'
 import type { Balancer } from '../connection/balancer.ts'
 import { closed } from '../connection/pool.ts'
 import { RemoteChannel } from '../connection/remote-channel.ts'
 import { DriverStream } from './driver-stream.ts'
 import type { PgEndpoint } from './pg-endpoint.ts'
+
+/** Waits for a driver's startup message and passes it on, with its bytes. The driver receives any error of `relay`. */
+export function relayStartup(
+  driver: Socket,
+  relay: (startup: StartupMessage, received: Uint8Array) => Promise<void>,
+): void {
+  const frames = new FrameReader()
+  const chunks: Uint8Array[] = []
+  driver.onData(async (chunk) => {
+    try {
+      chunks.push(chunk)
+      frames.feed(chunk)
+      if (!frames.next()) return
+      driver.onData(() => {})
+      const startup = readFirstMessage(frames)
+      if (startup.kind !== 'startup' || startup.replication)
+        throw new DbError('feature_not_supported', 'the pool opens only ordinary sessions')
+      await relay(startup, Buffer.concat(chunks))
+    } catch (error) {
+      const out = new ByteWriter(256)
+      writeError(out, 'FATAL', asDbError(error))
+      driver.write(out.copy())
+      driver.end()
+    }
+  })
+}
 
 export class RemoteEndpoint implements PgEndpoint {
   readonly user: string
@@ -39,18 +65,7 @@ export class RemoteEndpoint implements PgEndpoint {
       if (this.#closed) throw closed()
       this.#streams.set(stream, undefined)
       driver.onClose(() => this.#streams.delete(stream))
-      const frames = new FrameReader()
-      driver.onData((chunk) => {
-        frames.feed(chunk)
-        if (!frames.next()) return
-        driver.onData(() => {})
-        this.#relay(stream, driver, frames, password).catch((error: unknown) => {
-          const out = new ByteWriter(256)
-          writeError(out, 'FATAL', asDbError(error))
-          driver.write(out.copy())
-          driver.end()
-        })
-      })
+      relayStartup(driver, (startup) => this.#relay(stream, driver, startup, password))
     })
     return stream
   }
@@ -68,12 +83,9 @@ export class RemoteEndpoint implements PgEndpoint {
   async #relay(
     stream: Duplex,
     driver: Socket,
-    frames: FrameReader,
+    startup: StartupMessage,
     password: (() => Promise<string | undefined>) | undefined,
   ): Promise<void> {
-    const startup = readFirstMessage(frames)
-    if (startup.kind !== 'startup' || startup.replication)
-      throw new DbError('feature_not_supported', 'the pool opens only ordinary sessions')
     const login = {
       user: startup.user,
       database: startup.database,

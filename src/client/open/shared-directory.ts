@@ -2,7 +2,7 @@
 
 import { resolve } from 'node:path'
 import { DbError } from '../../base/index.ts'
-import { type NodeIo, nodeIo } from '../../io/node/index.ts'
+import { type GuestIo, guestIo } from '../../io/node/index.ts'
 import { realPath } from '../../io/node/real-path.ts'
 import { type AtRestSettings, atRestOptions, keySource } from '../../node/config/at-rest.ts'
 import { embeddedBudget } from '../../node/config/memory.ts'
@@ -23,7 +23,7 @@ import { checkDirectoryPath, requireTarget } from './directory-path.ts'
 type Options = EngineChoice & AtRestSettings & { readonly memory?: number | string }
 
 interface Resources {
-  readonly io: NodeIo
+  readonly io: GuestIo
   /** Absolute; undefined in memory. */
   readonly directory: string | undefined
   readonly opened: OpenedStore<StandaloneStore>
@@ -36,6 +36,8 @@ export interface DirectoryReference extends Resources {
 }
 
 interface Entry {
+  readonly io: GuestIo
+  readonly directory: string | undefined
   readonly resources: Promise<Resources>
   readonly compaction: CompactionStrategy
   readonly cold: AtRestSettings['cold']
@@ -57,9 +59,15 @@ export async function acquireDirectory(path: string, options: Options = {}): Pro
     })
   const directory = path === ':memory:' ? undefined : resolve(path)
   const key = directory === undefined ? Symbol() : realPath(directory)
-  while (entries.get(key)?.closing !== undefined) await Promise.allSettled([entries.get(key)?.closing])
-  const entry = entries.get(key) ?? {
-    resources: openResources(directory, options),
+  for (let old = entries.get(key); old !== undefined && endOf(old) !== undefined; old = entries.get(key)) {
+    await Promise.allSettled([endOf(old)])
+    if (entries.get(key) === old) entries.delete(key)
+  }
+  const io = entries.get(key)?.io ?? guestIo()
+  const entry: Entry = entries.get(key) ?? {
+    io,
+    directory,
+    resources: openResources(io, directory, options),
     cold: options.cold,
     compaction: compaction ?? 'leveled',
     users: 0,
@@ -80,7 +88,7 @@ export async function acquireDirectory(path: string, options: Options = {}): Pro
   })
   const release = async (): Promise<void> => {
     if (--entry.users > 0) return
-    entry.closing = closeResources(resources).finally(() => entries.delete(key))
+    entry.closing = closeResources(resources).finally(() => entries.get(key) === entry && entries.delete(key))
     await entry.closing
   }
   // Another user may have opened the directory first.
@@ -92,9 +100,19 @@ export async function acquireDirectory(path: string, options: Options = {}): Pro
   return { ...resources, release }
 }
 
+/** Returns a promise if the entry is closing or has failed. An entry whose directory is gone fails now. */
+function endOf({ io, directory, closing }: Entry): Promise<void> | undefined {
+  try {
+    if (directory !== undefined) io.disk.requireLock(directory)
+  } catch (error) {
+    io.fatal('the directory lock was lost', error)
+  }
+  return closing ?? io.guest.released
+}
+
 /** Returns a copy-on-write copy in memory, whose event databases sync with no peer. */
 export async function forkDirectory(source: DirectoryReference): Promise<DirectoryReference> {
-  const io = nodeIo({ log: source.io.log })
+  const io = guestIo(source.io.log)
   const opened = await forkStore(io, source.opened)
   const resources = { io, directory: undefined, opened, events: new NodeSqlEvents(io, opened, { syncPeers: [] }) }
   return { ...resources, release: () => closeResources(resources) }
@@ -111,21 +129,30 @@ async function checkShared({ io, opened }: Resources, directory: string, options
   })
 }
 
-async function openResources(directory: string | undefined, options: Options): Promise<Resources> {
-  const io = nodeIo({ logLevel: 'warn' })
+async function openResources(io: GuestIo, directory: string | undefined, options: Options): Promise<Resources> {
   try {
     const { engine, compaction } = options
     const budget = embeddedBudget(io, options.memory)
-    const opened = await openStore({ io, directory, engine, compaction, budget, ...atRestOptions(io, options) })
-    return { io, directory, opened, events: new NodeSqlEvents(io, opened) }
+    const store = { io, directory, engine, compaction, budget, ...atRestOptions(io, options) }
+    const opened = await io.guest.during(openStore(store))
+    const events = new NodeSqlEvents(io, opened)
+    // Sync connections and the handles of native engines are not the disk's to close.
+    io.guest.onFailure(() => Promise.allSettled([events.close(), opened.engine.close()]))
+    return { io, directory, opened, events }
   } catch (error) {
-    await io.stop()
+    await (io.guest.released ?? io.stop())
     throw error
   }
 }
 
 async function closeResources({ io, opened, events }: Resources): Promise<void> {
-  await events.close()
-  await opened.close()
+  await closeOrFail(io, () => events.close().then(() => opened.close()))
   await io.stop()
+}
+
+/** Runs a step of closing. If the database fails before or during it, waits until the failure has released everything. */
+export async function closeOrFail(io: GuestIo, close: () => Promise<void>): Promise<void> {
+  if (io.guest.failure === undefined)
+    await io.guest.during(close()).catch((error: unknown) => io.fatal('its shutdown failed', error))
+  await io.guest.released
 }

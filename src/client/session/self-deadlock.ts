@@ -4,8 +4,10 @@
  *
  * V8's async stack traces list the functions that await the current one. So each body runs below a function with a name of
  * its own, and a slow call looks for these names. Unlike AsyncLocalStorage this slows no other promise, and it spares a call
- * that a body has only started.
+ * that a body has only started. Bun's traces omit most of these functions, so AsyncLocalStorage tracks the bodies there.
  */
+
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { DbError } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { Backoff, waitAtMost } from '../../io/timers.ts'
@@ -36,6 +38,7 @@ interface Body {
 }
 
 let names = 0
+const enclosing = process.versions.bun === undefined ? undefined : new AsyncLocalStorage<readonly Body[]>()
 
 export class SelfDeadlocks {
   readonly #io: Io
@@ -60,7 +63,7 @@ export class SelfDeadlocks {
       }
     }
     const entry: Body = { channel, frame, starved: 0 }
-    return frame()
+    return enclosing?.run([...(enclosing.getStore() ?? []), entry], frame) ?? frame()
   }
 
   /** Awaits a statement on the channel, and cancels it if it can never end. */
@@ -107,6 +110,7 @@ export class SelfDeadlocks {
 
   /** The bodies that await the calling async function. */
   #awaiting(): Body[] {
+    if (enclosing !== undefined) return (enclosing.getStore() ?? []).filter((body) => this.#bodies.has(body))
     for (const body of this.#bodies)
       Object.defineProperty(body.frame, 'name', { value: (body.name ??= `transaction$${++names}$`) })
     const { stackTraceLimit } = Error

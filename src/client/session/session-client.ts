@@ -50,6 +50,8 @@ const failoverRetries = 10
 const firstPauseMs = 4
 const longestPauseMs = 1000
 
+type Closable = { close(): Promise<void> }
+
 export interface SessionClientOptions {
   readonly io: Io
   /** Opens one more session. */
@@ -75,7 +77,8 @@ export class SessionClient extends Statements implements Client {
   readonly #pool: Pool
   readonly #ownsPool: boolean
   readonly #session: LogicalSession
-  readonly #subscriptions = new Set<{ close(): Promise<void> }>()
+  /** Each keeps the process running, until its function is called. */
+  readonly #subscriptions = new Map<Closable, (() => void) | undefined>()
   /** By their role and settings. */
   readonly #liveSessions = new Map<string, LiveSession>()
   #closing: Promise<void> | undefined
@@ -169,7 +172,8 @@ export class SessionClient extends Statements implements Client {
         const repeatable = isRepeatable(error) || (failsOver && isOutage(error, options.readOnly === true))
         if (backoff.attempts >= retries || !repeatable || tx?.committed) throw error
       }
-      await sleep(io.tasks, backoff.next())
+      const pause = sleep(io.tasks, backoff.next())
+      await (io.guest?.during(pause) ?? pause)
     }
   }
 
@@ -192,10 +196,19 @@ export class SessionClient extends Statements implements Client {
 
   async #subscribe(channel: string): Promise<Subscription> {
     const subscription = await ChannelSubscription.open(await this.#options.connect(), channel, (over) =>
-      this.#subscriptions.delete(over),
+      this.#untrack(over),
     )
-    this.#subscriptions.add(subscription)
+    this.#track(subscription)
     return subscription
+  }
+
+  #track(subscription: Closable): void {
+    this.#subscriptions.set(subscription, this.#options.io.guest?.hold())
+  }
+
+  #untrack(subscription: Closable): void {
+    this.#subscriptions.get(subscription)?.()
+    this.#subscriptions.delete(subscription)
   }
 
   backup(destination: string, options: BackupOptions = {}): Promise<BackupResult> {
@@ -216,9 +229,9 @@ export class SessionClient extends Statements implements Client {
   changes<Row = AnyRow>(table: string, options: ChangeOptions = {}): ChangeStream<Row> {
     warnOfOptions(options, ['after', 'slot', 'signal'], 'changes')
     const connect = (): Promise<Channel> => this.#connectWith(this.#session.settings)
-    const ended = (): void => void this.#subscriptions.delete(stream)
+    const ended = (): void => this.#untrack(stream)
     const stream = new ChannelChangeStream<Row>({ io: this.#options.io, client: this, connect, ended }, table, options)
-    this.#subscriptions.add(stream)
+    this.#track(stream)
     return stream
   }
 
@@ -235,9 +248,9 @@ export class SessionClient extends Statements implements Client {
       const { io, mayFallSilent = false } = this.#options
       const opened = (session = new LiveSession(io, () => this.#connectWith(settings), mayFallSilent, request))
       this.#liveSessions.set(key, opened)
-      this.#subscriptions.add(opened)
+      this.#track(opened)
       void opened.ended.then(() => {
-        this.#subscriptions.delete(opened)
+        this.#untrack(opened)
         if (this.#liveSessions.get(key) === opened) this.#liveSessions.delete(key)
       })
     }
@@ -265,7 +278,7 @@ export class SessionClient extends Statements implements Client {
   }
 
   async #close(): Promise<void> {
-    await Promise.all([...this.#subscriptions].map((subscription) => subscription.close()))
+    await Promise.all([...this.#subscriptions.keys()].map((subscription) => subscription.close()))
     if (!this.#ownsPool) return this.#session.dropBlock()
     await this.#pool.close()
     await this.#options.onClose()

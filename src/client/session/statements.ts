@@ -33,6 +33,8 @@ import type { SelfDeadlocks } from './self-deadlock.ts'
 import { endsBlock } from './statement-traits.ts'
 
 const defaultBatchRows = 1000
+/** For a statement that finds its session lost. Each idle session of the pool may cost one attempt. */
+const maxAttempts = 20
 const queryOptions = ['consistency', 'arrays', 'signal']
 
 function resultOf(result: StatementResult): QueryResult<any> {
@@ -87,7 +89,7 @@ export abstract class Statements implements Queryable {
     if (!this.reportsUnknownOutcome || channel.broken || (channel.status !== 'I' && !endsBlock.test(text)))
       return send()
     return send().catch((cause: unknown) => {
-      if (!channel.broken) throw cause
+      if (!channel.broken || channel.wasRefused || (cause as DbError).code === 'io_error') throw cause
       throw new DbError('statement_completion_unknown', 'the connection was lost, and the outcome is unknown', {
         hint: 'Check whether a write committed before repeating it.',
         cause,
@@ -105,6 +107,7 @@ export abstract class Statements implements Queryable {
     values: readonly unknown[],
     { signal, consistency }: QueryOptions,
     body: (channel: Channel) => Promise<T>,
+    attempt = 1,
   ): Promise<T> {
     checkText(text)
     checkConsistency(consistency)
@@ -118,10 +121,13 @@ export abstract class Statements implements Queryable {
         withSignal(channel, signal, () => this.sending(channel, text, () => body(channel))),
       )
     } catch (error) {
-      throw withCallerStack(error)
+      // bulkInsert has no text, and may have consumed a row.
+      const isRepeatable = this.reportsUnknownOutcome && lease?.channel.wasRefused && text !== ''
+      if (!isRepeatable || attempt === maxAttempts) throw withCallerStack(error)
     } finally {
       await lease?.release()
     }
+    return await this.#with(text, values, { signal, consistency }, body, attempt + 1)
   }
 
   #watched<T>(channel: Channel, work: Promise<T>): Promise<T> {

@@ -2,20 +2,25 @@
  * Holds a directory for one process. Node has no flock, so the lock is a listening Unix domain socket in the
  * directory, whose name is taken over from dead processes only (unix-socket.ts). Claim files cover other mounts and machines
  * (lock-claims.ts). The holder may also serve the socket, which only the directory's owner can reach.
+ * On Windows it is a named pipe, which ends with its process.
  *
  * Not here: locks of rows or tables.
  */
+import { once } from 'node:events'
 import * as fs from 'node:fs'
-import { createServer } from 'node:net'
+import { connect, createServer, type Server } from 'node:net'
 import { DbError } from '../../base/index.ts'
 import type { DirectoryLock, Socket } from '../ports.ts'
-import { claimDirectory, thisProcess } from './lock-claims.ts'
-import { NodeNetwork, TcpSocket } from './node-network.ts'
+import { type Claim, claimDirectory, thisProcess } from './lock-claims.ts'
+import { TcpSocket } from './node-network.ts'
 import { realPath } from './real-path.ts'
 import { systemError } from './system-error.ts'
 import { listen, listenAtName, shortWay } from './unix-socket.ts'
 
 const name = 'LOCK'
+const isWindows = process.platform === 'win32'
+
+export type HeldLock = DirectoryLock & Pick<Claim, 'isHeld'>
 
 /** By the real path of each directory that this process holds. */
 const acceptors = new Map<string, (socket: Socket) => void>()
@@ -25,21 +30,25 @@ export function acceptAtLock(directory: string, accept: (socket: Socket) => void
   if (acceptors.has(path)) acceptors.set(path, accept)
 }
 
+export const holdsDirectory = (directory: string): boolean => acceptors.has(realPath(directory))
+
 /** Connects to the process that holds the directory. Throws insufficient_privilege for another user's directory. */
-export async function connectToHolder(directory: string): Promise<Socket> {
+export async function connectToHolder(directory: string): Promise<TcpSocket> {
   let way: ReturnType<typeof shortWay> | undefined
   try {
-    way = shortWay(realPath(directory))
-    return await new NodeNetwork().connect(`${way.path}/${name}`, 0)
+    if (!isWindows) way = shortWay(realPath(directory))
+    const socket = connect(way === undefined ? pipeOf(directory) : `${way.path}/${name}`)
+    await once(socket, 'connect')
+    return new TcpSocket(socket, true)
   } catch (error) {
-    throw systemError((error as Error).cause ?? error, `attach to the process that holds ${directory}`)
+    throw systemError(error, `attach to the process that holds ${directory}`)
   } finally {
     way?.close()
   }
 }
 
-export async function lockDirectory(directory: string): Promise<DirectoryLock> {
-  if (process.platform === 'win32') return lockPipe(directory)
+/** @param onLost called if a process on another machine has taken the directory over */
+export async function lockDirectory(directory: string, onLost?: () => void): Promise<HeldLock> {
   const path = realPath(directory)
   const connections = new Set<{ destroy(): void }>()
   const server = createServer((socket) => {
@@ -51,16 +60,18 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   })
   let held = false
   let releaseName: (() => void) | undefined
-  let releaseClaim: () => void
+  let claim: Claim
   try {
     const self = thisProcess(directory)
-    releaseClaim = await claimDirectory(directory, self, async () => {
+    const lockSocket = async (): Promise<void> => {
+      if (isWindows) return listenAtPipe(server, directory)
       releaseName = await listenAtName(server, directory, name, 0o700, () => taken(directory)).catch((error) => {
         if (self.local || error instanceof DbError) throw error
         // The file system has no sockets or no hard links.
         return undefined
       })
-    })
+    }
+    claim = await claimDirectory(directory, self, lockSocket, onLost)
   } catch (error) {
     releaseName?.()
     server.close()
@@ -70,14 +81,20 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   held = true
   acceptors.set(path, (socket) => socket.destroy())
   return {
+    isHeld: claim.isHeld,
     async release() {
       if (!held) return
       held = false
       acceptors.delete(path)
       for (const socket of connections) socket.destroy()
-      releaseClaim()
-      releaseName?.()
-      await new Promise<void>((done) => server.close(() => done()))
+      // In a directory that was replaced, the name belongs to the new holder.
+      const ownsName = claim.isHeld()
+      try {
+        claim.release()
+        if (ownsName) releaseName?.()
+      } finally {
+        await new Promise<void>((done) => server.close(() => done()))
+      }
     },
   }
 }
@@ -88,16 +105,13 @@ function taken(directory: string): DbError {
   })
 }
 
-/** Windows has named pipes, which vanish with their process: no leftovers to tell apart. */
-async function lockPipe(directory: string): Promise<DirectoryLock> {
+function pipeOf(directory: string): string {
   const real = fs.realpathSync(directory).toLowerCase()
-  const server = createServer((socket) => socket.destroy())
-  try {
-    await listen(server, `\\\\.\\pipe\\latticedb-${Buffer.from(real).toString('base64url').slice(-200)}`)
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') throw taken(directory)
-    throw systemError(error, `lock the directory ${directory}`)
-  }
-  server.unref()
-  return { release: () => new Promise((done) => server.close(() => done())) }
+  return `\\\\.\\pipe\\latticedb-${Buffer.from(real).toString('base64url').slice(-200)}`
+}
+
+function listenAtPipe(server: Server, directory: string): Promise<void> {
+  return listen(server, pipeOf(directory)).catch((error: NodeJS.ErrnoException) => {
+    throw error.code === 'EADDRINUSE' ? taken(directory) : error
+  })
 }

@@ -25,11 +25,11 @@ test('without a socket, claims exclude each other, also between machines', async
   t.after(() => rmSync(directory, { recursive: true }))
   const here = { ...thisProcess(directory), local: false }
   const claim = (self: typeof here) => claimDirectory(directory, self, async () => {})
-  const release = await claim(here)
+  const { release } = await claim(here)
   for (const rival of [here, { ...here, host: 'other', boot: 'other' }])
     await assert.rejects(claim(rival), { code: 'lock_file_exists' })
   release()
-  ;(await claim(here))()
+  ;(await claim(here)).release()
   assert.deepEqual(readdirSync(directory), [])
 })
 

@@ -3,14 +3,15 @@
  * machines, and file systems without sockets. A process writes its own claim, and then gives up if another is alive.
  *
  * Between local file systems the socket decides. Otherwise a claim is dead if its process or its boot has ended, or if it is
- * not renewed. A holder that finds its claim removed ends its process.
+ * not renewed. A holder that finds its claim removed has lost the directory, and stops writing.
  */
 import { randomBytes } from 'node:crypto'
 import * as fs from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { DbError } from '../../base/index.ts'
+import { isMissing } from './real-path.ts'
+import { type RealTimer, realSleep, realTimeout } from './real-timers.ts'
 
 const prefix = 'LOCK.claim.'
 const renewMs = 1_000
@@ -73,7 +74,7 @@ export function judge(other: Claimant, self: Claimant): 'dead' | 'alive' | 'rene
 
 async function isRenewed(path: string, text: string): Promise<boolean> {
   for (let waitedMs = 0; waitedMs < expiryMs; waitedMs += renewMs / 4) {
-    await sleep(renewMs / 4)
+    await realSleep(renewMs / 4)
     const now = readOrEmpty(path)
     if (now !== text) return fs.existsSync(path)
   }
@@ -94,23 +95,39 @@ async function requireDead(directory: string, name: string, self: Claimant): Pro
   })
 }
 
+export interface Claim {
+  /** False once the directory has been removed, moved or taken over. */
+  isHeld(): boolean
+  release(): void
+}
+
 /**
- * Returns the function that releases the claim. Throws lock_file_exists.
+ * Throws lock_file_exists.
  * @param lockSocket takes the socket, once no holder that it cannot see is alive
+ * @param onLost called when a renewal finds the claim removed
  */
 export async function claimDirectory(
   directory: string,
   self: Claimant,
   lockSocket: () => Promise<void>,
-): Promise<() => void> {
+  onLost: () => void = () => {},
+): Promise<Claim> {
   const own = prefix + randomBytes(8).toString('hex')
   const path = join(directory, own)
   let renewals = 0
   const write = (flag: string): void =>
     fs.writeFileSync(path, `${JSON.stringify({ ...self, renewals: renewals++ })}\n`, { flag })
-  let timer: NodeJS.Timeout | undefined
+  let timer: RealTimer | undefined
+  const renew = (): void => {
+    try {
+      write('r+')
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return onLost()
+    }
+    timer = realTimeout(renew, renewMs).unref()
+  }
   const release = (): void => {
-    clearInterval(timer)
+    timer?.close()
     fs.rmSync(path, { force: true })
   }
   try {
@@ -122,22 +139,14 @@ export async function claimDirectory(
       // A node must start on a full disk, and an empty claim makes other mounts wait.
       if (!self.local || (error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error
     }
-    if (!self.local) timer = setInterval(() => renew(directory, write), renewMs).unref()
+    if (!self.local) renew()
     for (const name of fs.readdirSync(directory))
       if (name.startsWith(prefix) && name !== own) await requireDead(directory, name, self)
     if (!self.local) await lockSocket()
-    return release
+    const witness = fs.existsSync(path) ? path : directory
+    return { isHeld: () => !isMissing(witness), release }
   } catch (error) {
     release()
     throw error
-  }
-}
-
-function renew(directory: string, write: (flag: string) => void): void {
-  try {
-    write('r+')
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT')
-      throw new DbError('lock_file_exists', `another process has taken over the directory ${directory}`)
   }
 }

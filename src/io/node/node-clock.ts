@@ -6,16 +6,17 @@
  * Not here: hybrid timestamps (base/timestamp.ts).
  */
 import type { Clock } from '../ports.ts'
+import { monotonicMs, wallMs } from './real-timers.ts'
 
 export class NodeClock implements Clock {
   #millis = 0
   #since = Number.NEGATIVE_INFINITY
 
   wallMicros(): number {
-    const now = performance.now()
+    const now = monotonicMs()
     let within = now - this.#since
     if (within >= 1) {
-      const millis = Date.now()
+      const millis = wallMs()
       if (millis !== this.#millis) {
         this.#millis = millis
         this.#since = now
@@ -26,6 +27,6 @@ export class NodeClock implements Clock {
   }
 
   monotonicMicros(): number {
-    return Math.floor(performance.now() * 1000)
+    return Math.floor(monotonicMs() * 1000)
   }
 }

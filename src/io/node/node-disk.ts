@@ -1,6 +1,5 @@
 /**
- * The file system. Callbacks of node:fs on plain descriptors: half the cost of FileHandle's promises for the one durable
- * write that a commit waits for.
+ * The file system, with the files and locks that one incarnation holds.
  *
  * Files and directories are made for their owner alone: among what is in them are secrets (docs/operating/running.md).
  *
@@ -8,11 +7,14 @@
  */
 
 import * as fs from 'node:fs'
-import { dirname, resolve } from 'node:path'
+import { dirname, resolve, sep } from 'node:path'
+import { promisify } from 'node:util'
+import { DbError } from '../../base/index.ts'
 import type { DirectoryLock, Disk, File, OpenOptions } from '../ports.ts'
 import { blockBytes } from './block-size.ts'
-import { acceptAtLock, lockDirectory } from './directory-lock.ts'
-import { InlineReads, maxInlineBytes } from './inline-reads.ts'
+import { acceptAtLock, type HeldLock, lockDirectory } from './directory-lock.ts'
+import { NodeFile } from './node-file.ts'
+import { isMissing } from './real-path.ts'
 import { systemError } from './system-error.ts'
 
 /**
@@ -22,20 +24,38 @@ import { systemError } from './system-error.ts'
  */
 const durableWrites = process.platform === 'linux'
 
-const inlineReads = new InlineReads(() => performance.now())
-
 export class NodeDisk implements Disk {
+  readonly #files = new Set<NodeFile>()
+  /** By directory, with a trailing separator. */
+  readonly #locks = new Map<string, HeldLock>()
+  /** The operations on directory entries that are in flight. */
+  readonly #inFlight = new Set<Promise<unknown>>()
+  readonly #onLockLost: (error: DbError) => void
+  #isFrozen = false
+
+  constructor(onLockLost: (error: DbError) => void) {
+    this.#onLockLost = onLockLost
+  }
+
   async open(path: string, options?: OpenOptions): Promise<File> {
     let flags = options?.readOnly ? fs.constants.O_RDONLY : fs.constants.O_RDWR
     if (options?.create) flags |= fs.constants.O_CREAT
     if (options?.exclusive) flags |= fs.constants.O_EXCL | fs.constants.O_CREAT
     if (options?.durable && durableWrites) flags |= fs.constants.O_DSYNC
     const syncs = options?.durable === true && !durableWrites
-    return new Promise((done, fail) => {
-      fs.open(path, flags, 0o600, (error, fd) => {
-        if (error) fail(systemError(error, `open ${path}`))
-        else done(new NodeFile(path, fd, syncs))
+    // A write to an unlinked file succeeds, but is not durable.
+    const verify = (): void => {
+      if (isMissing(path)) throw removed(path)
+      this.requireLock(path)
+    }
+    return this.#run(path, `open ${path}`, async () => {
+      const file: NodeFile = new NodeFile(path, await promisify(fs.open)(path, flags, 0o600), {
+        syncs,
+        verify: options?.durable ? verify : undefined,
+        onClose: () => this.#files.delete(file),
       })
+      this.#files.add(file)
+      return file
     })
   }
 
@@ -49,9 +69,7 @@ export class NodeDisk implements Disk {
   }
 
   async makeDirectory(directory: string): Promise<void> {
-    const first = await makeMissing(resolve(directory)).catch((error) => {
-      throw systemError(error, `make the directory ${directory}`)
-    })
+    const first = await this.#run(directory, `make the directory ${directory}`, () => makeMissing(resolve(directory)))
     if (first === undefined) return
     // Each directory made is an entry of its parent, which must be as durable as what will be put into it.
     const top = dirname(resolve(first))
@@ -62,15 +80,13 @@ export class NodeDisk implements Disk {
   }
 
   async rename(from: string, to: string): Promise<void> {
-    await fs.promises.rename(from, to).catch((error) => {
-      throw systemError(error, `rename ${from} to ${to}`)
-    })
+    // Windows cannot replace an open file. All systems take the same path, so that all tests cover it.
+    for (const file of this.#files) if (file.path === to) await file.detach()
+    await this.#run(to, `rename ${from} to ${to}`, () => fs.promises.rename(from, to))
   }
 
-  async remove(path: string): Promise<void> {
-    await fs.promises.unlink(path).catch((error) => {
-      throw systemError(error, `remove ${path}`)
-    })
+  remove(path: string): Promise<void> {
+    return this.#run(path, `remove ${path}`, () => fs.promises.unlink(path))
   }
 
   async syncDirectory(directory: string): Promise<void> {
@@ -101,124 +117,62 @@ export class NodeDisk implements Disk {
     return (found.blocks - found.bfree + found.bavail) * (await blockBytes(path, found))
   }
 
-  lock(directory: string): Promise<DirectoryLock> {
-    return lockDirectory(directory)
+  async lock(directory: string): Promise<DirectoryLock> {
+    const lock = await lockDirectory(directory, () => this.#onLockLost(removed(directory)))
+    const key = resolve(directory) + sep
+    this.#locks.set(key, lock)
+    return {
+      release: async () => {
+        if (this.#isFrozen) return
+        if (this.#locks.get(key) === lock) this.#locks.delete(key)
+        await lock.release()
+      },
+    }
+  }
+
+  /** Throws io_error if the path lies in a directory whose lock is lost. Another database may be there by now. */
+  requireLock(path: string): void {
+    for (const [directory, lock] of this.#locks)
+      if (!lock.isHeld() && (resolve(path) + sep).startsWith(directory)) throw removed(resolve(directory))
+  }
+
+  /** Stops as a crash would: from now on no change starts or settles. */
+  freeze(): void {
+    this.#isFrozen = true
+    for (const file of this.#files) file.freeze()
+  }
+
+  /** Closes every file and releases every lock, after the system calls in flight. Call `freeze` first. */
+  async releaseAll(): Promise<void> {
+    await Promise.allSettled(this.#inFlight)
+    await Promise.allSettled([...this.#files].map((file) => file.close()))
+    await Promise.allSettled([...this.#locks.values()].map((lock) => lock.release()))
+  }
+
+  #run<T>(path: string, doing: string, operation: () => Promise<T>): Promise<T> {
+    return new Promise((done, fail) => {
+      if (this.#isFrozen) return
+      this.requireLock(path)
+      const work = operation().finally(() => this.#inFlight.delete(work))
+      this.#inFlight.add(work)
+      work.then(
+        (value) => this.#isFrozen || done(value),
+        (error: unknown) => this.#isFrozen || fail(systemError(error, doing)),
+      )
+    })
   }
 
   borrow(path: string, descriptor: number): NodeFile {
-    return new NodeFile(path, descriptor, false)
+    return new NodeFile(path, descriptor)
   }
 
   readonly acceptAtLock = acceptAtLock
 }
 
-class NodeFile implements File {
-  readonly path: string
-  readonly #fd: number
-  /** Whether each write is followed by a sync. */
-  readonly #syncs: boolean
-  #open = true
-
-  constructor(path: string, fd: number, syncs: boolean) {
-    this.path = path
-    this.#fd = fd
-    this.#syncs = syncs
-  }
-
-  get descriptor(): number {
-    return this.#fd
-  }
-
-  size(): Promise<number> {
-    return new Promise((done, fail) => {
-      fs.fstat(this.#fd, (error, stats) => {
-        if (error) fail(systemError(error, `find the size of ${this.path}`))
-        else done(stats.size)
-      })
-    })
-  }
-
-  read(into: Uint8Array, intoOffset: number, length: number, position: number): Promise<number> {
-    return new Promise((done, fail) => {
-      let total = 0
-      try {
-        if (length <= maxInlineBytes)
-          total = inlineReads.run(() => fs.readSync(this.#fd, into, intoOffset, length, position)) ?? 0
-      } catch (error) {
-        return fail(systemError(error, `read ${this.path}`))
-      }
-      // Through the event loop, so that a caller that reads in a loop does not starve it.
-      if (total === length) return void setImmediate(done, total)
-      const more = () => {
-        fs.read(this.#fd, into, intoOffset + total, length - total, position + total, (error, count) => {
-          if (error) return fail(systemError(error, `read ${this.path}`))
-          total += count
-          if (count === 0 || total === length) done(total)
-          else more()
-        })
-      }
-      more()
-    })
-  }
-
-  readNow(into: Uint8Array, length: number, position: number): boolean {
-    if (length > maxInlineBytes || !this.#open) return false
-    try {
-      return inlineReads.run(() => fs.readSync(this.#fd, into, 0, length, position)) === length
-    } catch {
-      // `read` reports the error.
-      return false
-    }
-  }
-
-  write(from: Uint8Array, fromOffset: number, length: number, position: number): Promise<void> {
-    const written = this.#write(from, fromOffset, length, position)
-    return this.#syncs ? written.then(() => this.sync()) : written
-  }
-
-  #write(from: Uint8Array, fromOffset: number, length: number, position: number): Promise<void> {
-    return new Promise((done, fail) => {
-      let total = 0
-      const more = () => {
-        fs.write(this.#fd, from, fromOffset + total, length - total, position + total, (error, count) => {
-          if (error) return fail(systemError(error, `write ${this.path}`))
-          total += count
-          if (total === length) done()
-          else more()
-        })
-      }
-      more()
-    })
-  }
-
-  sync(): Promise<void> {
-    return new Promise((done, fail) => {
-      fs.fdatasync(this.#fd, (error) => {
-        if (error) fail(systemError(error, `sync ${this.path}`))
-        else done()
-      })
-    })
-  }
-
-  truncate(length: number): Promise<void> {
-    return new Promise((done, fail) => {
-      fs.ftruncate(this.#fd, length, (error) => {
-        if (error) fail(systemError(error, `truncate ${this.path}`))
-        else done()
-      })
-    })
-  }
-
-  close(): Promise<void> {
-    if (!this.#open) return Promise.resolve()
-    this.#open = false
-    return new Promise((done, fail) => {
-      fs.close(this.#fd, (error) => {
-        if (error) fail(systemError(error, `close ${this.path}`))
-        else done()
-      })
-    })
-  }
+function removed(path: string): DbError {
+  return new DbError('io_error', `${path} was removed, moved or taken over while the database was open`, {
+    hint: 'Close the database before you delete or move its directory.',
+  })
 }
 
 /**

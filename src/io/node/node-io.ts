@@ -9,12 +9,13 @@ import type { Io, Log } from '../ports.ts'
 import { Problems } from '../problems.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeDisk } from './node-disk.ts'
+import { NodeGuest } from './node-guest.ts'
 import { type LogLevel, nodeLog } from './node-log.ts'
 import { NodeMachine } from './node-machine.ts'
 import { NodeNetwork } from './node-network.ts'
 import { NodeRandom } from './node-random.ts'
 import { NodeTasks } from './node-tasks.ts'
-import { nodeThreads } from './node-threads.ts'
+import { guestThreads, nodeThreads } from './node-threads.ts'
 import { RetainingLog } from './retaining-log.ts'
 import { S3ObjectStore } from './s3-object-store.ts'
 
@@ -37,25 +38,41 @@ export interface NodeIo extends Io {
   stop(): Promise<void>
 }
 
+export interface GuestIo extends NodeIo {
+  readonly guest: NodeGuest
+  readonly disk: NodeDisk
+}
+
+/** For a database inside an application: a fatal failure closes the database instead of ending the process. */
+export function guestIo(log?: Log): GuestIo {
+  return createIo({ log, logLevel: 'warn' }, new NodeGuest()) as GuestIo
+}
+
 export function nodeIo(options: NodeIoOptions = {}): NodeIo {
+  return createIo(options, undefined)
+}
+
+function createIo(options: NodeIoOptions, guest: NodeGuest | undefined): NodeIo {
   const workers = options.workers ?? Math.min(4, Math.max(1, availableParallelism()))
   const recent: LogLine[] = []
   const log = new RetainingLog(options.log ?? nodeLog(options.logLevel ?? 'info'), recent)
   const exit = options.exit ?? ((status: number) => process.exit(status))
-  const tasks = new NodeTasks(workers)
+  const tasks = new NodeTasks(workers, guest === undefined)
+  const disk = new NodeDisk((error) => io.fatal('the directory lock was lost', error))
   const random = new NodeRandom()
   const clock = new NodeClock()
   let dead = false
-  return {
+  const io: NodeIo = {
     clock,
     random,
-    disk: new NodeDisk(),
+    disk,
+    guest,
     network: new NodeNetwork(),
     tasks,
     log,
     problems: new Problems(clock, log),
     machine: new NodeMachine(recent),
-    threads: nodeThreads,
+    threads: guest === undefined ? nodeThreads : guestThreads(guest),
     openS3: (location) => new S3ObjectStore({ tasks, random }, location),
     get dead() {
       return dead
@@ -64,11 +81,15 @@ export function nodeIo(options: NodeIoOptions = {}): NodeIo {
       if (dead) return
       dead = true
       log.error('fatal', { reason, cause: cause instanceof Error ? (cause.stack ?? cause.message) : cause })
-      exit(fatalStatus)
+      if (guest === undefined) return exit(fatalStatus)
+      disk.freeze()
+      const stopped = tasks.freeze()
+      guest.fail(reason, cause, () => stopped.then(() => disk.releaseAll()))
     },
     async stop() {
       dead = true
       await tasks.stop()
     },
   }
+  return io
 }

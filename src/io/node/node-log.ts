@@ -9,8 +9,15 @@ import type { Log, LogFields } from '../ports.ts'
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'silent'
 
-/** Loads pino on first use: modules that only need a timer of this folder do not pay for it. */
+const levels: readonly LogLevel[] = ['debug', 'info', 'warn', 'error', 'silent']
+
+/** Loads pino for the first line, which most embedded databases never write. A server's log loads it at once. */
 export function nodeLog(level: LogLevel, fd = 2): Log {
+  const logger = level === 'debug' || level === 'info' ? createLogger(level, fd) : undefined
+  return lazyLog(level, () => logger ?? createLogger(level, fd))
+}
+
+function createLogger(level: LogLevel, fd: number): Logger {
   const { pino } = createRequire(import.meta.url)('pino') as { pino: typeof Pino }
   const options = { level, base: undefined, messageKey: 'event', timestamp: pino.stdTimeFunctions.isoTime }
   let destination = pino.destination({ fd, sync: true })
@@ -22,33 +29,22 @@ export function nodeLog(level: LogLevel, fd = 2): Log {
       destination = pino.destination({ fd, sync: true })
     }
   }
-  return new PinoLog(pino(options, { write }))
+  return pino(options, { write })
 }
 
-class PinoLog implements Log {
-  readonly #logger: Logger
-
-  constructor(logger: Logger) {
-    this.#logger = logger
-  }
-
-  debug(event: string, fields?: LogFields): void {
-    this.#logger.debug(fields ?? {}, event)
-  }
-
-  info(event: string, fields?: LogFields): void {
-    this.#logger.info(fields ?? {}, event)
-  }
-
-  warn(event: string, fields?: LogFields): void {
-    this.#logger.warn(fields ?? {}, event)
-  }
-
-  error(event: string, fields?: LogFields): void {
-    this.#logger.error(fields ?? {}, event)
-  }
-
-  child(fields: LogFields): Log {
-    return new PinoLog(this.#logger.child(fields))
-  }
+function lazyLog(least: LogLevel, create: () => Logger): Log {
+  let logger: Logger | undefined
+  const loaded = (): Logger => (logger ??= create())
+  const at = (level: LogLevel): Log['info'] =>
+    levels.indexOf(level) < levels.indexOf(least)
+      ? () => {}
+      : (event, fields) => {
+          try {
+            loaded()[level](fields ?? {}, event)
+          } catch {
+            // Without a free file descriptor pino cannot load. The line is lost, not the node.
+          }
+        }
+  const child = (fields: LogFields): Log => lazyLog(least, () => loaded().child(fields))
+  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), child }
 }

@@ -39,7 +39,7 @@ export class NodeNetwork implements Network {
       const server = createServer(options, (socket) => accept(new TcpSocket(socket)))
       const failed = (error: Error) => fail(systemError(error, `listen on ${host}:${port}`))
       server.once('error', failed)
-      server.listen(port, host, () => {
+      server.listen({ port, host, exclusive: true }, () => {
         server.off('error', failed)
         const address = server.address()
         done({
@@ -151,6 +151,10 @@ export class TcpSocket implements Socket {
   /** The stream below, which must not have been read, for another thread. */
   get stream(): NetSocket {
     return this.#socket
+  }
+
+  get isWritable(): boolean {
+    return this.#socket.writable
   }
 
   get remoteAddress(): string {

@@ -5,24 +5,27 @@
  */
 import { getHeapStatistics } from 'node:v8'
 import type { CpuJob, Tasks, Timer } from '../ports.ts'
+import { maxDelayMs, type RealTimer, realTimeout } from './real-timers.ts'
 import { turn } from './turn.ts'
 import { WorkerPool } from './worker-pool.ts'
-
-/** setTimeout takes no longer delay. */
-const longestMs = 0x7fffffff
 
 export class NodeTasks implements Tasks {
   readonly heapBytes: number = getHeapStatistics().heap_size_limit
   readonly #pool: WorkerPool
   readonly #timers = new Set<NodeTimer>()
+  readonly #holdsProcess: boolean
+  #isFrozen = false
 
-  constructor(workers: number) {
+  /** @param holdsProcess whether a pending timer keeps the process running */
+  constructor(workers: number, holdsProcess = true) {
+    this.#holdsProcess = holdsProcess
     this.#pool = new WorkerPool(workers)
   }
 
   after(delayMs: number, callback: () => void): Timer {
     const timer = new NodeTimer(this.#timers)
-    timer.arm(delayMs, callback)
+    if (!this.#isFrozen) timer.arm(delayMs, callback)
+    if (!this.#holdsProcess) timer.unref()
     return timer
   }
 
@@ -31,7 +34,14 @@ export class NodeTasks implements Tasks {
   }
 
   cpu<I, O>(job: CpuJob<I, O>, input: I, transfer: readonly ArrayBufferLike[] = []): Promise<O> {
+    if (this.#isFrozen) return new Promise(() => {})
     return this.#pool.run(job.module, job.name, input, transfer) as Promise<O>
+  }
+
+  /** Stops as a crash would: later timers never fire, and later jobs never end. */
+  freeze(): Promise<void> {
+    this.#isFrozen = true
+    return this.stop()
   }
 
   async stop(): Promise<void> {
@@ -42,7 +52,7 @@ export class NodeTasks implements Tasks {
 
 class NodeTimer implements Timer {
   readonly #live: Set<NodeTimer>
-  #handle: NodeJS.Timeout | undefined
+  #handle: RealTimer | undefined
 
   constructor(live: Set<NodeTimer>) {
     this.#live = live
@@ -50,8 +60,8 @@ class NodeTimer implements Timer {
   }
 
   arm(delayMs: number, callback: () => void): void {
-    const step = Math.min(delayMs, longestMs)
-    this.#handle = setTimeout(() => {
+    const step = Math.min(delayMs, maxDelayMs)
+    this.#handle = realTimeout(() => {
       if (delayMs > step) {
         this.arm(delayMs - step, callback)
         return
@@ -66,7 +76,7 @@ class NodeTimer implements Timer {
   }
 
   cancel(): void {
-    clearTimeout(this.#handle)
+    this.#handle?.close()
     this.#live.delete(this)
   }
 }

@@ -4,9 +4,10 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import { type Knobs, knobs } from '../../base/index.ts'
-import type { Socket } from '../ports.ts'
+import type { Guest, Socket } from '../ports.ts'
 import type { Port, Thread, Threads } from '../threads.ts'
 import { TcpSocket } from './node-network.ts'
+import { realImmediate } from './real-timers.ts'
 
 export interface ThreadData {
   readonly module: string
@@ -45,6 +46,7 @@ export class NodePort implements Port {
 }
 
 let collect: (() => void) | undefined = globalThis.gc
+const handles = new WeakMap<Thread, readonly { unref(): void }[]>()
 const callPorts = new WeakMap<Thread, MessagePort>()
 
 export const nodeThreads: Threads = {
@@ -104,6 +106,25 @@ export const nodeThreads: Threads = {
       },
     }
     callPorts.set(thread, calls.port1)
+    handles.set(thread, [worker, calls.port1, updates.port1])
     return thread
   },
+}
+
+/** Threads that let an idle process exit, and that end when the database fails. */
+export function guestThreads(guest: Guest): Threads {
+  const start = (module: string, input: unknown): Thread => {
+    const thread = nodeThreads.start(module, input)
+    // After the caller has set its handlers, each of which references its port.
+    realImmediate(() => {
+      for (const handle of handles.get(thread)!) handle.unref()
+    })
+    const forget = guest.onFailure(() => {
+      thread.terminate()
+      return thread.ended
+    })
+    void thread.ended.then(forget)
+    return thread
+  }
+  return { ...nodeThreads, start }
 }

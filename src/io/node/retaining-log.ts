@@ -1,6 +1,7 @@
 /** A log that also keeps its newest lines in memory, from level info up, whatever level the destination prints. */
 import type { LogLine } from '../machine.ts'
 import type { Log, LogFields } from '../ports.ts'
+import { wallMs } from './real-timers.ts'
 
 const maxLines = 2000
 const maxFieldLength = 2000
@@ -41,7 +42,7 @@ export class RetainingLog implements Log {
     const fields: Record<string, LogLine['fields'][string]> = {}
     for (const [name, value] of Object.entries({ ...this.#fields, ...given }))
       if (value !== undefined) fields[name] = scalarOf(value)
-    if (this.#lines.push({ wallMicros: Date.now() * 1000, level, event, fields }) > maxLines) this.#lines.shift()
+    if (this.#lines.push({ wallMicros: wallMs() * 1000, level, event, fields }) > maxLines) this.#lines.shift()
   }
 }
 

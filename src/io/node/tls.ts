@@ -6,7 +6,7 @@
 
 import { isIP, type Socket as NetSocket } from 'node:net'
 import { duplexPair } from 'node:stream'
-import { createServer, type Server, type TLSSocket, connect as tlsConnect } from 'node:tls'
+import { checkServerIdentity, createServer, type Server, type TLSSocket, connect as tlsConnect } from 'node:tls'
 import { DbError } from '../../base/index.ts'
 import type { SecureSocket, TlsClientOptions, TlsPolicy, TlsServerOptions } from '../ports.ts'
 import { TcpSocket } from './node-network.ts'
@@ -140,6 +140,9 @@ function clientSide(stream: NetSocket, options: TlsClientOptions): TLSSocket {
     key: options.key,
     rejectUnauthorized: options.verify,
     ...policyOf(options),
-    ...(options.verifyName === false ? { checkServerIdentity: () => undefined } : {}),
+    checkServerIdentity: (name, certificate) =>
+      options.verifyName === false || options.aliases?.some((alias) => !checkServerIdentity(alias, certificate))
+        ? undefined
+        : checkServerIdentity(name, certificate),
   })
 }

@@ -4,16 +4,13 @@
  *
  * Not here: delays.
  */
-import { setImmediate } from 'node:timers'
-
-// Taken when this module is loaded, and not from the globals: fake timers of a test do not stop simulations.
-const immediate = setImmediate
+import { realImmediate } from './real-timers.ts'
 
 export function turn(): Promise<void> {
-  return new Promise((done) => immediate(done))
+  return new Promise((done) => realImmediate(done))
 }
 
 /** The same with a callback, without a promise. */
 export function afterTurn(run: () => void): void {
-  immediate(run)
+  realImmediate(run)
 }

@@ -105,7 +105,8 @@ function linked(from: string, to: string): boolean {
 export function listen(server: Server, path: string): Promise<void> {
   return new Promise((done, fail) => {
     server.once('error', fail)
-    server.listen(path, () => {
+    // Otherwise the primary of node:cluster would listen, and share the socket among its workers.
+    server.listen({ path, exclusive: true }, () => {
       server.off('error', fail)
       done()
     })

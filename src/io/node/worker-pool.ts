@@ -9,6 +9,7 @@ import { closeSync, openSync } from 'node:fs'
 import { devNull } from 'node:os'
 import { Worker } from 'node:worker_threads'
 import { assert, DbError, type ErrorCode, isErrorCode, knobs } from '../../base/index.ts'
+import { type RealTimer, realTimeout } from './real-timers.ts'
 
 export interface JobMessage {
   readonly id: number
@@ -39,7 +40,7 @@ interface Slot {
   readonly worker: Worker
   job: Job | undefined
   /** Ends the idle worker. */
-  timer: NodeJS.Timeout | undefined
+  timer: RealTimer | undefined
 }
 
 const defaultIdleMs = 30_000
@@ -79,7 +80,7 @@ export class WorkerPool {
 
   async stop(): Promise<void> {
     this.#stopped = true
-    for (const slot of this.#slots) clearTimeout(slot.timer)
+    for (const slot of this.#slots) slot.timer?.close()
     await Promise.all(this.#slots.map((slot) => slot.worker.terminate()))
   }
 
@@ -98,7 +99,7 @@ export class WorkerPool {
         continue
       }
       slot.job = job
-      clearTimeout(slot.timer)
+      slot.timer?.close()
       slot.worker.ref()
     }
   }
@@ -124,7 +125,7 @@ export class WorkerPool {
       const job = slot.job!
       slot.job = undefined
       worker.unref() // an idle worker does not keep the process alive
-      slot.timer = setTimeout(() => this.#end(slot), this.#idleMs).unref()
+      slot.timer = realTimeout(() => this.#end(slot), this.#idleMs).unref()
       if (error) job.fail(error)
       else job.done(answer.output)
       this.#dispatch()
@@ -143,7 +144,7 @@ export class WorkerPool {
   }
 
   #lost(slot: Slot, error: Error): void {
-    clearTimeout(slot.timer)
+    slot.timer?.close()
     const index = this.#slots.indexOf(slot)
     if (index >= 0) this.#slots.splice(index, 1)
     const job = slot.job

@@ -22,7 +22,7 @@ import { checkNewSchema, compileBatchCheck } from './event-schema.ts'
 import type { EventOptions } from './sql-events.ts'
 
 export interface EventDatabasesOptions extends EventOptions {
-  readonly io: Pick<Io, 'clock' | 'random' | 'tasks' | 'log'>
+  readonly io: Pick<Io, 'clock' | 'random' | 'tasks' | 'log' | 'guest'>
   readonly web: LivePorts['web']
   /** The space of that name; the same name gives the same bytes, also after a restart. */
   readonly openMap: (space: string) => Promise<OrderedMap>
@@ -136,7 +136,7 @@ export class NodeEventDatabases implements EventDatabases {
     const { clock, random, tasks, log } = io
     const store = await openEventStore({ name, map: await openMap(`events/${name}`), clock, random })
     const views = await openViews({ map: await openMap(`views/${name}`), stores: [store], clock, tasks })
-    const links = new EventLinks(store, { web, tasks, random }, log, this.#options.syncPeers)
+    const links = new EventLinks(store, { web, tasks, random, guest: io.guest }, log, this.#options.syncPeers)
     const viewChanged = (view: string) => this.onView?.(name, view, views.definitions().get(view))
     const opened = { database: { store, views, settings: {}, links: () => links.list(), viewChanged }, links }
     const complete = await withSchema(opened, schema, io)

@@ -5,7 +5,7 @@
  */
 import { DbError } from '../../base/index.ts'
 import type { SyncStore } from '../../events/store/index.ts'
-import type { Log } from '../../io/index.ts'
+import type { Io, Log } from '../../io/index.ts'
 import type { EventLink } from '../../wire/index.ts'
 import { checkPeer, type LivePorts, type LiveStatus, stayInTouch } from '../../wire/sync/index.ts'
 
@@ -17,12 +17,17 @@ interface Link {
 
 export class EventLinks {
   readonly #store: SyncStore
-  readonly #ports: LivePorts
+  readonly #ports: LivePorts & Pick<Io, 'guest'>
   readonly #log: Log
   readonly #allowed: readonly string[] | undefined
   readonly #links = new Map<string, Link>()
 
-  constructor(store: SyncStore, ports: LivePorts, log: Log, allowed: readonly string[] | undefined) {
+  constructor(
+    store: SyncStore,
+    ports: LivePorts & Pick<Io, 'guest'>,
+    log: Log,
+    allowed: readonly string[] | undefined,
+  ) {
     this.#allowed = allowed
     this.#store = store
     this.#ports = ports
@@ -61,7 +66,7 @@ export class EventLinks {
       checkPeer(peer, this.#allowed)
       await stayInTouch(this.#store, this.#ports, peer, { token, signal, onStatus })
     }
-    Object.assign(link, { ended: run().catch(failed) })
+    Object.assign(link, { ended: run().catch(failed).finally(this.#ports.guest?.hold()) })
   }
 
   async part(peer: string): Promise<void> {

@@ -16,6 +16,8 @@ export type SslMode = (typeof sslModes)[number]
 export type SessionTarget = (typeof sessionTargets)[number]
 
 export interface Host {
+  /** Other names that its certificate may have under verify-full. */
+  readonly aliases?: readonly string[]
   /** A name, an address or, with a leading '/', the directory of a Unix domain socket. */
   readonly host: string
   readonly port: number

@@ -40,7 +40,7 @@ export async function openSocket(io: Io, address: RemoteAddress, place: Host, si
     return { socket, binding: undefined }
   try {
     const response = await askForTls(socket)
-    if (response === 'S') return await startTls(io, address, host, socket)
+    if (response === 'S') return await startTls(io, address, place, socket)
     if (response === 'N' && sslMode === 'prefer') return { socket, binding: undefined }
     throw new DbError('connection_failure', `the server at ${host}:${port} does not support TLS`, {
       hint: 'Check the port, configure TLS on the server, or use sslmode=disable.',
@@ -51,12 +51,13 @@ export async function openSocket(io: Io, address: RemoteAddress, place: Host, si
   }
 }
 
-async function startTls(io: Io, address: RemoteAddress, host: string, socket: Socket): Promise<Opened> {
+async function startTls(io: Io, address: RemoteAddress, { host, aliases }: Host, socket: Socket): Promise<Opened> {
   if (io.network.secure === undefined) throw new DbError('feature_not_supported', 'TLS is not available here')
   const { sslMode, authorityFile } = address
   const secure: SecureSocket = await io.network.secure(socket, {
     role: 'client',
     serverName: host,
+    aliases,
     // As in libpq, 'require' with a root certificate means 'verify-ca'.
     verify: sslMode.startsWith('verify-') || (sslMode === 'require' && authorityFile !== undefined),
     verifyName: sslMode === 'verify-full',

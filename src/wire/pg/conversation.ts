@@ -235,7 +235,8 @@ export class Conversation implements RowSink, SessionEvents {
     }
     const body = this.#body
     body.open(frame)
-    if (this.#stopping) {
+    // Sync commits the statement that was running.
+    if (this.#stopping && type !== frontend.sync) {
       this.#refuse()
       return END
     }

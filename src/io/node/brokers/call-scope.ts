@@ -3,6 +3,7 @@
  * rejects all pending calls at the first failure, and keeps credentials out of errors.
  */
 import { DbError } from '../../../base/index.ts'
+import { type RealTimer, realTimeout } from '../real-timers.ts'
 import type { BrokerUrl } from './broker-url.ts'
 
 /** Recognizes a client library's authentication and authorization errors. */
@@ -49,15 +50,15 @@ export class CallScope {
   /** Runs a call until it settles or the scope ends. Its errors pass through. A timeout ends the scope. */
   call<T>(start: () => Promise<T>, timeoutMs = this.url.timeoutMs): Promise<T> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure)
-    let timer: NodeJS.Timeout | undefined
+    let timer: RealTimer | undefined
     let forget: () => void
     return new Promise<T>((resolve, reject) => {
       forget = this.onEnd(reject)
       if (Number.isFinite(timeoutMs))
-        timer = setTimeout(() => this.end(`no response within ${timeoutMs / 1000} s`), timeoutMs)
+        timer = realTimeout(() => this.end(`no response within ${timeoutMs / 1000} s`), timeoutMs)
       start().then(resolve, reject)
     }).finally(() => {
-      clearTimeout(timer)
+      timer?.close()
       forget()
     })
   }

@@ -2,7 +2,6 @@
  * Kafka 3.0 and later: partition 0 of a topic is the log. The driver uses the client's protocol requests instead of its
  * consumer, so that it joins no consumer group and the caller's retry is the only one.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
   apiVersionsV3,
   ConfigResourceTypes,
@@ -19,6 +18,7 @@ import {
   produceV11,
   type SASLOptions,
 } from '@platformatic/kafka'
+import { monotonicMs, realSleep } from '../real-timers.ts'
 import type { BrokerHost } from './broker-url.ts'
 import { type CallScope, nestedErrors } from './call-scope.ts'
 import { type Driver, type DriverTopic, startOffset, type TlsFiles } from './driver.ts'
@@ -82,7 +82,7 @@ async function openTopic(
   scope: CallScope,
   tls: TlsFiles | undefined,
 ): Promise<DriverTopic> {
-  const deadline = performance.now() + scope.url.timeoutMs
+  const deadline = monotonicMs() + scope.url.timeoutMs
   for (let created = false; ; ) {
     const attempt = scope.child()
     try {
@@ -100,8 +100,8 @@ async function openTopic(
       }
     } catch (error) {
       attempt.end(error)
-      if (!isAnyOf(error, ...notReady) || performance.now() > deadline) throw error
-      if (created) await sleep(25)
+      if (!isAnyOf(error, ...notReady) || monotonicMs() > deadline) throw error
+      if (created) await realSleep(25)
       else await createTopic(admin, name, retentionMs, scope)
       created = true
     }

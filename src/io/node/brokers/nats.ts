@@ -1,6 +1,5 @@
 /** NATS JetStream 2.9 and later: a file-backed stream with one subject, read by ephemeral pull consumers. */
 import { readFile } from 'node:fs/promises'
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
   AckPolicy,
   DeliverPolicy,
@@ -20,6 +19,8 @@ import {
   nanos,
   PermissionViolationError,
 } from '@nats-io/transport-node'
+import { sleep } from '../../timers.ts'
+import { monotonicMs, realTimers } from '../real-timers.ts'
 import { formatHost } from './broker-url.ts'
 import type { CallScope } from './call-scope.ts'
 import { type Driver, type DriverTopic, startOffset } from './driver.ts'
@@ -82,7 +83,7 @@ export function managerOf(connection: NatsConnection, timeout = 5000): Promise<J
 /** Sends the pending consumer deletions. `close` would wait forever for an unresponsive server; `reconnect` drops it. */
 async function disconnect(connection: NatsConnection): Promise<void> {
   try {
-    const flushed = await Promise.race([connection.flush().then(() => true), sleep(1000, false, { ref: false })])
+    const flushed = await Promise.race([connection.flush().then(() => true), sleep(realTimers, 1000, { unref: true })])
     await (flushed ? connection.close() : connection.reconnect())
   } catch {
     // The connection is already closed.
@@ -165,7 +166,7 @@ class PullConsumer {
       num_replicas: 1,
     }
     this.#name = (await this.#scope.call(() => this.#manager.consumers.add(this.#stream, config))).name
-    this.#lastPullMs = performance.now()
+    this.#lastPullMs = monotonicMs()
   }
 
   #delete(): void {
@@ -174,11 +175,11 @@ class PullConsumer {
   }
 
   async #fetch(): Promise<void> {
-    if (performance.now() - this.#lastPullMs > inactiveMs / 2) {
+    if (monotonicMs() - this.#lastPullMs > inactiveMs / 2) {
       this.#delete()
       await this.#create()
     }
-    this.#lastPullMs = performance.now()
+    this.#lastPullMs = monotonicMs()
     const limits = this.#oversized ? { batch: 1 } : { batch: pullMessages, max_bytes: readAheadBytes }
     const request = JSON.stringify({ ...limits, expires: nanos(pullWaitMs) })
     this.#oversized = false

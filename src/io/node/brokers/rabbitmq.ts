@@ -3,6 +3,8 @@
  * publishing connection, acknowledgements included.
  */
 import { type Channel, type ChannelModel, type ConfirmChannel, type ConsumeMessage, connect } from 'amqplib'
+import { repeat } from '../../timers.ts'
+import { realTimers } from '../real-timers.ts'
 import type { BrokerHost } from './broker-url.ts'
 import type { CallScope } from './call-scope.ts'
 import { type Driver, type DriverTopic, messageBytesCeiling, type TlsFiles } from './driver.ts'
@@ -152,14 +154,15 @@ class Publisher {
   /** The timeout is suspended under a resource alarm, when heartbeats still detect a dead broker. */
   async #confirmed<T>(start: () => Promise<T>): Promise<T> {
     const { timeoutMs } = this.#scope.url
-    const timer = setInterval(
-      () => this.#blocked || this.#scope.end(`no response within ${timeoutMs / 1000} s`),
+    const timer = repeat(
+      realTimers,
       timeoutMs,
+      () => this.#blocked || this.#scope.end(`no response within ${timeoutMs / 1000} s`),
     )
     try {
       return await this.#scope.wait(start)
     } finally {
-      clearInterval(timer)
+      timer.cancel()
     }
   }
 }

@@ -23,7 +23,12 @@ export function isHeld({ position, applyUntil }: Subscription): boolean {
 }
 
 export class SubscriptionService implements DatabaseService {
-  readonly jobKinds: JobKinds = { subscription: { run: (job) => this.#run(job), revert: (job) => this.#abandon(job) } }
+  readonly jobKinds: JobKinds = {
+    subscription: {
+      run: (job) => this.#run(job).finally(this.#database.io.guest?.hold()),
+      revert: (job) => this.#abandon(job),
+    },
+  }
   readonly #database: Database
   readonly #connect: ConnectPublisher
 

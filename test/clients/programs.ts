@@ -1,0 +1,51 @@
+/** Small programs that use the library, each in a process of its own. */
+import { type ChildProcess, fork } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+
+const client = new URL('../../src/client/', import.meta.url)
+/** The library loads on first use, so that a program can change its process before. */
+const prelude = `import assert from 'node:assert/strict'
+import fs from 'node:fs'
+const open = async (...args) => (await import('${client}index.ts')).open(...args)
+const createPool = async (...args) => (await import('${client}pg.ts')).createPool(...args)
+`
+
+/** A temporary working directory. Disposal kills its programs and removes it. */
+export class Programs implements AsyncDisposable {
+  readonly directory = mkdtempSync(join(tmpdir(), 'lattice-programs-'))
+  readonly data = join(this.directory, 'data')
+  readonly #exits = new Map<ChildProcess, Promise<unknown>>()
+
+  start(source: string): ChildProcess {
+    const file = join(this.directory, `program-${this.#exits.size}.mjs`)
+    writeFileSync(file, prelude + source)
+    const { NODE_TEST_CONTEXT: _, ...env } = process.env
+    const child = fork(file, { cwd: this.directory, execArgv: [], env, silent: true, timeout: 900_000 })
+    this.#exits.set(child, once(child, 'exit'))
+    return child
+  }
+
+  /** Returns the output. Throws unless the program exits by itself, with status 0. */
+  async run(source: string): Promise<string> {
+    const child = this.start(source)
+    const timer = setTimeout(() => child.kill(), 50_000)
+    const [output, errors] = await Promise.all([text(child.stdout!), text(child.stderr!), this.#exits.get(child)])
+    clearTimeout(timer)
+    if (child.exitCode !== 0) throw new Error(`ended with ${child.exitCode ?? child.signalCode}\n${output}\n${errors}`)
+    return output.trim()
+  }
+
+  async kill(child: ChildProcess): Promise<void> {
+    child.kill('SIGKILL')
+    await this.#exits.get(child)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const child of this.#exits.keys()) await this.kill(child)
+    rmSync(this.directory, { recursive: true })
+  }
+}

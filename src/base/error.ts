@@ -83,6 +83,7 @@ const table = {
   in_failed_sql_transaction: ['25P02', 400, false],
   read_only_sql_transaction: ['25006', 400, false],
   idle_in_transaction_session_timeout: ['25P03', 408, true],
+  transaction_timeout: ['25P04', 408, true],
   invalid_sql_statement_name: ['26000', 400, false],
   function_executed_no_return_statement: ['2F005', 400, false],
   triggered_data_change_violation: ['27000', 409, false],

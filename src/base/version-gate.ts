@@ -87,6 +87,7 @@ export const since = {
   segments: 4,
   clockRounds: 5,
   exclusionDigests: 5,
+  postgres18Definitions: 5,
   replacedStorages: 5,
 } as const
 

@@ -367,6 +367,8 @@ export type Entry = EntryCommon &
     /** A trigger's transition table. */
     | { readonly kind: 'transition'; readonly name: string }
     | { readonly kind: 'excluded' }
+    /** In RETURNING: the row before or after the change, or the one column that MERGE_ACTION() reads. */
+    | { readonly kind: 'returned'; readonly holds: 'old' | 'new' | 'action'; readonly type: number }
     | { readonly kind: 'result' }
   )
 interface EntryCommon {
@@ -526,7 +528,10 @@ export interface Modify {
   readonly merge?: readonly MergeClause[]
 }
 export interface MergeClause {
+  /** Whether the target has a row. */
   readonly matched: boolean
+  /** WHEN NOT MATCHED BY SOURCE. */
+  readonly withoutSource?: true
   readonly condition: Expr | undefined
   readonly command: 'insert' | 'update' | 'delete' | 'nothing'
   readonly columns: readonly number[]

@@ -85,3 +85,9 @@ drop subscription if exists sub
 -- Removal
 truncate t restart identity cascade; drop index e; drop function f; drop table if exists absent, t cascade
 reassign owned by ann to bob; drop owned by bob cascade; drop role if exists absent
+
+-- PostgreSQL 16 to 18
+create table period (id int4range, during int4range, constraint present not null id, primary key (id, during without overlaps))
+alter table period add constraint own foreign key (id, period during) references period (id, period during) not enforced
+alter table period alter constraint own enforced deferrable; alter table period alter constraint present no inherit
+merge into period using (select) s on false when not matched by source then delete returning with (old as o) merge_action(), o.id

@@ -1,23 +1,7 @@
-/** What the parser takes, and PostgreSQL 15 or this database has not, is refused: nothing else is done in its place. */
+/** Syntax that the parser accepts and this database lacks is rejected, never ignored. The pg18-* scripts cover the rest. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { open } from '../../src/client/index.ts'
-
-test('clauses of later versions are refused', async (t) => {
-  const db = await open(':memory:')
-  t.after(() => db.close())
-  await db.query('create table t (id int check (id > 0), during daterange)')
-  for (const sql of [
-    'alter table t add primary key (id, during without overlaps)',
-    'alter table t add check (id > 1) not enforced',
-    'alter table t add twice int generated always as (id * 2) virtual',
-    'create table u (id int, not null id)',
-    'merge into t using (select) s on false when not matched by source then delete',
-    'merge into t using (select) s on true when matched then delete returning id',
-    'update t set id = 1 returning with (old as t) id',
-  ])
-    await assert.rejects(db.query(sql), /not supported/, sql)
-})
 
 test('rules of a view are not passed over when it is changed through another', async () => {
   await using db = await open(':memory:')
@@ -37,25 +21,20 @@ test('a clause that would be ignored is rejected', async () => {
   await db.script(schema)
   const others: string[] = []
   for (const sql of [
-    'grant team to member with admin false',
-    'grant team to member with inherit false',
     'grant team (id) to member',
-    'grant maintain on t to member',
+
     'grant usage (id) on schema public to member',
     'alter default privileges grant select on large objects to member',
     'alter table t alter id set statistics default',
-    'alter table t alter id set expression as (1)',
-    'alter table t alter constraint own no inherit',
-    'alter table t alter constraint own not enforced',
-    'create table u (id int not null no inherit)',
+
     "create table u (id int options (a 'b'))",
     'create table u (id setof int)',
-    'create table u (id int references t not enforced)',
+
     'create table u (id int generated always as identity (restart 5))',
     'create table u (w text collate "en-x-icu") partition by range (w text_pattern_ops)',
     'create table u partition of parts (n generated always as (1) stored) default',
     'create table u partition of parts (n generated always as identity) default',
-    'create schema s create table u (id int generated always as (1))',
+    'create schema s create table u (id setof int)',
     'create domain e as int unique',
     'alter domain d add not null',
     'create sequence q restart 5',
@@ -76,8 +55,8 @@ test('a clause that would be ignored is rejected', async () => {
     "select '1' is json",
     "select json_object('a': 1)",
     'insert into t values (1) on conflict (w collate "C") do nothing',
-    'prepare q as update t set id = 1 returning with (old as o) id',
-    'do $$ begin update t set id = 1 returning with (old as o) id; end $$',
+    'prepare q as select other.public.f()',
+    'do $$ begin perform other.public.f(); end $$',
     'create table other.public.u ()',
     'drop table other.public.t',
     'drop function other.public.f',

@@ -15,6 +15,7 @@ import { functionsByName, mayInspectSession, operatorByOid } from '../../sql/fun
 import { parse } from '../../sql/parse/parser.ts'
 import type { PlanBuilder } from '../../sql/plan/scope.ts'
 import { tablePlanners } from '../../sql/plan/table-planner.ts'
+import { virtualValue } from '../../sql/plan/virtual-columns.ts'
 import type { Expr, Query, Var } from '../../sql/query.ts'
 import type { Type } from '../../sql/types/type.ts'
 
@@ -102,8 +103,8 @@ export class Dependencies {
       )
     for (const part of withParts(names.catalog, oid)) this.relations.set(part.oid, part)
     if (relation.relkind === 'v') return this.#within(relation, false, () => this.#query(relation.view!))
-    // Incremental views match keys by their bytes.
-    if (relation.columns.some((column) => this.#isFolding(column))) this.isRowLocal = false
+    // Incremental views match keys by their bytes, and read columns from the stored rows.
+    if (relation.columns.some((column) => column.virtual || this.#isFolding(column))) this.isRowLocal = false
     const guard = this.#foreign > 0 ? undefined : this.#guardOf(query, entry)
     for (const table of tablesNamed(names, relation, only)) {
       requireCapability(table, 'changeFeed', 'a live query')
@@ -129,11 +130,13 @@ export class Dependencies {
   }
 
   /** A strict condition of WHERE also holds for the nullable side of an outer join. */
-  #guardOf({ where, entries }: Query, entry: number): TableRead['guard'] {
+  #guardOf(query: Query, entry: number): TableRead['guard'] {
+    const { where, entries } = query
     for (const condition of conjuncts(where))
       for (const [column, value] of hashedOperands(this.#builder, condition))
         if (
           isColumn(column, entry) &&
+          virtualValue(this.#builder.context.names.catalog, query, column) === undefined &&
           !this.#isFolding(entries[entry].columns[column.column - 1]) &&
           (value.kind === 'const' || value.kind === 'param')
         )

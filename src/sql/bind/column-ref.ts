@@ -7,7 +7,7 @@ import type { Expr } from '../query.ts'
 import { errorAt } from './context.ts'
 import { bindExpr } from './expression.ts'
 import { compositeColumns, selectField } from './fields.ts'
-import { columnNumber, columnVar, findAlias, findColumn, type QueryScope, systemColumn } from './scope.ts'
+import { columnNumber, columnVar, findAlias, findColumn, ifPresent, type QueryScope, systemColumn } from './scope.ts'
 
 export function bindColumnRef(scope: QueryScope, node: any): Expr {
   const fields: any[] = node.fields
@@ -90,7 +90,9 @@ function ofAlias(table: { scope: QueryScope; up: number; item: { entry: number }
   const column = columnNumber(entry, name)
   if (column < 0) throw new DbError('ambiguous_column', `column reference "${name}" is ambiguous`)
   if (column > 0) return columnVar(table.scope, table.item.entry, column, table.up)
-  return entry.kind === 'relation' ? systemColumn(name, table.item.entry, table.up) : undefined
+  return entry.kind === 'relation' || entry.kind === 'returned'
+    ? systemColumn(name, table.item.entry, table.up)
+    : undefined
 }
 
 /** The row of an entry as one value: its type is the table's row type, else record. A one-column function is its value. */
@@ -99,15 +101,12 @@ export function wholeRow(scope: QueryScope, entry: number, up: number): Expr {
   if (e.kind === 'function' && e.functions.length === 1 && !e.functions[0].composite && !e.ordinality)
     return columnVar(scope, entry, 1, up)
   if (e.kind === 'join') {
-    return {
-      kind: 'row',
-      items: e.vars.map((_, i) => columnVar(scope, entry, i + 1, up)),
-      names: e.columns.map((c) => c.name),
-      type: 2249,
-      typmod: -1,
-    }
+    const items = e.vars.map((_, i) => columnVar(scope, entry, i + 1, up))
+    const row: Expr = { kind: 'row', items, names: e.columns.map((c) => c.name), type: 2249, typmod: -1 }
+    // A view's OLD or NEW follows the entry of the table's.
+    return e.view !== undefined && scope.entries[entry - 1].kind === 'returned' ? ifPresent(row, entry - 1, up) : row
   }
-  let type = 2249
+  let type = e.kind === 'returned' ? e.type : 2249
   if (e.kind === 'relation') type = scope.context.names.catalog.relation(e.relation)?.rowType || 2249
   if (e.kind === 'function' && e.functions.length === 1 && !e.ordinality) type = e.functions[0].call.type
   return { kind: 'var', up, entry, column: 0, type, typmod: -1 }

@@ -1,8 +1,9 @@
 /** Finds the objects that a stored expression or query depends on. */
 
-import type { Modify, Query } from '../query.ts'
+import type { Entry, Modify, Query } from '../query.ts'
 import { isCoreOid } from '../types/oids.ts'
 import { forEachUngrouped } from './grouping.ts'
+import { isTargetVersion } from './scope.ts'
 
 export interface Uses {
   readonly relations: Map<number, Set<number>>
@@ -49,7 +50,8 @@ export function usesOf(tree: unknown, self: number | undefined): Uses {
     if (value.kind === 'join' && value.vars !== undefined) return
     const inner = Array.isArray(value.entries) && value.command !== undefined ? [value.entries, ...levels] : levels
     if (value.kind === 'var') {
-      const entry = levels[value.up]?.[value.entry]
+      const entries = levels[value.up]
+      const entry = entries?.[isTargetVersion(entries[value.entry] as unknown as Entry) ? 0 : value.entry]
       const oid = value.up >= levels.length ? self : entry?.kind === 'relation' ? entry.relation : undefined
       if (oid !== undefined) relation(oid, Math.max(0, value.column))
     }

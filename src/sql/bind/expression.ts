@@ -17,6 +17,7 @@ import { errorAt, notePlace, placeOf, typeOf } from './context.ts'
 import { bounded, isBounded } from './effort.ts'
 import { selectField } from './fields.ts'
 import { bindFunctionCall, bindGrouping, refuseSets } from './function-call.ts'
+import { bindMergeAction } from './returning.ts'
 import { forEachChild as forEach, type QueryScope, repeated } from './scope.ts'
 import { bindSubselect, wrapWithTypes } from './select.ts'
 import { subscript } from './subscript.ts'
@@ -190,6 +191,7 @@ const binders: Record<string, (scope: QueryScope, node: any) => Expr> = {
     }
   },
   GroupingFunc: bindGrouping,
+  MergeSupportFunc: bindMergeAction,
   // No node of the parser: what `t.*` or DEFAULT stands for in a list.
   Bound: (_scope, { expr }) => expr,
   SetToDefault: () => {

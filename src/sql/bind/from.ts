@@ -8,7 +8,7 @@ import { DbError } from '../../base/index.ts'
 import { defaultCollation } from '../catalog/collations.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { findRelation, refuseForeignTemporary } from '../catalog/names.ts'
-import { systemRelation } from '../catalog/system-schema.ts'
+import { laterColumns, systemRelation } from '../catalog/system-schema.ts'
 import type { Entry, EntryColumn, Expr, FromFunction, FromNode, JoinKind } from '../query.ts'
 import * as oid from '../types/oids.ts'
 import { functionRow, operatorCall, settlePolymorphic } from './calls.ts'
@@ -109,12 +109,14 @@ export function aliasNames(alias: any): string[] {
 }
 
 export function relationColumns(relation: RelationDescriptor): EntryColumn[] {
+  const later = laterColumns.get(relation.oid)
   return relation.columns.map((c) => ({
     name: c.name,
     type: c.type,
     typmod: c.typmod,
     collation: c.collation > defaultCollation ? c.collation : undefined,
     dropped: c.dropped || undefined,
+    hidden: later?.includes(c.name) || undefined,
   }))
 }
 

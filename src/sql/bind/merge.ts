@@ -11,14 +11,15 @@ import type { BindContext } from './context.ts'
 import { bindExpr } from './expression.ts'
 import { bindFrom, relationEntry } from './from.ts'
 import { assign, bindAssignments, checkAssignable, insertColumns, targetRelation } from './modify.ts'
+import { bindReturning } from './returning.ts'
 import { type NamespaceItem, QueryScope } from './scope.ts'
 import { bindWhere, emptyQuery } from './select.ts'
 import { spread } from './target.ts'
 import { bindWith } from './with.ts'
 
 export function bindMerge(context: BindContext, parent: QueryScope | undefined, stmt: MergeStmt): Query {
-  if (parent !== undefined) throw new DbError('feature_not_supported', 'MERGE not supported in WITH query')
-  const scope = new QueryScope(context, undefined)
+  const scope = new QueryScope(context, parent)
+  scope.isMerge = true
   if (stmt.withClause?.recursive)
     throw new DbError('syntax_error', 'WITH RECURSIVE is not supported for MERGE statement')
   if (stmt.withClause) bindWith(scope, stmt.withClause)
@@ -33,7 +34,7 @@ export function bindMerge(context: BindContext, parent: QueryScope | undefined, 
     })
   requireCapability(relation, 'merge', 'MERGE')
   const clauses = ((stmt.mergeWhenClauses ?? []) as any[]).map((c): MergeWhenClause => c.MergeWhenClause)
-  // The grammar is that of a later PostgreSQL.
+
   checkReachable(clauses)
   const { alias: named, inh } = stmt.relation!
   const target = scope.addEntry(relationEntry(relation, named?.aliasname, [], inh !== true))
@@ -47,10 +48,25 @@ export function bindMerge(context: BindContext, parent: QueryScope | undefined, 
   const both = [{ entry: target, byAlias: true, byColumn: true, lateralOnly: false, usable: true }, ...ofSource]
   scope.namespace = both
   const on = bindWhere(scope, stmt.joinCondition)
-  const merge = clauses.map((c) =>
-    bindClause(scope, relation, c, c.matchKind === 'MERGE_WHEN_MATCHED' ? both : ofSource),
+  const visible = {
+    MERGE_WHEN_MATCHED: both,
+    MERGE_WHEN_NOT_MATCHED_BY_TARGET: ofSource,
+    MERGE_WHEN_NOT_MATCHED_BY_SOURCE: [both[0]],
+  }
+  const merge = clauses.map(
+    (c): MergeClause => ({
+      ...bindClause(scope, relation, c, visible[c.matchKind!]),
+      withoutSource: c.matchKind === 'MERGE_WHEN_NOT_MATCHED_BY_SOURCE' || undefined,
+    }),
   )
-  const join = merge.some((c) => !c.matched) ? 'left' : 'inner'
+  const keepsSource = merge.some((c) => !c.matched)
+  const join = merge.some((c) => c.withoutSource) ? (keepsSource ? 'full' : 'right') : keepsSource ? 'left' : 'inner'
+  scope.namespace = [...ofSource, both[0]]
+  const returning = bindReturning(
+    scope,
+    { named: relation, relation, view: undefined, entry: target },
+    stmt.returningClause,
+  )
   const entry = scope.addEntry({
     kind: 'join',
     join,
@@ -73,7 +89,7 @@ export function bindMerge(context: BindContext, parent: QueryScope | undefined, 
       columns: [],
       overriding: undefined,
       conflict: undefined,
-      returning: undefined,
+      returning,
       merge,
     },
   }
@@ -95,7 +111,7 @@ function bindClause(
   visible: NamespaceItem[],
 ): MergeClause {
   scope.namespace = visible
-  const matched = clause.matchKind === 'MERGE_WHEN_MATCHED'
+  const matched = clause.matchKind !== 'MERGE_WHEN_NOT_MATCHED_BY_TARGET'
   const condition = bindWhere(scope, clause.condition)
   switch (clause.commandType) {
     case 'CMD_INSERT':

@@ -17,10 +17,11 @@ import { bounded, isBounded } from './effort.ts'
 import { bindExpr, bindOpenRow } from './expression.ts'
 import { bindFrom, lookUpRelation, relationColumns, relationEntry } from './from.ts'
 import { bindMerge } from './merge.ts'
+import { bindReturning } from './returning.ts'
 import { hasInsteadRule, refuseRules, rewrite, rulesFor } from './rewrite.ts'
 import { conjuncts, exprKey, mapVars, QueryScope } from './scope.ts'
 import { bindAssignedValues, bindSelect, bindWhere, emptyQuery } from './select.ts'
-import { bindTargets, target as makeTarget, spread } from './target.ts'
+import { target as makeTarget, spread } from './target.ts'
 import { formatType } from './type-name.ts'
 import { alwaysDefault, readsSequences } from './values-defaults.ts'
 import {
@@ -57,7 +58,7 @@ export function bindChange(context: BindContext, parent: QueryScope | undefined,
 }
 
 /** What is written: a table, perhaps by way of a view, or a view whose triggers do it. */
-interface Written {
+export interface Written {
   /** As it is named in the statement. */
   readonly named: RelationDescriptor
   /** As it is written: entry 0. */
@@ -238,7 +239,7 @@ export function bindInsert(context: BindContext, parent: QueryScope | undefined,
     given: given.length > used.length ? given : undefined,
     overriding,
     conflict,
-    returning: bindReturning(scope, (stmt as any).returningClause),
+    returning: bindReturning(scope, into, stmt.returningClause),
     checks: checksOf(view),
   }
   return {
@@ -430,15 +431,6 @@ export function assign(context: BindContext, column: Column, value: Expr, at = p
   const message = `column "${column.name}" is of type ${formatType(context, column.type, -1)} but expression is of type ${formatType(context, value.type, -1)}`
   const hint = 'You will need to rewrite or cast the expression.'
   throw errorAt(context, at, new DbError('datatype_mismatch', message, { hint }))
-}
-
-function bindReturning(scope: QueryScope, nodes: any): Target[] | undefined {
-  const list = nodes?.exprs
-  if (list === undefined || list.length === 0) return undefined
-  scope.clause = 'returning'
-  const out = bindTargets(scope, list, true)
-  scope.clause = 'select'
-  return out
 }
 
 // ---- ON CONFLICT
@@ -684,7 +676,7 @@ export function bindUpdate(context: BindContext, parent: QueryScope | undefined,
     columns: assigned.columns,
     overriding: undefined,
     conflict: undefined,
-    returning: bindReturning(scope, (stmt as any).returningClause),
+    returning: bindReturning(scope, written, stmt.returningClause),
     checks: checksOf(view),
     barriers: view?.barriers,
   }
@@ -717,7 +709,7 @@ export function bindDelete(context: BindContext, parent: QueryScope | undefined,
     columns: [],
     overriding: undefined,
     conflict: undefined,
-    returning: bindReturning(scope, (stmt as any).returningClause),
+    returning: bindReturning(scope, written, stmt.returningClause),
     barriers: view?.barriers,
   }
   return {

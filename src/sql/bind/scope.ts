@@ -68,6 +68,7 @@ export class QueryScope {
   readonly ctes: CommonTable[] = []
   readonly cteBindings: CteBinding[] = []
   clause: Clause = 'select'
+  isMerge = false
   hasAggregates = false
   /** Its aggregates so far whose arguments are volatile. */
   readonly volatileAggregates: Expr[] = []
@@ -501,6 +502,20 @@ export function columnNumber(entry: Entry, name: string): number {
 
 /** The key of the row, as bytes: what UPDATE, DELETE and row locks go by, and what ctid shows. An attribute number. */
 export const rowKey = -101
+/** A pseudo column of every entry. It is NULL if the entry has no row, as in an outer join without a match. */
+export const rowPresence = -100
+
+export function isPresent(entry: number, up = 0): Expr {
+  const arg: Expr = { kind: 'var', up, entry, column: rowPresence, type: 16, typmod: -1 }
+  return { kind: 'isnull', arg, negated: true, row: false, type: 16, typmod: -1 }
+}
+
+/** Returns an expression that is NULL if the entry has no row. */
+export function ifPresent(value: Expr, entry: number, up = 0): Expr {
+  const whens = [{ when: isPresent(entry, up), then: value }]
+  return { kind: 'case', arg: undefined, whens, otherwise: undefined, type: value.type, typmod: value.typmod }
+}
+
 /** row_ctid(bytea) */
 export const rowCtid = 15002
 
@@ -528,6 +543,11 @@ export function systemColumnName(column: number): string {
   if (column === rowKey) return 'ctid'
   for (const name in systemColumns) if (systemColumns[name].number === column) return name
   return '*'
+}
+
+/** Whether an entry is another version of the written row: EXCLUDED, OLD or NEW. */
+export function isTargetVersion(entry: Entry | undefined): boolean {
+  return entry?.kind === 'excluded' || (entry?.kind === 'returned' && entry.holds !== 'action')
 }
 
 /** The parts of a condition that must all hold. */

@@ -130,6 +130,8 @@ function nameOf(node: any): { name: string | undefined; strong: boolean } {
     }
     case 'CollateClause':
       return nameOf(n.arg)
+    case 'MergeSupportFunc':
+      return strong('merge_action')
     case 'GroupingFunc':
       return strong('grouping')
     case 'SubLink':

@@ -67,6 +67,7 @@ export interface RoleDescriptor extends Named {
   readonly memberOf: readonly number[]
   /** Those of `memberOf` that it was made a member of WITH ADMIN OPTION. */
   readonly adminOf?: readonly number[]
+  readonly membershipOptions?: readonly MembershipOptions[]
   /** ALTER DEFAULT PRIVILEGES: of objects to come; schema 0 stands for all. */
   readonly defaultAcls?: readonly {
     readonly database: number
@@ -74,6 +75,15 @@ export interface RoleDescriptor extends Named {
     readonly kind: DefaultKind
     readonly acl: readonly string[]
   }[]
+}
+
+/** The INHERIT and SET options of a membership. During a restore they may precede the membership. */
+export interface MembershipOptions {
+  readonly role: number
+  /** If absent, the member's INHERIT attribute decides. */
+  readonly inherit?: boolean
+  /** True if absent. */
+  readonly set?: boolean
 }
 
 /** Kinds of objects that ALTER DEFAULT PRIVILEGES is about. */
@@ -85,17 +95,28 @@ export interface SchemaDescriptor extends Named {
   readonly acl?: readonly string[]
 }
 
+export interface NotNullConstraint {
+  readonly oid: number
+  readonly name: string
+  readonly noInherit?: boolean
+}
+
 export interface Column {
   /** Attribute number, from 1; never reused. */
   readonly number: number
   readonly name: string
   readonly type: number
   readonly typmod: number
+  /** No row has NULL. */
   readonly notNull: boolean
+  /** Absent for a plain NOT NULL with the default name. Without `notNull` it is NOT VALID, and only new rows are checked. */
+  readonly notNullConstraint?: NotNullConstraint
   readonly dropped: boolean
   readonly default?: Expr
-  /** GENERATED ALWAYS AS (…) STORED. */
+  /** GENERATED ALWAYS AS (…). */
   readonly generated?: Expr
+  /** Rows store NULL, and readers compute `generated` (plan/virtual-columns.ts). */
+  readonly virtual?: true
   /** 'a' always, 'd' by default. */
   readonly identity?: 'a' | 'd'
   readonly identitySequence?: number
@@ -124,6 +145,10 @@ export interface Constraint {
   readonly deferrable: boolean
   readonly deferred: boolean
   readonly validated: boolean
+  /** Of a check or foreign key. Implies that it is not validated. */
+  readonly notEnforced?: true
+  /** Of a foreign key: its last column is a PERIOD. */
+  readonly period?: true
   /** Primary, unique and exclusion: the index that enforces it. Foreign: the referenced unique index. */
   readonly index?: number
   readonly check?: Expr
@@ -185,6 +210,8 @@ export interface IndexInfo {
   readonly deferrable?: boolean
   /** Of an exclusion constraint: by column, the operator that must not hold between two rows for all of them. */
   readonly exclusion?: readonly string[]
+  /** The exclusion constraint was declared as a primary or unique key WITHOUT OVERLAPS. */
+  readonly withoutOverlaps?: 'p' | 'u'
   readonly nullsNotDistinct: boolean
   readonly primary: boolean
   readonly predicate?: Expr

@@ -3,7 +3,8 @@
  * methods/index-method.ts combines it with the planner's and DDL's parts.
  */
 
-import type { IndexInfo } from './descriptors.ts'
+import type { Catalog } from './catalog.ts'
+import type { Constraint, IndexInfo } from './descriptors.ts'
 
 /** The fields that select a method. They are stored, so a method must own the same indexes in every later release. */
 export type IndexKind = Pick<IndexInfo, 'method' | 'version' | 'columns' | 'exclusion'>
@@ -31,3 +32,8 @@ export class IndexMethods<Part extends IndexTraits> {
 }
 
 export const indexTraits = new IndexMethods<IndexTraits>()
+
+/** Returns a constraint's type as it was declared. A key WITHOUT OVERLAPS is stored as an exclusion constraint. */
+export function declaredType(catalog: Catalog, { type, index }: Constraint): Constraint['type'] {
+  return (type === 'x' && catalog.relation(index!)?.index?.withoutOverlaps) || type
+}

@@ -2,12 +2,21 @@
  * Finds the parts of a descriptor that the previous release would misread, for the version gate.
  *
  * It checks against a list of everything that the previous release knows, so a new field, expression kind, built-in object,
- * setting or parameter is gated without being named here. tools/previous-release.ts generates data/previous-release.json.
+ * setting or parameter is gated without being named here. tools/previous-release.ts generates the lists, one for each of
+ * `previousRelease` and `lastRelease`.
  */
 import { firstUserOid, geographyOid, geometryOid } from '../types/oids.ts'
 import { parseGeometry } from '../types/spatial/geometry-type.ts'
-import known from './data/previous-release.json' with { type: 'json' }
+import last from './data/last-release.json' with { type: 'json' }
+import previous from './data/previous-release.json' with { type: 'json' }
+
+type Release = typeof previous | typeof last
+
+import { since } from '../../base/index.ts'
+import type { Expr, Query } from '../query.ts'
 import { type Descriptor, systemSettingsOid } from './descriptors.ts'
+import { maintainRole } from './privileges.ts'
+import { laterColumns } from './system-schema.ts'
 
 /** The previous release's WITH (…) parameters. */
 const knownParameter = new RegExp(
@@ -25,7 +34,10 @@ const knownParameter = new RegExp(
 const oidFields = new Set('func step final type result base element subtype state operator opclass relation'.split(' '))
 
 /** By name: the values of an enumeration, or true for a field of any other type. */
-const knownFields: Readonly<Record<string, true | readonly unknown[]>> = known.fields as never
+type Fields = Readonly<Record<string, true | readonly unknown[]>>
+
+/** money and its array: earlier releases list them in pg_type, but have no code for them. */
+const unimplementedTypes: readonly number[] = [790, 791]
 
 /** Returns the first result of `check` for a field at any depth. An array counts as one field for each element. */
 function search(
@@ -41,9 +53,9 @@ function search(
   return found
 }
 
-function newBuiltin(field: string, oid: unknown): string | undefined {
+function newBuiltin(known: Release, field: string, oid: unknown): string | undefined {
   if (typeof oid !== 'number' || oid <= 0 || oid >= firstUserOid || !oidFields.has(field)) return undefined
-  const isKnown = known.builtins.some(([first, last]) => oid >= first && oid <= last)
+  const isKnown = known.builtins.some(([from, to]) => oid >= from && oid <= to) && !unimplementedTypes.includes(oid)
   return isKnown ? undefined : `the built-in ${field === 'func' ? 'function' : 'object'} with OID ${oid}`
 }
 
@@ -58,21 +70,50 @@ function hasHigherDimensions({ type, base, typmod, text }: Readonly<Record<strin
   return isScalar && typeof text === 'string' && parseGeometry(text).dimensions !== 0
 }
 
-function newField(field: string, value: unknown): string | undefined {
-  if (typeof value === 'object' && value !== null && hasHigherDimensions(value as Record<string, unknown>))
+/** Finds the features that are new values of a field of free text or numbers. */
+function newValue(field: string, value: unknown): string | undefined {
+  if (field === 'memberOf' && value === maintainRole) return 'the role pg_maintain'
+  if (typeof value !== 'string') return undefined
+  if (field === 'acl' && /=[a-z*]*m[a-z*]*\/\d+$/i.test(value)) return 'the MAINTAIN privilege'
+  const isSetting = field === 'values' || field === 'settings'
+  return isSetting && value.startsWith('transaction_timeout=') ? 'a stored transaction_timeout' : undefined
+}
+
+/** Finds a reference to a catalog column of a later PostgreSQL in a query. */
+function newCatalogColumn(query: unknown): string | undefined {
+  const entries = (query as Partial<Query> | null)?.entries
+  if (!entries?.some((entry) => entry.kind === 'relation' && laterColumns.has(entry.relation))) return undefined
+  return search(query, '', (_, node) => {
+    const e = node as Expr | null
+    const column = e?.kind === 'var' ? entries[e.entry]?.columns[e.column - 1] : undefined
+    return column?.hidden ? `the catalog column ${column.name}` : undefined
+  })
+}
+
+function newField(known: Release, field: string, value: unknown): string | undefined {
+  const knownFields = known.fields as Fields
+  if (
+    known === previous &&
+    typeof value === 'object' &&
+    value !== null &&
+    hasHigherDimensions(value as Record<string, unknown>)
+  )
     return 'a geometry with Z or M coordinates'
   if (field === '') return undefined
   if (!Object.hasOwn(knownFields, field)) return `a definition with "${field}"`
   const values = knownFields[field]
   if (values !== true && value !== null && typeof value !== 'object' && !values.includes(value))
     return `a definition whose ${field} is ${JSON.stringify(value)}`
-  if (typeof value !== 'string') return newBuiltin(field, value)
-  if (field === 'options' && !knownParameter.test(value)) return `the parameter ${value.split('=')[0]}`
+  if (typeof value !== 'string') return newBuiltin(known, field, value)
+  if (field === 'options' && known === previous && !knownParameter.test(value))
+    return `the parameter ${value.split('=')[0]}`
   return field === 'method' && !known.indexMethods.includes(value) ? `a ${value} index` : undefined
 }
 
-/** Names a feature that a descriptor uses and the previous release lacks. */
-export function newFeatureOf(descriptor: Descriptor): string | undefined {
+/** Names a feature that a descriptor uses and the release of a cluster version lacks. */
+export function newFeatureOf(descriptor: Descriptor, clusterVersion = 0): string | undefined {
+  if (clusterVersion >= since.postgres18Definitions) return undefined
+  const known = clusterVersion >= since.newDefinitions ? last : previous
   if (descriptor.kind === 'extension' && !known.extensions.includes(descriptor.name))
     return `the ${descriptor.name} extension`
   if (descriptor.kind === 'setting' && descriptor.oid === systemSettingsOid) {
@@ -80,5 +121,9 @@ export function newFeatureOf(descriptor: Descriptor): string | undefined {
     const name = names.find((one) => one.startsWith('lattice.') && !known.settings.includes(one))
     if (name !== undefined) return `the setting ${name}`
   }
-  return search(descriptor, '', newField)
+  return search(
+    descriptor,
+    '',
+    (field, value) => newValue(field, value) ?? newField(known, field, value) ?? newCatalogColumn(value),
+  )
 }

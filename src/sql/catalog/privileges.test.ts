@@ -65,5 +65,5 @@ test('an owner may lose rights and give them back', () => {
   const rights = new Rights(catalogOf(ada), ada)
   assert.ok(rights.mayWith(table(101), 'D'))
   assert.ok(!rights.mayWith(table(101, []), 'r'))
-  assert.equal(rights.lettersOn({ kind: 'relation', owner: 101, acl: [] }, true), 'arwdDxt')
+  assert.equal(rights.lettersOn({ kind: 'relation', owner: 101, acl: [] }, true), 'arwdDxtm')
 })

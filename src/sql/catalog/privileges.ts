@@ -7,6 +7,9 @@
  * stand in lists by their ids, so that a new one never inherits what another of its name was granted; lists of older
  * catalogs have names. Superusers may do all.
  *
+ * `m` is MAINTAIN, which owners have without an entry. GRANT ALL records it as `M`, which only pg_dump is shown, so that
+ * programs for PostgreSQL 15 read the lists that they expect.
+ *
  * Not here: which rights a query needs (plan/query-privileges.ts), GRANT and REVOKE (ddl/access/grants.ts), has_table_privilege and its
  * kin (system/functions/privilege-functions.ts).
  */
@@ -27,7 +30,9 @@ export const predefinedRoles: ReadonlyMap<number, string> = new Map([
   [4571, 'pg_execute_server_program'],
   [4200, 'pg_signal_backend'],
   [4544, 'pg_checkpoint'],
+  [6337, 'pg_maintain'],
 ])
+export const maintainRole = 6337
 export const databaseOwner = 6171
 export const readAllStats = 3375
 export const readServerFiles = 4569
@@ -81,7 +86,7 @@ export function parseAcl(catalog: Catalog, acl: readonly string[]): Grant[] {
 }
 
 /** The order in which PostgreSQL writes the letters. */
-const order = 'arwdDxtXUCTc'
+const order = 'arwdDxtXUCTcmM'
 
 export function formatAcl(grants: readonly Grant[], role: (oid: number) => string | number = (oid) => oid): string[] {
   return grants.map(({ grantee, grantor, rights }) => {
@@ -95,8 +100,18 @@ export function roleName(catalog: Catalog, oid: number): string {
 }
 
 /** A list as PostgreSQL shows it, with names. */
-export function shownAcl(catalog: Catalog, acl: readonly string[] | undefined): string[] | undefined {
-  return acl && formatAcl(parseAcl(catalog, acl), (oid) => quoted(roleName(catalog, oid)))
+export function shownAcl(catalog: Catalog, acl: readonly string[] | undefined, isDump = false): string[] | undefined {
+  if (acl === undefined) return undefined
+  const grants = parseAcl(catalog, acl).map((grant) => {
+    const rights = new Map(grant.rights)
+    if (rights.delete('M') && isDump) rights.set('m', isGrantable(grant, 'm'))
+    return { ...grant, rights }
+  })
+  return formatAcl(grants, (oid) => quoted(roleName(catalog, oid)))
+}
+
+export function isGrantable({ rights }: Grant, letter: string): boolean {
+  return 'mM'.includes(letter) ? rights.get('m') === true || rights.get('M') === true : rights.get(letter) === true
 }
 
 function quoted(name: string): string {
@@ -166,14 +181,19 @@ export function relationSubject({ oid, name, relkind, owner, acl }: RelationDesc
   }
 }
 
-/** A role, and the roles that it is a member of, directly or not. @param privileges only those whose rights it has without SET ROLE. */
-export function membershipsOf(catalog: Catalog, role: RoleDescriptor, privileges: boolean): Set<number> {
+export function membershipOption(member: RoleDescriptor, group: number, option: 'inherit' | 'set'): boolean {
+  return member.membershipOptions?.find(({ role }) => role === group)?.[option] ?? (option === 'set' || member.inherit)
+}
+
+/** Returns a role and its direct and indirect groups. @param option follows only the memberships that have it */
+export function membershipsOf(catalog: Catalog, role: RoleDescriptor, option?: 'inherit' | 'set'): Set<number> {
   const out = new Set<number>([role.oid])
   for (const oid of out) {
     const member = catalog.role(oid)
     if (oid === monitor) for (const group of monitorRoles) out.add(group)
-    if (member === undefined || (privileges && !member.inherit)) continue
-    for (const group of member.memberOf) out.add(group)
+    if (member === undefined) continue
+    for (const group of member.memberOf)
+      if (option === undefined || membershipOption(member, group, option)) out.add(group)
   }
   const owner = catalog.database(catalog.databaseOid)?.owner
   if (owner !== undefined && out.has(owner)) out.add(databaseOwner)
@@ -197,13 +217,13 @@ export class Rights {
 
   /** The roles whose rights it has, itself among them. */
   get roles(): ReadonlySet<number> {
-    this.#roles ??= membershipsOf(this.catalog, this.role, true)
+    this.#roles ??= membershipsOf(this.catalog, this.role, 'inherit')
     return this.#roles
   }
 
   /** The roles that it may act as. */
   get memberships(): ReadonlySet<number> {
-    return membershipsOf(this.catalog, this.role, false)
+    return membershipsOf(this.catalog, this.role, 'set')
   }
 
   /** Whether it may do what the owner may, such as to change and drop the object. */
@@ -213,19 +233,24 @@ export class Rights {
 
   /** Whether it may make others members of a role. */
   administers(oid: number): boolean {
-    return this.superuser || [...this.memberships].some((m) => this.catalog.role(m)?.adminOf?.includes(oid) === true)
+    return (
+      this.superuser ||
+      [...membershipsOf(this.catalog, this.role)].some((m) => this.catalog.role(m)?.adminOf?.includes(oid) === true)
+    )
   }
 
   /** The letters that it has. @param grantable those that it may grant on: all, to an owner */
   lettersOn(subject: Subject, grantable = false): string {
-    const all = initialRights[subject.kind].owner
+    const maintain = subject.kind === 'relation' ? 'm' : ''
+    const all = initialRights[subject.kind].owner + maintain
     if (this.superuser || (grantable && this.roles.has(subject.owner))) return subject.kind === 'column' ? 'arwx' : all
     let letters = ''
     for (const { grantee, rights } of grantsOn(this.catalog, subject)) {
       if (grantee !== 0 && !this.roles.has(grantee)) continue
-      for (const [letter, option] of rights) if (option || !grantable) letters += letter
+      for (const [letter, option] of rights) if (option || !grantable) letters += letter === 'M' ? 'm' : letter
     }
     if (grantable) return letters
+    if (this.roles.has(subject.owner) || this.roles.has(maintainRole)) letters += maintain
     const reads = this.roles.has(readAllData)
     const writes = this.roles.has(writeAllData)
     if (reads && (subject.kind === 'relation' || subject.kind === 'sequence')) letters += 'r'

@@ -35,6 +35,12 @@ export interface SystemRelation {
   readonly searchable?: readonly string[]
 }
 
+/** Boolean columns that PostgreSQL 16 to 18 added, by catalog OID. They can be named, but `*` and pg_attribute omit them. */
+export const laterColumns: ReadonlyMap<number, readonly string[]> = new Map([
+  [1261, ['inherit_option', 'set_option']],
+  [2606, ['conenforced', 'conperiod']],
+])
+
 const byName = new Map<string, SystemRelation>()
 const byOid = new Map<number, SystemRelation>()
 const lazy: (() => void)[] = []

@@ -8,7 +8,7 @@ import { share } from '../../transaction/index.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { replicationOf, supports } from '../catalog/table-traits.ts'
-import { requireRelationOwner } from '../ddl/access/privileges.ts'
+import { requireMaintain } from '../ddl/access/privileges.ts'
 import { contextOf, lockRelation, refuseInBlock } from '../ddl/context.ts'
 import { indexDefiners, maintainIndexes } from '../ddl/index/index-definer.ts'
 import { fillIndex } from '../ddl/index/indexes.ts'
@@ -72,7 +72,12 @@ function* vacuum(session: DdlContext, node: any): Command {
 /** Others' tables are passed over. */
 function mayMaintain(session: CatalogAccess & Notices, relation: RelationDescriptor, doing: string): boolean {
   const database = session.catalog.database(session.databaseOid)
-  if (session.rights.owns(relation.owner) || session.rights.owns(database?.owner ?? 0)) return true
+  if (
+    session.rights.owns(relation.owner) ||
+    session.rights.mayWith(relation, 'm') ||
+    session.rights.owns(database?.owner ?? 0)
+  )
+    return true
   session.notice(`skipping "${relation.name}" --- only table or database owner can ${doing} it`, 'WARNING')
   return false
 }
@@ -100,11 +105,13 @@ function* reindex(session: DdlContext, node: any): Command {
   let named: RelationDescriptor[]
   if (node.relation !== undefined) {
     named = [lookUpRelation(contextOf(session), node.relation)]
-    requireRelationOwner(session, named[0])
+    requireMaintain(session, named[0])
   } else {
     const schema = node.kind === 'REINDEX_OBJECT_SCHEMA' ? catalog.schemaNamed(node.name)?.oid : undefined
     const isMeant = (r: RelationDescriptor): boolean => node.kind === 'REINDEX_OBJECT_DATABASE' || r.schema === schema
-    named = [...catalog.relations()].filter((r) => isMeant(r) && r.persistence !== 't' && session.rights.owns(r.owner))
+    named = [...catalog.relations()].filter(
+      (r) => isMeant(r) && r.persistence !== 't' && session.rights.mayWith(r, 'm'),
+    )
   }
   const oids = new Set(named.flatMap((relation) => (relation.index === undefined ? relation.indexes : [relation.oid])))
   for (const oid of oids) {

@@ -260,7 +260,7 @@ function* lockTables(session: StatementContext, node: any): Command {
       catalog = session.catalog
       const relation = lookUpRelation(session.bindContext('', new ParameterTypes([], false)), name)
       // The grammar numbers lock modes from 1: reading takes the first, writing the third.
-      const right = { 1: 'r', 3: 'awdD' }[node.mode as number] ?? 'wdD'
+      const right = { 1: 'rm', 3: 'awdDm' }[node.mode as number] ?? 'wdDm'
       if (!session.rights.mayWith(relation, right)) throw denied(relation)
       for (const table of [relation, ...lockedWith(catalog, relation, name.inh, right)])
         yield* lockNamed(session, table, node.mode - 1, !node.nowait)

@@ -18,7 +18,13 @@ import { requireUnrestricted } from '../session/restricted.ts'
 import { lockTable, takeTurns } from '../session/transaction/table-locks.ts'
 import { dateOid, timestampOid, timestamptzOid } from '../types/oids.ts'
 import type { Type } from '../types/type.ts'
-import { mayInDatabase, requireCreate, requireRelationOwner, requireRight } from './access/privileges.ts'
+import {
+  mayInDatabase,
+  requireCreate,
+  requireMaintain,
+  requireRelationOwner,
+  requireRight,
+} from './access/privileges.ts'
 
 export type { Command, CommandTable, DdlContext }
 
@@ -73,6 +79,7 @@ export function* openRelation(
   const relation = lookUpRelation(contextOf(session), node)
   requireUser(relation)
   if (right === 'owner') requireRelationOwner(session, relation)
+  else if (right === 'm') requireMaintain(session, relation)
   else if (right !== '') requireRight(session, relation, right)
   yield* lockRelation(session, relation.oid, mode)
   return relation

@@ -10,6 +10,7 @@ import {
 } from '../catalog/descriptors.ts'
 import { columnParents, constraintParents, inheritableCheck, liveColumn, withHeirs } from '../catalog/inheritance.ts'
 import { requireSchema } from '../catalog/names.ts'
+import { notNullParents } from '../catalog/not-null.ts'
 import { withParts } from '../catalog/partitions.ts'
 import { ownedBy } from './access/grants.ts'
 import { giveRelation } from './access/ownership.ts'
@@ -43,6 +44,7 @@ import { renameTrigger } from './routine/triggers.ts'
 import { linked } from './sequences.ts'
 import { refuseSystemName } from './table/columns.ts'
 import { saved } from './table/constraints.ts'
+import { notNullNamed, renameNotNull } from './table/not-null.ts'
 import { giveStatistics, moveStatistics, renameStatistics } from './table/statistics.ts'
 import { renewHolders } from './table/stored-rows.ts'
 import { tablesChangedWith } from './table/typed-tables.ts'
@@ -104,10 +106,16 @@ function* rename(session: DdlContext, node: any): Command {
     }
     case 'OBJECT_TABCONSTRAINT': {
       const table = yield* openRelation(session, node.relation)
+      const column = notNullNamed(table, node.subname)
+      if (column !== undefined) {
+        if (notNullParents(session.catalog, table, column).length > 0) throw inheritedName('constraint', node.subname)
+        yield* renameNotNull(session, table, column, to)
+        return { tag: 'ALTER TABLE' }
+      }
       const constraint = table.constraints.find((c) => c.name === node.subname)
       if (constraint === undefined)
         throw new DbError('undefined_object', `constraint "${node.subname}" for table "${table.name}" does not exist`)
-      if (table.constraints.some((c) => c.name === to))
+      if (table.constraints.some((c) => c.name === to) || notNullNamed(table, to)?.notNullConstraint)
         throw new DbError('duplicate_object', `constraint "${to}" for relation "${table.name}" already exists`)
       const inherits = (t: RelationDescriptor) => constraintParents(session.catalog, t, constraint)
       const alone = inheritableCheck(table, constraint.name) === undefined

@@ -319,7 +319,7 @@ function* writeRows(
 }
 
 function* refresh(session: DdlContext, node: any, text: string): Command {
-  const view = yield* openRelation(session, node.relation)
+  const view = yield* openRelation(session, node.relation, undefined, 'm')
   if (view.relkind !== 'm') throw new DbError('wrong_object_type', `"${view.name}" is not a materialized view`)
   const method = tableDefiners.of(view)
   if (method.refresh) {

@@ -13,6 +13,7 @@ import { quoteIdentifier } from '../bind/type-name.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { collationName, defaultCollation, effectiveCollation } from '../catalog/collations.ts'
 import {
+  type Column,
   type Constraint,
   type ForeignAction,
   type FunctionDescriptor,
@@ -25,7 +26,9 @@ import {
   type TriggerDescriptor,
 } from '../catalog/descriptors.ts'
 import { schemaOfFact } from '../catalog/extensions.ts'
+import { declaredType } from '../catalog/index-traits.ts'
 import { effectivePath, pgCatalog, schemaName } from '../catalog/names.ts'
+import { notNullCheck } from '../catalog/not-null.ts'
 import { defaultOperatorClass, operatorClassByOid } from '../functions/registry.ts'
 import type { Expr, Query } from '../query.ts'
 import type { DeparseContext } from './context.ts'
@@ -93,6 +96,7 @@ const actions: Record<ForeignAction, string> = { a: '', r: 'RESTRICT', c: 'CASCA
 
 type Found =
   | { readonly relation: RelationDescriptor; readonly constraint: Constraint }
+  | { readonly column: Column }
   | { readonly check: Expr; readonly validated: boolean }
 
 const constraintsByOid = new WeakMap<Catalog, ReadonlyMap<number, Found>>()
@@ -104,6 +108,8 @@ function constraintsOf(catalog: Catalog): ReadonlyMap<number, Found> {
     const all = new Map<number, Found>()
     for (const relation of catalog.relations())
       for (const constraint of relation.constraints) all.set(constraint.oid, { relation, constraint })
+    for (const { columns } of catalog.relations())
+      for (const column of columns) if (column.notNullConstraint) all.set(column.notNullConstraint.oid, { column })
     for (const t of catalog.types()) for (const c of t.checks ?? []) all.set(c.oid, c)
     found = all
     constraintsByOid.set(catalog, found)
@@ -118,13 +124,16 @@ export function constraintDefinition(s: DeparseContext, oid: number, pretty: boo
     const deferral = s.catalog.trigger(oid)?.deferral
     return deferral === undefined ? undefined : `TRIGGER${deferralText(deferral)}`
   }
+  if ('column' in found)
+    return `NOT NULL ${quoteIdentifier(found.column.name)}${attributesText(notNullCheck(found.column))}`
   if ('constraint' in found) return constraintText(s, found.relation, found.constraint, pretty)
   return `CHECK (${deparse(deparserOver(s, undefined, pretty), found.check)})${found.validated ? '' : ' NOT VALID'}`
 }
 
 export function constraintText(s: DeparseContext, r: RelationDescriptor, c: Constraint, pretty: boolean): string {
   let out: string
-  switch (c.type) {
+  const type = declaredType(s.catalog, c)
+  switch (type) {
     case 'c':
       out = `CHECK (${deparse(deparserOver(s, r, pretty), c.check!)})`
       break
@@ -137,12 +146,16 @@ export function constraintText(s: DeparseContext, r: RelationDescriptor, c: Cons
     default: {
       const index = c.index === undefined ? undefined : s.catalog.relation(c.index)?.index
       const distinct = index?.nullsNotDistinct && c.type === 'u' ? ' NULLS NOT DISTINCT' : ''
-      out = `${c.type === 'p' ? 'PRIMARY KEY' : 'UNIQUE'}${distinct} (${columnList(r, c.columns)})`
+      out = `${type === 'p' ? 'PRIMARY KEY' : 'UNIQUE'}${distinct} (${columnList(r, c.columns)}${index?.withoutOverlaps ? ' WITHOUT OVERLAPS' : ''})`
       if (index !== undefined && index.include.length > 0) out += ` INCLUDE (${columnList(r, index.include)})`
     }
   }
-  out += deferralText(c)
-  return `${out}${c.noInherit ? ' NO INHERIT' : ''}${c.validated ? '' : ' NOT VALID'}`
+  return out + attributesText(c)
+}
+
+function attributesText(c: Constraint): string {
+  const state = c.notEnforced ? ' NOT ENFORCED' : c.validated ? '' : ' NOT VALID'
+  return `${deferralText(c)}${c.noInherit ? ' NO INHERIT' : ''}${state}`
 }
 
 function exclusionText(s: DeparseContext, r: RelationDescriptor, index: IndexInfo, pretty: boolean): string {
@@ -163,7 +176,11 @@ function foreignText(s: DeparseContext, r: RelationDescriptor, c: Constraint): s
   const foreign = c.foreign!
   const target = s.catalog.relationOf(foreign.table)
   const context = s.bindContext('', new ParameterTypes([], false))
-  let out = `FOREIGN KEY (${columnList(r, c.columns)}) REFERENCES ${relationName({ context }, target.oid)}(${columnList(target, foreign.columns)})`
+  const list = (table: RelationDescriptor, columns: readonly number[]): string =>
+    c.period
+      ? `${columnList(table, columns.slice(0, -1))}, PERIOD ${columnList(table, columns.slice(-1))}`
+      : columnList(table, columns)
+  let out = `FOREIGN KEY (${list(r, c.columns)}) REFERENCES ${relationName({ context }, target.oid)}(${list(target, foreign.columns)})`
   if (foreign.match === 'f') out += ' MATCH FULL'
   if (foreign.onUpdate !== 'a') out += ` ON UPDATE ${actions[foreign.onUpdate]}`
   if (foreign.onDelete !== 'a') out += ` ON DELETE ${actions[foreign.onDelete]}`
@@ -210,7 +227,7 @@ export function indexDefinition(s: DeparseContext, oid: number, column: number, 
   })
   const context = s.bindContext('', new ParameterTypes([], false))
   const on = pretty ? relationName({ context }, table.oid) : qualifiedName(s, table)
-  let out = `CREATE ${index.unique || index.deferrable ? 'UNIQUE ' : ''}INDEX ${quoteIdentifier(r.name)} ON ${table.partitioning === undefined ? '' : 'ONLY '}${on} USING ${index.method} (${columns.join(', ')})`
+  let out = `CREATE ${index.unique || index.deferrable || index.withoutOverlaps ? 'UNIQUE ' : ''}INDEX ${quoteIdentifier(r.name)} ON ${table.partitioning === undefined ? '' : 'ONLY '}${on} USING ${index.method} (${columns.join(', ')})`
   if (index.include.length > 0) out += ` INCLUDE (${columnList(table, index.include)})`
   if (index.nullsNotDistinct) out += ' NULLS NOT DISTINCT'
   if (r.options !== undefined && r.options.length > 0) out += ` WITH (${r.options.map(optionText).join(', ')})`

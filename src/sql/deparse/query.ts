@@ -13,7 +13,7 @@
  * Data-modifying statements are written likewise, for functions whose bodies are SQL. Not here: expressions (expression.ts).
  */
 
-import { conjuncts, forEachChild, rowCtid, systemColumnName } from '../bind/scope.ts'
+import { conjuncts, forEachChild, isTargetVersion, rowCtid, rowPresence, systemColumnName } from '../bind/scope.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import { collationName } from '../catalog/collations.ts'
 import type { Rule } from '../catalog/descriptors.ts'
@@ -137,11 +137,13 @@ class QueryWriter {
       const inner = entry.vars[v.column - 1]
       return deparse({ ...this.#d, column: (x) => this.#column(levels, { ...x, up: x.up + v.up }) }, inner)
     }
+    if (entry.kind === 'returned' && entry.holds === 'action') return 'MERGE_ACTION()'
     const name = owner.aliases[v.entry]
+    if (v.column === rowPresence) return `${quoteIdentifier(name)}.tableoid`
     const alias = name === '' ? '' : `${quoteIdentifier(name)}.`
     if (v.column === 0) return `${quoteIdentifier(name)}.*`
     if (v.column < 0) return `${alias}${systemColumnName(v.column)}`
-    return `${alias}${quoteIdentifier(this.#columnName(entry, v.column))}`
+    return `${alias}${quoteIdentifier(this.#columnName(isTargetVersion(entry) ? owner.query.entries[0] : entry, v.column))}`
   }
 
   /** A table's column by its present name: what the query was bound with may have been renamed since. Namesakes are numbered. */
@@ -232,9 +234,9 @@ class QueryWriter {
     const target = q.entries[modify.target] as Entry & { kind: 'relation' }
     const alias = target.explicitAlias ? quoteIdentifier(target.alias) : ''
     const table = `${target.only ? 'ONLY ' : ''}${this.#relation(modify.relation)}${alias && (q.command === 'insert' ? ` AS ${alias}` : ` ${alias}`)}`
-    if (merge !== undefined) return ` MERGE INTO ${table}${this.#merge(q.from, merge)}`
     let out = ''
-    if (q.command === 'insert') out = ` INSERT INTO ${table}${this.#inserted(q, modify)}`
+    if (merge !== undefined) out = ` MERGE INTO ${table}${this.#merge(q.from, merge)}`
+    else if (q.command === 'insert') out = ` INSERT INTO ${table}${this.#inserted(q, modify)}`
     else {
       const isUpdate = q.command === 'update'
       const values = q.targets.map((t) => t.expr)
@@ -243,14 +245,22 @@ class QueryWriter {
       if (others.length > 0) out += this.#from(others, isUpdate ? ' FROM ' : ' USING ')
       if (q.where !== undefined) out += this.#line(` WHERE ${deparse(this.#d, q.where)}`, 1)
     }
-    return returning === undefined ? out : `${out}${this.#line(' RETURNING', 1)}${this.#targets(returning)}`
+    const renamed = q.entries.flatMap((e, i) => {
+      const name = this.#levels[0].aliases[i]
+      return e.kind === 'returned' && e.holds !== 'action' && name !== e.holds
+        ? `${e.holds.toUpperCase()} AS ${quoteIdentifier(name)}`
+        : []
+    })
+    const names = renamed.length === 0 ? '' : ` WITH (${renamed.join(', ')})`
+    return returning === undefined ? out : `${out}${this.#line(' RETURNING', 1)}${names}${this.#targets(returning)}`
   }
 
   #merge([join]: readonly FromNode[], clauses: readonly MergeClause[]): string {
     const { left, on } = join as FromNode & { kind: 'join' }
     let out = `${this.#from([left], ' USING ')}${this.#line(` ON ${on === undefined ? 'true' : deparse(this.#d, on)}`, 2)}`
-    for (const { matched, condition, command, columns, values } of clauses) {
-      out += this.#line(` WHEN ${matched ? '' : 'NOT '}MATCHED`, 2)
+    const unmatched = clauses.some((c) => c.withoutSource) ? 'NOT MATCHED BY TARGET' : 'NOT MATCHED'
+    for (const { matched, withoutSource, condition, command, columns, values } of clauses) {
+      out += this.#line(` WHEN ${withoutSource ? 'NOT MATCHED BY SOURCE' : matched ? 'MATCHED' : unmatched}`, 2)
       if (condition !== undefined) out += this.#line(` AND ${deparse(this.#d, condition)}`, 3)
       out += this.#line(
         ` THEN ${{ nothing: 'DO NOTHING', delete: 'DELETE', update: 'UPDATE SET ', insert: 'INSERT' }[command]}`,

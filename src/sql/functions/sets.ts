@@ -99,6 +99,7 @@ const privilegeNames: Record<string, string> = {
   D: 'TRUNCATE',
   x: 'REFERENCES',
   t: 'TRIGGER',
+  m: 'MAINTAIN',
   X: 'EXECUTE',
   U: 'USAGE',
   C: 'CREATE',

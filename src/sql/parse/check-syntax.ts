@@ -21,18 +21,11 @@ interface FieldRule {
 
 /** The SQL for rejected nodes, fields and enum values whose names do not spell it. */
 const clauseNames: Readonly<Record<string, string>> = {
-  'ATAlterConstraint.alterEnforceability': 'ALTER CONSTRAINT … [NOT] ENFORCED',
-  'ATAlterConstraint.alterInheritability': 'ALTER CONSTRAINT … [NO] INHERIT',
   'ColumnDef.fdwoptions': 'OPTIONS on a column',
-  'Constraint.fk_with_period': 'PERIOD',
-  'Constraint.pk_with_period': 'PERIOD',
-  'Constraint.without_overlaps': 'WITHOUT OVERLAPS',
-  'MergeStmt.returningClause': 'MERGE with RETURNING',
-  'ReturningClause.options': 'RETURNING WITH',
-  CONSTR_ATTR_NOT_ENFORCED: 'NOT ENFORCED',
+
   JsonFuncExpr: 'JSON_EXISTS, JSON_QUERY or JSON_VALUE',
   JsonIsPredicate: 'IS JSON',
-  MergeSupportFunc: 'MERGE_ACTION',
+
   RangeTableFunc: 'XMLTABLE',
   TRANS_STMT_PREPARE: 'PREPARE TRANSACTION',
 }
@@ -106,6 +99,6 @@ export function checkSyntax(statement: Node, database: string | undefined, text 
 
 function unsupported(clause: string): DbError {
   return new DbError('feature_not_supported', `${clause} is not supported`, {
-    hint: 'Rewrite the statement without it. COMPAT.md lists the supported features of PostgreSQL 15.',
+    hint: 'Rewrite the statement without it. COMPAT.md lists the supported features.',
   })
 }

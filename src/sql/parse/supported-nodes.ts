@@ -5,7 +5,8 @@
 
 /** The fields that are read, by node type. A colon gives the type of an enum, or of a node that has no wrapper naming it. */
 export const readFields: Readonly<Record<string, string>> = {
-  ATAlterConstraint: 'conname deferrable initdeferred',
+  ATAlterConstraint:
+    'conname deferrable initdeferred is_enforced noinherit alterDeferrability alterEnforceability alterInheritability',
   A_ArrayExpr: 'elements',
   A_Const: 'ival:Integer fval:Float boolval:Boolean sval:String bsval:BitString isnull',
   A_Expr: 'kind:A_Expr_Kind name lexpr rexpr',
@@ -57,7 +58,8 @@ export const readFields: Readonly<Record<string, string>> = {
     contype:ConstrType conname deferrable initdeferred is_enforced skip_validation is_no_inherit raw_expr
     generated_when generated_kind nulls_not_distinct keys including exclusions options indexname
     access_method where_clause pktable:RangeVar fk_attrs pk_attrs fk_matchtype fk_upd_action fk_del_action
-    fk_del_set_cols`,
+    fk_del_set_cols
+    without_overlaps fk_with_period pk_with_period`,
   ConstraintsSetStmt: 'constraints deferred',
   CopyStmt: 'relation:RangeVar query attlist is_from is_program filename options whereClause',
   CreateDomainStmt: 'domainname typeName:TypeName collClause:CollateClause constraints',
@@ -123,7 +125,9 @@ export const readFields: Readonly<Record<string, string>> = {
   ListenStmt: 'conditionname',
   LockStmt: 'relations mode nowait',
   LockingClause: 'lockedRels strength:LockClauseStrength waitPolicy:LockWaitPolicy',
-  MergeStmt: 'relation:RangeVar sourceRelation joinCondition mergeWhenClauses withClause:WithClause',
+  MergeStmt:
+    'relation:RangeVar sourceRelation joinCondition mergeWhenClauses returningClause:ReturningClause withClause:WithClause',
+  MergeSupportFunc: '',
   MergeWhenClause: 'matchKind:MergeMatchKind commandType:CmdType override:OverridingKind condition targetList values',
   MinMaxExpr: 'op:MinMaxOp args',
   MultiAssignRef: 'source colno ncolumns',
@@ -153,7 +157,8 @@ export const readFields: Readonly<Record<string, string>> = {
   ReplicaIdentityStmt: 'identity_type name',
   ResTarget: 'name indirection val',
   ReturnStmt: 'returnval',
-  ReturningClause: 'exprs',
+  ReturningClause: 'options exprs',
+  ReturningOption: 'option:ReturningOptionKind value',
   RoleSpec: 'roletype:RoleSpecType rolename',
   RowExpr: 'args row_format:CoercionForm',
   RuleStmt: 'relation:RangeVar rulename whereClause event:CmdType instead actions replace',
@@ -195,7 +200,7 @@ export const ignoredFields: readonly { readonly reason: string; readonly fields:
   },
   {
     reason: 'The grammar gives it one value in supported statements.',
-    fields: 'NamedArgExpr.argnumber ColumnDef.is_local DefElem.defaction ATAlterConstraint.is_enforced',
+    fields: 'NamedArgExpr.argnumber ColumnDef.is_local DefElem.defaction MergeSupportFunc.msftype',
   },
   {
     reason: 'It follows from fields that are read.',
@@ -204,7 +209,7 @@ export const ignoredFields: readonly { readonly reason: string; readonly fields:
     PublicationObjSpec.pubobjtype RangeFunction.is_rowsfrom`,
   },
   { reason: 'A function in FROM is always lateral.', fields: 'RangeFunction.lateral' },
-  { reason: 'ALTER CONSTRAINT can change nothing else.', fields: 'ATAlterConstraint.alterDeferrability' },
+
   {
     reason: 'Physical storage changes no result, and dumps name it.',
     fields: `
@@ -246,7 +251,7 @@ export const enumValues: Readonly<Record<string, string>> = {
     AT_DisableTrigAll AT_EnableTrigUser AT_DisableTrigUser AT_EnableRule AT_EnableAlwaysRule
     AT_EnableReplicaRule AT_DisableRule AT_AddInherit AT_DropInherit AT_AddOf AT_DropOf AT_ReplicaIdentity
     AT_EnableRowSecurity AT_DisableRowSecurity AT_ForceRowSecurity AT_NoForceRowSecurity AT_AttachPartition
-    AT_DetachPartition AT_DetachPartitionFinalize AT_AddIdentity AT_SetIdentity AT_DropIdentity`,
+    AT_DetachPartition AT_DetachPartitionFinalize AT_AddIdentity AT_SetIdentity AT_DropIdentity AT_SetExpression`,
   BoolExprType: 'AND_EXPR OR_EXPR NOT_EXPR',
   BoolTestType: 'IS_TRUE IS_NOT_TRUE IS_FALSE IS_NOT_FALSE IS_UNKNOWN IS_NOT_UNKNOWN',
   CTEMaterialize: 'CTEMaterializeDefault CTEMaterializeAlways CTEMaterializeNever',
@@ -255,7 +260,7 @@ export const enumValues: Readonly<Record<string, string>> = {
   ConstrType: `
     CONSTR_NULL CONSTR_NOTNULL CONSTR_DEFAULT CONSTR_IDENTITY CONSTR_GENERATED CONSTR_CHECK CONSTR_PRIMARY
     CONSTR_UNIQUE CONSTR_EXCLUSION CONSTR_FOREIGN CONSTR_ATTR_DEFERRABLE CONSTR_ATTR_NOT_DEFERRABLE
-    CONSTR_ATTR_DEFERRED CONSTR_ATTR_IMMEDIATE CONSTR_ATTR_ENFORCED`,
+    CONSTR_ATTR_DEFERRED CONSTR_ATTR_IMMEDIATE CONSTR_ATTR_ENFORCED CONSTR_ATTR_NOT_ENFORCED`,
   DiscardMode: 'DISCARD_ALL DISCARD_PLANS DISCARD_SEQUENCES DISCARD_TEMP',
   DropBehavior: 'DROP_RESTRICT DROP_CASCADE',
   FetchDirection: 'FETCH_FORWARD FETCH_BACKWARD FETCH_ABSOLUTE FETCH_RELATIVE',
@@ -267,7 +272,7 @@ export const enumValues: Readonly<Record<string, string>> = {
   LimitOption: 'LIMIT_OPTION_DEFAULT LIMIT_OPTION_COUNT LIMIT_OPTION_WITH_TIES',
   LockClauseStrength: 'LCS_FORKEYSHARE LCS_FORSHARE LCS_FORNOKEYUPDATE LCS_FORUPDATE',
   LockWaitPolicy: 'LockWaitBlock LockWaitSkip LockWaitError',
-  MergeMatchKind: 'MERGE_WHEN_MATCHED MERGE_WHEN_NOT_MATCHED_BY_TARGET',
+  MergeMatchKind: 'MERGE_WHEN_MATCHED MERGE_WHEN_NOT_MATCHED_BY_TARGET MERGE_WHEN_NOT_MATCHED_BY_SOURCE',
   MinMaxOp: 'IS_GREATEST IS_LEAST',
   NullTestType: 'IS_NULL IS_NOT_NULL',
   ObjectType: `
@@ -287,6 +292,7 @@ export const enumValues: Readonly<Record<string, string>> = {
   ReindexObjectType: `
     REINDEX_OBJECT_INDEX REINDEX_OBJECT_TABLE REINDEX_OBJECT_SCHEMA REINDEX_OBJECT_SYSTEM
     REINDEX_OBJECT_DATABASE`,
+  ReturningOptionKind: 'RETURNING_OPTION_OLD RETURNING_OPTION_NEW',
   RoleSpecType: 'ROLESPEC_CSTRING ROLESPEC_CURRENT_ROLE ROLESPEC_CURRENT_USER ROLESPEC_SESSION_USER ROLESPEC_PUBLIC',
   RoleStmtType: 'ROLESTMT_ROLE ROLESTMT_USER ROLESTMT_GROUP',
   SQLValueFunctionOp: `

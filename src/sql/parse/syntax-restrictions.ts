@@ -99,19 +99,15 @@ export const restrictions: { readonly [Type in KeysOf<Node>]?: Restriction<NodeO
   CallStmt: ({ funccall }) => funccall?.agg_order && 'ORDER BY in CALL',
   ColumnDef: ({ typeName }) => typeName?.setof && 'SETOF in the type of a column',
   CommentStmt: ({ object, objtype }, database) => objectName(object, objtype, database),
-  Constraint: ({ contype, generated_kind, is_enforced, is_no_inherit, keys, options }) => {
-    if (contype === 'CONSTR_IDENTITY') return newSequence(options, identityOptions)
-    if (contype === 'CONSTR_GENERATED') return generated_kind !== 's' && 'a generated column that is not STORED'
-    if (contype === 'CONSTR_NOTNULL')
-      return keys ? 'NOT NULL as a table constraint' : is_no_inherit && 'NOT NULL NO INHERIT'
-    return (contype === 'CONSTR_CHECK' || contype === 'CONSTR_FOREIGN') && !is_enforced && 'NOT ENFORCED'
-  },
+  Constraint: ({ contype, options }) => contype === 'CONSTR_IDENTITY' && newSequence(options, identityOptions),
   CopyStmt: ({ options }) => {
     const starred = option(options, (name, { arg }) => name !== 'force_quote' && all('A_Star', [arg]).length > 0)
     return starred ? `${starred} with *` : anyOf(options, ['default', 'on_error', 'reject_limit', 'log_verbosity'])
   },
   CreateDomainStmt: ({ constraints, domainname }, database) =>
-    all('Constraint', constraints).some(({ contype }) => !domainConstraints.test(contype!))
+    all('Constraint', constraints).some(
+      ({ contype, is_no_inherit }) => is_no_inherit || !domainConstraints.test(contype!),
+    )
       ? 'a domain constraint other than CHECK and NOT NULL'
       : qualified(domainname, database),
   CreateEnumStmt: ({ typeName }, database) => qualified(typeName, database),
@@ -133,17 +129,11 @@ export const restrictions: { readonly [Type in KeysOf<Node>]?: Restriction<NodeO
     objects?.map((object) => objectName(object, removeType, database)).find(Boolean),
   ExplainStmt: ({ options }) => anyOf(options, ['generic_plan', 'memory', 'serialize']),
   FuncCall: ({ funcname }, database) => qualified(funcname, database),
-  GrantRoleStmt: ({ is_grant, opt, granted_roles }) => {
-    if (all('AccessPriv', granted_roles).some(({ cols }) => cols)) return 'a column list on a role'
-    return (
-      is_grant &&
-      option(opt, (name, { arg }) => name === 'admin' && !all('Boolean', [arg])[0].boolval) &&
-      'GRANT … WITH ADMIN FALSE'
-    )
-  },
+  GrantRoleStmt: ({ granted_roles }) =>
+    all('AccessPriv', granted_roles).some(({ cols }) => cols) && 'a column list on a role',
   GrantStmt: ({ privileges, objtype }) => {
     const named = all('AccessPriv', privileges)
-    if (named.some(({ priv_name }) => priv_name === 'maintain')) return 'the MAINTAIN privilege'
+
     return objtype !== 'OBJECT_TABLE' && named.some(({ cols }) => cols) && 'a column privilege on this kind of object'
   },
   ObjectWithArgs: ({ objname }, database) => qualified(objname, database),

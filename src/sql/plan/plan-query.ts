@@ -55,6 +55,7 @@ import { planRewritten } from './modify/plan-rewritten.ts'
 import { planRowLocks } from './modify/row-locks.ts'
 import { type Path, sortCost } from './paths/access-path.ts'
 import { type PlanBuilder, PlanScope } from './scope.ts'
+import { withVirtualValues } from './virtual-columns.ts'
 
 export interface Planned {
   readonly operator: Operator
@@ -67,6 +68,7 @@ export interface Planned {
 export function planQuery(builder: PlanBuilder, query: Query, parent: PlanScope | undefined, reader?: Rights): Planned {
   if (!isBounded()) return bounded(builder.context, () => planQuery(builder, query, parent, reader))
   spend(500)
+  if (parent === undefined) query = withVirtualValues(builder.context.names.catalog, query)
   const written = new PlanScope(builder, query, parent, undefined, reader)
   const limited = builder.fragmentInputs === undefined ? withLimitedBranches(written) : undefined
   const scope = limited === undefined ? written : new PlanScope(builder, limited, parent, undefined, reader)

@@ -13,7 +13,7 @@
 
 import { DbError } from '../../base/index.ts'
 import { spend } from '../bind/effort.ts'
-import { forEachChild, forEachQueryExpr, rowCtid, rowKey } from '../bind/scope.ts'
+import { forEachChild, forEachQueryExpr, isTargetVersion, rowCtid, rowKey } from '../bind/scope.ts'
 import { isInvoker, openView, type ViewEvent } from '../bind/view-target.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { FunctionDescriptor, RelationDescriptor } from '../catalog/descriptors.ts'
@@ -115,8 +115,8 @@ class Check {
     const isThroughView = entries.some((e) => e.kind === 'join' && e.view !== undefined)
     const own = entries.map((e, i): Need | undefined => {
       if (e.kind === 'join' && e.view !== undefined) this.#askView(query, e.view, rights)
-      // What is read of EXCLUDED counts as read of the table.
-      if (e.kind === 'excluded' && !isThroughView)
+      // Reading EXCLUDED, OLD or NEW needs the privilege on the table.
+      if (isTargetVersion(e) && !isThroughView)
         return this.#ask(
           { ...nothing, relation: rights.catalog.relationOf(modify!.relation), rights, read: new Set() },
           false,

@@ -18,6 +18,7 @@ import type { Plan } from './plan.ts'
 import { encodeProgram, type Program } from './program.ts'
 import type { PlanBuilder, PlanScope } from './scope.ts'
 import { gatewayValues, isInvariant, isPortable, plainTypes, type RowWork } from './shipped-expressions.ts'
+import { hasVirtualColumns } from './virtual-columns.ts'
 
 export class RemoteUpdate {
   readonly #builder: PlanBuilder
@@ -39,6 +40,7 @@ export class RemoteUpdate {
       !compile(scope, e).suspends
     const exprs = [where, ...targets.map(({ expr }) => expr)]
     const fits =
+      !hasVirtualColumns(table) &&
       changesOnlyTuple(writer, modify!.columns) &&
       exprs.every((e) => e === undefined || isPortable(scope, 0, e, isValue)) &&
       table.constraints.every(({ check }) => check === undefined || isPortable(scope, 0, check)) &&

@@ -22,6 +22,7 @@ import { boolOid, firstUserOid } from '../types/oids.ts'
 import { compile } from './expressions/compile.ts'
 import { checkRights } from './query-privileges.ts'
 import type { PlanScope } from './scope.ts'
+import { withVirtualValues } from './virtual-columns.ts'
 
 const roleFunctions = /^((current_|session_)?user|current_role|getpgusername|pg_has_role|has_.*_privilege)$/
 
@@ -170,7 +171,7 @@ export function rowConditions(scope: PlanScope, entry: number, table: RelationDe
   checkTests(rights, table, tests)
   if (tests.some((test) => mayReadRows(rights, test)))
     scope.builder.policyReadsRows = `row-level security policy of "${table.name}"`
-  return tests.map((test) => over(table, entry, test))
+  return tests.map((test) => withVirtualValues(rights.catalog, over(table, entry, test), scope.query))
 }
 
 /** Who writes: the owner of the view that the table is written by way of, or the session's role. */
@@ -195,7 +196,8 @@ function readsTarget(query: Query): boolean {
   }
   const visit = (e: Expr, depth: number): void => {
     if (found) return
-    if (e.kind === 'var' && e.up === depth && e.entry === target) found = true
+    if (e.kind === 'var' && e.up === depth && (e.entry === target || query.entries[e.entry].kind === 'returned'))
+      found = true
     else if (e.kind === 'sublink') visitQuery(e.query, depth + 1)
     forEachChild(e, (x) => visit(x, depth))
   }
@@ -227,7 +229,8 @@ export function rowRules(
   )
   const { target } = scope.query.modify!
   return rules.map(({ test, policy }) => ({
-    test: compile(scope, over(table, target, test)).eval,
+    test: compile(scope, withVirtualValues(rights.catalog, over(table, target, test), { ...scope.query, from: [] }))
+      .eval,
     message: `${state === 'merge' ? 'target' : 'new'} row violates row-level security policy ${policy === undefined ? '' : `"${policy}" `}${state === 'new' ? '' : '(USING expression) '}for table "${table.name}"`,
   }))
 }

@@ -8,7 +8,7 @@ import { knobs } from '../../base/index.ts'
 import { functionRow } from '../bind/calls.ts'
 import type { BindContext, PlanWay } from '../bind/context.ts'
 import { spend } from '../bind/effort.ts'
-import { exprKey, forEachChild, rowKey } from '../bind/scope.ts'
+import { exprKey, forEachChild, rowKey, rowPresence } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
 import type { Eval, Execution, Operator } from '../execute/execution.ts'
 import type { TableAccess, Tables } from '../execute/tables.ts'
@@ -31,9 +31,6 @@ export type Reuse = 'always' | 'same-catalog' | 'never'
 
 /** PostgreSQL's disable_cost. */
 const disabledCost = 1e10
-
-/** A pseudo column of every entry: null when an outer join found no row, so that a whole row is null then. */
-export const rowPresence = -100
 
 /** Types of the columns that no table declares, by attribute number. */
 const pseudoTypes: Readonly<Record<number, number>> = {

@@ -2,10 +2,12 @@
 import { systemRelation } from '../catalog/system-schema.ts'
 import type { Query } from '../query.ts'
 import type { PlanScope } from './scope.ts'
+import { withVirtualValues } from './virtual-columns.ts'
 
 export function viewQuery(scope: PlanScope, relation: number): Query | undefined {
   const system = systemRelation(relation)
   if (system !== undefined) return system.descriptor.view
-  const descriptor = scope.builder.context.names.catalog.relation(relation)
-  return descriptor?.relkind === 'v' ? descriptor.view : undefined
+  const { catalog } = scope.builder.context.names
+  const descriptor = catalog.relation(relation)
+  return descriptor?.relkind === 'v' ? withVirtualValues(catalog, descriptor.view!) : undefined
 }

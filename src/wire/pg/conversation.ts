@@ -73,6 +73,7 @@ const fatal: ReadonlySet<string> = new Set([
   'database_dropped',
   'idle_in_transaction_session_timeout',
   'idle_session_timeout',
+  'transaction_timeout',
 ])
 
 export class Conversation implements RowSink, SessionEvents {

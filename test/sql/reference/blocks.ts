@@ -76,6 +76,8 @@ const effective: Readonly<Record<string, string>> = {
   'pg_trgm.strict_word_similarity_threshold': '',
   'pg_trgm.word_similarity_threshold': '',
   row_security: '',
+  restrict_nonsystem_relation_kind:
+    'The value that pg_dump sets selects the [catalog for dumps](../../COMPAT.md#dumps). It restricts nothing',
   search_path: '',
   session_replication_role: '`replica` selects triggers and rules, and turns foreign keys off',
   standard_conforming_strings: '`off` applies to client statements, not to function bodies',

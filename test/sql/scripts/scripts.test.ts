@@ -6,7 +6,8 @@
  *
  *   PGURL=postgres://… UPDATE=1 node --test test/sql/scripts/scripts.test.ts     asks PostgreSQL again
  *
- * It must have been started with shared_preload_libraries=pg_stat_statements.
+ * It must have been started with shared_preload_libraries=pg_stat_statements. Scripts named pg18-* come from PostgreSQL 18 with
+ * pgvector and the locale C.UTF-8. Choose them with --test-name-pattern=pg18-, and the others with --test-skip-pattern.
  */
 
 import assert from 'node:assert/strict'
@@ -15,12 +16,13 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { startTestServer, useDatabase } from '../../clients/server.ts'
 import { sampled } from '../../scale.ts'
-import { isRecording } from '../oracle.ts'
+import { requirePostgres } from '../oracle.ts'
 import { answersTo, scripts } from './run-script.ts'
 
-const recording = await isRecording()
+const recording = process.env.UPDATE !== undefined
 
 async function check(name: string, url: string): Promise<void> {
+  if (recording) await requirePostgres(process.env.PGURL, name.startsWith('pg18-') ? 18 : 15)
   const answers = await answersTo(name, { connectionString: url })
   const file = join(import.meta.dirname, name.replace(/sql$/, 'out'))
   if (recording) writeFileSync(file, `${answers.join('\n\n')}\n`)

@@ -5,7 +5,7 @@
  *
  * Not here: membership in roles (roles.ts). Types and languages are everybody's.
  */
-import { DbError } from '../../../base/index.ts'
+import { DbError, since } from '../../../base/index.ts'
 import { lookUpRelation } from '../../bind/from.ts'
 import type {
   DatabaseDescriptor,
@@ -20,6 +20,7 @@ import {
   type Grant,
   grantsOn,
   initialRights,
+  isGrantable,
   parseAcl,
   relationSubject,
   type Subject,
@@ -48,6 +49,7 @@ const letters: Record<string, string> = {
   truncate: 'D',
   references: 'x',
   trigger: 't',
+  maintain: 'm',
   execute: 'X',
   usage: 'U',
   create: 'C',
@@ -76,9 +78,10 @@ class Change {
 
   /** The letters that are written for the whole object; undefined: none are. */
   rights(kind: Subject['kind'], what: string): string | undefined {
-    const all = initialRights[kind].owner
+    const all = initialRights[kind].owner + (kind === 'relation' ? 'm' : '')
     const written = this.#node.privileges as any[] | undefined
-    if (written === undefined) return all
+    if (written === undefined)
+      return all.replace('m', this.#session.database.store.versionGate.allows(since.postgres18Definitions) ? 'M' : '')
     const names = written.filter((p) => p.AccessPriv.cols === undefined).map((p) => String(p.AccessPriv.priv_name))
     for (const name of names) {
       if (letters[name] === undefined) throw new DbError('syntax_error', `unrecognized privilege type "${name}"`)
@@ -130,8 +133,9 @@ class Change {
     const session = this.#session
     if (session.rights.owns(subject.owner)) return [subject.owner, rights]
     let best: [number, string] = [session.role, '']
-    for (const { grantee, rights: own } of grants) {
-      const held = [...rights].filter((l) => own.get(l) === true).join('')
+    for (const grant of grants) {
+      const { grantee } = grant
+      const held = [...rights].filter((l) => isGrantable(grant, l)).join('')
       if (session.rights.roles.has(grantee) && held.length > best[1].length) best = [grantee, held]
     }
     const name = what.slice(what.lastIndexOf(' ') + 1)
@@ -153,7 +157,8 @@ class Change {
       else {
         const at = list.findIndex((g) => g.grantee === grantee && g.grantor === grantor)
         const held = new Map(list[at]?.rights)
-        for (const letter of rights) held.set(letter, option === true || held.get(letter) === true)
+        for (const letter of grantee === owner ? rights.replace('M', '') : rights)
+          held.set(letter, option === true || held.get(letter) === true)
         if (at >= 0) list[at] = { grantee, grantor, rights: held }
         else if (held.size > 0) list.push({ grantee, grantor, rights: held })
       }
@@ -174,15 +179,16 @@ class Change {
     let list = before.flatMap((g) => {
       if (g.grantee !== grantee || g.grantor !== grantor) return [g]
       const held = new Map(g.rights)
-      for (const letter of rights) {
-        if (held.get(letter) === true) lost.add(letter)
+      for (const letter of rights.replace(/m/i, 'mM')) {
+        if (isGrantable(g, letter)) lost.add(letter)
         if (!optionOnly) held.delete(letter)
         else if (held.has(letter)) held.set(letter, false)
       }
-      return held.size === 0 ? [] : [{ ...g, rights: held }]
+      // An entry that would be shown empty is removed.
+      return held.size === (held.has('M') ? 1 : 0) ? [] : [{ ...g, rights: held }]
     })
     if (grantee === owner) return list
-    const gone = [...lost].filter((l) => !list.some((g) => g.grantee === grantee && g.rights.get(l) === true))
+    const gone = [...lost].filter((l) => !list.some((g) => g.grantee === grantee && isGrantable(g, l)))
     for (const g of list.filter((d) => d.grantor === grantee && gone.some((l) => d.rights.has(l)))) {
       if (this.#node.behavior !== 'DROP_CASCADE')
         throw new DbError('dependent_objects_still_exist', 'dependent privileges exist', {
@@ -317,7 +323,7 @@ function* alterDefaults(session: DdlContext, node: any): Command {
   const rights = change.rights(kind, kind) ?? ''
   const database = session.databaseOid
   for (const oid of roles) {
-    requireMember(session, oid)
+    if (!session.rights.owns(oid)) requireMember(session, oid)
     for (const schema of schemas) {
       const role = session.catalog.role(oid)!
       const all = role.defaultAcls ?? []

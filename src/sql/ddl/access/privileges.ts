@@ -5,7 +5,7 @@
  */
 import { DbError } from '../../../base/index.ts'
 import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
-import { Rights, roleName, schemaSubject } from '../../catalog/privileges.ts'
+import { membershipsOf, Rights, roleName, schemaSubject } from '../../catalog/privileges.ts'
 import { denied, relationWords } from '../../plan/query-privileges.ts'
 import type { CatalogAccess, DdlContext } from '../../session/contexts.ts'
 
@@ -16,6 +16,12 @@ export function requireOwner(session: CatalogAccess, owner: number, what: string
 
 export function requireRelationOwner(session: CatalogAccess, relation: RelationDescriptor): void {
   requireOwner(session, relation.owner, relationWords(relation))
+}
+
+/** For REINDEX and REFRESH. The message is PostgreSQL 15's, which has no MAINTAIN. */
+export function requireMaintain(session: CatalogAccess, relation: RelationDescriptor): void {
+  const table = relation.index === undefined ? relation : session.catalog.relationOf(relation.index.table)
+  if (!session.rights.mayWith(table, 'm')) requireRelationOwner(session, relation)
 }
 
 export function requireTypeOwner(session: DdlContext, type: TypeDescriptor): void {
@@ -71,6 +77,8 @@ export function requireDatabaseCreate(session: DdlContext): void {
 }
 
 export function requireMember(session: DdlContext, role: number): void {
-  if (!session.rights.superuser && !session.rights.memberships.has(role))
-    throw new DbError('insufficient_privilege', `must be member of role "${roleName(session.catalog, role)}"`)
+  const { rights, catalog } = session
+  if (rights.superuser || rights.memberships.has(role)) return
+  const need = membershipsOf(catalog, rights.role).has(role) ? 'able to SET ROLE' : 'member of role'
+  throw new DbError('insufficient_privilege', `must be ${need} "${roleName(catalog, role)}"`)
 }

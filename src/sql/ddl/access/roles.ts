@@ -4,10 +4,11 @@
  * Not here: what members may do (catalog/privileges.ts), SET ROLE (session/settings/roles.ts).
  */
 import { DbError } from '../../../base/index.ts'
+import type { Catalog } from '../../catalog/catalog.ts'
 import type { RoleDescriptor } from '../../catalog/descriptors.ts'
-import { membershipsOf, predefinedRoles } from '../../catalog/privileges.ts'
+import { membershipOption, membershipsOf, predefinedRoles, roleName } from '../../catalog/privileges.ts'
 import { superuser } from '../../session/database/database.ts'
-import { timestamptzOid } from '../../types/oids.ts'
+import { jsonOid, timestamptzOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import { plainContext } from '../../types/type.ts'
 import type { Command, CommandTable, DdlContext } from '../context.ts'
@@ -145,10 +146,10 @@ function* create(session: DdlContext, node: any): Command {
   session.change('role', oid, roleOptions(session, fresh, options))
   const listed = (name: string) =>
     (options.find((o) => o.DefElem.defname === name)?.DefElem.arg.List.items ?? []) as any[]
-  for (const r of listed('addroleto')) addMember(session, oid, groupNamed(session, r.RoleSpec.rolename), false)
+  for (const r of listed('addroleto')) addMember(session, oid, groupNamed(session, r.RoleSpec.rolename))
   const own = { oid, name: node.role }
-  for (const r of listed('rolemembers')) addMember(session, roleOf(session, r.RoleSpec).oid, own, false)
-  for (const r of listed('adminmembers')) addMember(session, roleOf(session, r.RoleSpec).oid, own, true)
+  for (const r of listed('rolemembers')) addMember(session, roleOf(session, r.RoleSpec).oid, own)
+  for (const r of listed('adminmembers')) addMember(session, roleOf(session, r.RoleSpec).oid, own, { admin: true })
   return { tag: 'CREATE ROLE' }
 }
 
@@ -178,29 +179,83 @@ function groupNamed(session: DdlContext, name: string): Group {
   return predefined === undefined ? named(session, name) : { oid: predefined[0], name }
 }
 
-function addMember(session: DdlContext, oid: number, group: Group, admin: boolean): void {
+type Options = Partial<Record<'admin' | 'inherit' | 'set', boolean>>
+
+/** Changes the options that are given, and keeps the others. */
+function withOptions(member: RoleDescriptor, role: number, { admin, ...given }: Options): RoleDescriptor {
+  const all = member.membershipOptions ?? []
+  const own = { ...all.find((o) => o.role === role), ...given, role }
+  const options = [
+    ...all.filter((o) => o.role !== role),
+    ...(own.inherit !== undefined || own.set === false ? [own] : []),
+  ]
+  const others = (member.adminOf ?? []).filter((oid) => oid !== role)
+  return {
+    ...member,
+    adminOf: admin === undefined ? member.adminOf : admin ? [...others, role] : others,
+    membershipOptions: options.length > 0 ? options : undefined,
+  }
+}
+
+function withoutGroup(member: RoleDescriptor, group: number): RoleDescriptor {
+  const memberOf = member.memberOf.filter((oid) => oid !== group)
+  return withOptions({ ...member, memberOf }, group, { admin: false, inherit: undefined, set: undefined })
+}
+
+/** pg_dumpall reads no membership options from version 15. They travel as this setting of the member. */
+export const membershipSetting = 'lattice.membership_options'
+
+/** Returns the setting as name=value, where the value is a JSON object by group name. */
+export function dumpedMemberships(catalog: Catalog, { membershipOptions }: RoleDescriptor): string[] {
+  const entries = membershipOptions?.map(({ role, inherit, set }) => [roleName(catalog, role), { inherit, set }])
+  return entries === undefined ? [] : [`${membershipSetting}=${JSON.stringify(Object.fromEntries(entries))}`]
+}
+
+export function restoreMemberships(session: DdlContext, member: RoleDescriptor, text: string): void {
+  if (!session.rights.superuser) throw refused(`permission denied to set parameter "${membershipSetting}"`)
+  const groups: Record<string, Options | null> | null = JSON.parse(builtinType(jsonOid).parse(text, -1, session.types))
+  let role = member
+  for (const [name, options] of Object.entries(groups ?? {})) {
+    const { inherit, set } = options ?? {}
+    if ([inherit, set].some((value) => value !== undefined && typeof value !== 'boolean'))
+      throw new DbError('invalid_parameter_value', `invalid value for parameter "${membershipSetting}": "${text}"`, {
+        hint: 'Use GRANT … WITH INHERIT or SET.',
+      })
+    role = withOptions(role, groupNamed(session, name).oid, { inherit, set })
+  }
+  session.change('role', role.oid, role)
+}
+
+function addMember(session: DdlContext, oid: number, group: Group, options: Options = {}): void {
   const { catalog } = session
   const member = catalog.role(oid)!
   const itself = catalog.role(group.oid)
-  if (oid === group.oid || (itself !== undefined && membershipsOf(catalog, itself, false).has(oid)))
+  if (oid === group.oid || (itself !== undefined && membershipsOf(catalog, itself).has(oid)))
     throw new DbError('invalid_grant_operation', `role "${group.name}" is a member of role "${member.name}"`)
-  const isAdmin = member.adminOf?.includes(group.oid) === true
-  if (member.memberOf.includes(group.oid) && (isAdmin || !admin))
-    return session.notice(`role "${member.name}" is already a member of role "${group.name}"`)
-  session.change('role', oid, {
-    ...member,
-    memberOf: [...member.memberOf.filter((o) => o !== group.oid), group.oid],
-    adminOf: admin ? [...(member.adminOf ?? []), group.oid] : member.adminOf,
-  })
+  const memberOf = [...new Set([...member.memberOf, group.oid])]
+  const next = withOptions({ ...member, memberOf }, group.oid, options)
+  const stateOf = (role: RoleDescriptor): string =>
+    [
+      role.memberOf.length,
+      role.adminOf?.length ?? 0,
+      membershipOption(role, group.oid, 'inherit'),
+      membershipOption(role, group.oid, 'set'),
+    ].join()
+  if (stateOf(next) === stateOf(member))
+    session.notice(`role "${member.name}" is already a member of role "${group.name}"`)
+  session.change('role', oid, next)
 }
 
-function removeMember(session: DdlContext, oid: number, group: Group, adminOnly: boolean): void {
+/** @param only the options to revoke in place of the membership */
+function removeMember(session: DdlContext, oid: number, group: Group, only?: Options): void {
   const member = session.catalog.role(oid)!
   if (!member.memberOf.includes(group.oid))
     return session.notice(`role "${member.name}" is not a member of role "${group.name}"`, 'WARNING')
-  const adminOf = member.adminOf?.filter((o) => o !== group.oid)
-  const memberOf = adminOnly ? member.memberOf : member.memberOf.filter((o) => o !== group.oid)
-  session.change('role', oid, { ...member, memberOf, adminOf })
+  session.change(
+    'role',
+    oid,
+    only === undefined ? withoutGroup(member, group.oid) : withOptions(member, group.oid, only),
+  )
 }
 
 function* alter(session: DdlContext, node: any): Command {
@@ -217,8 +272,8 @@ function* alter(session: DdlContext, node: any): Command {
     })
   session.change('role', role.oid, next)
   for (const m of members ?? []) {
-    if (node.action < 0) removeMember(session, roleOf(session, m.RoleSpec).oid, role, false)
-    else addMember(session, roleOf(session, m.RoleSpec).oid, role, false)
+    if (node.action < 0) removeMember(session, roleOf(session, m.RoleSpec).oid, role)
+    else addMember(session, roleOf(session, m.RoleSpec).oid, role)
   }
   return { tag: 'ALTER ROLE' }
 }
@@ -251,9 +306,8 @@ function* drop(session: DdlContext, node: any): Command {
       )
     refuseDependents(session, role)
     for (const m of [...session.catalog.roles()]) {
-      if (!m.memberOf.includes(role.oid)) continue
-      const without = (list: readonly number[]) => list.filter((o) => o !== role.oid)
-      session.change('role', m.oid, { ...m, memberOf: without(m.memberOf), adminOf: m.adminOf && without(m.adminOf) })
+      if (m.memberOf.includes(role.oid) || m.membershipOptions?.some((o) => o.role === role.oid))
+        session.change('role', m.oid, withoutGroup(m, role.oid))
     }
     session.change('role', role.oid, undefined)
   }
@@ -261,13 +315,14 @@ function* drop(session: DdlContext, node: any): Command {
 }
 
 function* grantRole(session: DdlContext, node: any): Command {
-  const options = ((node.opt ?? []) as any[]).map((o) => o.DefElem)
-  const admin = options.some((o) => o.defname === 'admin')
-  for (const o of options)
-    if (o.defname !== 'admin')
-      throw new DbError('feature_not_supported', `GRANT … WITH ${o.defname.toUpperCase()} OPTION is not supported`, {
-        hint: 'Set INHERIT or NOINHERIT on the member role.',
-      })
+  let options: Options | undefined
+  for (const {
+    DefElem: { defname, arg },
+  } of node.opt ?? []) {
+    if (!['admin', 'inherit', 'set'].includes(defname))
+      throw new DbError('syntax_error', `unrecognized role option "${defname}"`)
+    options = { ...options, [defname]: arg.Boolean.boolval === true }
+  }
   for (const g of node.granted_roles as any[]) {
     const group = groupNamed(session, g.AccessPriv.priv_name)
     const isSuperuser = session.catalog.role(group.oid)?.superuser === true
@@ -276,8 +331,8 @@ function* grantRole(session: DdlContext, node: any): Command {
       throw refused(`must have admin option on role "${group.name}"`)
     for (const r of node.grantee_roles as any[]) {
       const { oid } = roleOf(session, r.RoleSpec)
-      if (node.is_grant) addMember(session, oid, group, admin)
-      else removeMember(session, oid, group, admin)
+      if (node.is_grant) addMember(session, oid, group, options)
+      else removeMember(session, oid, group, options)
     }
   }
   return { tag: node.is_grant ? 'GRANT ROLE' : 'REVOKE ROLE' }

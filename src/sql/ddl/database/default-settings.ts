@@ -9,7 +9,7 @@ import { requireSettable } from '../../session/settings/roles.ts'
 import { settingText } from '../../session/settings/setting-text.ts'
 import { checkSetting, settingFacts } from '../../session/settings/settings.ts'
 import { requireOwner } from '../access/privileges.ts'
-import { requireRoleAdmin, roleOf } from '../access/roles.ts'
+import { membershipSetting, requireRoleAdmin, restoreMemberships, roleOf } from '../access/roles.ts'
 import type { Command, CommandTable, DdlContext } from '../context.ts'
 import { databaseOf } from './databases.ts'
 
@@ -28,7 +28,10 @@ function* setForRole(session: DdlContext, node: any): Command {
   if (of === undefined && !session.rights.superuser)
     throw new DbError('insufficient_privilege', 'must be superuser to alter settings globally')
   if (of !== undefined && (of.oid !== session.role || of.superuser)) requireRoleAdmin(session, of)
-  change(session, role, databaseOid(session, node.database), node.setstmt)
+  const { name, args } = node.setstmt
+  if (of !== undefined && name === membershipSetting && args !== undefined)
+    restoreMemberships(session, of, settingText(name, args))
+  else change(session, role, databaseOid(session, node.database), node.setstmt)
   return { tag: 'ALTER ROLE' }
 }
 

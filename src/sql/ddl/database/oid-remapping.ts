@@ -7,6 +7,7 @@
  */
 import { DbError, type Step } from '../../../base/index.ts'
 import { usesOf } from '../../bind/dependencies.ts'
+import { isTargetVersion } from '../../bind/scope.ts'
 import type { Column, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { renumbered, renumberedIndex } from '../../catalog/inheritance.ts'
 import type { EntryColumn } from '../../query.ts'
@@ -152,7 +153,7 @@ function withNumbers<T>(tree: T, { table, columns, to }: Renumbering, own: reado
     if (value === null || typeof value !== 'object') return value
     if (Array.isArray(value)) return value.map((v) => visit(v, levels))
     const isQuery = Array.isArray(value.entries) && value.command !== undefined
-    const isTable = (e: any) => (e.kind === 'excluded' ? value.modify?.relation : e.relation) === table
+    const isTable = (e: any) => (isTargetVersion(e) ? value.modify?.relation : e.relation) === table
     const inner = isQuery ? [value.entries.map(isTable), ...levels] : levels
     const out: any = {}
     for (const key of Object.keys(value)) out[key] = visit(value[key], inner)

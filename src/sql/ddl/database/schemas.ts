@@ -24,6 +24,7 @@ import { ownPublication } from '../publication/publications.ts'
 import { ownRoutine } from '../routine/routines.ts'
 import { ruleOf } from '../routine/rules.ts'
 import { triggerOf } from '../routine/triggers.ts'
+import { notNullNamed, recordNotNull } from '../table/not-null.ts'
 import { ownStatistics } from '../table/statistics.ts'
 import { ownDatabase } from './databases.ts'
 
@@ -191,7 +192,10 @@ function commentTarget(session: DdlContext, node: any): { oid: number; sub: numb
       return { oid: ownStatistics(session, parts).object.oid, sub: 0, classOid: classes.statistics }
     case 'OBJECT_TABCONSTRAINT': {
       const table = owned(session, lookUpRelation(context, range(parts.slice(0, -1))))
-      const constraint = table.constraints.find((c) => c.name === parts[parts.length - 1])
+      const column = notNullNamed(table, parts.at(-1))
+      const constraint = column
+        ? recordNotNull(session, table, column)
+        : table.constraints.find((c) => c.name === parts.at(-1))
       if (constraint === undefined)
         throw new DbError(
           'undefined_object',

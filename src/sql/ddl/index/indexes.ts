@@ -54,6 +54,7 @@ import {
 import { checkParameters, optionsOf } from '../storage-parameters.ts'
 import { stripped } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
+import { refuseVirtualKeys } from '../table/generated-columns.ts'
 import { replacedStoragesOf } from '../table/older-snapshots.ts'
 import { alignParts, requireKeyColumns } from '../table/partitions.ts'
 import { hooksOf, storageReplaced } from '../table-hooks.ts'
@@ -164,6 +165,7 @@ export function indexDescriptor(
   { oid, storage, name }: Pick<RelationDescriptor, 'oid' | 'storage' | 'name'>,
   info: IndexInfo,
 ): RelationDescriptor {
+  refuseVirtualKeys(table, info)
   const names = columnNames(table, info)
   return {
     kind: 'relation',
@@ -468,7 +470,9 @@ function* copyRows(
   session.catalogWriter.noteRewrite(before.storage, next.storage)
   const progress = new Progress(session.transaction(), 'cluster', 'ALTER TABLE', next.oid)
   const primary = writer.options.access.primary
-  const required = next.columns.filter((c) => c.notNull || writer.options.access.keyColumns.includes(c.number))
+  const required = next.columns.filter(
+    (c) => (c.notNull && !c.virtual) || writer.options.access.keyColumns.includes(c.number),
+  )
   function* catchUp(): Generator<Step, void, void> {
     while (writer.claimTail(x) === WAIT) {
       session.blocker = x.blocker

@@ -38,7 +38,7 @@ import {
   viewsOver,
   viewsReading,
 } from '../drop.ts'
-import { containsNull, forEachRow, isEmpty, rewriteTable } from '../index/indexes.ts'
+import { containsNull, isEmpty, rewriteTable } from '../index/indexes.ts'
 import { publicationsUsing, removeFromPublication, requireNoMember } from '../publication/publication-dependents.ts'
 import { bodiesUsing, withReaders } from '../routine/function-dependents.ts'
 import { enableRule, removeRule, rulesUsing, ruleWords } from '../routine/rules.ts'
@@ -46,6 +46,7 @@ import { enableTriggers, removeTrigger } from '../routine/triggers.ts'
 import { alterSequence } from '../sequences.ts'
 import { changedOptions, kindOf } from '../storage-parameters.ts'
 import { hooksOf, interceptAlter, tableDefiners } from '../table-hooks.ts'
+import { alterConstraint } from './alter-constraint.ts'
 import { alterTypes, checkForeignKeys, readsColumn } from './column-type.ts'
 import {
   bindDefault,
@@ -55,9 +56,18 @@ import {
   refuseNestedGeneration,
   refuseSystemName,
 } from './columns.ts'
-import { addConstraint, adoptable, ConstraintNames, saved, type WrittenConstraint } from './constraints.ts'
+import {
+  addConstraint,
+  adoptable,
+  ConstraintNames,
+  replaceColumn,
+  saved,
+  type WrittenConstraint,
+} from './constraints.ts'
+import { dropExpression, recheckColumn, setExpression } from './generated-columns.ts'
 import { chooseIndex } from './index-marks.ts'
 import { addParent, changeHeirs, dropParent, refuseInherited } from './inheritance.ts'
+import { alterNotNull, copiedNotNull, declareNotNulls, dropNotNull, requireNoNulls, setNotNull } from './not-null.ts'
 import {
   alignParts,
   attachPartition,
@@ -132,6 +142,7 @@ export function* actionWithOthers(
   byType = false,
 ): Generator<Step, void, void> {
   const before = session.catalog.relationOf(oid)
+  if (yield* alterNotNull(session, before, cmd, only)) return
   if (!byType) refuseTyped(before, cmd.subtype)
   const typed = tablesChangedWith(session, before, cmd.behavior === 'DROP_CASCADE')
   if (before.partitionOf !== undefined || before.parents !== undefined) refuseInherited(session, before, cmd)
@@ -220,17 +231,8 @@ function* action(session: DdlContext, oid: number, cmd: any): Generator<Step, vo
     case 'AT_ValidateConstraint':
       return yield* validate(session, table, cmd.name)
     case 'AT_AlterConstraint': {
-      const { conname, deferrable, initdeferred } = cmd.def.ATAlterConstraint
-      const found = constraintNamed(table, cmd.name ?? conname)
-      if (found.type !== 'f')
-        throw new DbError(
-          'wrong_object_type',
-          `constraint "${found.name}" of relation "${table.name}" is not a foreign key constraint`,
-        )
-      return void saved(
-        session,
-        replaceConstraint(table, { ...found, deferrable: deferrable === true, deferred: initdeferred === true }),
-      )
+      const change = cmd.def.ATAlterConstraint
+      return yield* alterConstraint(session, table, constraintNamed(table, cmd.name ?? change.conname), change)
     }
     case 'AT_SetLogged':
     case 'AT_SetUnLogged': {
@@ -271,13 +273,10 @@ function* action(session: DdlContext, oid: number, cmd: any): Generator<Step, vo
       return setIdentity(session, table, cmd)
     case 'AT_DropIdentity':
       return dropIdentity(session, table, cmd)
-    case 'AT_DropExpression': {
-      const column = columnNamed(table, cmd.name)
-      if (column.generated !== undefined) return replaceColumn(session, table.oid, { ...column, generated: undefined })
-      const problem = `column "${cmd.name}" of relation "${table.name}" is not a stored generated column`
-      if (!cmd.missing_ok) throw new DbError('object_not_in_prerequisite_state', problem)
-      return session.notice(`${problem}, skipping`)
-    }
+    case 'AT_SetExpression':
+      return yield* setExpression(session, table, cmd)
+    case 'AT_DropExpression':
+      return dropExpression(session, table, cmd)
     case 'AT_ChangeOwner': {
       const role = roleOf(session, cmd.newowner)
       requireNewOwner(session, role.oid, table.schema)
@@ -368,11 +367,6 @@ function statisticsColumn(relation: RelationDescriptor, { name, num }: any): Col
   )
 }
 
-function replaceColumn(session: DdlContext, oid: number, column: Column): void {
-  const table = session.catalog.relationOf(oid)
-  saved(session, { ...table, columns: table.columns.map((c) => (c.number === column.number ? column : c)) })
-}
-
 function replaceConstraint(table: RelationDescriptor, constraint: Constraint): RelationDescriptor {
   return { ...table, constraints: table.constraints.map((c) => (c.oid === constraint.oid ? constraint : c)) }
 }
@@ -403,7 +397,9 @@ function* addColumn(
     return
   }
   const place = { table: table.oid, tableName: table.name, schema: table.schema, temporary: table.persistence === 't' }
-  let column = inherited ?? defineColumn(session, place, def, table.columns.length + 1)
+  let column = inherited
+    ? { ...inherited, ...copiedNotNull(session, inherited) }
+    : defineColumn(session, place, def, table.columns.length + 1)
   refuseSelfHolding(session, table, column.type)
   refuseSystemName(table, column.name)
   const written: WrittenConstraint[] = []
@@ -432,7 +428,10 @@ function* addColumn(
   refuseNestedGeneration(next)
   const holders = yield* holdersWithField(session, table, column)
   // An older snapshot may have rows in an empty table.
-  if (value !== undefined && (!empty || (table.relkind === 'r' && isConstant(session, value)))) {
+  if (column.virtual) {
+    saved(session, next)
+    yield* recheckColumn(session, table.oid, column.number)
+  } else if (value !== undefined && (!empty || (table.relkind === 'r' && isConstant(session, value)))) {
     const constant = isConstant(session, value) ? yield* missingValue(session, value, empty) : undefined
     if (constant !== undefined) {
       if (constant === null && column.notNull && !empty) throw containsNull(table, column.name)
@@ -451,6 +450,7 @@ function* addColumn(
     else yield* recompute(session, table, next, column.number, value)
   } else saved(session, next)
   for (const holder of holders) saved(session, { ...session.catalog.relationOf(holder.oid), columns: holder.columns })
+  declareNotNulls(session, table.oid, written)
   const names = new ConstraintNames(session, session.catalog.relationOf(table.oid))
   for (const w of mergeAttributes(written)) {
     if (['CONSTR_PRIMARY', 'CONSTR_UNIQUE', 'CONSTR_CHECK', 'CONSTR_FOREIGN'].includes(w.node.contype)) {
@@ -582,6 +582,8 @@ export function* dropColumn(
             name: `........pg.dropped.${c.number}........`,
             notNull: false,
             default: undefined,
+            notNullConstraint: undefined,
+            virtual: undefined,
             generated: undefined,
             identity: undefined,
             identitySequence: undefined,
@@ -629,27 +631,6 @@ function setDefault(session: DdlContext, table: RelationDescriptor, cmd: any): v
     ...column,
     default: cmd.def === undefined ? undefined : bindDefault(session, column, cmd.def),
   })
-}
-
-function* setNotNull(session: DdlContext, table: RelationDescriptor, name: string): Generator<Step, void, void> {
-  const column = columnNamed(table, name)
-  if (column.notNull) return
-  const access = session.tables.access(session.catalog, table)
-  yield* forEachRow(session, access, (_key, values) => {
-    if (values[column.number - 1] === null) throw containsNull(table, name)
-    return undefined
-  })
-  replaceColumn(session, table.oid, { ...column, notNull: true })
-}
-
-function dropNotNull(session: DdlContext, table: RelationDescriptor, name: string): void {
-  const column = columnNamed(table, name)
-  if (table.constraints.some((c) => c.type === 'p' && c.columns.includes(column.number))) {
-    throw new DbError('invalid_table_definition', `column "${name}" is in a primary key`)
-  }
-  if (column.identity !== undefined)
-    throw new DbError('syntax_error', `column "${name}" of relation "${table.name}" is an identity column`)
-  replaceColumn(session, table.oid, { ...column, notNull: false })
 }
 
 function setIdentity(session: DdlContext, table: RelationDescriptor, cmd: any): void {
@@ -701,10 +682,14 @@ export function* addAndCheck(
   written: WrittenConstraint,
   names = new ConstraintNames(session, table),
 ): Generator<Step, void, void> {
-  const before = new Set(table.constraints.map((c) => c.oid))
+  const before = new Set(table.constraints.filter((c) => !c.notEnforced).map((c) => c.oid))
   // A second primary key is refused before any row is read.
   if (written.node.contype === 'CONSTR_PRIMARY' && !table.constraints.some((c) => c.type === 'p'))
-    yield* requireNoNulls(session, table, keyColumns(session, table, written))
+    yield* requireNoNulls(
+      session,
+      table,
+      keyColumns(session, table, written).filter((c) => !c.notNull),
+    )
   const after = yield* addConstraint(session, table, written, names)
   for (const c of after.constraints) if (!before.has(c.oid) && c.validated) yield* checkRows(session, after, c)
 }
@@ -716,22 +701,9 @@ function keyColumns(session: DdlContext, table: RelationDescriptor, { node, colu
   return names.map((n) => columnNamed(table, n))
 }
 
-function* requireNoNulls(
-  session: DdlContext,
-  table: RelationDescriptor,
-  key: readonly Column[],
-): Generator<Step, void, void> {
-  const columns = key.filter((c) => !c.notNull)
-  if (columns.length === 0) return
-  const access = session.tables.access(session.catalog, table)
-  yield* forEachRow(session, access, (_key, values) => {
-    for (const c of columns) if (values[c.number - 1] === null) throw containsNull(table, c.name)
-    return undefined
-  })
-}
-
 function* validate(session: DdlContext, table: RelationDescriptor, name: string): Generator<Step, void, void> {
   const c = constraintNamed(table, name)
+  if (c.notEnforced) throw new DbError('object_not_in_prerequisite_state', 'cannot validate NOT ENFORCED constraint')
   if (c.validated) return
   yield* validateRows(session, table, c)
   session.catalogWriter.changeUnfenced(table.oid, replaceConstraint(table, { ...c, validated: true }))
@@ -749,7 +721,7 @@ function* dropConstraint(
     session.notice(`constraint "${cmd.name}" of relation "${table.name}" does not exist, skipping`)
     return
   }
-  if (c.type === 'p' || c.type === 'u') {
+  if (c.type === 'p' || c.type === 'u' || c.type === 'x') {
     const users = referencesTo(session.catalog, table.oid).filter((r) => r.constraint.index === c.index)
     const dependents = users.map((u) => {
       const name = `constraint ${u.constraint.name} on ${describeRelation(session, u.child)}`

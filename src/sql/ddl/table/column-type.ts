@@ -40,6 +40,7 @@ import { alterSequence } from '../sequences.ts'
 import { convertedText } from '../type/stored-values.ts'
 import { columnType, requireIdentityType, stripped } from './columns.ts'
 import { requireComparable, saved } from './constraints.ts'
+import { requireBuiltinsOnly } from './generated-columns.ts'
 import { keepsValues } from './kept-values.ts'
 import { emptiedStorageOf } from './older-snapshots.ts'
 import { requireOutsideKey } from './partitions.ts'
@@ -80,6 +81,8 @@ export function* alterTypes(
   }
   const retyped = retypeDependents(session, table, changes)
   const computed = [...changes.values()].filter((c) => c.value !== undefined)
+  const virtual = [...changes.values()].filter(({ column }) => column.virtual)
+  for (const { column } of virtual) requireBuiltinsOnly(session, column, column.generated!)
   if (computed.length === 0) return void saved(session, retyped)
   requireNoHolders(session, table)
   // An empty table needs new storage too: an older snapshot would decode its deleted rows as the new types.
@@ -90,7 +93,7 @@ export function* alterTypes(
   const emptiedStorage = empties ? emptiedStorageOf(session, table) : table.emptiedStorage
   yield* rewriteWith(session, table, { ...retyped, layouts: [layout], emptiedStorage }, (values) => {
     const out = [...values]
-    for (const [number, plan] of plans) out[number - 1] = plan(values)
+    for (const [number, plan] of plans) if (!table.columns[number - 1].virtual) out[number - 1] = plan(values)
     return out
   })
   const now = session.catalog.relationOf(table.oid)

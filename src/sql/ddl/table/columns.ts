@@ -4,6 +4,7 @@ import { DbError } from '../../../base/index.ts'
 import { coerce, tryCoerce } from '../../bind/coerce.ts'
 import { declaredCollation } from '../../bind/collation.ts'
 import { type BindContext, errorAt } from '../../bind/context.ts'
+import { usesOf } from '../../bind/dependencies.ts'
 import { bindExpr } from '../../bind/expression.ts'
 import { columnsOf, QueryScope, systemColumn } from '../../bind/scope.ts'
 import { formatType, nameParts, resolveTypeName } from '../../bind/type-name.ts'
@@ -23,6 +24,7 @@ import {
   requireImmutable,
 } from '../context.ts'
 import { createSequence, sequenceOptions } from '../sequences.ts'
+import { requireBuiltinsOnly } from './generated-columns.ts'
 
 const serials: Record<string, number> = {
   serial: oid.int4Oid,
@@ -79,6 +81,9 @@ export function defineColumn(session: DdlContext, place: Place, def: any, number
         break
       case 'CONSTR_IDENTITY':
         column = identityColumn(session, place, column, c)
+        break
+      case 'CONSTR_GENERATED':
+        if (c.generated_kind === 'v') column = { ...column, virtual: true }
         break
       case 'CONSTR_NOTNULL':
       case 'CONSTR_PRIMARY':
@@ -195,6 +200,11 @@ export function bindGenerated(session: DdlContext, relation: RelationDescriptor,
   refuseSubqueries(raw, 'GENERATED')
   refuseSystemColumns(raw, 'GENERATED')
   requireImmutable(context, raw, 'generation expression is not immutable')
+  if (column.virtual) requireBuiltinsOnly(session, column, raw)
+  if (usesOf(raw, relation.oid).relations.get(relation.oid)?.has(0) && column.virtual)
+    throw new DbError('invalid_object_definition', 'cannot use whole-row variable in column generation expression', {
+      detail: 'This would cause the generated column to depend on its own value.',
+    })
   return stripped(session, coerce(context, raw, column.type, column.typmod, 'assignment'))
 }
 

@@ -8,6 +8,7 @@ import { columnsOf } from '../../bind/scope.ts'
 import { formatType, nameParts } from '../../bind/type-name.ts'
 import { isNondeterministic } from '../../catalog/collations.ts'
 import type { Column, Constraint, ForeignAction, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { declaredType } from '../../catalog/index-traits.ts'
 import { isValidIndex } from '../../catalog/partitions.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import { operatorsByName } from '../../functions/registry.ts'
@@ -22,12 +23,13 @@ import {
   openRelation,
   refuseSystemColumns,
 } from '../context.ts'
-import { addExclusion } from '../index/exclusion.ts'
+import { addExclusion, createExclusion } from '../index/exclusion.ts'
 import { createIndex, indexColumn } from '../index/indexes.ts'
 import { checkDescriptor, hooksOf } from '../table-hooks.ts'
 import { stripped } from './columns.ts'
 import { mergeCheck } from './inheritance.ts'
 import { requireKeyColumns } from './partitions.ts'
+import { checkTemporalReference, requireSamePeriod, temporalKey } from './temporal-keys.ts'
 
 /** What stands in the way of a constraint's name, and which names this command has given. */
 export class ConstraintNames {
@@ -39,6 +41,7 @@ export class ConstraintNames {
     this.#session = session
     this.#relation = relation
     for (const c of relation.constraints) this.used.add(c.name)
+    for (const { notNullConstraint } of relation.columns) if (notNullConstraint) this.used.add(notNullConstraint.name)
   }
 
   take(given: string | undefined, parts: readonly string[], suffix: string, isIndex: boolean): string {
@@ -89,6 +92,7 @@ export function* addConstraint(
       refuseSystemColumns(check, 'CHECK')
       const columns = columnsOf(check)
       const validated = node.skip_validation !== true
+      const notEnforced = !node.is_enforced || undefined
       const noInherit = node.is_no_inherit === true || undefined
       if (noInherit && relation.partitioning !== undefined)
         throw new DbError(
@@ -97,8 +101,12 @@ export function* addConstraint(
         )
       const own = relation.constraints.find((c) => c.name === node.conname)
       if (own?.onlyInherited || own?.partOf !== undefined) {
-        mergeCheck(session, relation, own, { check, noInherit, validated })
-        const constraints = relation.constraints.map((c) => (c === own ? { ...c, onlyInherited: undefined } : c))
+        mergeCheck(session, relation, own, { check, noInherit, validated, notEnforced })
+        const constraints = relation.constraints.map((c) =>
+          c === own
+            ? { ...c, onlyInherited: undefined, ...(c.notEnforced && !notEnforced && { notEnforced, validated }) }
+            : c,
+        )
         return saved(session, { ...relation, constraints })
       }
       const parts = columns.length === 1 ? [relation.name, relation.columns[columns[0] - 1].name] : [relation.name]
@@ -112,6 +120,7 @@ export function* addConstraint(
         validated,
         noInherit,
         check,
+        notEnforced,
       }
       return saved(session, { ...relation, constraints: [...relation.constraints, constraint] })
     }
@@ -131,6 +140,11 @@ export function saved(session: DdlContext, relation: RelationDescriptor): Relati
   return relation
 }
 
+export function replaceColumn(session: DdlContext, oid: number, column: Column): void {
+  const table = session.catalog.relationOf(oid)
+  saved(session, { ...table, columns: table.columns.with(column.number - 1, column) })
+}
+
 function* addKey(
   session: DdlContext,
   relation: RelationDescriptor,
@@ -139,7 +153,7 @@ function* addKey(
 ): Generator<Step, RelationDescriptor, void> {
   const { node } = written
   const primary = node.contype === 'CONSTR_PRIMARY'
-  if (primary && relation.constraints.some((c) => c.type === 'p')) {
+  if (primary && relation.constraints.some((c) => declaredType(session.catalog, c) === 'p')) {
     const message = `multiple primary keys for table "${relation.name}" are not allowed`
     throw errorAt(
       contextOf(session, session.latestStatement.text),
@@ -168,6 +182,18 @@ function* addKey(
       ...table,
       columns: table.columns.map((c) => (columns.some((k) => k.number === c.number) ? { ...c, notNull: true } : c)),
     }
+  if (node.without_overlaps) {
+    const info = temporalKey(session, table, columns, primary ? 'p' : 'u')
+    if (node.nulls_not_distinct)
+      throw new DbError('feature_not_supported', 'NULLS NOT DISTINCT is not supported with WITHOUT OVERLAPS')
+    return yield* createExclusion(
+      session,
+      table,
+      name,
+      { ...info, include },
+      { deferrable: node.deferrable === true, deferred: node.initdeferred === true },
+    )
+  }
   const constraintOid = session.newOid()
   const constraint: Constraint = {
     oid: constraintOid,
@@ -199,10 +225,11 @@ function* addKey(
 
 /** A table's primary or unique key as it would be written for another with the same columns. */
 export function keyLike(session: DdlContext, table: RelationDescriptor, key: Constraint): WrittenConstraint {
-  const { include, nullsNotDistinct } = session.catalog.relationOf(key.index!).index!
+  const { include, nullsNotDistinct, withoutOverlaps } = session.catalog.relationOf(key.index!).index!
   const name = (n: number) => ({ String: { sval: table.columns[n - 1].name } })
   const node = {
-    contype: key.type === 'p' ? 'CONSTR_PRIMARY' : 'CONSTR_UNIQUE',
+    without_overlaps: withoutOverlaps !== undefined,
+    contype: (withoutOverlaps ?? key.type) === 'p' ? 'CONSTR_PRIMARY' : 'CONSTR_UNIQUE',
     keys: key.columns.map(name),
     including: include.map(name),
     nulls_not_distinct: nullsNotDistinct,
@@ -293,7 +320,11 @@ function* addForeignKey(
     throw new DbError('invalid_table_definition', 'constraints on permanent tables may reference only permanent tables')
   requireCapability(parent, 'foreignKeys', 'a foreign key')
   for (const hooks of hooksOf(parent)) hooks.checkReferenced?.(parent)
+  if (node.pk_attrs !== undefined) requireSamePeriod(node.fk_with_period, node.pk_with_period)
   const { referenced, index } = referencedKey(session, parent, node)
+  checkTemporalReference(session.catalog.relationOf(index).index!, node)
+  if (columns.some((c) => c.virtual))
+    throw new DbError('feature_not_supported', 'foreign key constraints on virtual generated columns are not supported')
   if (!self && !referenced.every((c) => session.rights.mayWithColumn(parent, c, 'x'))) throw denied(parent)
   if (referenced.length !== columns.length)
     throw new DbError('invalid_foreign_key', 'number of referencing and referenced columns for foreign key disagree')
@@ -319,6 +350,8 @@ function* addForeignKey(
     deferrable: node.deferrable === true,
     deferred: node.initdeferred === true,
     validated: node.skip_validation !== true,
+    notEnforced: !node.is_enforced || undefined,
+    period: node.fk_with_period,
     index,
     foreign: {
       table: parent.oid,
@@ -373,7 +406,7 @@ function referencedKey(
   node: any,
 ): { referenced: number[]; index: number } {
   if (node.pk_attrs === undefined) {
-    const primary = parent.constraints.find((c) => c.type === 'p')
+    const primary = parent.constraints.find((c) => declaredType(session.catalog, c) === 'p')
     if (primary === undefined || !isValidIndex(session.catalog, primary.index!))
       throw new DbError('undefined_object', `there is no primary key for referenced table "${parent.name}"`)
     return { referenced: [...primary.columns], index: primary.index! }
@@ -389,7 +422,9 @@ function referencedKey(
   })
   for (const oid of parent.indexes) {
     const index = session.catalog.relation(oid)?.index
-    if (index === undefined || !index.unique || index.predicate !== undefined) continue
+    if (index === undefined || index.predicate !== undefined) continue
+    if (index.withoutOverlaps === undefined && (!index.unique || node.pk_with_period)) continue
+    if (node.pk_with_period && index.columns.at(-1)!.column !== referenced.at(-1)) continue
     if (!isValidIndex(session.catalog, oid)) continue
     const columns = index.columns.map((c) => c.column)
     if (columns.length === referenced.length && columns.every((c) => referenced.includes(c)))

@@ -22,10 +22,13 @@ import {
   renumbered,
   withHeirs,
 } from '../../catalog/inheritance.ts'
+import { passesOnNotNull, rejectsNull } from '../../catalog/not-null.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import { contextOf, type DdlContext, lockRelation, openRelation } from '../context.ts'
 import { refuseRowTransitions } from '../routine/triggers.ts'
 import { saved } from './constraints.ts'
+import { requireParentExpressions, requireSameGeneration } from './generated-columns.ts'
+import { copiedNotNull } from './not-null.ts'
 import { checkRows } from './table-rewrite.ts'
 
 type Running<T = void> = Generator<Step, T, void>
@@ -54,6 +57,17 @@ export function requireParentCollation(child: RelationDescriptor, own: Column, p
     'collation_mismatch',
     `child table "${child.name}" has different collation for column "${own.name}"`,
   )
+}
+
+export function requireParentNotNull(child: RelationDescriptor, own: Column, parents: Column): void {
+  if (!passesOnNotNull(parents)) return
+  if (!rejectsNull(own)) throw mismatch(`column "${own.name}" in child table must be marked NOT NULL`)
+  const conflict = !passesOnNotNull(own) ? 'non-inherited' : parents.notNull && !own.notNull ? 'NOT VALID' : undefined
+  if (conflict !== undefined)
+    throw new DbError(
+      'invalid_object_definition',
+      `constraint "${own.notNullConstraint!.name}" conflicts with ${conflict} constraint on child table "${child.name}"`,
+    )
 }
 
 // ---- CREATE TABLE
@@ -125,9 +139,21 @@ export class NewColumns {
       const known = this.list.find((x) => x.name === c.name)
       numbers.set(c.number, known?.number ?? this.list.length + 1)
       if (known === undefined) {
-        const { name, type, typmod, notNull, collation, storage } = c
+        const { name, type, typmod, virtual, collation, storage } = c
+        const notNull = passesOnNotNull(c) ? copiedNotNull(this.#session, c) : { notNull: false }
         const number = this.list.length + 1
-        const base = { number, name, type, typmod, notNull, dropped: false, collation, storage, onlyInherited: true }
+        const base = {
+          number,
+          name,
+          type,
+          typmod,
+          ...notNull,
+          virtual,
+          dropped: false,
+          collation,
+          storage,
+          onlyInherited: true,
+        }
         this.list.push({ ...base, default: c.default })
         continue
       }
@@ -138,11 +164,11 @@ export class NewColumns {
           `${typeText(this.#session, known)} versus ${typeText(this.#session, c)}`,
         )
       requireMergeableCollation(this.#session, known, c, 'inherited column')
-      if ((known.generated === undefined) !== (c.generated === undefined))
+      if ((known.generated === undefined) !== (c.generated === undefined) || known.virtual !== c.virtual)
         throw mismatch(`inherited column "${c.name}" has a generation conflict`)
       if (known.default !== undefined && c.default !== undefined && exprKey(known.default) !== exprKey(c.default))
         this.#conflicts.set(c.name, 'default values')
-      this.#put({ ...known, notNull: known.notNull || c.notNull, default: known.default ?? c.default })
+      this.#put({ ...known, notNull: known.notNull || passesOnNotNull(c), default: known.default ?? c.default })
     }
     const to = (n: number) => numbers.get(n) ?? n
     for (const c of live) {
@@ -167,6 +193,8 @@ export class NewColumns {
         'duplicate_object',
         `check constraint name "${c.name}" appears multiple times but with different expressions`,
       )
+    else if (known.notEnforced && !c.notEnforced)
+      this.checks[this.checks.indexOf(known)] = { ...known, notEnforced: undefined, validated: true }
   }
 
   #put(column: Column): void {
@@ -203,8 +231,9 @@ export class NewColumns {
       )
     requireMergeableCollation(this.#session, inherited, column, 'column')
     const hasDefault = given === 'default' || column.default !== undefined
+    if (given === 'generated') requireSameGeneration(inherited, column, 'invalid_column_definition')
     if (inherited.generated !== undefined) {
-      if (given === 'generated')
+      if (given === 'generated' && !column.virtual)
         throw invalid(
           `child column "${name}" specifies generation expression`,
           'Omit the generation expression in the definition of the child table column to inherit the generation expression from the parent table.',
@@ -220,6 +249,8 @@ export class NewColumns {
       default:
         hasDefault || given === 'generated' || column.identity !== undefined ? column.default : inherited.default,
       generated: inherited.generated,
+      virtual: inherited.virtual,
+      notNullConstraint: column.notNull ? column.notNullConstraint : inherited.notNullConstraint,
     }
   }
 
@@ -272,9 +303,10 @@ export function* addParent(session: DdlContext, table: RelationDescriptor, name:
     if (c === undefined) throw mismatch(`child table is missing column "${p.name}"`)
     if (!sameType(c, p)) throw mismatch(`child table "${table.name}" has different type for column "${p.name}"`)
     requireParentCollation(table, c, p)
-    if (p.notNull && !c.notNull) throw mismatch(`column "${p.name}" in child table must be marked NOT NULL`)
+    requireParentNotNull(table, c, p)
     if (p.generated !== undefined && c.generated === undefined)
       throw mismatch(`column "${p.name}" in child table must be a generated column`)
+    requireSameGeneration(p, c)
     numbers.set(p.number, c.number)
   }
   for (const p of parent.constraints) {
@@ -289,11 +321,12 @@ export function* addParent(session: DdlContext, table: RelationDescriptor, name:
         `constraint "${p.name}" conflicts with ${kind} constraint on child table "${table.name}"`,
       )
     if (c.noInherit) throw conflicts('non-inherited')
+    if (c.notEnforced && !p.notEnforced) throw conflicts('NOT ENFORCED')
     if (p.validated && !c.validated) throw conflicts('NOT VALID')
   }
   const heirs = [...(parent.heirs ?? []), table.oid].sort((a, b) => a - b)
   saved(session, { ...parent, heirs })
-  saved(session, { ...table, parents: [...(table.parents ?? []), parent.oid] })
+  requireParentExpressions(session, saved(session, { ...table, parents: [...(table.parents ?? []), parent.oid] }))
 }
 
 export function* dropParent(session: DdlContext, table: RelationDescriptor, name: any): Running {
@@ -419,6 +452,10 @@ export function* changeHeirs(
       if (only)
         throw new DbError('feature_not_supported', 'ALTER TABLE / DROP EXPRESSION must be applied to child tables too')
       return yield* alterAll(session, table, cmd, steps)
+    case 'AT_SetExpression':
+      if (liveColumn(table, cmd.name)!.virtual) must('the expression of a virtual column must be changed in')
+      if (!only) yield* alterAll(session, table, cmd, steps)
+      return
     case 'AT_ColumnDefault':
     case 'AT_SetNotNull':
     case 'AT_DropNotNull':
@@ -455,6 +492,8 @@ function* spreadColumn(session: DdlContext, table: RelationDescriptor, cmd: any,
       if (!sameType(own, column))
         throw mismatch(`child table "${heir.name}" has different type for column "${column.name}"`)
       requireParentCollation(heir, own, column)
+      requireSameGeneration(column, own)
+      requireParentExpressions(session, heir)
       session.notice(`merging definition of column "${column.name}" for child "${heir.name}"`)
       continue
     }
@@ -484,7 +523,12 @@ function* spreadChecks(session: DdlContext, before: RelationDescriptor): Running
       const check = renumbered(c.check!, to)
       const own = heir.constraints.find((x) => x.name === c.name)
       if (own !== undefined) {
-        mergeCheck(session, heir, own, { check, noInherit: false, validated: c.validated })
+        mergeCheck(session, heir, own, { ...c, check })
+        if (own.notEnforced && !c.notEnforced)
+          throw new DbError(
+            'invalid_object_definition',
+            `constraint "${own.name}" conflicts with NOT ENFORCED constraint on relation "${heir.name}"`,
+          )
         continue
       }
       const added = { ...c, oid: session.newOid(), columns: c.columns.map(to), check, onlyInherited: true }
@@ -499,7 +543,7 @@ export function mergeCheck(
   session: DdlContext,
   table: RelationDescriptor,
   own: Constraint,
-  added: Pick<Constraint, 'check' | 'noInherit' | 'validated'>,
+  added: Pick<Constraint, 'check' | 'noInherit' | 'validated' | 'notEnforced'>,
 ): void {
   if (own.type !== 'c' || exprKey(own.check!) !== exprKey(added.check!))
     throw new DbError('duplicate_object', `constraint "${own.name}" for relation "${table.name}" already exists`)
@@ -510,7 +554,8 @@ export function mergeCheck(
     )
   if (own.noInherit) throw conflicts('non-inherited')
   if (added.noInherit && constraintParents(session.catalog, table, own) > 0) throw conflicts('inherited')
-  if (added.validated && !own.validated) throw conflicts('NOT VALID')
+  if (added.notEnforced && !own.notEnforced && own.onlyInherited) throw conflicts('NOT ENFORCED')
+  if (added.validated && !own.validated && !own.notEnforced) throw conflicts('NOT VALID')
   session.notice(`merging constraint "${own.name}" with inherited definition`)
 }
 

@@ -6,6 +6,7 @@ import type { Step } from '../../../base/index.ts'
 import { lookUpRelation } from '../../bind/from.ts'
 import { mapVars } from '../../bind/scope.ts'
 import type { Column, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { declaredType } from '../../catalog/index-traits.ts'
 import type { Expr } from '../../query.ts'
 import { requireRight } from '../access/privileges.ts'
 import { contextOf, type DdlContext, freeName } from '../context.ts'
@@ -14,6 +15,7 @@ import { columnNames, createIndex } from '../index/indexes.ts'
 import { identityColumn, type Place } from './columns.ts'
 import { keyLike, saved } from './constraints.ts'
 import type { NewColumns } from './inheritance.ts'
+import { copiedNotNull } from './not-null.ts'
 import { likeStatistics } from './statistics.ts'
 import { addConstraints } from './tables.ts'
 
@@ -55,7 +57,8 @@ export function likeColumns(session: DdlContext, place: Place, clause: any, colu
       name: c.name,
       type: c.type,
       typmod: c.typmod,
-      notNull: c.notNull,
+      ...copiedNotNull(session, c),
+      virtual: has(including.generated) ? c.virtual : undefined,
       dropped: false,
       collation: c.collation,
       default: has(including.defaults) ? c.default : undefined,
@@ -101,7 +104,7 @@ export function* likeIndexes(session: DdlContext, oid: number, like: Like): Gene
   for (const index of source.indexes.map((i) => session.catalog.relationOf(i).index!)) {
     const table = session.catalog.relationOf(oid)
     const constraint = source.constraints.find((c) => c.oid === index.constraint)
-    if (constraint !== undefined && constraint.type !== 'x') {
+    if (constraint !== undefined && declaredType(session.catalog, constraint) !== 'x') {
       yield* addConstraints(session, table, [keyLike(session, source, constraint)])
       continue
     }

@@ -48,7 +48,9 @@ import { refuseRowTransitions } from '../routine/triggers.ts'
 import { addAndCheck } from './alter-table.ts'
 import { bindDefault, stripped } from './columns.ts'
 import { ConstraintNames, keyLike, saved, type WrittenConstraint } from './constraints.ts'
-import { refuseTwice, requireParentCollation } from './inheritance.ts'
+import { requireSameGeneration } from './generated-columns.ts'
+import { refuseTwice, requireParentCollation, requireParentNotNull } from './inheritance.ts'
+import { copiedNotNull } from './not-null.ts'
 import { boundOf, requireRoom } from './partition-bounds.ts'
 import { checkRows } from './table-rewrite.ts'
 import { addConstraints, newTable } from './tables.ts'
@@ -201,7 +203,7 @@ export function* createPartition(
   const written: WrittenConstraint[] = []
   const columns = parent.columns.map((c): Column => {
     const { missing: _missing, acl: _acl, identity: _identity, identitySequence: _sequence, ...own } = c
-    return own
+    return { ...own, ...copiedNotNull(session, c) }
   })
   for (const element of (node.tableElts ?? []) as any[]) {
     if (element.Constraint) {
@@ -211,7 +213,7 @@ export function* createPartition(
     const at = columnNamed({ ...parent, name }, element.ColumnDef.colname).number - 1
     for (const { Constraint: c } of (element.ColumnDef.constraints ?? []) as any[]) {
       if (c.contype === 'CONSTR_NOTNULL') columns[at] = { ...columns[at], notNull: true }
-      else if (c.contype === 'CONSTR_DEFAULT')
+      if (c.contype === 'CONSTR_DEFAULT')
         columns[at] = { ...columns[at], default: bindDefault(session, columns[at], c.raw_expr) }
       else if (c.contype === 'CONSTR_IDENTITY' || c.contype === 'CONSTR_GENERATED')
         throw new DbError(
@@ -347,7 +349,8 @@ function requireColumns(session: DdlContext, parent: RelationDescriptor, part: R
     const type = (x: Column) => formatType(contextOf(session), x.type, x.typmod)
     if (type(c) !== type(p)) throw mismatch(`child table "${part.name}" has different type for column "${p.name}"`)
     requireParentCollation(part, c, p)
-    if (p.notNull && !c.notNull) throw mismatch(`column "${p.name}" in child table must be marked NOT NULL`)
+    requireParentNotNull(part, c, p)
+    if (c.generated !== undefined) requireSameGeneration(p, c)
     if (p.generated === undefined) continue
     if (c.generated === undefined) throw mismatch(`column "${p.name}" in child table must be a generated column`)
     const above = (n: number) => live(parent).find((x) => x.name === part.columns[n - 1].name)!.number
@@ -381,7 +384,7 @@ function* requireUnreferenced(session: DdlContext, parent: RelationDescriptor, p
   for (const above of [parent, ...ancestorsOf(catalog, parent)]) {
     const router = new PartitionRouter(catalog, above, types)
     for (const { child, constraint } of referencesTo(catalog, above.oid)) {
-      if (child.partitioning !== undefined) continue
+      if (child.partitioning !== undefined || constraint.notEnforced) continue
       const { columns } = constraint.foreign!
       yield* lockRelation(session, child.oid, shareRowExclusive)
       yield* forEachRow(session, session.tables.access(catalog, child), (_key, values) => {
@@ -454,7 +457,7 @@ function* alignConstraint(session: DdlContext, parent: RelationDescriptor, c: Co
     alike = session.catalog.relationOf(oid).constraints.find((own) => !known.has(own.oid))!
   }
   markConstraint(session, oid, alike.oid, c.oid)
-  if (c.type === 'p' || c.type === 'u') markIndex(session, alike.index!, c.index!)
+  if (c.type !== 'c' && c.type !== 'f') markIndex(session, alike.index!, c.index!)
 }
 
 function markConstraint(session: DdlContext, table: number, part: number, of: number): void {
@@ -492,7 +495,7 @@ function shapeOf({ columns, include, unique, nullsNotDistinct, predicate, method
 }
 
 function sameConstraint(session: DdlContext, a: Constraint, b: Constraint): boolean {
-  if (a.type !== b.type) return false
+  if (a.type !== b.type || (b.notEnforced && !a.notEnforced)) return false
   if (a.type === 'c') return a.name === b.name && exprKey(a.check!) === exprKey(b.check!)
   if (a.type === 'f')
     return a.columns.join() === b.columns.join() && JSON.stringify(a.foreign) === JSON.stringify(b.foreign)
@@ -547,6 +550,7 @@ export function partCommand(before: RelationDescriptor, part: RelationDescriptor
     case 'AT_ColumnDefault':
     case 'AT_SetNotNull':
     case 'AT_DropNotNull':
+    case 'AT_SetExpression':
     case 'AT_DropExpression':
       return cmd
     case 'AT_DropConstraint':

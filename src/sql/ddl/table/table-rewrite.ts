@@ -14,7 +14,7 @@ import type { Expr } from '../../query.ts'
 import { asOwner } from '../../session/restricted.ts'
 import type { Value } from '../../types/type.ts'
 import { contextOf, type DdlContext } from '../context.ts'
-import { forEachRow, relay, rewriteTable } from '../index/indexes.ts'
+import { containsNull, forEachRow, relay, rewriteTable } from '../index/indexes.ts'
 import { emptiedStorageOf } from './older-snapshots.ts'
 
 /** Rewrites all rows with a column's value computed for each. */
@@ -83,6 +83,8 @@ function compileOverRow(
 }
 
 export function checkViolated(table: RelationDescriptor, c: Constraint): DbError {
+  const column = table.columns.find(({ notNullConstraint }) => notNullConstraint?.oid === c.oid)
+  if (column !== undefined) return containsNull(table, column.name)
   return new DbError(
     'check_violation',
     `check constraint "${c.name}" of relation "${table.name}" is violated by some row`,

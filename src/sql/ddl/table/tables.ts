@@ -29,9 +29,11 @@ import { checkParameters, optionsOf } from '../storage-parameters.ts'
 import { adapted, storageReplaced, tableCreated, tableDefiners } from '../table-hooks.ts'
 import { bindGenerated, defineColumn, type Place, refuseNestedGeneration, refuseSystemName } from './columns.ts'
 import { addConstraint, ConstraintNames, saved, type WrittenConstraint } from './constraints.ts'
+import { requireParentExpressions } from './generated-columns.ts'
 import { expandShards } from './hash-shards.ts'
 import { joinParents, NewColumns, openParents, refuseTwice } from './inheritance.ts'
 import { type Like, likeChecks, likeColumns, likeIndexes } from './like.ts'
+import { declareNotNulls } from './not-null.ts'
 import { emptiedStorageOf } from './older-snapshots.ts'
 import { createPartition, partitioningOf } from './partitions.ts'
 import { typedDefinition } from './typed-tables.ts'
@@ -140,6 +142,7 @@ function* createTable(
   refuseNestedGeneration(table)
   if (node.partspec) table = { ...table, partitioning: partitioningOf(session, table, node.partspec) }
   table = saved(session, table)
+  requireParentExpressions(session, table)
   joinParents(session, table)
   for (const like of likes) table = likeChecks(session, table, like)
   // Foreign keys may refer to keys that LIKE brings.
@@ -158,11 +161,12 @@ export function* addConstraints(
   relation: RelationDescriptor,
   written: readonly WrittenConstraint[],
 ): Generator<Step, RelationDescriptor, void> {
-  const names = new ConstraintNames(session, relation)
+  declareNotNulls(session, relation.oid, written)
+  let table = session.catalog.relationOf(relation.oid)
+  const names = new ConstraintNames(session, table)
   const merged = mergeAttributes(written)
   const order = (w: WrittenConstraint) =>
     ['CONSTR_PRIMARY', 'CONSTR_UNIQUE', 'CONSTR_EXCLUSION', 'CONSTR_CHECK', 'CONSTR_FOREIGN'].indexOf(w.node.contype)
-  let table = relation
   for (const w of merged.filter((m) => order(m) >= 0).sort((a, b) => order(a) - order(b))) {
     table = yield* addConstraint(session, table, w, names)
     if (session.sliceSpent) yield YIELD
@@ -179,8 +183,18 @@ export function mergeAttributes(written: readonly WrittenConstraint[]): WrittenC
       CONSTR_ATTR_DEFERRABLE: { deferrable: true },
       CONSTR_ATTR_NOT_DEFERRABLE: { deferrable: false },
       CONSTR_ATTR_DEFERRED: { deferrable: true, initdeferred: true },
-      CONSTR_ATTR_ENFORCED: {},
+      CONSTR_ATTR_ENFORCED: { saysEnforced: true },
+      CONSTR_ATTR_NOT_ENFORCED: { saysEnforced: true, is_enforced: false, skip_validation: true },
       CONSTR_ATTR_IMMEDIATE: { initdeferred: false },
+    }
+    if (w.node.contype.endsWith('ENFORCED')) {
+      if (last?.column !== w.column || !/CHECK|FOREIGN/.test(last.node.contype))
+        throw new DbError(
+          'syntax_error',
+          `misplaced ${w.node.contype.slice('CONSTR_ATTR_'.length).replace('_', ' ')} clause`,
+        )
+      if (last.node.saysEnforced)
+        throw new DbError('syntax_error', 'multiple ENFORCED/NOT ENFORCED clauses not allowed')
     }
     if (w.node.contype in attribute && last !== undefined)
       out[out.length - 1] = { ...last, node: { ...last.node, ...attribute[w.node.contype] } }
@@ -249,7 +263,12 @@ function* truncate(session: DdlContext, node: any): Command {
   for (let i = 0; i < tables.length; i++) {
     for (const ref of referencesToRows(session.catalog, tables[i])) {
       // What a partition refers to, the table above it does.
-      if (ref.constraint.partOf !== undefined || tables.some((t) => t.oid === ref.child.oid)) continue
+      if (
+        ref.constraint.partOf !== undefined ||
+        ref.constraint.notEnforced ||
+        tables.some((t) => t.oid === ref.child.oid)
+      )
+        continue
       if (!cascade) {
         throw new DbError('feature_not_supported', 'cannot truncate a table referenced in a foreign key constraint', {
           detail: `Table "${ref.child.name}" references "${tables[i].name}".`,

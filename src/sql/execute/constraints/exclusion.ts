@@ -14,11 +14,12 @@
  * Not here: which operators may be excluded by (ddl/index/exclusion.ts), how they are compiled (plan/modify/exclusion-plan.ts).
  */
 import { hash } from 'node:crypto'
-import { END, ROW, since, WAIT } from '../../../base/index.ts'
+import { DbError, END, ROW, since, WAIT } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { maxKeyBytes } from '../../../storage/index.ts'
 import { forUpdate } from '../../../transaction/index.ts'
 import { readI32 } from '../../types/base-type.ts'
+import { rangesIn } from '../../types/container/multirange.ts'
 import type { RangeType, SqlRange } from '../../types/container/range.ts'
 import { byteaOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
@@ -26,6 +27,7 @@ import type { Type, Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import { latest, lock } from '../modify/row-locks.ts'
 import type { CompiledIndex, RowWriter, Writing } from '../modify/row-writer.ts'
+import type { IndexAccess, TableAccess } from '../tables.ts'
 import { queueCheck } from './checks.ts'
 
 export interface CompiledExclusion extends CompiledIndex {
@@ -47,7 +49,7 @@ export interface Excluding {
   readonly values: readonly Value[]
 }
 
-const guardMark = 0xff
+export const guardMark = 0xff
 const digestMark = 0xfe
 /** Format: shorter prefixes are never replaced by their digest, so that a search for them reads one span. */
 const minDigestedBytes = 1024
@@ -67,6 +69,14 @@ export function excludedValues(
     const compute = e.exprs[i]
     return compute === undefined ? row[c.column - 1] : compute(x, row)
   })
+  if (e.access.info.withoutOverlaps !== undefined && values.at(-1) !== null && rangesIn(values.at(-1)).length === 0) {
+    const { name, columns } = writer.options.access.descriptor
+    const period = columns[e.access.info.columns.at(-1)!.column - 1].name
+    throw new DbError(
+      'check_violation',
+      `empty WITHOUT OVERLAPS value found in column "${period}" in relation "${name}"`,
+    )
+  }
   return values.some((v) => v === null || v === undefined) ? undefined : values
 }
 
@@ -179,6 +189,8 @@ export function* updateExcluded(
   const values = excludedValues(x, writer, e, after.row)
   const next = values === undefined ? undefined : entryOf(e, values, after.key)
   if (entry === next || (entry !== undefined && next !== undefined && Buffer.compare(entry, next) === 0)) return
+  // A foreign key may rely on the old period.
+  if (e.access.info.withoutOverlaps !== undefined) yield* lock(x, before.key, forUpdate)
   if (values !== undefined && !e.deferrable) {
     const there = yield* findExcluding(x, writer, e, values, before.key)
     if (there !== undefined) throw writer.duplicate(x, after.row, e.access, there.values)
@@ -228,7 +240,7 @@ function* findUnder(
       if (step === END) return undefined
       const b = cursor.batch
       for (let i = 0; i < b.count; i++) {
-        const there = read(writer, e, b.slabs[b.slab[i]].bytes, b.valueStart[i])
+        const there = readExcluded(writer.options.access, e.access, b.slabs[b.slab[i]].bytes, b.valueStart[i])
         if (own !== undefined && Buffer.compare(there.key, own) === 0) continue
         if (e.holds.every((holds, c) => holds(values[c], there.values[c]))) return there
         // All that come now are before this one.
@@ -264,13 +276,14 @@ function isBefore(type: RangeType, a: SqlRange, b: SqlRange): boolean {
   return a.empty || (!b.empty && type.compareBounds(a.upper, b.lower) < 0)
 }
 
-function read(writer: RowWriter, e: CompiledExclusion, bytes: Uint8Array, start: number): Excluding {
+export function readExcluded(table: TableAccess, index: IndexAccess, bytes: Uint8Array, start: number): Excluding {
   let at = start + 4 + readI32(bytes, start)
-  const key = writer.rowKey(bytes, start + 4, at)
-  const values = e.holds.map((_, i) => {
+  const key = Buffer.from(bytes.subarray(start, at))
+  key.writeUInt32BE(table.descriptor.storage)
+  const values = index.codec.columns.map(({ type }) => {
     const length = readI32(bytes, at)
     at += 4 + length
-    return typeAt(e, i).decode(bytes, at - length, at)
+    return type.decode(bytes, at - length, at)
   })
   return { key, values }
 }

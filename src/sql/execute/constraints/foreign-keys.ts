@@ -25,6 +25,7 @@ import { isDry, requireRealRun } from '../speculation.ts'
 import type { TableAccess } from '../tables.ts'
 import { checkedInput } from '../user-calls.ts'
 import { queueCheck } from './checks.ts'
+import { hasOrphan, isCovered } from './periods.ts'
 import type { TableTriggers } from './triggers.ts'
 
 export interface Reference {
@@ -135,7 +136,7 @@ export function checkParentsLater(
   const { descriptor } = child
   if (descriptor.foreignKeysDisabled || x.session.cachedSettings.isReplica) return
   for (const c of descriptor.constraints) {
-    if (c.type !== 'f' || (before !== undefined && sameKey(child, c.columns, before, values))) continue
+    if (c.type !== 'f' || c.notEnforced || (before !== undefined && sameKey(child, c.columns, before, values))) continue
     queueCheck(x, {
       constraint: c,
       values: keyValues(c.columns, values),
@@ -219,6 +220,8 @@ function* hasParent(
   const holding = named.partitioning === undefined ? named : partitionWith(x, named, foreign.columns, key)
   if (holding === undefined) return false
   const index = holding === named ? c.index! : indexOfPart(catalog, holding, c.index!)
+  if (c.period)
+    return yield* isCovered(x, x.session.tables.access(catalog, holding), index, foreign.columns, key, locking)
   return yield* lockByIndex(x, x.session.tables.access(catalog, holding), index, foreign.columns, key, locking)
 }
 
@@ -314,6 +317,7 @@ export function checkChildrenLater(
 ): void {
   if (parent.descriptor.foreignKeysDisabled || x.session.cachedSettings.isReplica) return
   for (const ref of referencesToRows(x.session.catalog, parent.descriptor)) {
+    if (ref.constraint.notEnforced) continue
     const { columns, onDelete, onUpdate } = ref.constraint.foreign!
     // An equal key satisfies NO ACTION. The other actions also follow a change of spelling.
     if (values !== undefined && (onUpdate === 'a' ? sameKey : identicalKey)(parent, columns, before, values)) continue
@@ -396,6 +400,14 @@ function* eachChild(
   const action = values === undefined ? constraint.foreign!.onDelete : constraint.foreign!.onUpdate
   const wanted = keyAs(x, oldKey, parent.descriptor, constraint.foreign!.columns, table.descriptor, constraint.columns)
   if (wanted === undefined) return
+  if (constraint.period) {
+    if (
+      !isDry(x) &&
+      (yield* hasOrphan(x, table, constraint.columns, wanted, (key) => hasParent(x, table.descriptor, constraint, key)))
+    )
+      throw stillReferenced(x, parent, ref, oldKey)
+    return
+  }
   const refuses = action === 'a' || action === 'r'
   const mode = refuses ? forKeyShare : action === 'c' && values === undefined ? forUpdate : forNoKeyUpdate
   let scan: ChildScan

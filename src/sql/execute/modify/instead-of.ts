@@ -26,7 +26,11 @@ export class InsteadOf extends Modify<InsteadOfOptions> {
     }
     const row = yield* triggers!.row(x, 'instead', event, before, values, columns)
     if (row === undefined) return false
-    if (returning !== undefined) show(x, rowRegisters, row)
+    if (returning === undefined) return true
+    if (before !== undefined) show(x, rowRegisters, before)
+    this.noteVersion(x, 'old', before !== undefined)
+    show(x, rowRegisters, row)
+    this.noteVersion(x, 'new', event !== 'delete')
     return true
   }
   protected events() {

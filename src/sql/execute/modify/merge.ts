@@ -26,13 +26,18 @@ export interface MergeOptions extends WriteOptions {
   /** Register of the key of the target's row; NULL where there is none. */
   readonly key: number
   readonly actions: readonly MergeAction[]
+  /** For RETURNING: the registers of MERGE_ACTION() and of the target row's presence. */
+  readonly action: number | undefined
+  readonly presence: number | undefined
 }
+
+const actionNames = { insert: 'INSERT', update: 'UPDATE', delete: 'DELETE' }
 
 export class Merge extends Modify<MergeOptions> {
   *write(x: Execution): Writing<boolean> {
-    const { actions, key: register, writer } = this.options
+    const { actions, key: register, writer, action, presence } = this.options
     const key: Uint8Array | null = x.r[register] ?? null
-    for (const { matched, condition, found, writer: operator } of actions) {
+    for (const { matched, condition, found, event, writer: operator } of actions) {
       if (matched !== (key !== null)) continue
       if (condition !== undefined && (yield* patiently(x, condition)) !== true) continue
       if (operator === undefined) return false
@@ -41,6 +46,8 @@ export class Merge extends Modify<MergeOptions> {
         throw new DbError('cardinality_violation', 'MERGE command cannot affect row a second time', {
           hint: 'Ensure that not more than one source row matches any one target row.',
         })
+      if (action !== undefined) x.r[action] = actionNames[event!]
+      if (presence !== undefined) x.r[presence] = true
       if (yield* operator.write(x)) return true
       // A row on its way to another partition that a trigger has kept out of it.
       if (key !== null && writer.wrote(x, key, 'updated')) return false

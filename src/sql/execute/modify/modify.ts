@@ -20,12 +20,15 @@ import { requireRealRun } from '../speculation.ts'
 import { lockFound, type Recheck } from './lock-rows.ts'
 import { markMoved } from './moved-rows.ts'
 import { concurrent, latest, newest } from './row-locks.ts'
+import { copyRow, type RowVersions } from './row-versions.ts'
 import type { RowWriter, Writing } from './row-writer.ts'
 
 export interface ModifyOptions {
   readonly writer?: RowWriter
   readonly triggers: TableTriggers | undefined
   readonly returning: readonly Computation[] | undefined
+  /** Set if RETURNING reads OLD or NEW. */
+  readonly versions?: RowVersions
   /** Registers of the written row's columns by attribute number − 1, for RETURNING. */
   readonly rowRegisters: readonly number[]
   /** Needed from the input. */
@@ -145,6 +148,12 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
     this.#running = undefined
     this.#rows.close(x)
   }
+  /** Makes the row in the target's registers OLD or NEW. */
+  protected noteVersion(x: Execution, version: keyof RowVersions, exists = true): void {
+    const { versions } = this.options
+    if (versions !== undefined) copyRow(x, versions[version], exists)
+  }
+
   /** Statement triggers before the first row: nothing is written by that. */
   *#begin(x: Execution, triggers: TableTriggers): Writing<boolean> {
     for (const { event, columns } of this.events()) yield* triggers.begin(x, event, columns)
@@ -195,6 +204,7 @@ abstract class Write<Options extends WriteOptions> extends Modify<Options> {
     show(x, rowRegisters, values)
     if (rowKey !== undefined) x.r[rowKey] = key
     if (tableoid !== undefined) x.r[tableoid] = writer.options.access.descriptor.oid
+    this.noteVersion(x, 'new')
   }
 
   /** Queues what foreign keys ask of a row that was inserted, changed or deleted. */
@@ -272,6 +282,7 @@ export class Insert extends Write<InsertOptions> {
       if (conflict.indexes !== undefined) yield* writer.insert(x, values, key)
       else writer.put(x, values, key)
     }
+    if (!moves) this.noteVersion(x, 'old', false)
     this.checkForeignKeys(x, undefined, values)
     if (keeper !== undefined) yield* keeper.keep(x, moves ? 'update' : 'insert', undefined, values)
     if (triggers !== undefined) yield* triggers.after(x, 'insert', undefined, values)
@@ -281,7 +292,7 @@ export class Insert extends Write<InsertOptions> {
   }
 
   *#resolve(x: Execution, proposed: readonly Value[], key: Uint8Array): Writing<boolean> {
-    const { writer, rowRegisters, returning, triggers, checks, keeper } = this.options
+    const { writer, returning, triggers, checks, keeper } = this.options
     const conflict = this.options.conflict!
     const { access } = writer.options
     if ((yield* latest(x, key)) !== ROW) return false
@@ -292,7 +303,8 @@ export class Insert extends Write<InsertOptions> {
       })
     }
     const before = yield* readFoundRow(x.tx, x, access, key)
-    show(x, rowRegisters, before)
+    this.showWritten(x, before, key)
+    this.noteVersion(x, 'old')
     show(x, conflict.excluded, proposed)
     if (conflict.where !== undefined && (yield* patiently(x, conflict.where)) !== true) return false
     if (conflict.found !== undefined) yield* this.checkPolicies(x, before, conflict.found)
@@ -361,6 +373,7 @@ export class Update extends Write<ChangeOptions> {
     }
     const before: Value[] = new Array(rowRegisters.length)
     for (let i = 0; i < rowRegisters.length; i++) before[i] = x.r[rowRegisters[i]] ?? null
+    this.noteVersion(x, 'old')
     let values = decided
     if (values === undefined) {
       values = before.slice()
@@ -408,6 +421,8 @@ export class Delete extends Write<ChangeOptions> {
     if (writer.locks && !(yield* lockFound(x, key, forUpdate, recheck))) return false
     if (writer.wrote(x, key, 'deleted')) return false
     const before = rowRegisters.map((r) => x.r[r] ?? null)
+    this.noteVersion(x, 'old')
+    this.noteVersion(x, 'new', false)
     if (triggers !== undefined) {
       const kept = yield* triggers.row(x, 'before', 'delete', before, undefined)
       if (kept === undefined || writer.wrote(x, key, 'deleted')) return false

@@ -14,6 +14,7 @@ import { maxKeyBytes } from '../../../storage/index.ts'
 import { forNoKeyUpdate, forShare, forUpdate, conflict as serializationFailure } from '../../../transaction/index.ts'
 import { quoteIdentifier } from '../../bind/type-name.ts'
 import { isDeleteOnly } from '../../catalog/descriptors.ts'
+import { rejectsNull } from '../../catalog/not-null.ts'
 import type { Value } from '../../types/type.ts'
 import { checkLater } from '../constraints/deferred-unique.ts'
 import {
@@ -68,6 +69,8 @@ export interface CompiledIndex {
 }
 
 export interface CompiledCheck {
+  /** It is the NOT NULL of a virtual column, whose name it has. */
+  readonly isNotNull?: boolean
   readonly name: string
   readonly test: RowEval
 }
@@ -194,11 +197,17 @@ export class RowWriter {
     if (isDry(x)) return
     const { columns } = access.descriptor
     for (let i = 0; i < columns.length; i++) {
-      if (columns[i].notNull && (values[i] === null || values[i] === undefined) && !columns[i].dropped)
+      if (
+        (values[i] === null || values[i] === undefined) &&
+        rejectsNull(columns[i]) &&
+        !columns[i].virtual &&
+        !columns[i].dropped
+      )
         throw this.nullValue(x, values, columns[i].name)
     }
     for (const check of checks) {
       if (check.test(x, values) === false) {
+        if (check.isNotNull) throw this.nullValue(x, values, check.name)
         throw new DbError(
           'check_violation',
           `new row for relation "${access.descriptor.name}" violates check constraint "${check.name}"`,
@@ -682,7 +691,7 @@ export class RowWriter {
     const textOf = (value: Value, i: number): string =>
       value === null ? 'null' : value instanceof OutOfLine ? '...' : access.types[i].format(value, x.types)
     const cells = access.descriptor.columns
-      .map((c, i) => ({ c, text: textOf(values[i] ?? null, i) }))
+      .map((c, i) => ({ c, text: c.virtual ? 'virtual' : textOf(values[i] ?? null, i) }))
       .filter((e) => !e.c.dropped)
       .map((e) => (e.text.length > 64 ? `${e.text.slice(0, 64)}...` : e.text))
     return `(${cells.join(', ')})`

@@ -12,7 +12,7 @@ import { functionRow, operatorCall } from '../../bind/calls.ts'
 import { errorAt } from '../../bind/context.ts'
 import { inputSuspends } from '../../bind/domain-calls.ts'
 import { spend } from '../../bind/effort.ts'
-import { exprKey, raise } from '../../bind/scope.ts'
+import { exprKey, raise, rowPresence } from '../../bind/scope.ts'
 import { formatType } from '../../bind/type-name.ts'
 import { missingHint } from '../../catalog/extensions.ts'
 import type { Eval, Execution } from '../../execute/execution.ts'
@@ -32,7 +32,8 @@ import type { Type, Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import { readsPerRow, volatileCall } from '../cluster-planning.ts'
 import { requireBuiltinExecute } from '../query-privileges.ts'
-import { type PlanScope, rowPresence } from '../scope.ts'
+import type { PlanScope } from '../scope.ts'
+import { virtualValue } from '../virtual-columns.ts'
 import { collatedCode, equalityType, foldingOf, orderedType, withInputCollation } from './collation.ts'
 import { callNode, checkingDomains, compileChain, routineCall } from './compile-call.ts'
 import { compileArray, compileField, compileRow, compileSubscript, recordAs } from './compile-composite.ts'
@@ -383,6 +384,12 @@ function buildVar(scope: PlanScope, expr: Expr & { kind: 'var' }, c: Collector):
     c.uses.add(presence)
     return { eval: (x) => (x.r[presence] === null ? null : row.eval(x)) }
   }
+  const computed = virtualValue(
+    scope.builder.context.names.catalog,
+    owner.query,
+    expr.up === 0 ? expr : { ...expr, up: 0 },
+  )
+  if (computed !== undefined) return build(owner, computed, c)
   return fromRegister(owner.register(expr.entry, expr.column), c)
 }
 

@@ -112,7 +112,9 @@ export function addFrom(
 
 function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: boolean, nearest?: NearestFirst): void {
   const entry = scope.entry(index)
-  const opens = (query: Query) => openable(query, nullable) && !(nullable && readsRow(scope.query, index, 0))
+  // An inlined subquery has no presence column, which MERGE reads of its source.
+  const opens = (query: Query) =>
+    openable(query, nullable) && !(nullable && (scope.query.command === 'merge' || readsRow(scope.query, index, 0)))
   const addQuery = (whole: Query, reader: Rights | undefined, barrier = false): void => {
     const read = withoutUnread(scope, index, whole)
     const query = withLocks(scope, index, read)

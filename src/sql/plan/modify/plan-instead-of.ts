@@ -43,12 +43,17 @@ export function planInsteadOf(scope: PlanScope, modify: Modify, view: RelationDe
     scope.substitute(c, register)
     return register
   })
-  const { computations, outputs } = returningOf(scope, modify.returning)
+  const { computations, outputs, versions } = returningOf(
+    scope,
+    modify.returning,
+    (column) => rowRegisters[column - 1] ?? scope.builder.allocate(),
+  )
   const operator = new InsteadOf(from.operator, {
     name: view.name,
     event,
     triggers: compileTriggers(scope.builder, view),
     returning: computations,
+    versions,
     rowRegisters,
     uses,
     old,

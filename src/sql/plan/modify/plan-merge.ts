@@ -2,13 +2,16 @@
  * MERGE: the source's rows, each with the target's row that it matches, and for every WHEN clause the operator that INSERT,
  * UPDATE or DELETE would have, which is asked for single rows.
  */
-import { rowKey } from '../../bind/scope.ts'
+
+import { booleanType } from '../../bind/expression.ts'
+import { isPresent, rowKey, rowPresence } from '../../bind/scope.ts'
+import { conjunction } from '../../bind/view-target.ts'
 import type { Eval } from '../../execute/execution.ts'
 import { Merge, type MergeAction } from '../../execute/modify/merge.ts'
 import { type ChangeOptions, Delete, Insert, Update } from '../../execute/modify/modify.ts'
 import type { RowWriter } from '../../execute/modify/row-writer.ts'
 import type { TableAccess } from '../../execute/tables.ts'
-import type { Expr, MergeClause, Modify } from '../../query.ts'
+import type { Expr, FromNode, MergeClause, Modify, Query } from '../../query.ts'
 import { compile } from '../expressions/compile.ts'
 import { type Member, membersOf, ownColumns } from '../paths/members.ts'
 import { type Planned, planFrom } from '../plan-query.ts'
@@ -16,14 +19,32 @@ import { rowRules } from '../row-security.ts'
 import type { PlanScope } from '../scope.ts'
 import { type InsertInto, memberChange, partitionInsert } from './member-change-plan.ts'
 import {
+  addReturnedUses,
   compileDefault,
   prepareCascades,
   recheckOf,
+  registerOf,
+  returningOf,
   standaloneWriter,
   withKeysOfTheirOwn,
   writerOf,
 } from './plan-modify.ts'
 import { keepingTriggers } from './plan-triggers.ts'
+
+function presenceOf(node: FromNode): Expr[] {
+  return node.kind === 'entry' ? [isPresent(node.entry)] : [...presenceOf(node.left), ...presenceOf(node.right)]
+}
+
+/** Returns a clause's condition, with a test for the source row if the join keeps target rows that have none. */
+function conditionOf(
+  { from: [join], modify }: Query,
+  { matched, withoutSource, condition }: MergeClause,
+): Expr | undefined {
+  if (!matched || join.kind !== 'join' || !modify!.merge!.some((clause) => clause.withoutSource)) return condition
+  const hasSource: Expr = { kind: 'or', args: presenceOf(join.left), ...booleanType }
+  const test: Expr = withoutSource ? { kind: 'not', arg: hasSource, ...booleanType } : hasSource
+  return condition === undefined ? test : conjunction([test, condition])
+}
 
 export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess): Planned {
   const key = scope.register(modify.target, rowKey)
@@ -48,6 +69,8 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
   const of = writerOf(scope)
   for (const { oid } of withKeysOfTheirOwn(access, members)) prepareCascades(scope, of, oid)
   const { triggers } = writer.options
+  const { computations, outputs, versions } = returningOf(scope, modify.returning)
+  addReturnedUses(uses, { computations, outputs, versions })
   const common = {
     writer,
     writerOf: of,
@@ -55,9 +78,10 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
     triggers,
     checks: undefined,
     policies: undefined,
-    tableoid: undefined,
-    rowKey: undefined,
-    returning: undefined,
+    tableoid: registerOf(scope, modify.target, -6),
+    rowKey: key,
+    returning: computations,
+    versions,
     rowRegisters,
     uses,
   }
@@ -65,6 +89,7 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
   const actionOf = (clause: MergeClause): MergeAction => {
     const values = clause.values.map(on)
     const { columns, command } = clause
+    const condition = conditionOf(scope.query, clause)
     const { descriptor } = access
     const policies =
       command === 'insert'
@@ -106,7 +131,7 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
     }
     return {
       matched: clause.matched,
-      condition: clause.condition === undefined ? undefined : on(clause.condition),
+      condition: condition && on(condition),
       event: command === 'nothing' ? undefined : command,
       columns,
       found,
@@ -114,5 +139,8 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
     }
   }
   const actions = modify.merge!.map(actionOf)
-  return { operator: new Merge(from.operator, { ...common, key, actions }), outputs: [], rows: from.rows }
+  const entry = scope.query.entries.findIndex((e) => e.kind === 'returned' && e.holds === 'action')
+  const action = entry < 0 ? undefined : scope.register(entry, 1)
+  const presence = registerOf(scope, modify.target, rowPresence)
+  return { operator: new Merge(from.operator, { ...common, key, actions, action, presence }), outputs, rows: from.rows }
 }

@@ -5,9 +5,10 @@ import { rowExclusive } from '../../../transaction/index.ts'
 import { coerce } from '../../bind/coerce.ts'
 import { relationEntry } from '../../bind/from.ts'
 import { defaultOf } from '../../bind/modify.ts'
-import { conjuncts, rowKey } from '../../bind/scope.ts'
+import { conjuncts, rowKey, rowPresence } from '../../bind/scope.ts'
 import { emptyQuery } from '../../bind/select.ts'
 import type { IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { isNotNull, rejectsNull } from '../../catalog/not-null.ts'
 import { indexOfPart } from '../../catalog/partitions.ts'
 import type { WriterOf } from '../../execute/constraints/foreign-keys.ts'
 import { closeTransitions } from '../../execute/constraints/transition-tables.ts'
@@ -17,13 +18,14 @@ import { oncePerRow, type RowEval } from '../../execute/journal.ts'
 import type { Recheck } from '../../execute/modify/lock-rows.ts'
 import { type ChangeOptions, type ConflictAction, Delete, Insert, Update } from '../../execute/modify/modify.ts'
 import { partitionTest } from '../../execute/modify/partition-router.ts'
+import type { RowCopy, RowVersions } from '../../execute/modify/row-versions.ts'
 import type { CompiledIndex, RowWriter } from '../../execute/modify/row-writer.ts'
 import type { Computation } from '../../execute/operators/basic.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
 import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
 import type { Expr, Modify, Query, Target } from '../../query.ts'
 import { generatesUniqueValues } from '../cluster-planning.ts'
-import { compile } from '../expressions/compile.ts'
+import { compile, typeOf } from '../expressions/compile.ts'
 import { exprText } from '../expressions/expr-text.ts'
 import { indexPlanners } from '../index-planner.ts'
 import { condition, Rel, setRel } from '../joins/rel.ts'
@@ -81,12 +83,19 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
   // A row may have thousands of entries, or is compared with many centroids.
   if (access.unordered.length > 0) scope.builder.slowDown(16)
   const unordered = access.unordered.map((index) => indexPlanners.of(index.info).writer!(compiled(index), scope))
-  const checks = descriptor.constraints.filter((c) => c.type === 'c').map((c) => ({ name: c.name, test: on(c.check!) }))
+  const checks = [
+    ...descriptor.columns
+      .filter((c) => c.virtual && rejectsNull(c))
+      .map((c) => ({ name: c.name, isNotNull: true, test: on(isNotNull(c)) })),
+    ...descriptor.constraints
+      .filter((c) => c.type === 'c' && !c.notEnforced)
+      .map((c) => ({ name: c.name, test: on(c.check!) })),
+  ]
   const generated = descriptor.columns
     .filter((c) => !c.dropped && c.generated !== undefined)
     .map((c) => ({
       column: c.number,
-      value: on(converted(scope, c.generated!, c.type, c.typmod)),
+      value: c.virtual ? () => null : on(converted(scope, c.generated!, c.type, c.typmod)),
       inputs: inputsOf(c.generated!),
     }))
   const triggers = compileTriggers(scope.builder, descriptor)
@@ -190,17 +199,35 @@ export function withKeysOfTheirOwn(
 export function returningOf(
   scope: PlanScope,
   returning: readonly Target[] | undefined,
-): { computations: Computation[] | undefined; outputs: number[] } {
+  targetRegister = (column: number): number => scope.register(scope.query.modify!.target, column),
+): { computations: Computation[] | undefined; outputs: number[]; versions?: RowVersions } {
   if (returning === undefined) return { computations: undefined, outputs: [] }
   const computations: Computation[] = []
+  const { entries, command } = scope.query
+  const hasVersions = entries.some((e) => e.kind === 'returned')
+  for (const [i, e] of entries.entries()) if (e.kind === 'returned') setRel(scope, i, new Rel(scope, i, -1))
   const outputs = returning.map((t) => {
     const c = compile(scope, t.expr)
-    if (c.register !== undefined) return c.register
-    const register = scope.builder.allocate()
+    if (c.register !== undefined && !hasVersions && command !== 'merge') return c.register
+    const register = scope.builder.allocate(typeOf(scope, t.expr.type))
     computations.push({ eval: c.eval, register, uses: c.uses, suspends: c.suspends })
     return register
   })
-  return { computations, outputs }
+  const copyOf = (version: keyof RowVersions): RowCopy => {
+    const source = scope.sources[entries.findIndex((e) => e.kind === 'returned' && e.holds === version)]
+    const read = source?.kind === 'registers' ? [...source.byColumn] : []
+    return read.map(([column, to]) => ({ to, from: column === rowPresence ? undefined : targetRegister(column) }))
+  }
+  return { computations, outputs, versions: hasVersions ? { old: copyOf('old'), new: copyOf('new') } : undefined }
+}
+
+/** Adds the registers that RETURNING needs from the input. */
+export function addReturnedUses(
+  uses: Set<number>,
+  { computations = [], outputs, versions }: ReturnType<typeof returningOf>,
+): void {
+  for (const register of [...outputs, ...computations.flatMap((c) => [...c.uses])]) uses.add(register)
+  for (const { from } of versions?.old ?? []) if (from !== undefined) uses.add(from)
 }
 
 /** The value of a column an INSERT does not mention. */
@@ -227,7 +254,7 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   const of = writerOf(scope)
   if (modify.conflict?.action === 'update') prepareCascades(scope, of, modify.relation)
   const conflict = modify.conflict === undefined ? undefined : planConflict(scope, modify, access.descriptor)
-  const { computations, outputs } = returningOf(scope, modify.returning)
+  const { computations, outputs, versions } = returningOf(scope, modify.returning)
   const checks = viewChecks(scope, modify)
   const tableoid = registerOf(scope, modify.target, -6)
   const key = registerOf(scope, modify.target, rowKey)
@@ -251,6 +278,7 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
       writerOf: of,
       keeper,
       returning: computations,
+      versions,
       rowRegisters: writer.options.registers,
       uses,
       values: given,
@@ -315,9 +343,8 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   const of = writerOf(scope)
   const members = membersOf(scope, modify.target)
   for (const { oid } of withKeysOfTheirOwn(access, members)) prepareCascades(scope, of, oid)
-  const { computations, outputs } = returningOf(scope, modify.returning)
-  for (const c of computations ?? []) for (const u of c.uses) uses.add(u)
-  for (const o of outputs) uses.add(o)
+  const { computations, outputs, versions } = returningOf(scope, modify.returning)
+  addReturnedUses(uses, { computations, outputs, versions })
   const checks = viewChecks(scope, modify)
   const tableoid = registerOf(scope, modify.target, -6)
   const { columns } = modify
@@ -333,6 +360,7 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
     writerOf: of,
     keeper,
     returning: computations,
+    versions,
     rowRegisters: row,
     uses,
     key,
@@ -366,7 +394,7 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
 }
 
 /** The register of a written row's system column, when something reads it. */
-function registerOf(scope: PlanScope, entry: number, column: number): number | undefined {
+export function registerOf(scope: PlanScope, entry: number, column: number): number | undefined {
   const source = scope.source(entry)
   return source.kind === 'registers' ? source.byColumn.get(column) : undefined
 }

@@ -10,6 +10,11 @@ export class CachedSettings {
   statementMemory = 0
   /** session_replication_role = replica: foreign keys are neither checked nor acted on. */
   isReplica = false
+  /**
+   * Whether the client is pg_dump, which restricts the kinds of relations when it connects. It reads the catalogs as version
+   * 15's, so they show it later features in forms that it copies (docs/decisions/later-sql.md).
+   */
+  isDump = false
   planCache = true
   monitored = true
   slowMicros = Number.POSITIVE_INFINITY
@@ -39,6 +44,13 @@ export class CachedSettings {
     this.#workMemory = Math.min(settings.number('work_mem') * 1024, knobs.maxWorkMemory)
     this.isReplica = settings.get('session_replication_role') === 'replica'
     timeout.limitMs = settings.number('statement_timeout')
+    const wasDump = this.isDump
+    this.isDump = settings.get('restrict_nonsystem_relation_kind') === 'view, foreign-table'
+    if (this.isDump !== wasDump) this.#session.systemRows.clear()
+    // pg_dump turns the limit off itself only for a server that reports version 17.
+    timeouts.limitTransactions(
+      this.isDump || this.#session.processId === 0 ? 0 : settings.number('transaction_timeout'),
+    )
     timeouts.lock = settings.number('lock_timeout')
     timeouts.idleSession = settings.number('idle_session_timeout')
     timeouts.idleInTransaction = settings.number('idle_in_transaction_session_timeout')

@@ -55,7 +55,7 @@ export function requireSettable(session: CallContext, name: string, value: strin
   if (role === undefined) throw new DbError('invalid_parameter_value', `role "${value}" does not exist`)
   if (key === 'role') {
     const own = session.roleOf(session.sessionRole)
-    if (!own.superuser && !membershipsOf(catalog, own, false).has(role.oid))
+    if (!own.superuser && !membershipsOf(catalog, own, 'set').has(role.oid))
       throw new DbError('insufficient_privilege', `permission denied to set role "${value}"`)
   } else if (role.oid !== session.authenticated && !session.roleOf(session.authenticated).superuser)
     throw new DbError('insufficient_privilege', `permission denied to set session authorization "${value}"`)

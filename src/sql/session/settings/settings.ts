@@ -116,6 +116,15 @@ function load(): void {
     '30000',
     'ms',
   )
+  own(
+    'transaction_timeout',
+    'integer',
+    '0',
+    'Ends a session whose transaction lasts longer. 0 turns the limit off.',
+    '0',
+    '2147483647',
+    'ms',
+  )
   own('lattice.as_of', 'string', '', 'Sets the past time that transactions read at. Empty reads the present.')
   own(
     'lattice.adaptive_join_rows',

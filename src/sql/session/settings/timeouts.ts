@@ -1,13 +1,13 @@
 /**
- * A session's time limits: of a wait for a lock, and of idling inside and outside of a transaction. (That of a
- * statement belongs to its portal.)
+ * A session's time limits for lock waits, idling and transactions. statement_timeout belongs to the portal.
  *
  *   ReadyForQuery ──idle──► idle_session_timeout, idle_in_transaction_session_timeout ──► the session ends
  *   a wait for a lock ────► lock_timeout ──► the statement fails
+ *   a transaction ────────► transaction_timeout ──► the session ends
  *
  * Not here: who tells that the session is idle (session.ts).
  */
-import { DbError } from '../../../base/index.ts'
+import { DbError, requireOrderingThread } from '../../../base/index.ts'
 import type { Tasks, Timer } from '../../../io/index.ts'
 import type { LockOwner } from '../../../transaction/index.ts'
 
@@ -15,6 +15,9 @@ export class SessionTimeouts {
   readonly #tasks: Tasks
   readonly #terminate: (error: DbError) => void
   #idle: Timer | undefined
+  #transaction: Timer | undefined
+  #transactionMs = 0
+  #inTransaction = false
   /** Milliseconds, 0 for none, as the settings of these names. */
   idleInTransaction = 0
   idleSession = 0
@@ -25,9 +28,37 @@ export class SessionTimeouts {
     this.#terminate = terminate
   }
 
+  /** Sets transaction_timeout. Within a transaction it starts or stops the timer, but does not change a running one. */
+  limitTransactions(ms: number): void {
+    this.#transactionMs = ms
+    if (ms === 0) this.#stopTransactionTimer()
+    else if (this.#inTransaction) this.beginTransaction()
+  }
+
+  beginTransaction(): void {
+    // The timer would not follow the session to another thread.
+    if (this.#transactionMs > 0) requireOrderingThread()
+    this.#inTransaction = true
+    if (this.#transactionMs === 0) return
+    this.#transaction ??= this.#tasks.after(this.#transactionMs, () =>
+      this.#terminate(new DbError('transaction_timeout', 'terminating connection due to transaction timeout')),
+    )
+  }
+
+  endTransaction(): void {
+    this.#inTransaction = false
+    this.#stopTransactionTimer()
+  }
+
+  #stopTransactionTimer(): void {
+    this.#transaction?.cancel()
+    this.#transaction = undefined
+  }
+
   /** The client has been told that it is its turn. */
   idle(inTransaction: boolean): void {
     if (this.#idle !== undefined) this.busy()
+    if (inTransaction) this.beginTransaction()
     const limit = inTransaction ? this.idleInTransaction : this.idleSession
     if (limit === 0) return
     this.#idle = this.#tasks.after(limit, () => {

@@ -1,6 +1,5 @@
 /** Transactional DDL: writes descriptors and schema fences, installs them at commit, and tracks new and dropped storages. */
 
-import { since } from '../../../base/index.ts'
 import { type OwnedTransaction, rowExclusive, share } from '../../../transaction/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
 import { rewriteMarker } from '../../catalog/catalog-history.ts'
@@ -66,8 +65,8 @@ export class CatalogWriter {
     const tx = this.#block.open()
     const { kind, oid, sub, descriptor } = change
     const { versionGate } = this.#database.store
-    const feature = versionGate.allows(since.newDefinitions) ? undefined : descriptor && newFeatureOf(descriptor)
-    if (feature !== undefined) versionGate.check(feature)
+    const feature = descriptor && newFeatureOf(descriptor, versionGate.version)
+    if (feature !== undefined) versionGate.check(feature, versionGate.version + 1)
     if (kind === 'relation') {
       const storage = (descriptor as RelationDescriptor | undefined)?.storage ?? 0
       if (storage !== 0 && storage !== this.#own.current.relation(oid)?.storage) {

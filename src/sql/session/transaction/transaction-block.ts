@@ -53,6 +53,7 @@ export class TransactionBlock {
     const session = this.#session
     if (this.tx === undefined) {
       session.database.cluster?.checkClock()
+      session.timeouts.beginTransaction()
       if (!session.repetition.isRetry) session.effects.clear()
       const isolation = this.nextIsolation ?? session.cachedSettings.defaultIsolation
       const readOnly = session.database.inRecovery || (this.nextReadOnly ?? session.cachedSettings.defaultReadOnly)
@@ -139,6 +140,7 @@ export class TransactionBlock {
     if (committed && this.tx !== undefined) this.noteSeen(Math.max(this.tx.snapshot, this.tx.commitTimestamp))
     if (committed) session.effects.clear()
     this.tx = undefined
+    session.timeouts.endTransaction()
     session.asOf.leave()
     session.types.transactionMicros = 0
     // It may be the transaction, with all that it has written.

@@ -73,6 +73,7 @@ function privileges(): void {
     TRUNCATE: 'D',
     REFERENCES: 'x',
     TRIGGER: 't',
+    MAINTAIN: 'm',
     EXECUTE: 'X',
     USAGE: 'U',
     CREATE: 'C',

@@ -31,6 +31,7 @@ const letters: Record<string, string> = {
   TRUNCATE: 'D',
   REFERENCES: 'x',
   TRIGGER: 't',
+  MAINTAIN: 'm',
   USAGE: 'U',
   CREATE: 'C',
   CONNECT: 'c',
@@ -43,7 +44,7 @@ const letters: Record<string, string> = {
 }
 
 const allowed: Record<string, string> = {
-  table: 'rawdDxt',
+  table: 'rawdDxtm',
   any_column: 'rawx',
   column: 'rawx',
   schema: 'CU',
@@ -180,10 +181,13 @@ function memberOf(s: CatalogAccess, user: Rights, group: Named, mode: string): b
   if (oid === undefined) throw new DbError('undefined_object', `role "${group}" does not exist`)
   return mode.split(',').some((part) => {
     const name = part.trim().toUpperCase()
-    if (/^(USAGE|MEMBER) WITH (ADMIN|GRANT) OPTION$/.test(name)) return user.administers(oid)
-    if (name !== 'USAGE' && name !== 'MEMBER')
+    if (/^(USAGE|MEMBER|SET) WITH (ADMIN|GRANT) OPTION$/.test(name)) return user.administers(oid)
+    if (name !== 'USAGE' && name !== 'MEMBER' && name !== 'SET')
       throw new DbError('invalid_parameter_value', `unrecognized privilege type: "${part.trim()}"`)
-    return user.superuser || membershipsOf(s.catalog, user.role, name === 'USAGE').has(oid)
+    return (
+      user.superuser ||
+      membershipsOf(s.catalog, user.role, ({ USAGE: 'inherit', SET: 'set', MEMBER: undefined } as const)[name]).has(oid)
+    )
   })
 }
 

@@ -13,10 +13,13 @@ import {
   databaseOwner,
   formatAcl,
   grantsOn,
+  maintainRole,
+  membershipOption,
   predefinedRoles,
   schemaSubject,
   systemAcl,
 } from '../../catalog/privileges.ts'
+import { dumpedMemberships } from '../../ddl/access/roles.ts'
 import { customSrids } from '../../ddl/database/postgis-objects.ts'
 import type { CatalogAccess, DdlContext } from '../../session/contexts.ts'
 import { arrayOf } from '../../types/container/array.ts'
@@ -65,7 +68,10 @@ const powerless: Cells = {
 
 function* authidWithPredefined(s: CatalogAccess): Iterable<Cells> {
   yield* authid(s)
-  for (const [oid, rolname] of predefinedRoles) yield { ...powerless, oid, rolname }
+  // PostgreSQL 15 has no pg_maintain, so it is listed only while it has members.
+  const hasMaintainers = [...s.catalog.roles()].some(({ memberOf }) => memberOf.includes(maintainRole))
+  for (const [oid, rolname] of predefinedRoles)
+    if (oid !== maintainRole || hasMaintainers) yield { ...powerless, oid, rolname }
 }
 
 function* roles(s: CatalogAccess): Iterable<Cells> {
@@ -146,7 +152,14 @@ export function defineCluster(): void {
   define('pg_auth_members', function* (s) {
     for (const r of s.catalog.roles())
       for (const group of r.memberOf)
-        yield { roleid: group, member: r.oid, grantor: 10, admin_option: r.adminOf?.includes(group) === true }
+        yield {
+          roleid: group,
+          member: r.oid,
+          grantor: 10,
+          admin_option: r.adminOf?.includes(group) === true,
+          inherit_option: membershipOption(r, group, 'inherit'),
+          set_option: membershipOption(r, group, 'set'),
+        }
   })
   define('pg_namespace', namespaces)
   define('pg_collation', (s) =>
@@ -188,8 +201,14 @@ export function defineCluster(): void {
     { oid: 1664, spcname: 'pg_global', spcowner: 10 },
   ])
   define('pg_db_role_setting', function* (s) {
+    const members = [...s.catalog.roles()].filter((role) => role.membershipOptions !== undefined)
     for (const d of s.catalog.settings())
-      if (d.oid !== systemSettingsOid) yield { setdatabase: d.database, setrole: d.oid, setconfig: textArray(d.values) }
+      if (d.oid !== systemSettingsOid && (d.database !== 0 || !members.some(({ oid }) => oid === d.oid)))
+        yield { setdatabase: d.database, setrole: d.oid, setconfig: textArray(d.values) }
+    for (const role of members) {
+      const values = [...(s.catalog.setting(role.oid, 0)?.values ?? []), ...dumpedMemberships(s.catalog, role)]
+      yield { setdatabase: 0, setrole: role.oid, setconfig: textArray(values) }
+    }
   })
   define('pg_default_acl', function* (s) {
     for (const r of s.catalog.roles()) {

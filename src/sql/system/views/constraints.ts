@@ -6,10 +6,13 @@
 
 import { chooseOperator, equalityOperator } from '../../bind/calls.ts'
 import { ParameterTypes } from '../../bind/context.ts'
-import type { Constraint, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { Column, Constraint, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { factsOf } from '../../catalog/facts.ts'
+import { declaredType } from '../../catalog/index-traits.ts'
 import { constraintParents } from '../../catalog/inheritance.ts'
+import { notNullCheck, notNullParents } from '../../catalog/not-null.ts'
 import { systemRelations } from '../../catalog/system-schema.ts'
+import type { DdlContext } from '../../ddl/context.ts'
 import type { Planning } from '../../session/contexts.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { type Cells, define, firstKey } from './relation.ts'
@@ -35,13 +38,28 @@ function exclusionCells(s: Planning, { columns, exclusion }: IndexInfo): Cells {
   return { conkey: arrayOf(21, conkey), conexclop: arrayOf(26, operators) }
 }
 
-function constraintRow(s: Planning, r: RelationDescriptor, c: Constraint): Cells {
+function notNullRow(s: DdlContext, r: RelationDescriptor, column: Column): Cells {
+  const parents = notNullParents(s.catalog, r, column)
+  const check = notNullCheck(column)
+  const isInherited = parents.some((p) => p.notNullConstraint?.name === check.name && p.notNull === column.notNull)
+  return {
+    ...constraintRow(s, r, check),
+    contype: s.cachedSettings.isDump ? 'c' : 'n',
+    conbin: null,
+    conislocal: !isInherited,
+    coninhcount: parents.length,
+  }
+}
+
+function constraintRow(s: DdlContext, r: RelationDescriptor, c: Constraint): Cells {
   const foreign = c.foreign
   const base: Cells = {
     oid: c.oid,
     conname: c.name,
     connamespace: r.schema,
-    contype: c.type,
+    contype: s.cachedSettings.isDump ? c.type : declaredType(s.catalog, c),
+    conenforced: !c.notEnforced,
+    conperiod: c.period === true || declaredType(s.catalog, c) !== c.type,
     condeferrable: c.deferrable,
     condeferred: c.deferred,
     convalidated: c.validated,
@@ -90,6 +108,7 @@ export function defineConstraints(): void {
     for (const { descriptor } of systemRelations())
       for (const c of descriptor.constraints) yield constraintRow(s, descriptor, c)
     for (const r of s.catalog.relations()) for (const c of r.constraints) yield constraintRow(s, r, c)
+    for (const r of s.catalog.relations()) for (const c of r.columns) if (c.notNullConstraint) yield notNullRow(s, r, c)
     for (const t of s.catalog.triggers()) {
       if (t.deferral === undefined) continue
       const table = s.catalog.relationOf(t.table)
@@ -114,6 +133,7 @@ export function defineConstraints(): void {
           contype: 'c',
           convalidated: c.validated,
           contypid: t.oid,
+          conenforced: true,
           confupdtype: ' ',
           confdeltype: ' ',
           confmatchtype: ' ',

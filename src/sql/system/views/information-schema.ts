@@ -10,7 +10,9 @@ import { quoteIdentifier } from '../../bind/type-name.ts'
 import { changeBits, changesTo, checkOption, hasInstead, takesValues } from '../../bind/view-target.ts'
 import type { Column, Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { schemaOfFact } from '../../catalog/extensions.ts'
+import { declaredType } from '../../catalog/index-traits.ts'
 import { pgToast, schemaName } from '../../catalog/names.ts'
+import { rejectsNull } from '../../catalog/not-null.ts'
 import { roleName, schemaSubject } from '../../catalog/privileges.ts'
 import { systemRelations } from '../../catalog/system-schema.ts'
 import { constraintText, deparserOver, viewDefinition } from '../../deparse/definitions.ts'
@@ -49,7 +51,7 @@ function columnRow(s: Planning, r: RelationDescriptor, c: Column, number: number
     column_name: c.name,
     ordinal_position: number,
     column_default: c.default === undefined || c.generated !== undefined ? null : deparse(d, c.default),
-    is_nullable: yes(!(c.notNull || domainNotNull)),
+    is_nullable: yes(!(rejectsNull(c) || domainNotNull)),
     ...typedCells(s, c.type, c.typmod),
     ...collationCells(s, c.collation),
     dtd_identifier: String(c.number),
@@ -73,7 +75,9 @@ type StandardConstraint = Constraint & { readonly type: keyof typeof types }
 function* constraints(s: CatalogAccess): Iterable<{ r: RelationDescriptor; c: StandardConstraint; own: Cells }> {
   for (const r of visibleRelations(s, 'r')) {
     const schema = schemaName(s.names, r.schema)
-    for (const c of r.constraints.filter((x): x is StandardConstraint => x.type !== 'x'))
+    for (const c of r.constraints
+      .map((x) => ({ ...x, type: declaredType(s.catalog, x) }))
+      .filter((x): x is StandardConstraint => x.type !== 'x'))
       yield { r, c, own: { constraint_catalog: s.databaseName, constraint_schema: schema, constraint_name: c.name } }
   }
 }
@@ -82,14 +86,14 @@ function* constraints(s: CatalogAccess): Iterable<{ r: RelationDescriptor; c: St
 function* notNulls(s: CatalogAccess): Iterable<{ r: RelationDescriptor; column: Column; own: Cells }> {
   for (const r of visibleRelations(s, 'r')) {
     for (const column of r.columns) {
-      if (!column.notNull || column.dropped) continue
+      if (!rejectsNull(column) || column.dropped) continue
       yield {
         r,
         column,
         own: {
           constraint_catalog: s.databaseName,
           constraint_schema: schemaName(s.names, r.schema),
-          constraint_name: `${r.schema}_${r.oid}_${column.number}_not_null`,
+          constraint_name: column.notNullConstraint?.name ?? `${r.schema}_${r.oid}_${column.number}_not_null`,
         },
       }
     }
@@ -107,7 +111,7 @@ function* tableConstraints(s: CatalogAccess): Iterable<Cells> {
       constraint_type: types[c.type],
       is_deferrable: yes(c.deferrable),
       initially_deferred: yes(c.deferred),
-      enforced: 'YES',
+      enforced: yes(!c.notEnforced),
       nulls_distinct: nulls,
     }
   }

@@ -14,7 +14,12 @@ import type { Column, Constraint, RelationDescriptor } from '../../catalog/descr
 import { extensionOfFact, type Fact, factsOf, procNamed } from '../../catalog/facts.ts'
 import { informationSchema } from '../../catalog/names.ts'
 import { shownAcl } from '../../catalog/privileges.ts'
-import { type ColumnBound, registerSystemRelation, type SystemSession } from '../../catalog/system-schema.ts'
+import {
+  type ColumnBound,
+  laterColumns,
+  registerSystemRelation,
+  type SystemSession,
+} from '../../catalog/system-schema.ts'
 import type { DdlContext } from '../../session/contexts.ts'
 import { arrayOf, SqlArray } from '../../types/container/array.ts'
 import { builtinType } from '../../types/registry.ts'
@@ -53,7 +58,7 @@ export function textArray(items: readonly string[] | undefined): SqlArray | null
 
 /** An access control list with the names of its roles. */
 export function aclArray(s: DdlContext, acl: readonly string[] | undefined): SqlArray | null {
-  return acl === undefined ? null : arrayOf(1033, shownAcl(s.catalog, acl)!)
+  return acl === undefined ? null : arrayOf(1033, shownAcl(s.catalog, acl, s.cachedSettings.isDump)!)
 }
 
 /** The value of a fact's cell, by the column's type. */
@@ -198,6 +203,11 @@ export function registerDefined(): void {
     })
     columns.set(a.attrelid!, list)
   }
+  for (const [oid, names] of laterColumns) {
+    const list = columns.get(String(oid))!
+    for (const name of names)
+      list.push({ number: list.length + 1, name, type: 16, typmod: -1, notNull: true, dropped: false, collation: 0 })
+  }
   for (const fact of factsOf('pg_class'))
     register(
       fact,
@@ -278,6 +288,8 @@ function register(fact: Fact, columns: readonly Column[]): void {
     stable,
     searchable: definition?.searchable,
     rows: (session: SystemSession, bounds) =>
-      shared ? sharedRows(session as DdlContext) : make(session as DdlContext, bounds),
+      shared && !(session as DdlContext).cachedSettings.isDump
+        ? sharedRows(session as DdlContext)
+        : make(session as DdlContext, bounds),
   })
 }

@@ -13,6 +13,7 @@ import type { Column, IndexInfo, RelationDescriptor, TriggerDescriptor } from '.
 import { schemaOfFact } from '../../catalog/extensions.ts'
 import { builtinLayout, factsOf, type TypeLayout } from '../../catalog/facts.ts'
 import { columnParents } from '../../catalog/inheritance.ts'
+import { rejectsNull } from '../../catalog/not-null.ts'
 import { isValidIndex, partitionKeyOf } from '../../catalog/partitions.ts'
 import { systemAcl } from '../../catalog/privileges.ts'
 import { findAccessMethod } from '../../ddl/index/index-definer.ts'
@@ -98,7 +99,9 @@ function classRow(s: DdlContext, r: RelationDescriptor, referenced: ReadonlySet<
     relpartbound: r.partitionOf === undefined ? null : nodeTree({ partition: r.oid }),
     relnatts:
       r.relkind === 'i' ? r.index!.columns.length + r.index!.include.length : r.relkind === 'S' ? 3 : r.columns.length,
-    relchecks: r.constraints.filter((c) => c.type === 'c').length,
+    relchecks:
+      r.constraints.filter((c) => c.type === 'c').length +
+      (s.cachedSettings.isDump ? r.columns.filter((c) => c.notNullConstraint).length : 0),
     relhasrules: r.view !== undefined || r.rules !== undefined,
     relhassubclass: r.heirs !== undefined || (r.partitioning?.parts.length ?? 0) > 0,
     relhastriggers: triggers,
@@ -214,11 +217,11 @@ function attribute(s: DdlContext, relation: number, c: Column, named: string): C
     attalign: layout.align,
     attstorage: storageCodes[c.storage ?? ''] ?? layout.storage,
     attcompression: compressionCodes[c.compression ?? ''] ?? '',
-    attnotnull: c.notNull && !c.dropped,
+    attnotnull: !c.dropped && (s.cachedSettings.isDump ? c.notNull && !c.notNullConstraint : rejectsNull(c)),
     atthasdef: !c.dropped && (c.default !== undefined || c.generated !== undefined),
     atthasmissing: c.missing !== undefined,
     attidentity: c.identity ?? '',
-    attgenerated: c.generated === undefined ? '' : 's',
+    attgenerated: c.generated === undefined ? '' : c.virtual ? 'v' : 's',
     attisdropped: c.dropped,
     attislocal: !part && !c.onlyInherited,
     attinhcount: part ? 1 : table?.parents === undefined ? 0 : columnParents(s.catalog, table, c.name),
@@ -402,9 +405,9 @@ function* indexes(s: CatalogAccess): Iterable<Cells> {
       indrelid: index.table,
       indnatts: index.columns.length + index.include.length,
       indnkeyatts: index.columns.length,
-      indisunique: index.unique || index.deferrable === true,
+      indisunique: index.unique || index.deferrable === true || index.withoutOverlaps !== undefined,
       indnullsnotdistinct: index.nullsNotDistinct,
-      indisprimary: index.primary,
+      indisprimary: index.primary || index.withoutOverlaps === 'p',
       indisexclusion: index.exclusion !== undefined,
       indimmediate: constraint?.deferrable !== true,
       indisreplident: index.replicaIdentity === true,

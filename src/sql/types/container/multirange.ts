@@ -27,6 +27,11 @@ export class SqlMultirange {
   }
 }
 
+/** Returns the nonempty ranges of a range or multirange. */
+export function rangesIn(value: SqlRange | SqlMultirange): readonly SqlRange[] {
+  return value instanceof SqlMultirange ? value.ranges : value.empty ? [] : [value]
+}
+
 /** A range's text: up to the bracket that closes it, quotes and escapes passed over. */
 const written = /[[(](?:\\.|"(?:\\.|[^"\\])*"|[^"\\\])])*[\])]/sy
 

@@ -1,0 +1,49 @@
+/** ALTER TABLE … ALTER CONSTRAINT. */
+
+import type { ATAlterConstraint } from '@pgsql/types'
+import { DbError, type Step } from '../../../base/index.ts'
+import { shareRowExclusive } from '../../../transaction/index.ts'
+import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { withParts } from '../../catalog/partitions.ts'
+import { type DdlContext, lockRelation } from '../context.ts'
+import { saved } from './constraints.ts'
+import { checkRows } from './table-rewrite.ts'
+
+/** @param type as pg_constraint.contype */
+export function requireAlterable(table: RelationDescriptor, change: ATAlterConstraint, type: string): void {
+  const subject = `constraint "${change.conname}" of relation "${table.name}"`
+  if (change.alterInheritability) {
+    if (type !== 'n') throw new DbError('wrong_object_type', `${subject} is not a not-null constraint`)
+    if (!change.alterDeferrability && !change.alterEnforceability) return
+  }
+  if (type === 'f') return
+  throw new DbError(
+    'wrong_object_type',
+    change.alterEnforceability && !change.alterDeferrability
+      ? `cannot alter enforceability of ${subject}`
+      : `${subject} is not a foreign key constraint`,
+  )
+}
+
+export function* alterConstraint(
+  session: DdlContext,
+  table: RelationDescriptor,
+  before: Constraint,
+  change: ATAlterConstraint,
+): Generator<Step, void, void> {
+  requireAlterable(table, change, before.type)
+  let after = before
+  if (change.alterDeferrability || !change.alterEnforceability)
+    after = { ...after, deferrable: change.deferrable === true, deferred: change.initdeferred === true }
+  const enforced = change.is_enforced === true
+  if (change.alterEnforceability && enforced === (before.notEnforced === true)) {
+    after = { ...after, notEnforced: !enforced || undefined, validated: enforced }
+    // Writers of the referenced table must start or stop looking for referencing rows.
+    for (const { oid } of withParts(session.catalog, before.foreign!.table)) {
+      yield* lockRelation(session, oid, shareRowExclusive)
+      saved(session, { ...session.catalog.relationOf(oid) })
+    }
+  }
+  const next = saved(session, { ...table, constraints: table.constraints.map((c) => (c === before ? after : c)) })
+  if (after.validated && !before.validated) yield* checkRows(session, next, after)
+}

@@ -1,8 +1,8 @@
 /**
  * Live queries: the time from a one-row change to its delivery beside PGlite's `live.query`, both in memory. Then 1,000
- * subscriptions under durable writes, embedded and on a server.
+ * subscriptions under durable writes, embedded and on a server. live-users.ts runs first.
  *
- *   npm run bench:live [-- --json] [-- --only change|fan-out] [-- --rows N] [-- --seconds N]
+ *   npm run bench:live [-- --json] [-- --only change|fan-out|users] [-- --rows N] [-- --seconds N]
  */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -12,6 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { PGlite } from '@electric-sql/pglite'
 import { live } from '@electric-sql/pglite/live'
 import { type Client, open } from '../src/client/index.ts'
+import { manyUsers } from './live-users.ts'
 import { Options, Report, startLattice } from './report.ts'
 
 const options = new Options(process.argv.slice(2))
@@ -187,8 +188,10 @@ async function fanOut(name: string, target: string): Promise<void> {
   report.note(`at that peak, the p99 of delivery is ${Math.round(quantile(chat.delays, 0.99))} ms`)
 }
 
-if (options.text('only') !== 'fan-out') await oneChange()
-if (options.text('only') !== 'change') {
+const runs = (part: string): boolean => (options.text('only') ?? part) === part
+if (runs('users')) await manyUsers(report, options)
+if (runs('change')) await oneChange()
+if (runs('fan-out')) {
   const directory = mkdtempSync(join(tmpdir(), 'lattice-live-'))
   const port = options.number('port', 21_432)
   try {

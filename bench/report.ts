@@ -70,6 +70,7 @@ export async function startLattice(
   data: string,
   port: number,
   env: NodeJS.ProcessEnv = {},
+  flags: readonly string[] = [],
 ): Promise<{ pid: number; millis: number; stop(): Promise<void>; kill(): Promise<void> }> {
   const ready = `http://127.0.0.1:${port + 1000}/readyz`
   const taken = await fetch(ready).catch(() => undefined)
@@ -88,6 +89,7 @@ export async function startLattice(
       `127.0.0.1:${port}`,
       '--http',
       `127.0.0.1:${port + 1000}`,
+      ...flags,
     ],
     {
       stdio: ['ignore', 'ignore', 'pipe'],

@@ -141,6 +141,8 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15095\tlattice_finalize_upgrade\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t0\t0\t23\t\t\\N\t\\N\t\\N\t\\N\tlattice_finalize_upgrade',
     '15020\tlattice_changes\t11\t12\t1\t1000\t0\t-\tf\tf\tf\tf\tt\tv\tu\t3\t2\t2249\t2205 25 23\t2205 25 23 25 1184 25 16 25 114 114 114\ti i i o o o o o o o o\trelation after wait_ms position committed_at operation ends_commit table_name new_row old_row column_types\tNULL::text, 0\tlattice_changes',
     '15021\tlattice_subscribe\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t2\t0\t23\t25 1009\t\\N\t\\N\tquery parameters\t\\N\tlattice_subscribe',
+    '15024\tlattice_subscribe\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t3\t0\t23\t25 1009 1009\t\\N\t\\N\tquery parameters identity\t\\N\tlattice_subscribe',
+    '15025\tlattice_live_sync\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t1\t0\t2278\t1007\t\\N\t\\N\tsubscriptions\t\\N\tlattice_live_sync',
     '15022\tlattice_unsubscribe\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t1\t0\t16\t23\t\\N\t\\N\tsubscription\t\\N\tlattice_unsubscribe',
     '15023\tlattice_live_results\t11\t12\t1\t10\t0\t-\tf\tf\tf\tt\tt\tv\tu\t0\t0\t2249\t\t23 25 25\to o o\tsubscription position message\t\\N\tlattice_live_results',
     '15045\tlattice_cancel_backend\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t2\t0\t16\t23 23\t\\N\t\\N\tnode_id pid\t\\N\tlattice_cancel_backend',

@@ -259,7 +259,21 @@ export interface ChangeStream<Row = AnyRow> extends AsyncIterable<Change<Row>>, 
   close(): Promise<void>
 }
 
+/** A SELECT of Drizzle or Kysely, or a relational query of Drizzle, on a node-postgres pool. */
+export type OrmQuery = { execute(): Promise<unknown> } & ({ toSQL(): unknown } | { compile(): unknown })
+
+type ElementOf<Result> = Result extends readonly (infer Row)[] ? Row : NonNullable<Result>
+export type RowOf<Query extends OrmQuery> = ElementOf<Awaited<ReturnType<Query['execute']>>>
+
 export interface LiveOptions {
+  /**
+   * The role whose privileges and policies apply, as after SET ROLE. Default: the client's.
+   *
+   *   db.live('select * from todo', [], { role: 'member', settings: { 'app.user_id': '7' } })
+   */
+  readonly role?: string
+  /** Settings for this query only, on top of the client's. */
+  readonly settings?: Readonly<Record<string, string | number | boolean>>
   /** Ends the iteration with query_canceled. */
   readonly signal?: AbortSignal
 }
@@ -334,6 +348,13 @@ export interface Client extends Queryable, AsyncDisposable {
    *   for await (const { rows } of db.live<Todo>('select * from todo where list = $1 order by id', [7])) render(rows)
    */
   live<Row = AnyRow>(text: string, values?: readonly unknown[], options?: LiveOptions): LiveQuery<Row>
+
+  /**
+   * Follows an ORM's query. The rows are those that awaiting or executing it returns.
+   *
+   *   for await (const { rows } of db.live(orm.select().from(todo))) render(rows)
+   */
+  live<Query extends OrmQuery>(query: Query, options?: LiveOptions): LiveQuery<RowOf<Query>>
 
   /**
    * Backs up the whole cluster to a directory on the server or to `s3://bucket/prefix`. A repeat is incremental.

@@ -20,10 +20,12 @@ import type {
   LiveQuery,
   Message,
   NodeStatus,
+  OrmQuery,
   Queryable,
   QueryOptions,
   QueryResult,
   RetryOptions,
+  RowOf,
   Subscription,
   Transaction,
   TransactionOptions,
@@ -265,9 +267,11 @@ export class TrackedClient extends TrackedQueryable<Client> implements Client {
     }
   }
 
-  live<Row = AnyRow>(text: string, values?: readonly unknown[], options?: LiveOptions): LiveQuery<Row> {
-    const inner = this.inner.live<Row>(text, values, options)
-    const what = `the live query ${shorten(text)} ${this.where}`
+  live<Row = AnyRow>(text: string, values?: readonly unknown[], options?: LiveOptions): LiveQuery<Row>
+  live<Query extends OrmQuery>(query: Query, options?: LiveOptions): LiveQuery<RowOf<Query>>
+  live<Row>(query: string | OrmQuery, ...rest: unknown[]): LiveQuery<Row> {
+    const inner = this.inner.live<Row>(query as string, ...(rest as []))
+    const what = `the live query ${typeof query === 'string' ? shorten(query) : 'of an ORM'} ${this.where}`
     const close = (): Promise<void> => this.pump.track(what, () => inner.close()).catch(() => {})
     const tracked: LiveQuery<Row> = {
       get strategy() {

@@ -46,6 +46,12 @@ export const serviceKnobs = {
   scrubPollMs: threshold(200, 20),
   /** Interval between checks of the backup schedules. */
   backupSchedulePollMs: threshold(1_000, 200),
+  /** Live queries of one session that share a binding and its plans. */
+  maxLiveBindingUsers: threshold(1_000_000, 1, 2),
+  /** Plans that they keep for each variant of their statement, and the number of variants. */
+  maxLiveSharedPlans: threshold(16, 1),
+  /** Alternatives of a live query's conditions that are routed by hash. */
+  maxLiveGuards: threshold(8, 1),
   /** Rows that a live query keeps beyond its LIMIT. */
   minLiveSpareRows: threshold(32, 1),
   /** A session's queries keep this much of unapplied changes. A query that would keep more is loaded again. */
@@ -162,4 +168,4 @@ export const serviceKnobs = {
   jobWindowPollMs: threshold(1_000, 100),
 }
 
-export const serviceProbes = ['incrementalLiveQueries'] as const
+export const serviceProbes = ['incrementalLiveQueries', 'sharedLiveBinding'] as const

@@ -4,7 +4,7 @@
  *   query, sql, script, cursor, bulkInsert    a channel for the call, chosen by logical-session.ts
  *   begin, transaction                        a channel of the pool until the end
  *   listen, changes                           a channel of its own
- *   live                                      a channel for all live queries with the same settings
+ *   live                                      a channel for all live queries
  *
  * Not here: where channels come from (open.ts).
  */
@@ -22,7 +22,9 @@ import type {
   LiveOptions,
   LiveQuery,
   NodeStatus,
+  OrmQuery,
   RetryOptions,
+  RowOf,
   Subscription,
   Transaction,
   TransactionOptions,
@@ -31,16 +33,16 @@ import type { Balancer } from '../connection/balancer.ts'
 import type { Channel } from '../connection/channel.ts'
 import { KeyRoutes, keyRoutesQuery } from '../connection/key-routes.ts'
 import { closed, Pool } from '../connection/pool.ts'
-import { checkOptions, warnOfOptions } from '../options.ts'
+import { LiveQueries } from '../live/live-queries.ts'
+import { ormStatement } from '../live/orm-statement.ts'
+import { warnOfOptions } from '../options.ts'
 import { type BackupOptions, type BackupResult, backUp } from './backup.ts'
 import { ChannelChangeStream } from './changes.ts'
 import { beginAtLevel, checkConsistency, useConsistency } from './consistency.ts'
-import { LiveResults } from './live-query.ts'
-import { type LiveRequest, LiveSession } from './live-session.ts'
 import { LogicalSession } from './logical-session.ts'
 import { SelfDeadlock, SelfDeadlocks } from './self-deadlock.ts'
 import type { SessionSettings } from './session-settings.ts'
-import { checkText, type Lease, Statements } from './statements.ts'
+import { type Lease, Statements } from './statements.ts'
 import { ChannelSubscription } from './subscription.ts'
 import { beginStatement, ChannelTransaction } from './transaction.ts'
 
@@ -79,8 +81,7 @@ export class SessionClient extends Statements implements Client {
   readonly #session: LogicalSession
   /** Each keeps the process running, until its function is called. */
   readonly #subscriptions = new Map<Closable, (() => void) | undefined>()
-  /** By their role and settings. */
-  readonly #liveSessions = new Map<string, LiveSession>()
+  readonly #live: LiveQueries
   #closing: Promise<void> | undefined
 
   constructor(options: SessionClientOptions, sharedPool?: Pool) {
@@ -93,6 +94,7 @@ export class SessionClient extends Statements implements Client {
     this.#ownsPool = sharedPool === undefined
     this.#pool = sharedPool ?? new Pool(options.connect, options.maxSessions, options.balancer)
     this.#session = new LogicalSession(this.#pool)
+    this.#live = new LiveQueries(io, (settings) => this.#connectWith(settings), options.mayFallSilent === true)
     if (options.balancer !== undefined)
       this.#pool.keyRoutes ??= new KeyRoutes(io.clock, (text) => this.#readKeyRoutes(text))
   }
@@ -235,28 +237,15 @@ export class SessionClient extends Statements implements Client {
     return stream
   }
 
-  live<Row = AnyRow>(text: string, values: readonly unknown[] = [], options: LiveOptions = {}): LiveQuery<Row> {
-    checkText(text)
-    if (!Array.isArray(values)) throw new DbError('invalid_parameter_value', 'the parameters must be an array')
-    checkOptions(options, ['signal'], 'live')
-    const { settings, key } = this.#session.settings.snapshot()
-    let session: LiveSession | undefined
-    const start = (): void => {
-      if (this.#closing !== undefined) return results.fail(closed())
-      session = this.#liveSessions.get(key)
-      if (session?.isOpen) return session.add(request)
-      const { io, mayFallSilent = false } = this.#options
-      const opened = (session = new LiveSession(io, () => this.#connectWith(settings), mayFallSilent, request))
-      this.#liveSessions.set(key, opened)
-      this.#track(opened)
-      void opened.ended.then(() => {
-        this.#untrack(opened)
-        if (this.#liveSessions.get(key) === opened) this.#liveSessions.delete(key)
-      })
-    }
-    const results = new LiveResults<Row>({ start, stop: async () => session?.remove(request) }, options.signal)
-    const request: LiveRequest = { text, values: [...values], results }
-    return results
+  live<Row = AnyRow>(text: string, values?: readonly unknown[], options?: LiveOptions): LiveQuery<Row>
+  live<Query extends OrmQuery>(query: Query, options?: LiveOptions): LiveQuery<RowOf<Query>>
+  live(query: string | OrmQuery, second?: readonly unknown[] | LiveOptions, third?: LiveOptions): LiveQuery<unknown> {
+    const { values } = this.#session.settings
+    if (typeof query !== 'string')
+      return this.#live.open(ormStatement(query, this.#options.io.tasks), values, ormOptions(second, third))
+    if (second !== undefined && !Array.isArray(second))
+      throw new DbError('invalid_parameter_value', 'the parameters must be an array')
+    return this.#live.open({ text: query, values: [...(second ?? [])] }, values, third)
   }
 
   /** Opens a session outside the pool. */
@@ -278,7 +267,7 @@ export class SessionClient extends Statements implements Client {
   }
 
   async #close(): Promise<void> {
-    await Promise.all([...this.#subscriptions.keys()].map((subscription) => subscription.close()))
+    await Promise.all([this.#live, ...this.#subscriptions.keys()].map((subscription) => subscription.close()))
     if (!this.#ownsPool) return this.#session.dropBlock()
     await this.#pool.close()
     await this.#options.onClose()
@@ -287,6 +276,14 @@ export class SessionClient extends Statements implements Client {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
+}
+
+/** Options in the wrong place must not be ignored, since they may hold the role. */
+function ormOptions(second: unknown, third: unknown): LiveOptions | undefined {
+  if (!Array.isArray(second) && third === undefined) return second as LiveOptions | undefined
+  throw new DbError('invalid_parameter_value', "an ORM's query has its own parameters", {
+    hint: 'Call live(query, options).',
+  })
 }
 
 /** A node or partition was unavailable, and the transaction had no effect. */

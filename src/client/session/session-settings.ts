@@ -26,9 +26,13 @@ export function appliedSetting(channel: Channel, name: string): string | undefin
 }
 
 export class SessionSettings {
-  #values = defaults
+  #values: Values
   /** Sessions whose settings may have changed, with the custom names to read back. */
   readonly #changed = new WeakMap<Channel, readonly string[]>()
+
+  constructor(values = defaults) {
+    this.#values = values.size === 0 ? defaults : values
+  }
 
   /** Call with each statement that runs on a session. */
   observe(channel: Channel, text: string, values: readonly unknown[]): void {
@@ -62,11 +66,9 @@ export class SessionSettings {
     this.#values = merged
   }
 
-  /** Returns the present settings, which later changes leave alone, and a text that is equal for equal settings. */
-  snapshot(): { readonly settings: SessionSettings; readonly key: string } {
-    const settings = new SessionSettings()
-    settings.#values = this.#values
-    return { settings, key: JSON.stringify([...this.#values].sort()) }
+  /** Later changes leave the returned map alone. */
+  get values(): Values {
+    return this.#values
   }
 
   areAppliedTo(channel: Channel): boolean {

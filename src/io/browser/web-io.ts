@@ -59,7 +59,7 @@ const clock: Clock = {
   monotonicMicros: () => Math.round(performance.now() * 1000),
 }
 
-const tasks: WebTasks = {
+export const webTasks: WebTasks = {
   after: (delayMs, callback) => {
     const timer = setTimeout(callback, delayMs)
     return { cancel: () => clearTimeout(timer) }
@@ -68,5 +68,5 @@ const tasks: WebTasks = {
 }
 
 export function webIo(): WebIo {
-  return { clock, random: new WebRandom(), tasks }
+  return { clock, random: new WebRandom(), tasks: webTasks }
 }

@@ -126,6 +126,15 @@ export class RowChanges {
     return { changes, resolved: batch.resolved, idle: batch.changes.length === 0, pending }
   }
 
+  /** False before the first batch, and after one that DDL has cut short. */
+  get isSubscribed(): boolean {
+    return this.#subscription !== undefined
+  }
+
+  interrupt(): void {
+    this.#subscription?.interrupt()
+  }
+
   close(): void {
     this.#closed = true
     this.#subscription?.close()

@@ -120,7 +120,7 @@ class AggregateView implements ResultView {
     this.#columns = [...outputs, ...query.orderBy].map(({ expr }) => compile(scope, expr))
 
     const splits = new Map(kinds.flatMap(({ splitBy }) => (splitBy ? [[exprKey(splitBy), splitBy] as const] : [])))
-    this.plan = bound.planner({
+    this.plan = bound.planner('partials', {
       ...query,
       targets: [...keys, ...kinds.flatMap(({ partials }) => partials)].map(targetOf),
       groupBy: [...keys, ...splits.values()],

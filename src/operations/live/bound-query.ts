@@ -1,30 +1,32 @@
-/** A live query's SELECT, bound in its session, with the means to evaluate its expressions and to run variants of it. */
+/** A binding with one live query's parameters, and the means to evaluate its expressions and to run variants of it. */
 
-import { DbError, END, ROW, type Step, type Timestamp } from '../../base/index.ts'
+import { DbError, END, knobs, ROW, type Step, type Timestamp } from '../../base/index.ts'
 import { type BindContext, ParameterTypes } from '../../sql/bind/context.ts'
-import { bounded } from '../../sql/bind/effort.ts'
-import { resolvesAlike } from '../../sql/bind/type-name.ts'
-import type { Catalog } from '../../sql/catalog/catalog.ts'
 import { Execution, patiently } from '../../sql/execute/execution.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
-import { parse } from '../../sql/parse/parser.ts'
 import { type Compiled, compile } from '../../sql/plan/expressions/compile.ts'
 import { isReusable, makePlan, type Plan } from '../../sql/plan/plan.ts'
-import { checkRights } from '../../sql/plan/query-privileges.ts'
 import { PlanScope } from '../../sql/plan/scope.ts'
 import type { Expr, Query, Target } from '../../sql/query.ts'
 import type { QueryContext } from '../../sql/session/contexts.ts'
 import { PlanRun } from '../../sql/session/portals/run-plan.ts'
-import { bindQueryNode } from '../../sql/session/statements/statements.ts'
 import { int8Oid, textOid, unknownOid } from '../../sql/types/oids.ts'
 import type { Type, Value } from '../../sql/types/type.ts'
 import { rerunStatement, type Transaction } from '../../transaction/index.ts'
-import { Dependencies } from './dependencies.ts'
+import type { Binding } from './binding.ts'
+import type { Dependencies } from './dependencies.ts'
 
 export interface RowConsumer {
   /** Called before the first row, and again if the run starts over. */
   start(): void
   row(values: Value[]): void
+}
+
+interface Variant {
+  readonly query: Query
+  readonly added: readonly number[]
+  /** Newest first. */
+  plans: Plan[]
 }
 
 export const targetOf = (expr: Expr): Target => ({ expr, name: '', junk: false })
@@ -36,26 +38,16 @@ export class BoundQuery {
   readonly outputs: readonly Target[]
   readonly values: readonly Value[]
   readonly dependencies: Dependencies
-  readonly #context: BindContext
+  readonly binding: Binding
   readonly #outputTypes: readonly Type[]
-  readonly #role: number
-  /** The newest catalog in which the binding is known to hold. */
-  #catalog: Catalog
 
   /** @param parameters in text form */
-  constructor(session: QueryContext, text: string, parameters: readonly (string | null)[]) {
-    const [statement, ...others] = parse(text)
-    const { node } = statement ?? {}
-    if (node === undefined || others.length > 0 || !('SelectStmt' in node) || node.SelectStmt.intoClause)
-      throw new DbError('feature_not_supported', 'a live query must be a single SELECT', {
-        hint: 'Run other statements with query().',
-      })
+  constructor(session: QueryContext, binding: Binding, parameters: readonly (string | null)[]) {
     this.session = session
-    this.#role = session.role
-    this.#catalog = session.catalog
-    const context = (this.#context = session.bindContext(text, new ParameterTypes([])))
-    const query = (this.query = bindQueryNode(context, node))
-    const { oids } = context.parameters
+    this.binding = binding
+    this.query = binding.query
+    this.dependencies = binding.dependencies
+    const { oids } = binding.context.parameters
     if (oids.length !== parameters.length)
       throw new DbError(
         'protocol_violation',
@@ -64,29 +56,12 @@ export class BoundQuery {
     this.values = parameters.map((value, i) =>
       value === null ? null : this.typeOf(oids[i] === unknownOid ? textOid : oids[i]).parse(value, -1, session.types),
     )
-    this.outputs = query.targets.filter(({ junk }) => !junk)
+    this.outputs = this.query.targets.filter(({ junk }) => !junk)
     this.#outputTypes = this.outputs.map(({ expr }) => this.typeOf(expr.type))
-    checkRights(session.rights, query)
-    this.dependencies = bounded(context, () => new Dependencies(session.planBuilder(context), query))
   }
 
-  /** Whether its names, tables, functions and privileges are still those that it was bound with. */
   get isCurrent(): boolean {
-    const { catalog, role } = this.session
-    const before = this.#catalog
-    if (role !== this.#role) return false
-    if (catalog === before) return true
-    if (!before.sameRoles(catalog) || !before.sameRoutines(catalog)) return false
-    for (const [oid, relation] of this.dependencies.relations) {
-      if (catalog.relation(oid) !== relation) return false
-      if (relation.indexes.some((index) => catalog.relation(index) !== before.relation(index))) return false
-    }
-    if (this.dependencies.readsCatalog)
-      for (const { kind } of catalog.changesSince(before)) if (kind !== 'statistics') return false
-    const { names } = this.session
-    if (!this.#context.dependencies.every((dependency) => resolvesAlike(names, dependency))) return false
-    this.#catalog = catalog
-    return true
+    return this.binding.isCurrent
   }
 
   typeOf(oid: number): Type {
@@ -129,21 +104,28 @@ export class BoundQuery {
 
   /**
    * Returns a function that plans a variant of the query, with its privilege checks, and keeps the plan while it may.
+   * @param name identifies the variant among the users of the binding, which share its plans
    * @param added the types of the parameters that follow the query's own
    */
-  planner(query: Query, added: readonly number[] = []): () => Plan {
-    const { session } = this
-    let plan: Plan | undefined
-    return () => {
-      const isKept = plan?.catalog === session.catalog && isReusable(plan, session.clock)
-      if (!isKept || plan!.builder.observed.isOutdated()) {
-        const context = this.#contextWith(added)
-        if (added.length === 0) context.parameters.values = this.values
-        plan = makePlan(context, query, session.tables, session.tableRows)
-        isReusable(plan, session.clock)
-      }
-      return plan!
-    }
+  planner(name: string, query: Query, added: readonly number[] = []): () => Plan {
+    const variant = this.binding.shared(name, (): Variant => ({ query, added, plans: [] }))
+    return this.#planOf.bind(this, variant)
+  }
+
+  #planOf(variant: Variant): Plan {
+    const { session, values } = this
+    const { query, added } = variant
+    const plans = (variant.plans = variant.plans.filter(
+      (plan) =>
+        plan.catalog === session.catalog && isReusable(plan, session.clock) && !plan.builder.observed.isOutdated(),
+    ))
+    const kept = plans.find(({ builder }) => [...builder.assumptions.values()].every((one) => one.holds(values)))
+    if (kept !== undefined) return kept
+    const context = this.#contextWith(added)
+    if (added.length === 0) context.parameters.values = values
+    const plan = makePlan(context, query, session.tables, session.tableRows)
+    if (isReusable(plan, session.clock) && plans.unshift(plan) > knobs.maxLiveSharedPlans) plans.pop()
+    return plan
   }
 
   /** Runs a plan, whose tables are locked, at a new snapshot. Returns that snapshot. */
@@ -153,7 +135,8 @@ export class BoundQuery {
     tx.declare('timed reads')
     tx.startStatement()
     yield* this.read(plan, [], tx, consumer)
-    return tx.snapshot
+    // In a cluster, a statement that reads no row takes no snapshot.
+    return tx.snapshot || this.session.database.store.latest()
   }
 
   *read(plan: Plan, added: readonly Value[], tx: Transaction, consumer: RowConsumer): Writing {
@@ -178,7 +161,7 @@ export class BoundQuery {
   }
 
   #contextWith(added: readonly number[]): BindContext {
-    const { text, parameters } = this.#context
+    const { text, parameters } = this.binding.context
     return this.session.bindContext(text, new ParameterTypes([...parameters.oids, ...added]))
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Reads one database's row changes once for all live queries of a node, and routes each to the queries that it may affect.
- * A query with a condition `column = constant` is found by hashing, so a change costs nothing for the other queries.
+ * A query whose conditions or policies have `column = value` is found by hashing, so other values cost it nothing.
  */
 import { asDbError, type DbError, knobs, type Timestamp } from '../../base/index.ts'
 import { sleep } from '../../io/timers.ts'
@@ -8,20 +8,27 @@ import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { supports } from '../../sql/catalog/table-traits.ts'
 import type { QueryContext } from '../../sql/session/contexts.ts'
-import type { Value } from '../../sql/types/type.ts'
+import type { Type, Value } from '../../sql/types/type.ts'
 import { type RowBatch, type RowChange, RowChanges } from '../cdc/row-changes.ts'
 import { Pacer } from './pacer.ts'
 
 /** Under load, incremental updates take about this share of the time, and the pauses coalesce commits. */
 const timeShare = 0.12
+/** Estimate: a node that uses less than `busyShare` of a core for this long has time to spare. */
+const loadSampleMs = 15
+const busyShare = 0.5
 /** The estimated cost of one round of the feed, which is not measured here. */
 const roundMicros = 100
 
-/** Selects the changes of a table: all, or those whose old or new row has a value of this `Type.key` in a column. */
+/** Selects the changes of a table whose old or new row has this key. Without columns it selects all. */
 export interface Watch {
   readonly table: RelationDescriptor
-  readonly guard?: { readonly column: number; readonly key: unknown }
+  readonly columns: readonly number[]
+  /** The `keyPart` of each column. A collision only routes a change in vain. */
+  readonly key: string
 }
+
+export const keyPart = (type: Type, value: Value): string => (value === null ? '\0' : `${type.key(value)},`)
 
 export interface Watcher {
   /**
@@ -40,32 +47,36 @@ class TableRoutes {
   /** The descriptor that the watchers' results rely on, as JSON. */
   definition: string
   readonly watchers = new Set<Watcher>()
-  readonly unguarded = new Set<Watcher>()
-  readonly byColumn = new Map<number, Map<unknown, Set<Watcher>>>()
+  /** A hash table for each list of columns. */
+  readonly #indexes = new Map<
+    string,
+    { readonly columns: readonly number[]; readonly byKey: Map<string, Set<Watcher>> }
+  >()
 
   constructor(table: RelationDescriptor) {
     this.definition = JSON.stringify(table)
   }
 
-  add(watcher: Watcher, guard: Watch['guard']): void {
+  add(watcher: Watcher, { columns, key }: Watch): void {
     this.watchers.add(watcher)
-    if (guard === undefined) return void this.unguarded.add(watcher)
-    const byKey = this.byColumn.get(guard.column) ?? new Map<unknown, Set<Watcher>>()
-    this.byColumn.set(guard.column, byKey.set(guard.key, (byKey.get(guard.key) ?? new Set<Watcher>()).add(watcher)))
+    const index = this.#indexes.get(String(columns)) ?? { columns, byKey: new Map<string, Set<Watcher>>() }
+    this.#indexes.set(String(columns), index)
+    index.byKey.set(key, (index.byKey.get(key) ?? new Set<Watcher>()).add(watcher))
   }
 
-  remove(watcher: Watcher, guard: Watch['guard']): void {
+  remove(watcher: Watcher, { columns, key }: Watch): void {
     this.watchers.delete(watcher)
-    if (guard === undefined) return void this.unguarded.delete(watcher)
-    const byKey = this.byColumn.get(guard.column)
-    if (byKey?.get(guard.key)?.delete(watcher) && byKey.get(guard.key)!.size === 0) byKey.delete(guard.key)
+    const byKey = this.#indexes.get(String(columns))?.byKey
+    if (byKey?.get(key)?.delete(watcher) && byKey.get(key)!.size === 0) byKey.delete(key)
+    if (byKey?.size === 0) this.#indexes.delete(String(columns))
   }
 
   collect(change: RowChange, row: readonly Value[] | undefined, out: (change: RowChange, to: Watcher) => void): void {
     if (row === undefined) return
-    for (const [column, byKey] of this.byColumn) {
-      const value = row[column - 1] ?? null
-      const watchers = value === null ? undefined : byKey.get(change.table.types[column - 1].key(value))
+    for (const { columns, byKey } of this.#indexes.values()) {
+      let key = ''
+      for (const column of columns) key += keyPart(change.table.types[column - 1], row[column - 1] ?? null)
+      const watchers = byKey.get(key)
       if (watchers !== undefined) for (const watcher of watchers) out(change, watcher)
     }
   }
@@ -87,6 +98,8 @@ export class ChangeRouter {
   /** The tables that `#feed` follows. */
   #followed: ReadonlySet<number> | 'all' = new Set()
   #catalog: Catalog | undefined
+  /** The callers of `whenCurrent`, oldest first. */
+  readonly #barriers: (() => void)[] = []
 
   /** @param session supplies types for decoding, and runs no statement */
   constructor(session: QueryContext) {
@@ -100,9 +113,10 @@ export class ChangeRouter {
     this.#watchers.set(watcher, watches)
     if (watches === 'all') this.#watchingAll.add(watcher)
     else
-      for (const { table, guard } of watches) {
+      for (const watch of watches) {
+        const { table } = watch
         if (!this.#routes.has(table.oid)) this.#routes.set(table.oid, new TableRoutes(table))
-        this.#routes.get(table.oid)!.add(watcher, guard)
+        this.#routes.get(table.oid)!.add(watcher, watch)
       }
     const followed = this.#followed
     if (this.#feed === undefined) {
@@ -118,6 +132,13 @@ export class ChangeRouter {
     if (this.#watchers.size > 0) return
     this.#feed?.close()
     this.#feed = undefined
+    this.#barriers.length = 0
+  }
+
+  /** Calls back once `resolved` covers every commit to the watched tables that has been acknowledged by now. */
+  whenCurrent(reached: () => void): void {
+    this.#barriers.push(reached)
+    this.#feed?.interrupt()
   }
 
   failAll(error: DbError): void {
@@ -132,9 +153,10 @@ export class ChangeRouter {
     this.#watchers.delete(watcher)
     this.#watchingAll.delete(watcher)
     this.#touched.delete(watcher)
-    for (const { table, guard } of watches === 'all' ? [] : watches) {
+    for (const watch of watches === 'all' ? [] : watches) {
+      const { table } = watch
       const routes = this.#routes.get(table.oid)
-      routes?.remove(watcher, guard)
+      routes?.remove(watcher, watch)
       if (routes?.watchers.size === 0) this.#routes.delete(table.oid)
     }
   }
@@ -158,17 +180,36 @@ export class ChangeRouter {
 
   async #follow(feed: RowChanges): Promise<void> {
     const { clock, tasks } = this.#session.database.io
+    // The number of barriers that are older than the feed's present round. Undefined between rounds.
+    let covered: number | undefined
     while (this.#feed === feed) {
-      const batch = await feed.next(knobs.liveFeedWaitMs)
+      covered ??= this.#barriers.length
+      const batch = await feed.next(this.#barriers.length > 0 || !feed.isSubscribed ? 0 : knobs.liveFeedWaitMs)
       if (this.#feed !== feed) return
       const began = clock.monotonicMicros()
       const hasUnwatched = this.#route(batch, feed.catalog!)
+      if (batch.pending === 0) {
+        if (feed.isSubscribed) for (const reached of this.#barriers.splice(0, covered)) reached()
+        covered = undefined
+      }
       if (hasUnwatched && batch.pending === 0) return this.#restart()
       if (batch.changes.length === 0 || batch.pending > 0) continue
       this.pacer.charge(clock.monotonicMicros() - began + roundMicros)
       const { pauseMs } = this.pacer
       // The results are delivered first, and the commits of this turn share the next round.
-      await (pauseMs > 0 ? sleep(tasks, pauseMs) : tasks.yield())
+      await (pauseMs > 0 ? this.#pause(pauseMs) : tasks.yield())
+    }
+  }
+
+  /** Leaves the node's time to the writers, but only while they use it. */
+  async #pause(ms: number): Promise<void> {
+    const { tasks, machine } = this.#session.database.io
+    if (machine === undefined) return sleep(tasks, ms)
+    for (let left = ms; left > 0; left -= loadSampleMs) {
+      const [sampleMs, before] = [Math.min(left, loadSampleMs), machine.usage().cpuMicros]
+      await sleep(tasks, sampleMs)
+      if (sampleMs === loadSampleMs && machine.usage().cpuMicros - before < busyShare * sampleMs * 1000)
+        return this.pacer.reset()
     }
   }
 
@@ -182,7 +223,6 @@ export class ChangeRouter {
       if (routes === undefined && this.#watchingAll.size === 0) hasUnwatched = true
       if (change.action === 'truncate') continue
       for (const watcher of this.#watchingAll) this.#deliver(change, watcher)
-      if (routes !== undefined) for (const watcher of routes.unguarded) this.#deliver(change, watcher)
       routes?.collect(change, change.old, this.#deliver)
       routes?.collect(change, change.row, this.#deliver)
     }

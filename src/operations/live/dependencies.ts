@@ -1,8 +1,9 @@
 /** Finds what a live query's result depends on, through views and policies, and rejects what no commit would announce. */
 
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import { functionRow } from '../../sql/bind/calls.ts'
-import { conjuncts, forEachChild, forEachQueryExpr, forEachSubquery } from '../../sql/bind/scope.ts'
+import { contains } from '../../sql/bind/function-call.ts'
+import { forEachChild, forEachQueryExpr, forEachSubquery, mapChildren } from '../../sql/bind/scope.ts'
 import { isNondeterministic } from '../../sql/catalog/collations.ts'
 import type { FunctionDescriptor, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { liveColumn, tablesNamed } from '../../sql/catalog/inheritance.ts'
@@ -13,10 +14,11 @@ import { requireCapability } from '../../sql/catalog/table-traits.ts'
 import type { FunctionRow } from '../../sql/functions/function.ts'
 import { functionsByName, mayInspectSession, operatorByOid } from '../../sql/functions/registry.ts'
 import { parse } from '../../sql/parse/parser.ts'
-import type { PlanBuilder } from '../../sql/plan/scope.ts'
+import { rowConditions } from '../../sql/plan/row-security.ts'
+import { type PlanBuilder, PlanScope } from '../../sql/plan/scope.ts'
 import { tablePlanners } from '../../sql/plan/table-planner.ts'
-import { virtualValue } from '../../sql/plan/virtual-columns.ts'
 import type { Expr, Query, Var } from '../../sql/query.ts'
+import { boolOid } from '../../sql/types/oids.ts'
 import type { Type } from '../../sql/types/type.ts'
 
 const clockNames =
@@ -26,13 +28,18 @@ const aliasTypes = /^_?reg(class|type|proc|procedure|namespace|role|collation)$/
 /** Types whose values share `Type.key` across the types of one list. */
 const keyFamilies = [
   [20, 21, 23],
-  [25, 1043],
+  [25, 1043, 19],
 ]
+
+/** Conditions `column = value` that all hold. A value depends only on the query's parameters and identity. */
+export type Guard = readonly { readonly column: number; readonly value: Expr }[]
+
+const unguarded: readonly Guard[] = [[]]
 
 export interface TableRead {
   readonly table: RelationDescriptor
-  /** Only rows with this value in the column can affect the result. The expression is a constant of the query. */
-  readonly guard?: { readonly column: number; readonly value: Expr }
+  /** Only rows that pass one of these can affect the result. */
+  readonly guards: readonly Guard[]
 }
 
 /** The operands of a built-in `=` whose result is that of comparing `Type.key`, in both orders. Otherwise empty. */
@@ -65,17 +72,23 @@ export class Dependencies {
   readsCatalog = false
   /** Whether its expressions depend only on the current row and the session: no subquery, clock or hidden rows. */
   isRowLocal = true
+  /** Whether time alone may change the result. */
+  readsClock = false
   readonly #builder: PlanBuilder
-  readonly #opened = new Set<object>()
+  /** The objects that have been visited outside and inside function bodies. */
+  readonly #opened = [new Set<object>(), new Set<object>()]
+  /** Above 0 within function bodies, which have their own parameters, and may have their own role and settings. */
+  #routines = 0
   /** Above 0 within views, policies and function bodies, which may read with another role's privileges. */
   #nesting = 0
   /** Above 0 within policies and function bodies, whose parameters and volatility are not the query's. */
   #foreign = 0
 
   /** Throws feature_not_supported, naming the table, function or clause. */
-  constructor(builder: PlanBuilder, query: Query) {
+  constructor(builder: PlanBuilder, root: Query | Expr) {
     this.#builder = builder
-    this.#query(query)
+    if ('entries' in root) this.#query(root)
+    else this.#within(root, true, () => this.#expr(root))
   }
 
   #query(query: Query): void {
@@ -105,13 +118,13 @@ export class Dependencies {
     if (relation.relkind === 'v') return this.#within(relation, false, () => this.#query(relation.view!))
     // Incremental views match keys by their bytes, and read columns from the stored rows.
     if (relation.columns.some((column) => column.virtual || this.#isFolding(column))) this.isRowLocal = false
-    const guard = this.#foreign > 0 ? undefined : this.#guardOf(query, entry)
+    const guards = this.#routines > 0 ? unguarded : this.#guardsOf(query, entry, relation)
     for (const table of tablesNamed(names, relation, only)) {
       requireCapability(table, 'changeFeed', 'a live query')
       this.relations.set(table.oid, table)
-      if (tablePlanners.of(table).visibleRows?.(table, entry, this.#builder) !== undefined) this.isRowLocal = false
-      const column = guard && liveColumn(table, relation.columns[guard.column - 1].name)!.number
-      this.reads.push({ table, guard: guard && { column: column!, value: guard.value } })
+      if (tablePlanners.of(table).visibleRows?.(table, entry, this.#builder) !== undefined) this.#noteClock()
+      const own = (column: number): number => liveColumn(table, relation.columns[column - 1].name)!.number
+      this.reads.push({ table, guards: guards.map((all) => all.map((one) => ({ ...one, column: own(one.column) }))) })
     }
     if (relation.rowSecurity !== true || (this.#nesting === 0 && !isSecured(names.rights, relation))) return
     for (const policy of relation.policies ?? [])
@@ -120,8 +133,9 @@ export class Dependencies {
   }
 
   #within(object: object, isForeign: boolean, visit: () => void): void {
-    if (this.#opened.has(object)) return
-    this.#opened.add(object)
+    const opened = this.#opened[Math.min(this.#routines, 1)]
+    if (opened.has(object)) return
+    opened.add(object)
     this.#nesting++
     if (isForeign) this.#foreign++
     visit()
@@ -129,19 +143,45 @@ export class Dependencies {
     this.#nesting--
   }
 
-  /** A strict condition of WHERE also holds for the nullable side of an outer join. */
-  #guardOf(query: Query, entry: number): TableRead['guard'] {
-    const { where, entries } = query
-    for (const condition of conjuncts(where))
-      for (const [column, value] of hashedOperands(this.#builder, condition))
-        if (
-          isColumn(column, entry) &&
-          virtualValue(this.#builder.context.names.catalog, query, column) === undefined &&
-          !this.#isFolding(entries[entry].columns[column.column - 1]) &&
-          (value.kind === 'const' || value.kind === 'param')
-        )
-          return { column: column.column, value }
-    return undefined
+  /**
+   * Weakens WHERE and the table's policies to equalities in disjunctive normal form. They are strict, so they also hold for
+   * the nullable side of an outer join.
+   */
+  #guardsOf(query: Query, entry: number, table: RelationDescriptor): readonly Guard[] {
+    const both = (a: readonly Guard[], b: readonly Guard[]): readonly Guard[] =>
+      a.length * b.length > knobs.maxLiveGuards ? a : a.flatMap((first) => b.map((second) => [...first, ...second]))
+    const isStored = (expr: Expr): expr is Var => isColumn(expr, entry) && !table.columns[expr.column - 1].virtual
+    const visit = (condition: Expr): readonly Guard[] => {
+      if (condition.kind === 'and') return condition.args.map(visit).reduce(both, unguarded)
+      if (condition.kind === 'or') {
+        const alternatives = condition.args.flatMap(visit)
+        return alternatives.some(({ length }) => length === 0) ? unguarded : alternatives
+      }
+      if (isStored(condition))
+        return [[{ column: condition.column, value: { kind: 'const', text: 't', type: boolOid, typmod: -1 } }]]
+      for (const [column, other] of hashedOperands(this.#builder, condition)) {
+        if (!isStored(column) || this.#isFolding(table.columns[column.column - 1])) continue
+        const value = withoutBareSelects(other)
+        if (this.#isConstant(value)) return [[{ column: column.column, value }]]
+      }
+      return unguarded
+    }
+    // Within a view, the policies are those of its owner.
+    const policies =
+      this.#nesting > 0 ? [] : rowConditions(new PlanScope(this.#builder, query, undefined), entry, table)
+    return [...policies, ...(query.where ? [query.where] : [])].map(visit).reduce(both, unguarded)
+  }
+
+  /** Whether only parameters, the role and settings decide the value. */
+  #isConstant(expr: Expr): boolean {
+    if ((['var', 'sublink', 'agg'] as const).some((kind) => contains(expr, kind))) return false
+    const { isRowLocal, readsCatalog, reads } = new Dependencies(this.#builder, expr)
+    return isRowLocal && !readsCatalog && reads.length === 0
+  }
+
+  #noteClock(): void {
+    this.readsClock = true
+    this.isRowLocal = false
   }
 
   #isFolding({ collation = 0 }: { readonly collation?: number }): boolean {
@@ -154,7 +194,7 @@ export class Dependencies {
       this.isRowLocal = false
       this.#query(expr.query)
     }
-    if (expr.kind === 'sqlvalue' && clockNames.test(expr.name)) this.isRowLocal = false
+    if (expr.kind === 'sqlvalue' && clockNames.test(expr.name)) this.#noteClock()
     if (aliasTypes.test(this.#builder.context.types.types.type(expr.type).name)) this.readsCatalog = true
     if ('func' in expr) this.#call(expr.func)
     forEachChild(expr, (child) => this.#expr(child))
@@ -174,17 +214,19 @@ export class Dependencies {
           : 'Compute the value in the program and pass it as a parameter.',
       )
     if (routine === undefined && inspectsCatalog(row)) this.readsCatalog = true
-    if (routine === undefined) this.isRowLocal &&= row.volatility === 's' && !clockNames.test(row.name)
-    else this.#within(routine, true, () => this.#routine(routine))
+    if (routine !== undefined) this.#within(routine, true, () => this.#routine(routine))
+    else if (row.volatility !== 's' || clockNames.test(row.name)) this.#noteClock()
   }
 
   #routine({ sqlBody, language, body }: FunctionDescriptor): void {
     if (sqlBody !== undefined) {
       if (sqlBody.statements.some(({ entries }) => entries.some(({ kind }) => kind === 'relation')))
         this.isRowLocal = false
+      this.#routines++
       for (const statement of sqlBody.statements) this.#query(statement)
+      this.#routines--
     } else if (language !== 'sql' || !this.#isSelfContained(parse(body))) {
-      this.isRowLocal = false
+      this.#noteClock()
       this.readsAnyTable = this.readsCatalog = true
     }
   }
@@ -204,6 +246,14 @@ export class Dependencies {
     }
     return Object.values(tree).every((part) => this.#isSelfContained(part))
   }
+}
+
+/** Replaces `(SELECT f())`, a common way to write a policy, by `f()`. Where the two differ, the first is NULL. */
+function withoutBareSelects(expr: Expr): Expr {
+  if (expr.kind === 'relabel') return mapChildren(expr, withoutBareSelects)
+  if (expr.kind !== 'sublink' || expr.link !== 'scalar') return expr
+  const { entries, targets, windows, hasSrf, setOperation, groupingSets } = expr.query
+  return entries.length + windows.length > 0 || hasSrf || setOperation || groupingSets ? expr : targets[0].expr
 }
 
 /** Exempts the common functions of policies, so that unrelated DDL does not reload their queries. */

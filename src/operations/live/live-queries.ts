@@ -1,5 +1,5 @@
 /**
- * Live queries: `lattice_subscribe()`, `lattice_live_results()` and `lattice_unsubscribe()`, which the client's `live()` calls.
+ * Live queries: the SQL functions that the client's `live()` calls.
  *
  *   change feed ─► ChangeRouter (a database) ─► LiveQuery's queue ─► notification ─► client asks ─► view ─► edits
  */
@@ -18,6 +18,7 @@ import { int4Oid, textOid } from '../../sql/types/oids.ts'
 import { builtinType } from '../../sql/types/registry.ts'
 import { suspendThrough } from '../cdc/waits.ts'
 import { ChangeRouter } from './change-router.ts'
+import { QueryIdentity } from './query-identity.ts'
 import { type RoleUsage, Subscriber, type SubscriberHost } from './subscriber.ts'
 
 export class LiveQueries implements DatabaseService, SubscriberHost {
@@ -81,10 +82,14 @@ function subscriberOf(session: WorkerContext): Subscriber {
 }
 
 export function registerLiveQueries(): void {
-  sessionFunction('lattice_subscribe', (session, text: string, parameters: SqlArray) =>
-    subscriberOf(session).subscribe(text, parameters.items),
+  sessionFunction('lattice_subscribe', (session, text: string, parameters: SqlArray, identity?: SqlArray) =>
+    subscriberOf(session).subscribe(text, parameters.items, new QueryIdentity(identity?.items ?? [])),
   )
   sessionFunction('lattice_unsubscribe', (session, id: number) => subscriberOf(session).unsubscribe(id))
+  sessionFunction('lattice_live_sync', (session, ids: SqlArray) => {
+    subscriberOf(session).sync(ids.items)
+    return ''
+  })
   registerSetCode('lattice_live_results', (site, context) => {
     const types = [int4Oid, textOid, textOid].map(builtinType)
     const names = ['subscription', 'position', 'message']

@@ -11,16 +11,22 @@ import type { QueryContext } from '../../sql/session/contexts.ts'
 import { lockedPlan } from '../../sql/session/portals/plan-locks.ts'
 import { rowBytes } from '../../sql/types/value-bytes.ts'
 import type { RowChange } from '../cdc/row-changes.ts'
+import { type Bindings, timeLiterals } from './binding.ts'
 import { BoundQuery } from './bound-query.ts'
-import type { ChangeRouter, Watch, Watcher } from './change-router.ts'
+import type { ChangeRouter, Watcher } from './change-router.ts'
 import { incrementalView } from './incremental-view.ts'
+import type { QueryIdentity } from './query-identity.ts'
 import { RerunView, type ResultRow, type ResultView } from './result-view.ts'
+import { watchesOf } from './watches.ts'
 
+/** Estimate: a query without its rows and its binding. */
+const queryBytes = 8 * 1024
 const none: readonly never[] = []
 
 export interface QueryHost {
   readonly session: QueryContext
   readonly router: ChangeRouter
+  readonly bindings: Bindings
   queuedBytes: number
   /** The query has work to do. */
   wake(query: LiveQuery): void
@@ -28,17 +34,22 @@ export interface QueryHost {
 
 export class LiveQuery implements Watcher {
   readonly id: number
+  /** The session must have it for the constructor, `advance` and `message`. */
+  readonly identity: QueryIdentity
   /** The timestamp at which the view equals the query; -1 before the first load. */
   position: Timestamp = -1
   readonly #host: QueryHost
   readonly #text: string
   readonly #parameters: readonly (string | null)[]
+  readonly #ownBytes: number
   #bound: BoundQuery
   /** The binding whose tables the router follows. */
   #routed: BoundQuery | undefined
   #view: ResultView | undefined
   /** The view must be loaded if its position is lower. */
   #staleBelow: Timestamp = 0
+  /** Set when a new consumer needs the query evaluated at the present time. */
+  #isExpired = false
   /** In commit order. */
   #queue: RowChange[] = []
   #queuedBytes = 0
@@ -49,18 +60,28 @@ export class LiveQuery implements Watcher {
   #headerView: ResultView | undefined
   #serials = 0
   #results = 0
+  /** The client waits to hear that its result covers this timestamp. Infinity until the router has one. */
+  #syncAt: Timestamp | undefined
 
   /** Throws the errors of binding. */
-  constructor(host: QueryHost, id: number, text: string, parameters: readonly (string | null)[]) {
+  constructor(
+    host: QueryHost,
+    id: number,
+    text: string,
+    parameters: readonly (string | null)[],
+    identity: QueryIdentity,
+  ) {
+    this.identity = identity
     this.id = id
     this.#host = host
     this.#text = text
     this.#parameters = parameters
-    this.#bound = new BoundQuery(host.session, text, parameters)
+    this.#ownBytes = queryBytes + text.length + identity.bytes + rowBytes(parameters)
+    this.#bound = this.#bind()
   }
 
   get bytes(): number {
-    return this.#text.length + (this.#view?.bytes ?? 0)
+    return this.#ownBytes + (this.#view?.bytes ?? 0)
   }
 
   get isCurrent(): boolean {
@@ -68,10 +89,14 @@ export class LiveQuery implements Watcher {
   }
 
   get needsLoad(): boolean {
-    return this.position < this.#staleBelow || !this.#bound.isCurrent
+    return this.position < this.#staleBelow || this.#isExpired || !this.#bound.isCurrent
   }
 
   get hasWork(): boolean {
+    return this.#isBehind || Number.isFinite(this.#syncAt)
+  }
+
+  get #isBehind(): boolean {
     return this.needsLoad || this.#failure !== undefined || this.#queue[0]?.timestamp <= this.#host.router.resolved
   }
 
@@ -102,7 +127,30 @@ export class LiveQuery implements Watcher {
     this.#host.wake(this)
   }
 
+  /** Asks for a confirmation that the result covers all acknowledged commits. One request at a time. */
+  sync(): void {
+    if (this.#syncAt !== undefined || this.#routed === undefined) return
+    const { router } = this.#host
+    this.#isExpired =
+      this.#bound.dependencies.readsClock || timeLiterals.test([this.#text, ...this.#parameters].join("'"))
+    this.#syncAt = Number.POSITIVE_INFINITY
+    router.whenCurrent(() => {
+      if (this.#syncAt === undefined) return
+      this.#syncAt = router.resolved
+      this.#host.wake(this)
+    })
+  }
+
+  /** Returns true, once, when that confirmation is due. */
+  takeSynced(): boolean {
+    if (!Number.isFinite(this.#syncAt) || (this.#isBehind && this.position < this.#syncAt!)) return false
+    this.#syncAt = undefined
+    return true
+  }
+
   close(): void {
+    this.#syncAt = undefined
+    this.#host.bindings.release(this.#bound.binding)
     this.#host.router.remove(this)
     this.#take(Number.POSITIVE_INFINITY)
   }
@@ -168,8 +216,10 @@ export class LiveQuery implements Watcher {
   }
 
   *#load(): Writing<boolean> {
-    const { session } = this.#host
+    const { session, router } = this.#host
     const plan = yield* lockedPlan(session, () => this.#plan())
+    if (this.#routed !== this.#bound) router.add(this, yield* watchesOf(this.#bound))
+    this.#routed = this.#bound
     this.position = yield* this.#view!.load(plan)
     this.#take(this.position)
     // An incremental view that was replaced may have left later changes.
@@ -178,15 +228,26 @@ export class LiveQuery implements Watcher {
     return true
   }
 
+  #bind(): BoundQuery {
+    const { session, bindings } = this.#host
+    const binding = bindings.acquire(this.identity.bindingKey, this.#text)
+    try {
+      return new BoundQuery(session, binding, this.#parameters)
+    } catch (error) {
+      bindings.release(binding)
+      throw error
+    }
+  }
+
   #plan(): Plan {
-    const { session, router } = this.#host
-    if (!this.#bound.isCurrent) {
+    if (!this.#bound.isCurrent || this.#isExpired) {
+      this.#isExpired = false
+      const { binding } = this.#bound
       this.#view = undefined
-      this.#bound = new BoundQuery(session, this.#text, this.#parameters)
+      this.#bound = this.#bind()
+      this.#host.bindings.release(binding)
     }
     const bound = this.#bound
-    if (this.#routed !== bound) router.add(this, watchesOf(bound))
-    this.#routed = bound
     if (this.#view === undefined && knobs.incrementalLiveQueries) {
       this.#view = incrementalView(bound)
       if (this.#view !== undefined) probe('incrementalLiveQueries')
@@ -222,16 +283,3 @@ export class LiveQuery implements Watcher {
 
 const runOf = (start: number, count: number): string => (count === 0 ? '' : `[${start},${count}]`)
 const bytesOf = ({ row, old }: RowChange): number => rowBytes(row ?? none) + rowBytes(old ?? none)
-
-function watchesOf(bound: BoundQuery): readonly Watch[] | 'all' {
-  const { reads, readsAnyTable } = bound.dependencies
-  if (readsAnyTable) return 'all'
-  return reads.map(({ table, guard }) => {
-    if (guard === undefined) return { table }
-    const value = bound.constant(guard.value)
-    return {
-      table,
-      guard: { column: guard.column, key: value === null ? null : bound.typeOf(guard.value.type).key(value) },
-    }
-  })
-}

@@ -25,6 +25,11 @@ export class Pacer {
     this.#paidMicros = Math.min(paid, now + this.#maxPauseMicros)
   }
 
+  /** Cancels the pause that earlier work has earned. */
+  reset(): void {
+    this.#paidMicros = Number.NEGATIVE_INFINITY
+  }
+
   /** How long to wait before more work. */
   get pauseMs(): number {
     const ms = (this.#paidMicros - this.#clock.monotonicMicros()) / 1000

@@ -67,7 +67,7 @@ export class RerunView implements ResultView {
 
   constructor(bound: BoundQuery) {
     this.#bound = bound
-    this.plan = bound.planner(bound.query)
+    this.plan = bound.planner('rerun', bound.query)
   }
 
   load(plan: Plan): Writing<Timestamp> {

@@ -51,7 +51,7 @@ abstract class SelectView implements ResultView {
     const limit = Number.isSafeInteger(capacity) ? countOf(capacity) : undefined
     this.core = { ...query, targets, offset: undefined, limit }
     this.sortEnd = outputs.length + query.orderBy.length
-    this.plan = bound.planner(this.core)
+    this.plan = bound.planner(`first ${capacity}`, this.core)
   }
 
   get rows(): readonly ResultRow[] {
@@ -84,8 +84,12 @@ export class FilterView extends SelectView {
 
   constructor(bound: BoundQuery, table: RelationDescriptor) {
     super(bound, [0], [])
-    this.#filter = new RowFilter(bound, table)
-    this.#columns = this.#filter.compile(this.core.targets.slice(0, this.sortEnd).map(({ expr }) => expr))
+    const { filter, columns } = bound.binding.shared('filter', () => {
+      const filter = new RowFilter(bound, table)
+      return { filter, columns: filter.compile(this.core.targets.slice(0, this.sortEnd).map(({ expr }) => expr)) }
+    })
+    this.#filter = filter
+    this.#columns = columns
   }
 
   *apply(changes: readonly RowChange[]): Writing<boolean> {
@@ -126,14 +130,18 @@ export class JoinView extends SelectView {
     )
     this.#keysEnd = this.sortEnd + identifying.length
     const { context } = bound.scope().builder
-    this.#probes = links.map((link) => {
+    this.#probes = links.map((link, index) => {
       const oids = link.columns.map((column) => link.table.columns[column - 1].type)
       const tests = link.exprs.map((expr, i) => {
         const value: Expr = { kind: 'param', number: bound.values.length + i + 1, type: oids[i], typmod: -1 }
         return operatorCall(context, ['='], expr, value)
       })
       const query = { ...this.core, where: conjunction([...tests, ...conjuncts(this.core.where)]), orderBy: [] }
-      return { ...link, types: oids.map((oid) => bound.typeOf(oid)), plan: bound.planner(query, oids) }
+      return {
+        ...link,
+        types: oids.map((oid) => bound.typeOf(oid)),
+        plan: bound.planner(`link ${index} of ${this.ordered.capacity}`, query, oids),
+      }
     })
   }
 

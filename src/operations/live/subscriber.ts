@@ -1,5 +1,5 @@
 /**
- * The live queries of one session. They are evaluated in that session, with its role and settings, when the client asks for
+ * The live queries of one session. They are evaluated in that session, each under its own identity, when the client asks for
  * results. A notification tells the idle client when to ask, so a slow client holds back only its own queries.
  */
 import { asDbError, DbError, knobs, type Timestamp } from '../../base/index.ts'
@@ -8,9 +8,11 @@ import type { Catalog } from '../../sql/catalog/catalog.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { Identity, QueryContext } from '../../sql/session/contexts.ts'
+import { Bindings } from './binding.ts'
 import type { ChangeRouter } from './change-router.ts'
 import { LiveQuery, type QueryHost } from './live-query.ts'
 import { Pacer } from './pacer.ts'
+import type { QueryIdentity } from './query-identity.ts'
 
 export const maxQueriesPerRole = 10_000
 const maxBytesPerRole = 512 * 1024 * 1024
@@ -49,6 +51,7 @@ interface Entry {
 export class Subscriber implements QueryHost {
   readonly session: QueryContext & Identity
   readonly router: ChangeRouter
+  readonly bindings: Bindings
   queuedBytes = 0
   readonly #host: SubscriberHost
   readonly #entries = new Map<number, Entry>()
@@ -56,6 +59,8 @@ export class Subscriber implements QueryHost {
   readonly #due = new Set<LiveQuery>()
   readonly #reruns: Pacer
   #catalog: Catalog | undefined
+  /** The session's own settings, on which the identities build, as JSON. */
+  #baseSettings = ''
   #lastId = 0
   /** Whether the client has been notified since it last asked. */
   #notified = false
@@ -67,17 +72,28 @@ export class Subscriber implements QueryHost {
     this.#host = host
     this.session = session
     this.router = router
+    this.bindings = new Bindings(session)
     this.#reruns = new Pacer(session.clock, rerunShare, maxRerunPauseMs)
   }
 
-  subscribe(text: string, parameters: readonly (string | null)[]): number {
-    const usage = this.#host.usageOf(this.session.role)
-    if (usage.queries >= maxQueriesPerRole) throw this.#overLimit(`${maxQueriesPerRole} live queries`)
-    const query = new LiveQuery(this, ++this.#lastId, text, parameters)
-    usage.queries++
-    this.#entries.set(query.id, { query, usage, bytes: 0 })
-    this.wake(query)
-    return query.id
+  subscribe(text: string, parameters: readonly (string | null)[], identity: QueryIdentity): number {
+    this.#beginCall()
+    const restore = identity.assume(this.session)
+    try {
+      const usage = this.#host.usageOf(this.session.role)
+      if (usage.queries >= maxQueriesPerRole) throw this.#overLimit(`${maxQueriesPerRole} live queries`)
+      const query = new LiveQuery(this, ++this.#lastId, text, parameters, identity)
+      usage.queries++
+      this.#entries.set(query.id, { query, usage, bytes: 0 })
+      this.wake(query)
+      return query.id
+    } finally {
+      restore()
+    }
+  }
+
+  sync(ids: readonly number[]): void {
+    for (const id of ids) this.#entries.get(id)?.query.sync()
   }
 
   unsubscribe(id: number): boolean {
@@ -110,12 +126,23 @@ export class Subscriber implements QueryHost {
 
   /** Brings the queries up to date, as far as one call may, and returns a message for each whose result has changed. */
   results(): Writing<LiveMessage[]> {
+    this.#beginCall()
+    return (this.#running = this.#results())
+  }
+
+  /** Notices an abandoned call, and a SET since the last one. */
+  #beginCall(): void {
     if (this.#running !== undefined) {
       this.#running.return([])
+      this.#running = undefined
       const error = new DbError('serialization_failure', 'the previous call for live results was interrupted')
       for (const { query } of this.#entries.values()) query.fail(error)
     }
-    return (this.#running = this.#results())
+    const settings = JSON.stringify([...this.session.settings.save().values].sort())
+    if (settings === this.#baseSettings) return
+    this.#baseSettings = settings
+    this.#catalog = undefined
+    this.bindings.outdate()
   }
 
   *#results(): Writing<LiveMessage[]> {
@@ -137,6 +164,7 @@ export class Subscriber implements QueryHost {
       this.#due.delete(query)
       const message = yield* this.#refresh(query)
       if (message !== undefined) messages.push(message)
+      if (query.takeSynced()) messages.push({ id: query.id, position: query.position, json: '{"synced":true}' })
       bytes += message?.json.length ?? 0
       if (bytes > knobs.liveCallBytes || session.clock.monotonicMicros() > deadline) break
     }
@@ -150,7 +178,9 @@ export class Subscriber implements QueryHost {
     const { id, needsLoad } = query
     const began = session.clock.monotonicMicros()
     const isFirst = query.position < 0
+    let restore: (() => void) | undefined
     try {
+      restore = query.identity.assume(session)
       const json = (yield* query.advance()) ? query.message() : undefined
       this.#account(this.#entries.get(id)!)
       if (query.hasWork) this.#due.add(query)
@@ -162,6 +192,7 @@ export class Subscriber implements QueryHost {
       const { sqlstate, message, detail, hint } = asDbError(thrown)
       return { id, position: undefined, json: JSON.stringify({ error: { sqlstate, message, detail, hint } }) }
     } finally {
+      restore?.()
       const micros = session.clock.monotonicMicros() - began
       if (!needsLoad) this.router.pacer.charge(micros + deliveryMicros)
       else if (!isFirst) this.#reruns.charge(micros)

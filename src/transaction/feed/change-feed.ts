@@ -53,6 +53,8 @@ export interface FeedSubscription {
    * Throws snapshot_too_old if the history was garbage-collected. After any error, subscribe again.
    */
   next(waitMs: number): Promise<FeedBatch>
+  /** Makes a pending `next` stop waiting for changes. */
+  interrupt(): void
   /** Rejects a pending `next` with query_canceled. */
   close(): void
 }

@@ -40,6 +40,8 @@ export class Subscription implements FeedSubscription {
   #wake: (() => void) | undefined
   #reject: ((error: DbError) => void) | undefined
   #closed = false
+  /** When the pending `next` stops waiting, on the monotonic clock. */
+  #deadline = 0
 
   constructor(host: SubscriptionHost, { spans, after, previous = false, rank }: FeedOptions) {
     const first = replicatedSpan.start
@@ -76,6 +78,11 @@ export class Subscription implements FeedSubscription {
     return promise
   }
 
+  interrupt(): void {
+    this.#deadline = 0
+    this.#wake?.()
+  }
+
   close(): void {
     this.#closed = true
     this.#host.subscriptions.delete(this)
@@ -95,15 +102,15 @@ export class Subscription implements FeedSubscription {
   }
 
   async #next(waitMs: number): Promise<FeedBatch> {
-    const deadline = this.#now() + waitMs * 1000
+    this.#deadline = this.#now() + waitMs * 1000
     if (this.#sorter !== undefined) await this.#host.store.io.tasks.yield()
     for (let quickRounds = 0; this.#sorter?.head === undefined; ) {
       const began = this.#now()
       if (quickRounds > 1) await this.#sleep(backoffMs)
-      if (waitMs > 0) await this.#watch((deadline - began) / 1000)
+      if (waitMs > 0) await this.#watch((this.#deadline - began) / 1000)
       quickRounds = this.#now() - began < 10 * backoffMs * 1000 ? quickRounds + 1 : 0
       await this.#readRound()
-      if (this.#now() >= deadline) break
+      if (this.#now() >= this.#deadline) break
     }
     const sorter = this.#sorter!
     const changes = await sorter.take(knobs.feedBatchBytes)

@@ -445,6 +445,16 @@ export class Settings {
     return this.#undo.length
   }
 
+  /** Returns a function that undoes later changes. Unlike a rollback, it also forgets the custom names that they added. */
+  checkpoint(): () => void {
+    const [mark, known] = [this.mark, this.#initial.size]
+    return () => {
+      this.rollbackTo(mark)
+      if (this.#initial.size > known)
+        for (const key of [...this.#initial.keys()].slice(known)) this.#initial.delete(key)
+    }
+  }
+
   rollbackTo(mark: number): void {
     while (this.#undo.length > mark) {
       const { key, before } = this.#undo.pop()!

@@ -6,6 +6,8 @@ function simulated(name: string, breaks: string, guards: RegExp, file: string, f
   return { name, breaks, guards, edits: [{ file, find, replace }], wishes: {}, simulation: 'live' }
 }
 const tested = plantOf('test/clients/live.test.ts')
+const ofIdentities = plantOf('test/clients/live-identities.test.ts')
+const ofHandler = plantOf('test/clients/live-handler.test.ts')
 const wrong = /^live-(differs|behind)/
 
 export const livePlants: readonly Plant[] = [
@@ -37,7 +39,7 @@ export const livePlants: readonly Plant[] = [
     'live-not-resumed',
     'a client does not subscribe again after it has lost its node',
     /^live-behind/,
-    'client/session/live-session.ts',
+    'client/live/live-session.ts',
     'for (const request of this.#ids.keys()) this.add(request)',
     '',
   ),
@@ -53,7 +55,7 @@ export const livePlants: readonly Plant[] = [
     'live-silence-unnoticed',
     'an idle client never asks a node that hangs',
     /node that hangs/,
-    'client/session/live-session.ts',
+    'client/live/live-session.ts',
     'if (this.#wake !== undefined) this.#notified = true',
     '',
   ),
@@ -64,5 +66,69 @@ export const livePlants: readonly Plant[] = [
     'operations/live/accumulators.ts',
     'if (count + rows === 0) this.#byScale.delete(scale)',
     'if (false) this.#byScale.delete(scale)',
+  ),
+  ofIdentities(
+    'live-shared-across-identities',
+    'equal queries of different users share a result',
+    /600 users/,
+    'client/live/live-queries.ts',
+    'JSON.stringify([text, forms, settings])',
+    'JSON.stringify([text, forms])',
+  ),
+  ofIdentities(
+    'live-identity-kept',
+    'a query runs with the identity of the one before it',
+    /ran before it/,
+    'operations/live/subscriber.ts',
+    'restore?.()',
+    '',
+  ),
+  ofIdentities(
+    'live-binding-across-roles',
+    "a query uses the policies of another query's role",
+    /each kind of policy/,
+    'operations/live/binding.ts',
+    'identityKey + text',
+    'text',
+  ),
+  ofIdentities(
+    'live-guard-drops-alternative',
+    'only the first arm of an OR routes changes',
+    /each kind of policy/,
+    'operations/live/dependencies.ts',
+    '? unguarded : alternatives',
+    '? unguarded : alternatives.slice(0, 1)',
+  ),
+  ofIdentities(
+    'live-joins-stale-result',
+    'an equal query starts from a result that lacks an earlier write',
+    /see earlier writes/,
+    'operations/live/change-router.ts',
+    'this.#barriers.push(reached)',
+    'reached()',
+  ),
+  ofHandler(
+    'live-handler-without-role',
+    "the handler runs queries with the client's role",
+    /their own rows/,
+    'client/web/handler.ts',
+    'role: user.role, ',
+    '',
+  ),
+  ofHandler(
+    'live-login-not-rechecked',
+    'a stream outlives its login',
+    /ended login/,
+    'client/web/handler.ts',
+    'await authenticate(request)',
+    'user',
+  ),
+  ofHandler(
+    'live-stream-queues',
+    'results queue up for a stalled browser',
+    /stalled browser/,
+    'client/web/result-stream.ts',
+    'highWaterMark: 0',
+    'highWaterMark: 1000',
   ),
 ]

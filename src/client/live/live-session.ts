@@ -1,29 +1,46 @@
 /**
- * The session that serves all live queries of a client with the same role and settings. It asks for results when the server
+ * The session that serves the live queries of a client, whatever their identities. It asks for results when the server
  * notifies it. If the session is lost, it subscribes again on a new one, which may be on another node.
  */
+
+import { isCustomSetting } from '../../base/identity-settings.ts'
 import { codeOfSqlstate, DbError, type ErrorFields } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { Backoff, equalJitter, waitAtMost } from '../../io/timers.ts'
 import type { Channel, StatementResult } from '../connection/channel.ts'
 import { formatText } from '../values/values.ts'
-import type { LiveMessage, LiveResults } from './live-query.ts'
+import type { LiveMessage } from './live-query.ts'
+import type { SharedSubscription } from './shared-subscription.ts'
 
 const firstPauseMs = 20
 const longestPauseMs = 1000
 /** A node that hangs or loses power closes no connection. So an idle session asks anyway, and bounds the wait for a reply. */
 const probeMs = 2000
 const minPatienceMs = 5000
+/** Subscriptions between two calls for results, so that many new queries do not hold back the others. */
+const subscriptionsPerTurn = 16
 /** Lost connections, stopping or lagging nodes, and conflicts with DDL. */
 const transientStates = /^(08[^P]|40|57P0|55P03|72000|LE008)/
 
 type ErrorMessage = { readonly error: ErrorFields & { readonly sqlstate: string; readonly message: string } }
 
-export interface LiveRequest {
-  readonly text: string
-  readonly values: readonly unknown[]
-  readonly results: Pick<LiveResults, 'receive' | 'fail' | 'close'>
+export interface LiveSessionOptions {
+  readonly io: Io
+  connect(): Promise<Channel>
+  /** Whether the node can fall silent while this process runs. */
+  readonly probes: boolean
+  /** Moves a query to a session that has its identity. A node of the previous release needs that. */
+  isolate(request: SharedSubscription): void
 }
+
+/** Whether a parameter's text form depends on its SQL type. */
+export const dependsOnType = (value: unknown): boolean =>
+  (typeof value === 'object' && value !== null) || Object.is(value, -0)
+
+const lacksFunction = (error: unknown): boolean =>
+  error instanceof DbError &&
+  error.code === 'undefined_function' &&
+  /lattice_(subscribe|live_sync)\(/.test(error.message)
 
 const isTransient = (error: unknown): boolean => error instanceof DbError && transientStates.test(error.sqlstate)
 
@@ -35,21 +52,25 @@ export class LiveSession {
   readonly #io: Io
   readonly #connect: () => Promise<Channel>
   readonly #probes: boolean
+  readonly #isolate: LiveSessionOptions['isolate']
   readonly #backoff: Backoff
   /** Each query's id on the current session, if it has one. */
-  readonly #ids = new Map<LiveRequest, number | undefined>()
-  readonly #subscribed = new Map<number, LiveRequest>()
-  readonly #waiting = new Set<LiveRequest>()
+  readonly #ids = new Map<SharedSubscription, number | undefined>()
+  readonly #subscribed = new Map<number, SharedSubscription>()
+  readonly #waiting = new Set<SharedSubscription>()
   /** The ids without a first result, which may take any time. */
   readonly #loading = new Set<number>()
+  /** The queries with a new consumer, and the ids whose confirmation is in flight. */
+  readonly #unsynced = new Set<SharedSubscription>()
+  readonly #syncing = new Set<number>()
   #patienceMs = minPatienceMs
   #dropped: number[] = []
   #channel: Channel | undefined
   #notified = false
   #wake: (() => void) | undefined
 
-  /** @param probes whether the node can fall silent while this process runs */
-  constructor(io: Io, connect: () => Promise<Channel>, probes: boolean, first: LiveRequest) {
+  constructor({ io, connect, probes, isolate }: LiveSessionOptions, first: SharedSubscription) {
+    this.#isolate = isolate
     this.#io = io
     this.#connect = connect
     this.#probes = probes
@@ -63,16 +84,23 @@ export class LiveSession {
     return this.#ids.size > 0
   }
 
-  add(request: LiveRequest): void {
+  add(request: SharedSubscription): void {
     this.#ids.set(request, undefined)
     this.#waiting.add(request)
     this.#wake?.()
   }
 
-  async remove(request: LiveRequest): Promise<void> {
+  /** Has the server confirm that the query's result is current. */
+  sync(request: SharedSubscription): void {
+    this.#unsynced.add(request)
+    this.#wake?.()
+  }
+
+  async remove(request: SharedSubscription): Promise<void> {
     const id = this.#ids.get(request)
     this.#ids.delete(request)
     this.#waiting.delete(request)
+    this.#unsynced.delete(request)
     if (id !== undefined && this.#subscribed.delete(id)) this.#dropped.push(id)
     const isIdle = this.#wake !== undefined
     this.#wake?.()
@@ -81,22 +109,19 @@ export class LiveSession {
     await this.ended
   }
 
-  async close(): Promise<void> {
-    await Promise.all([...[...this.#ids.keys()].map(({ results }) => results.close()), this.ended])
-  }
-
   async #run(): Promise<void> {
     while (this.isOpen) {
       try {
         await this.#serve((this.#channel = await this.#connect()))
       } catch (error) {
-        if (!isTransient(error)) for (const { results } of [...this.#ids.keys()]) results.fail(error)
+        if (!isTransient(error)) for (const request of [...this.#ids.keys()]) request.fail(error)
       }
       const closed = this.#channel?.close().catch(() => {})
       if (closed !== undefined) await (this.#probes ? waitAtMost(this.#io.tasks, longestPauseMs, closed) : closed)
       this.#channel = undefined
       this.#subscribed.clear()
       this.#loading.clear()
+      this.#syncing.clear()
       this.#dropped = []
       for (const request of this.#ids.keys()) this.add(request)
       if (this.isOpen) await waitAtMost(this.#io.tasks, this.#backoff.next(), this.#woken())
@@ -122,13 +147,54 @@ export class LiveSession {
     }
     await this.#slowReply(channel, channel.script("SET default_transaction_isolation = 'read committed'"))
     while (this.isOpen && !channel.broken) {
-      for (const id of this.#dropped.splice(0)) {
-        this.#loading.delete(id)
-        await this.#reply(channel, channel.query('select pg_catalog.lattice_unsubscribe($1)', [id], true))
+      if (this.#dropped.length > 0) await this.#unsubscribe(channel, this.#dropped.splice(0))
+      let count = 0
+      for (const request of this.#waiting) {
+        if (this.#dropped.length > 0 || count++ === subscriptionsPerTurn) break
+        await this.#subscribe(channel, request)
       }
-      for (const request of this.#waiting) if (this.#dropped.length === 0) await this.#subscribe(channel, request)
       if (this.#notified) await this.#fetch(channel)
-      else if (this.isOpen && !channel.broken && this.#waiting.size + this.#dropped.length === 0) await this.#idle()
+      const ids = this.#beginSyncs()
+      if (ids.length > 0) await this.#sync(channel, ids)
+      else if (this.isOpen && !channel.broken && !this.#notified && this.#waiting.size + this.#dropped.length === 0)
+        await this.#idle()
+    }
+  }
+
+  async #unsubscribe(channel: Channel, ids: readonly number[]): Promise<void> {
+    for (const id of ids) {
+      this.#loading.delete(id)
+      this.#syncing.delete(id)
+    }
+    const text = 'select pg_catalog.lattice_unsubscribe(id) from pg_catalog.unnest($1::pg_catalog.int4[]) id'
+    await this.#reply(channel, channel.query(text, [ids], true))
+  }
+
+  /** Returns the ids that need a confirmation and wait for no other. */
+  #beginSyncs(): number[] {
+    const ids: number[] = []
+    for (const request of this.#unsynced) {
+      const id = this.#ids.get(request)
+      if (id === undefined || this.#loading.has(id) || this.#syncing.has(id)) continue
+      this.#unsynced.delete(request)
+      this.#syncing.add(id)
+      request.beginSync()
+      ids.push(id)
+    }
+    return ids
+  }
+
+  async #sync(channel: Channel, ids: readonly number[]): Promise<void> {
+    try {
+      await this.#reply(channel, channel.query('select pg_catalog.lattice_live_sync($1)', [ids], true))
+    } catch (error) {
+      if (!lacksFunction(error)) throw error
+      // The previous release confirms nothing, but the first result of a new subscription is current.
+      for (const id of ids) {
+        if (this.#subscribed.has(id)) this.add(this.#subscribed.get(id)!)
+        this.#subscribed.delete(id)
+        this.#dropped.push(id)
+      }
     }
   }
 
@@ -190,13 +256,18 @@ export class LiveSession {
     }
   }
 
-  async #subscribe(channel: Channel, request: LiveRequest): Promise<void> {
-    const { text, values, results } = request
+  async #subscribe(channel: Channel, request: SharedSubscription): Promise<void> {
+    const { text, values, identity } = request
     this.#waiting.delete(request)
+    this.#unsynced.delete(request)
+    request.beginSync()
     try {
-      const types = values.length === 0 ? [] : await this.#slowReply(channel, channel.parameterTypes(text))
+      const types = values.some(dependsOnType) ? await this.#slowReply(channel, parameterTypes(channel, request)) : []
       const texts = values.map((value, i) => formatText(value, types[i] ?? 0))
-      const call = channel.query('select pg_catalog.lattice_subscribe($1, $2)', [text, texts], true)
+      const call =
+        identity.length === 0
+          ? channel.query('select pg_catalog.lattice_subscribe($1, $2)', [text, texts], true)
+          : channel.query('select pg_catalog.lattice_subscribe($1, $2, $3)', [text, texts, identity.flat()], true)
       const [[id]] = (await this.#slowReply(channel, call)).rows
       if (!this.#ids.has(request)) return void this.#dropped.push(id)
       this.#ids.set(request, id)
@@ -204,7 +275,8 @@ export class LiveSession {
       this.#loading.add(id)
     } catch (error) {
       if (channel.broken || isTransient(error)) throw error
-      results.fail(error)
+      if (identity.length > 0 && lacksFunction(error) && this.#ids.has(request)) this.#isolate(request)
+      else request.fail(error)
     }
   }
 
@@ -215,18 +287,36 @@ export class LiveSession {
       channel.query('select * from pg_catalog.lattice_live_results()', [], true),
     )
     for (const [id, position, json] of rows) {
-      const message: LiveMessage | ErrorMessage = JSON.parse(json)
-      const results = this.#subscribed.get(id)?.results
-      this.#loading.delete(id)
+      const message: LiveMessage | ErrorMessage | { readonly synced: true } = JSON.parse(json)
+      const request = this.#subscribed.get(id)
+      const isFirst = this.#loading.delete(id)
       if ('error' in message) {
         const { sqlstate, message: text, ...fields } = message.error
         const error = new DbError(codeOfSqlstate(sqlstate) ?? 'internal_error', text, { ...fields, sqlstate })
         if (isTransient(error)) throw error
-        results?.fail(error)
+        request?.fail(error)
+      } else if ('synced' in message) {
+        this.#syncing.delete(id)
+        request?.endSync()
       } else {
-        results?.receive(position, message)
+        request?.receive(position, message)
+        if (isFirst) request?.endSync()
         this.#backoff.reset()
       }
     }
+  }
+}
+
+/** Resolves the statement's names under its own role and search path. */
+async function parameterTypes(channel: Channel, { text, identity }: SharedSubscription): Promise<readonly number[]> {
+  const settings = identity.filter(([name]) => !isCustomSetting(name))
+  if (settings.length === 0) return channel.parameterTypes(text)
+  await channel.script('BEGIN')
+  try {
+    for (const setting of settings) await channel.query('select pg_catalog.set_config($1, $2, true)', setting, true)
+    // The channel caches statements by their text. JSON has no line break that would end the comment.
+    return await channel.parameterTypes(`${text}\n-- ${JSON.stringify(settings)}`)
+  } finally {
+    await channel.script('ROLLBACK')
   }
 }

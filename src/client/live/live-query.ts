@@ -6,18 +6,24 @@ import { DbError } from '../../base/index.ts'
 import { withCallerStack } from '../caller-stack.ts'
 import type { AnyRow, LiveChange, LiveQuery, LiveResult } from '../client.ts'
 import { RowMaker } from '../values/rows.ts'
+import { applyEdits, type Edit } from './edits.ts'
 
 /** A row of the server's message. An update keeps the id, within one subscription. */
-interface SentRow {
+export interface SentRow {
   readonly id: number
   readonly values: readonly (string | null)[]
 }
 
+export type Columns = readonly (readonly [name: string, type: number])[]
+
+/** Converts rows from their text form, as an ORM does. Returns one value for each. */
+export type RowMapper<Row> = (columns: Columns, rows: readonly SentRow['values'][]) => Promise<readonly Row[]>
+
 /** The new result, as rows and as runs `[start, count]` of the previous one. The first message has the header. */
 export interface LiveMessage {
   readonly strategy?: 'incremental' | 'rerun'
-  readonly columns?: readonly (readonly [name: string, type: number])[]
-  readonly rows: readonly (SentRow | readonly [start: number, count: number])[]
+  readonly columns?: Columns
+  readonly rows: readonly Edit<SentRow>[]
 }
 
 /** `columns` is the header's, as JSON. */
@@ -27,6 +33,8 @@ interface Entry<Row> extends SentRow {
   /** Changes with each header, after which ids start over. */
   readonly maker: Maker
   row: Row | undefined
+  /** The mapper's result. It becomes `row` unless an equal row has been shown. */
+  mapped?: Row
   /** The number of the last result that had it. */
   shownIn: number
 }
@@ -50,6 +58,8 @@ export class LiveResults<Row = AnyRow> implements LiveQuery<Row> {
   readonly #source: LiveSource
   readonly #signal: AbortSignal | undefined
   readonly #waiters: Waiter<Row>[] = []
+  readonly #map: RowMapper<Row> | undefined
+  #isMapping = false
   #maker: Maker | undefined
   #newest: readonly Entry<Row>[] = []
   #position = '0/0'
@@ -61,7 +71,8 @@ export class LiveResults<Row = AnyRow> implements LiveQuery<Row> {
   #failure: { readonly error: unknown } | undefined
   #closing: Promise<void> | undefined
 
-  constructor(source: LiveSource, signal: AbortSignal | undefined) {
+  constructor(source: LiveSource, signal: AbortSignal | undefined, map?: RowMapper<Row>) {
+    this.#map = map
     this.#source = source
     this.#signal = signal
   }
@@ -116,13 +127,14 @@ export class LiveResults<Row = AnyRow> implements LiveQuery<Row> {
       const fields = columns.map(([name, dataTypeID]) => ({ name, dataTypeID }))
       this.#maker = Object.assign(new RowMaker(fields, 'objects'), { columns: JSON.stringify(columns) })
     }
-    const [old, maker] = [this.#newest, this.#maker!]
-    const entries: Entry<Row>[] = []
-    for (const edit of rows) {
-      if ('id' in edit) entries.push({ id: edit.id, values: edit.values, maker, row: undefined, shownIn: -1 })
-      else for (let i = edit[0], end = i + edit[1]; i < end; i++) entries.push(old[i])
-    }
-    this.#newest = entries
+    const maker = this.#maker!
+    this.#newest = applyEdits(this.#newest, rows, ({ id, values }) => ({
+      id,
+      values,
+      maker,
+      row: undefined,
+      shownIn: -1,
+    }))
     // After a failover, a node whose clock is behind may report an earlier position for a result that is no older.
     if (isLater(position, this.#position)) this.#position = position
     this.#isFresh = true
@@ -138,16 +150,32 @@ export class LiveResults<Row = AnyRow> implements LiveQuery<Row> {
       if (this.#failure !== undefined) this.#waiters.shift()!.reject(this.#failure.error)
       this.#failure = undefined
       for (const waiter of this.#waiters.splice(0)) waiter.resolve(done)
-    } else if (this.#isFresh) {
+    } else if (this.#isFresh && !this.#isMapping) {
       this.#isFresh = false
-      const value = this.#show()
-      if (value !== undefined) this.#waiters.shift()!.resolve({ done: false, value })
+      if (this.#map === undefined) this.#show(this.#newest, this.#position)
+      else this.#mapAndShow(this.#map, this.#newest, this.#position).catch((error: unknown) => this.fail(error))
     }
   }
 
-  /** Returns the newest result with its changes, or undefined if it equals the last one shown. */
-  #show(): LiveResult<Row> | undefined {
-    const [before, entries, previous] = [this.#shown, this.#newest, this.#results++]
+  async #mapAndShow(map: RowMapper<Row>, entries: readonly Entry<Row>[], position: string): Promise<void> {
+    const added = entries.filter(({ shownIn }) => shownIn < 0)
+    this.#isMapping = true
+    const rows =
+      added.length === 0
+        ? []
+        : await map(
+            JSON.parse(added[0].maker.columns),
+            added.map(({ values }) => values),
+          )
+    this.#isMapping = false
+    for (const [i, entry] of added.entries()) entry.mapped = rows[i]
+    if (this.#closing === undefined) this.#show(entries, position)
+    this.#serve()
+  }
+
+  /** Gives the first waiter a result with its changes, unless it equals the last one shown. */
+  #show(entries: readonly Entry<Row>[], position: string): void {
+    const [before, previous] = [this.#shown, this.#results++]
     const added: Entry<Row>[] = []
     for (const entry of entries) {
       if (entry.shownIn !== previous) added.push(entry)
@@ -160,7 +188,7 @@ export class LiveResults<Row = AnyRow> implements LiveQuery<Row> {
     const rows = entries.map(({ row }) => row!)
     this.#shown = entries
     const isSame = previous > 0 && changes.length === 0 && rows.every((row, i) => row === before[i].row)
-    return isSame ? undefined : { rows, changes, position: this.#position }
+    if (!isSame) this.#waiters.shift()!.resolve({ done: false, value: { rows, changes, position } })
   }
 }
 
@@ -219,6 +247,7 @@ function twinsAmong<Row>(
 }
 
 function parse<Row>(entry: Entry<Row>): Row {
-  const { maker, values } = entry
+  const { maker, values, mapped } = entry
+  if (mapped !== undefined) return (entry.row = mapped)
   return (entry.row = maker.make(values.map((text, i) => (text === null ? null : maker.parsers[i](text)))) as Row)
 }

@@ -1,0 +1,79 @@
+/** The named queries of a live handler, and their types. */
+import type { AnyRow, LiveOptions, OrmQuery, RowOf } from '../client.ts'
+import { renderTemplate } from '../values/sql-template.ts'
+
+export interface LiveUser extends Pick<LiveOptions, 'settings'> {
+  /** Limits count by it. */
+  readonly id: string | number
+  /** Required, because the client's own role usually bypasses row security. */
+  readonly role: string
+  /** The end of the login, which ends its streams. A number is milliseconds since 1970. */
+  readonly expiresAt?: Date | number
+}
+
+export interface SqlQuery<Row = AnyRow> {
+  readonly text: string
+  readonly values: readonly unknown[]
+  /** Carries the type only. */
+  readonly row?: Row
+}
+
+/**
+ * Returns a query for a handler without an ORM. Each `${}` is a parameter, as in `db.sql`.
+ *
+ *   sql<{ id: number }>`select id from todo where list = ${7}`
+ */
+export function sql<Row = AnyRow>(strings: TemplateStringsArray, ...values: readonly unknown[]): SqlQuery<Row> {
+  return renderTemplate(strings, values)
+}
+
+export type Statement = OrmQuery | SqlQuery<unknown>
+
+type Validated<Output> =
+  | { readonly value: Output; readonly issues?: undefined }
+  | { readonly issues: readonly unknown[] }
+
+/** A Standard Schema, as of Zod, Valibot or ArkType, or a function that returns the arguments or throws. */
+export type ArgsSchema<Input, Output> =
+  | {
+      readonly '~standard': {
+        validate(value: unknown): Validated<Output> | Promise<Validated<Output>>
+        readonly types?: { readonly input: Input; readonly output: Output }
+      }
+    }
+  | ((input: unknown) => Input & Output)
+
+export interface QueryWithArgs<Input, User, Query> {
+  /** Rejects if the arguments are invalid. */
+  parse(input: Input): Promise<(user: User) => Query>
+}
+
+/**
+ * Defines a query that takes arguments from the browser.
+ *
+ *   withArgs(z.object({ list: z.int() }), ({ list }) => orm.select().from(todo).where(eq(todo.list, list)))
+ */
+export function withArgs<Input, Output, Query extends Statement, User = LiveUser>(
+  schema: ArgsSchema<Input, Output>,
+  build: (args: Output, user: User) => Query,
+): QueryWithArgs<Input, User, Query> {
+  return {
+    async parse(input) {
+      const result: Validated<Output> =
+        '~standard' in schema ? await schema['~standard'].validate(input) : { value: schema(input) }
+      if (result.issues !== undefined) throw new TypeError('invalid arguments', { cause: result.issues })
+      return (user) => build(result.value, user)
+    },
+  }
+}
+
+/** A function must not be async: awaiting a builder of Drizzle would run it. */
+export type Definition<User> = ((user: User) => Statement) | QueryWithArgs<never, User, Statement>
+
+type RowOfStatement<Query> = Query extends OrmQuery ? RowOf<Query> : Query extends SqlQuery<infer Row> ? Row : never
+
+export type TypesOf<Queries> = {
+  [Name in keyof Queries & string]: Queries[Name] extends QueryWithArgs<infer Input, never, infer Query>
+    ? { args: Input; row: RowOfStatement<Query> }
+    : { args: undefined; row: Queries[Name] extends (user: never) => infer Query ? RowOfStatement<Query> : never }
+}

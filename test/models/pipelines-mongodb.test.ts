@@ -234,6 +234,38 @@ describe('beside MongoDB', { skip: !findProgram('mongod') && 'mongodb is not ins
     await compare(mongo.db('indexed'), db)
   })
 
+  test('built objects compare in the written order of their fields', async () => {
+    await using db = await open(':memory:')
+    const days = ['2025-12-30', '2026-01-05', '2026-02-01', '2024-06-15', '2026-01-31']
+    const key = { year: { $year: '$at' }, month: { $month: '$at' }, day: { $dayOfMonth: '$at' } }
+    const bound = { year: 2026, month: 1, day: 10 }
+    const [group, byId] = [{ $group: { _id: key } }, { $sort: { _id: 1 } }]
+    const pipelines = [
+      [group, byId],
+      [group, { $project: { _id: 0, when: '$_id' } }, { $sort: { when: -1 } }, { $limit: 3 }],
+      [{ $group: { _id: { region: '$region', on: key } } }, byId],
+      [{ $group: { _id: { region: '$region', on: key } } }, { $sort: { '_id.on': 1 } }],
+      [{ $set: { 'k.year': key.year, 'k.day': key.day } }, { $sort: { k: 1 } }],
+      [{ $group: { _id: null, first: { $min: key }, last: { $max: key } } }],
+      [{ $group: { _id: null, all: { $push: key } } }, { $unwind: '$all' }, { $sort: { all: 1 } }],
+      [{ $group: { _id: null, all: { $push: key } } }, { $project: { last: { $max: '$all' } } }],
+      [{ $group: { _id: '$region', all: { $push: key } } }, { $sort: { all: -1 } }, { $unset: 'all' }],
+      [group, { $match: { _id: { $gte: bound, $ne: null } } }, byId],
+      [group, { $match: { $or: [{ _id: { $not: { $lt: bound } } }, { '_id.year': 2024 }] } }, byId],
+      [{ $match: { $expr: { $lt: [key, bound] } } }, byId],
+      [{ $set: { k: { $cond: ['$region', key, null] } } }, { $sort: { k: 1, _id: 1 } }],
+    ]
+    const sides = [mongo.db('order').collection('t'), db.collection('t', { bson: true })]
+    for (const c of sides)
+      await c.insertMany(
+        days.map((day, _id) => ({ _id, at: new Date(day), ...(_id > 0 && { region: `r${_id % 2}` }) })),
+      )
+    for (const pipeline of pipelines) {
+      const [expected, actual] = await Promise.all(sides.map((c) => c.aggregate(pipeline).toArray()))
+      assert.deepEqual(actual, expected, JSON.stringify(pipeline))
+    }
+  })
+
   test('a pipeline that loses a stage is caught', async () => {
     await using db = await open(':memory:')
     const collection = (name: string) => {

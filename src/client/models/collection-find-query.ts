@@ -183,12 +183,17 @@ function entriesOfOption(value: unknown, name: string): [string, unknown][] {
 }
 
 /** Returns the items of ORDER BY, over the column `doc`. */
-export function sortKeys(sort: unknown, parameters: Parameters, score?: string): string[] {
+export function sortKeys(
+  sort: unknown,
+  parameters: Parameters,
+  score?: string,
+  documentFor = (_path: string): string => 'doc',
+): string[] {
   return entriesOfOption(sort, 'sort').map(([path, direction]) => {
     if (isScore(direction, score)) return `${score} desc`
     if (direction !== 1 && direction !== -1) throw invalid(`the sort direction of "${path}" must be 1 or -1`)
     parsePath(path)
-    const key = `lattice_document_sort_key(doc, ${parameters.add(path, 'text')}, ${direction < 0})`
+    const key = `lattice_document_sort_key(${documentFor(path)}, ${parameters.add(path, 'text')}, ${direction < 0})`
     return direction < 0 ? `${key} desc` : key
   })
 }

@@ -13,6 +13,15 @@ import { checkOptions } from '../options.ts'
 import { keyOf } from './collection-conditions.ts'
 import { type DocumentTable, findQuery, sortKeys } from './collection-find-query.ts'
 import type { Document, FindOptions } from './collection-types.ts'
+import {
+  type FieldOrder,
+  filterWithRanks,
+  orderAfter,
+  orderOf,
+  rankOf,
+  sortedDocument,
+  withRanks,
+} from './field-order.ts'
 import { Parameters, type Statement } from './model-table.ts'
 
 const maxStages = 50
@@ -47,15 +56,15 @@ function taggedSum(value: string): string {
     when ${any(`${value} ? '$numberLong'`)} then jsonb_build_object('$numberLong', ${sum}) else to_jsonb(${sum}) end`
 }
 
-const extreme = (aggregate: 'min' | 'max') => (value: string) =>
-  ranked(aggregate, `encode(lattice_document_order(${value}), 'hex')`, value, ` filter (where ${value} <> 'null')`)
+const extreme = (aggregate: 'min' | 'max') => (value: string, rank: string) =>
+  ranked(aggregate, `encode(lattice_document_order(${rank}), 'hex')`, value, ` filter (where ${value} <> 'null')`)
 const end = (aggregate: 'min' | 'max') => (value: string) =>
   ranked(aggregate, "lpad(n::text, 19, '0')", `coalesce(${value}, 'null')`)
 const list = (aggregate: string, value: string): string =>
   `coalesce(${aggregate} filter (where ${value} is not null), '[]')`
 
-/** Each takes the column of its argument, which is NULL for a missing field. */
-const accumulators: Readonly<Record<string, (value: string) => string>> = {
+/** Each takes the column of its argument, which is NULL for a missing field, and the column by which it compares. */
+const accumulators: Readonly<Record<string, (value: string, rank: string) => string>> = {
   $sum: (value) => evaluated(taggedSum(value), `'{"$add": "$$ROOT"}'`),
   $avg: (value) =>
     evaluated(
@@ -119,6 +128,8 @@ class PipelineCompiler {
   readonly #lookUp: CollectionLookup
   /** Whether a `$sort` has given the documents an order that the result must keep. */
   #isSorted = false
+  /** Of the documents that the next stage receives. */
+  #order: FieldOrder = []
 
   constructor(source: DocumentTable, lookUp: CollectionLookup) {
     this.#source = source
@@ -126,7 +137,7 @@ class PipelineCompiler {
   }
 
   async compile(stages: Stage[]): Promise<string> {
-    const filter = stages[0]?.[0] === '$match' ? (stages.shift()![1] as Document) : {}
+    const filter = stages[0]?.[0] === '$match' ? (filterWithRanks(stages.shift()![1], []) as Document) : {}
     const window = takeWindow(stages)
     this.#isSorted = window.sort !== undefined
     let query = numbered(`select doc ${(await findQuery(this.#source, filter, window, this.parameters)).from}`)
@@ -140,7 +151,13 @@ class PipelineCompiler {
     if (['$sort', '$skip', '$limit'].includes(stages[0][0])) {
       const { sort, skip, limit } = takeWindow(stages)
       this.#isSorted ||= sort !== undefined
-      const order = this.#isSorted ? ` order by ${[...sortKeys(sort, parameters), 'n'].join(', ')}` : ''
+      const documentFor = (path: string): string => {
+        const document = sortedDocument(path, this.#order)
+        return document === undefined ? 'doc' : this.#expression(document)
+      }
+      const order = this.#isSorted
+        ? ` order by ${[...sortKeys(sort, parameters, undefined, documentFor), 'n'].join(', ')}`
+        : ''
       return numbered(
         `select doc from ${input}${order}${parameters.count('limit', limit)}${parameters.count('offset', skip)}`,
       )
@@ -148,7 +165,7 @@ class PipelineCompiler {
     const [name, operand] = stages.shift()!
     switch (name) {
       case '$match': {
-        const filter = this.#source.codec.operands(operand)
+        const filter = this.#source.codec.operands(filterWithRanks(operand, this.#order))
         compileFilter(parseJson(filter))
         return `select doc, n from ${input} where lattice_document_matches(doc, ${parameters.add(filter, 'jsonb')})`
       }
@@ -170,8 +187,11 @@ class PipelineCompiler {
         stages.unshift(['$project', Object.fromEntries(paths.map((path) => [path as string, 0]))])
         return this.#next(input, stages)
       }
-      default:
-        return `select ${this.#stage(name === '$addFields' ? '$set' : name, operand)} as doc, n from ${input}${fence}`
+      default: {
+        const document = this.#stage(name === '$addFields' ? '$set' : name, withRanks(operand, this.#order))
+        this.#order = orderAfter(operand, this.#order, name === '$project')
+        return `select ${document} as doc, n from ${input}${fence}`
+      }
     }
   }
 
@@ -190,19 +210,22 @@ class PipelineCompiler {
   #group(input: string, operand: unknown): string {
     if (!isPlainObject(operand) || !('_id' in operand)) throw invalid('$group needs "_id"', 'Use null for one group.')
     const { _id, ...fields } = operand
-    const inputs = [`coalesce(${this.#expression(_id)}, 'null') as id`, 'n']
+    const inputs = [`coalesce(${this.#expression(withRanks(_id, this.#order))}, 'null') as id`, 'n']
     const outputs = Object.entries(fields).map(([field, accumulator], i) => {
       const [[name, argument] = ['', undefined], extra] = isPlainObject(accumulator) ? Object.entries(accumulator) : []
       if (name === '' || extra !== undefined) throw invalid(`"${field}" needs one accumulator, such as { $sum: 1 }`)
       if (!Object.hasOwn(accumulators, name)) throw unsupported('accumulator', name, Object.keys(accumulators))
       if (Array.isArray(argument)) throw invalid(`the accumulator ${name} takes one expression, not an array`)
-      inputs.push(`${this.#expression(argument)} as v${i}`)
-      return `${this.parameters.add(fieldName(field, 'an accumulated field'), 'text')}, ${accumulators[name](`v${i}`)}`
+      inputs.push(`${this.#expression(withRanks(argument, this.#order))} as v${i}`)
+      const rank = name === '$min' || name === '$max' ? rankOf(argument, this.#order) : undefined
+      if (rank !== undefined) inputs.push(`${this.#expression(rank)} as r${i}`)
+      return `${this.parameters.add(fieldName(field, 'an accumulated field'), 'text')}, ${accumulators[name](`v${i}`, `${rank ? 'r' : 'v'}${i}`)}`
     })
     const document = [`'_id', min(id::text collate "C")::jsonb`, ...outputs].map(
       (pair) => `jsonb_build_object(${pair})`,
     )
     this.#isSorted = false
+    this.#order = orderOf({ _id, ...fields }, this.#order)
     return numbered(`select ${document.join(' || ')} as doc from (select ${inputs.join(', ')} from ${input}${fence}) s
       group by lattice_document_order(id)`)
   }

@@ -4,6 +4,7 @@ import { dateOfMillis } from '../../io/node/date.ts'
 import { type Jsonb, jsonNull, objectOf } from '../../sql/types/json/jsonb.ts'
 import * as numeric from '../../sql/types/number/numeric.ts'
 import { doubleOf, quotient, typedResult } from './arithmetic.ts'
+import { ranked, unranked } from './ordered-fields.ts'
 import {
   compareValues,
   entriesOf,
@@ -247,6 +248,13 @@ const operators: Readonly<Record<string, Operator>> = {
     const numbers = numbersIn(values)
     return numbers.length === 0 ? jsonNull : quotient(sumOf(numbers, name), numeric.fromInteger(numbers.length))
   }),
+  // The pipeline compiler adds these two.
+  $_ranked: eager(
+    3,
+    3,
+    ([value, order, depth], name) => value && ranked(value, order ?? [], integerOf(depth ?? jsonNull, name)),
+  ),
+  $_unranked: eager(1, 1, ([value]) => value && unranked(value)),
   $min: extreme(-1),
   $max: extreme(1),
   $year: datePart((date) => date.getUTCFullYear()),
@@ -304,7 +312,12 @@ export function compileExpression(spec: Jsonb): Expression {
   const entries = entriesOf(spec, 'an expression')
   const [name, operand] = entries.find(([key]) => key.startsWith('$')) ?? []
   if (name !== undefined) {
-    if (!Object.hasOwn(operators, name)) throw unsupported('expression operator', name, Object.keys(operators))
+    if (!Object.hasOwn(operators, name))
+      throw unsupported(
+        'expression operator',
+        name,
+        Object.keys(operators).filter((known) => known[1] !== '_'),
+      )
     if (entries.length > 1) throw invalid(`${name} must be the only field of its object`)
     return operators[name](operand!, name)
   }

@@ -16,6 +16,10 @@ const choices = {
   header: ['Header', detect, ['yes', 'First row'], ['no', 'None']],
   decimal: ['Decimal', detect, ['point', '1,234.5'], ['comma', '1.234,5']],
   dates: ['Dates', detect, ['dmy', 'Day first'], ['mdy', 'Month first']],
+  delimiter: ['Delimiter', detect, [',', 'Comma'], [';', 'Semicolon'], ['tab', 'Tab'], ['|', 'Bar']],
+  quote: ['Quote', detect, ['double', 'Double'], ['single', 'Single'], ['none', 'None']],
+  filler: ['Filler', detect, ['keep', 'Keep'], ['skip', 'Skip']],
+  types: ['Types', detect, ['text', 'All text']],
 } as const
 
 async function base64Of(file: File): Promise<string> {
@@ -64,6 +68,10 @@ export function ImportPage() {
           <label>
             Table
             <input placeholder="Named after the file" onChange={(event) => set('table', event.target.value)} />
+          </label>
+          <label>
+            Skip
+            <input type="number" min={0} placeholder="Detect" onChange={(event) => set('skip', event.target.value)} />
           </label>
           {Object.entries(choices).map(([name, [label, ...values]]) => (
             <Choice

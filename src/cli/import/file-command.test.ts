@@ -78,6 +78,68 @@ test('an ambiguous or damaged file is rejected with its line, and imports nothin
   assert.deepEqual(await db.sql`select to_regclass('bad')`, [{ to_regclass: null }])
 })
 
+test('inference changes no value', async () => {
+  const codes = [
+    ['192.168.100.101', '10.200.100.254'],
+    ['555 123 456', '600 700 801'],
+    ['101,102,103', '7'],
+    ['38,40', '42,44'],
+    ['12E3', '1e5'],
+    ['2024.1.2', '2023.10.11'],
+    ['6.1.7601', '6.2.9200'],
+    ['3:16', '21:19'],
+    ['1.234 567', '1'],
+  ]
+  for (const values of codes)
+    for (const [name, content] of [
+      ['t.csv', `n,code\n${values.map((value) => `1,"${value}"\n`).join('')}`],
+      ['t.json', JSON.stringify(values.map((code) => ({ code })))],
+    ]) {
+      await load(name, content)
+      assert.deepEqual(
+        (await db.sql`select code from t`).map(({ code }) => code),
+        values,
+      )
+      await take('t')
+    }
+  await load('t.csv', 'ip;n\n192.168.100.101;1.234.567\n', { decimal: 'comma' })
+  assert.deepEqual(await take('t'), ['ip text, n bigint', '(192.168.100.101,1234567)'])
+  await load('t.json', '[{"a": "13/1/2026", "b": "2026-01-01"}, {"a": "1 Mar 2026", "b": ""}]')
+  assert.deepEqual(await take('t'), ['a text, b text', '(13/1/2026,2026-01-01)', '("1 Mar 2026","")'])
+  await db.script('create table t (CustomerID int, "IP-Address" inet, doc jsonb, day date)')
+  await load('t.csv', 'CustomerID;ipaddress;Doc;DAY\n1.234.567;192.168.100.101;null;2024.1.2\n')
+  assert.equal((await take('t'))[1], '(1234567,192.168.100.101,null,2024-01-02)')
+})
+
+test('a file with two readings names the option, and the option decides', async () => {
+  const cases: [content: string, hint: string, options: FileImportOptions, rows: string][] = [
+    ['a,kg\n"38,40",1.250\n', '--decimal', { decimal: 'point' }, '("38,40",1.250)'],
+    ['a;b\n13/01/2026;01/02/2026\n', '--dates', { allText: true, type: [['A', 'date']] }, '(2026-01-13,01/02/2026)'],
+    ['a;b\n1,5;1.250\n', '--type', { type: [['b', 'varchar(5)']] }, '(1.5,1.250)'],
+    ['name,city,,\nAnn,Oslo,,\nCy,Bern,,call\n', '--skip 0', { skip: 0 }, '(Ann,Oslo,,) (Cy,Bern,,call)'],
+    ['tags\na;b\nc;d\n', '--skip 1', { delimiter: ',' }, '(a;b) (c;d)'],
+    ['a\tb\n1\t"x\n2\ty"\n', '--quote', { quote: 'none' }, '(1,"""x") (2,"y""")'],
+    ['a|b\n1|"x"\n', '--quote', { quote: 'double' }, '(1,x)'],
+    ['a;b,c\nx;y,z\n', '--delimiter', { delimiter: ',' }, '(x;y,z)'],
+    ['a,b\n1,2\n,\n3,4\n', '--filler', { filler: 'keep' }, '(1,2) (,) (3,4)'],
+    ['a\n1\n\n3\n', '--filler', { filler: 'skip' }, '(1) (3)'],
+    ['key,value\nx,y\nkey,value\n', '--filler', { filler: 'keep' }, '(x,y) (key,value)'],
+    ['a,b\n1,2\n3,4\nSource: us\n', '--skip-lines 4', { skipLines: [[4, 4]] }, '(1,2) (3,4)'],
+  ]
+  for (const [content, option, options, rows] of cases) {
+    await assert.rejects(load('t.txt', content), { message: /line \d/, hint: new RegExp(option) }, content)
+    await load('t.txt', content, options)
+    assert.equal((await take('t')).slice(1).join(' '), rows)
+  }
+  await load('t.csv', '1,Ann,,,\n3,Cy,Oslo,NO,x\n', { header: false })
+  assert.deepEqual((await take('t')).slice(1), ['(1,Ann,,,)', '(3,Cy,Oslo,NO,x)'])
+  await load('t.tsv', 'id\ttitle\n1\t"Blue" (live)\n')
+  assert.equal((await take('t'))[1], '(1,"""Blue"" (live)")')
+  await assert.rejects(load('t.csv', 'a\n1\n', { type: [['b', 'text']] }), /has no column "b"/)
+  for (const type of ['nope', 'int, b int', 'int); drop table x; --'])
+    await assert.rejects(load('t.csv', 'a\n1\n', { type: [['a', type]] }), /does not exist|syntax error|invalid type/)
+})
+
 test('JSON keeps its digits, as an array, as lines and inside a wrapper', async () => {
   const items = [
     '{"n": 12345678901234567890.10, "tags": ["\\"]"], "zip": "7"}',

@@ -1,4 +1,4 @@
-/** Type inference: the notations that fit every value of a column. */
+/** Type inference: the notations that fit every value of a column. Other columns never choose between them. */
 import { badFile, type DataFile, excerpt, type FileOptions } from './data-file.ts'
 import { missingValue, type Notation, notations } from './notations.ts'
 
@@ -16,8 +16,8 @@ export class ColumnProfile {
   readonly name: string
   /** The number of values that are neither NULL nor a marker of a missing value. */
   values = 0
-  /** The first marker of a missing value, such as N/A. */
-  marker: string | undefined
+  /** The markers of missing values, such as N/A. */
+  readonly markers = new Set<string>()
   /** The value that made the column text, although another value has this type. */
   misfit: (Sample & { readonly type: string }) | undefined
   #fitting: readonly Notation[]
@@ -25,8 +25,16 @@ export class ColumnProfile {
   #ambiguous: Sample | undefined
   /** A first value that fits no notation, such as a unit, until the second shows whether it is the odd one. */
   #first: Sample | undefined
+  /** By notation: its first doubtful value, or null once a value has proved it. */
+  readonly #doubts = new Map<Notation, Sample | null>()
+  /** The first value with a comma, unless some value is no list of numbers. */
+  #list: Sample | null | undefined
+  /** Whether all values look like IP addresses or phone numbers. */
+  #isAddresses = true
+  readonly #hasDecimal: boolean
 
   constructor(name: string, { decimal, dates }: FileOptions) {
+    this.#hasDecimal = decimal !== undefined
     this.name = name
     const excluded = [decimal && rivals[decimal], dates && rivals[dates]]
     this.#fitting = notations.filter(({ style }) => style === undefined || !excluded.includes(style))
@@ -36,7 +44,7 @@ export class ColumnProfile {
     if (this.#fitting.length === 0 && this.#first === undefined) return
     const text = value.trim()
     if (missingValue.test(text)) {
-      this.marker ??= text || undefined
+      if (text !== '') this.markers.add(text)
       return
     }
     const before = this.#fitting
@@ -52,9 +60,23 @@ export class ColumnProfile {
       if (read === undefined) this.#fitting = this.#fitting.filter((other) => other !== notation)
       else if (reading !== undefined && read !== reading) this.#ambiguous ??= { line, text }
       reading ??= read
+      if (read === undefined || this.#doubts.get(notation) === null) continue
+      if (notation.proof?.test(text)) this.#doubts.set(notation, null)
+      else if (!this.#doubts.has(notation) && notation.doubt?.test(text)) this.#doubts.set(notation, { line, text })
     }
+    this.#isAddresses &&= /^(\d+(\.[0-2]\d\d){3}|\d{3}( \d{3}){2,})$/.test(text)
+    if (this.#list !== null && text.includes(','))
+      this.#list = /^\d+,[1-9]\d*$/.test(text) ? (this.#list ?? { line, text }) : null
     if (this.values++ === 0 && this.#fitting.length === 0) this.#first = { line, text }
     else if (this.#fitting.length === 0) this.misfit = { line, text, type: before[0].type }
+  }
+
+  /** Returns a value that fits the notation but may mean something else, if no other value settles that. */
+  doubtAbout(notation: Notation, separatesByCommas: boolean): Sample | undefined {
+    const doubt = this.#doubts.get(notation) ?? undefined
+    if (notation.style === undefined || !isDecimal(notation.style)) return doubt
+    if (this.#hasDecimal) return this.#isAddresses || /e/i.test(doubt?.text ?? '') ? doubt : undefined
+    return doubt ?? (separatesByCommas && notation.style === 'comma' ? (this.#list ?? undefined) : undefined)
   }
 
   fits(type: RegExp): boolean {
@@ -70,20 +92,20 @@ export class ColumnProfile {
   /**
    * Returns the column's notation, or undefined for text. Throws if the values have two readings.
    *
-   * @param known the styles that other columns prove
-   * @param usual the decimal style of a file that proves none
+   * @param keepsPoints whether 1.250 may be stored as it is written
    */
-  notation(file: DataFile, known: ReadonlySet<Style | undefined>, usual?: Style): Notation | undefined {
+  notation(file: DataFile, keepsPoints = false): Notation | undefined {
     const [first] = this.#fitting
     if (this.values === 0 || first === undefined) return undefined
     if (this.#ambiguous === undefined || this.provenStyle !== undefined) return first
     const { line, text } = this.#ambiguous
-    const proven = [first.style!, rivals[first.style!]].filter((style) => known.has(style))
-    const assumed = proven.length === 0 && isDecimal(first.style!) && !text.includes(',') ? usual : undefined
-    const style = proven.length === 1 ? proven[0] : assumed
-    if (style !== undefined) return this.#fitting.find((notation) => notation.style === style)
+    if (keepsPoints && isDecimal(first.style!) && this.#list === undefined)
+      return this.#fitting.find(({ style }) => style === 'point')
     const [cause, hint] = isDecimal(first.style!)
-      ? ['may have a decimal mark or a thousands separator', 'Give --decimal point or --decimal comma.']
+      ? [
+          'may have a decimal mark or a thousands separator',
+          'Give --decimal point or --decimal comma, or --type COLUMN=text.',
+        ]
       : ['may begin with the day or with the month', 'Give --dates dmy or --dates mdy.']
     throw badFile(file, line, `${excerpt(text)} in column "${this.name}" ${cause}`, hint)
   }

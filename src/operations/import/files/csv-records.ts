@@ -1,5 +1,5 @@
 /** Splits CSV text (RFC 4180, with any delimiter and line ending) into records. */
-import { badFile, type DataFile, maxRecordLength } from './data-file.ts'
+import { badFile, type DataFile, type FileOptions, maxRecordLength } from './data-file.ts'
 import { lineBreaksIn } from './text-decoder.ts'
 
 export interface CsvRecord {
@@ -8,7 +8,8 @@ export interface CsvRecord {
   readonly cells: (string | null)[]
 }
 
-export interface Dialect {
+export interface Dialect extends Pick<FileOptions, 'skipLines'> {
+  readonly quote: string | undefined
   readonly delimiter: string
   /** Whether spaces after a delimiter are padding, as in "a, b, c". */
   readonly padded: boolean
@@ -16,7 +17,8 @@ export interface Dialect {
   readonly skip: number
 }
 
-const quoteHint = 'Put the whole value in double quotes, and write a quote inside it twice. Or give --delimiter.'
+const quoteHint =
+  'Put the whole value in double quotes, and write a quote inside it twice. Or give --delimiter or --quote none.'
 
 export class CsvSplitter {
   readonly #file: DataFile
@@ -39,10 +41,11 @@ export class CsvSplitter {
   feed(chunk: string, last: boolean): CsvRecord[] {
     const text = this.#rest + chunk
     const records: CsvRecord[] = []
+    const { skip, skipLines } = this.#dialect
     let at = 0
     while (at < text.length && (last || text.length >= this.#retryLength)) {
       const cells: (string | null)[] = []
-      const isSkipped = this.#line <= this.#dialect.skip
+      const isSkipped = this.#line <= skip || skipLines?.some(([from, to]) => from <= this.#line && this.#line <= to)
       const end = this.#endOfLine(text, isSkipped ? at : this.#cells(text, at, cells, last))
       // A final CR may be the first half of CRLF.
       if (end === text.length && !last && text[end - 1] !== '\n') break
@@ -67,15 +70,15 @@ export class CsvSplitter {
 
   /** Returns the position after the last cell, or -1 if the text ends inside quotes. */
   #cells(text: string, start: number, cells: (string | null)[], last: boolean): number {
-    const { delimiter, padded } = this.#dialect
+    const { delimiter, padded, quote } = this.#dialect
     for (let at = start; ; at++) {
       if (padded) while (text[at] === ' ') at++
-      if (text[at] === '"') {
-        let close = text.indexOf('"', at + 1)
-        while (close >= 0 && text[close + 1] === '"') close = text.indexOf('"', close + 2)
+      if (quote !== undefined && text[at] === quote) {
+        let close = text.indexOf(quote, at + 1)
+        while (close >= 0 && text[close + 1] === quote) close = text.indexOf(quote, close + 2)
         if (close < 0 && last) throw badFile(this.#file, this.#line, 'a quoted value does not end', quoteHint)
         if (close < 0) return -1
-        cells.push(text.slice(at + 1, close).replaceAll('""', '"'))
+        cells.push(text.slice(at + 1, close).replaceAll(quote + quote, quote))
         for (at = close + 1; text[at] === ' ' && delimiter !== ' '; ) at++
         if (at < text.length && !`${delimiter}\r\n`.includes(text[at]))
           throw badFile(this.#file, this.#line, 'text follows the closing quote of a value', quoteHint)

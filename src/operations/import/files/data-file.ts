@@ -18,6 +18,15 @@ export interface FileOptions {
   readonly header?: boolean
   /** The number of lines before the first row. */
   readonly skip?: number
+  /** The first and last line of each range to leave out, such as totals and footnotes. */
+  readonly skipLines?: readonly (readonly [number, number])[]
+  /** Whether empty rows and repetitions of the header are data. */
+  readonly filler?: 'keep' | 'skip'
+  readonly quote?: 'double' | 'single' | 'none'
+  /** Turns type inference off. */
+  readonly allText?: boolean
+  /** The SQL types of some columns, by heading. */
+  readonly type?: readonly (readonly [column: string, type: string])[]
   readonly decimal?: 'point' | 'comma'
   readonly dates?: 'dmy' | 'mdy'
   /** A text that stands for NULL in every column. */
@@ -50,6 +59,15 @@ export async function* textOf(file: DataFile, encoding = 'utf-8'): AsyncIterable
   }
   if (decoder === undefined) yield start()
   yield decoder!.decode(undefined)
+}
+
+export async function* split<T>(
+  file: DataFile,
+  { encoding }: FileOptions,
+  splitter: { feed(text: string, last: boolean): T[] },
+): AsyncIterable<T[]> {
+  for await (const text of textOf(file, encoding)) yield splitter.feed(text, false)
+  yield splitter.feed('', true)
 }
 
 export function badFile({ name }: DataFile, line: number | undefined, cause: string, hint: string): DbError {

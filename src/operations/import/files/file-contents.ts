@@ -1,10 +1,11 @@
 /** The first pass over a data file: its format, its columns and their types. The second pass yields its rows. */
 import { ColumnProfile } from './column-profile.ts'
-import { csvLayout, isBlank } from './csv-layout.ts'
-import { CsvSplitter } from './csv-records.ts'
-import { badFile, type DataFile, excerpt, type FileOptions, textOf } from './data-file.ts'
+import { csvLayout, isBlank, mayLackQuotes } from './csv-layout.ts'
+import { usesQuotes } from './csv-quoting.ts'
+import { type CsvRecord, CsvSplitter } from './csv-records.ts'
+import { badFile, type DataFile, excerpt, type FileOptions, split, textOf } from './data-file.ts'
 import { isNumber, isObject, type JsonObject, JsonSplitter, type JsonValue } from './json-records.ts'
-import type { Notation } from './notations.ts'
+import { looksLikeValue, type Notation } from './notations.ts'
 
 export interface FileRow {
   readonly line: number
@@ -18,7 +19,9 @@ export interface FileColumn {
   /** As the file spells it. */
   readonly name: string
   /** Throws if the values have two readings. */
-  infer(): { readonly type: string; readonly notation?: Notation; readonly note?: string }
+  infer(): { readonly type: string; readonly note?: string }
+  /** The notation of all its texts as numbers (N) or times (D), if they have one. Throws if they have two. */
+  notation?(category: 'N' | 'D'): Notation | undefined
 }
 
 export interface FileContents {
@@ -39,15 +42,6 @@ const headLength = 256 * 1024
 const maxColumns = 1600
 const delimiterNames: Readonly<Record<string, string>> = { '\t': 'tabs', ';': 'semicolons', '|': 'bars' }
 
-async function* split<T>(
-  file: DataFile,
-  { encoding }: FileOptions,
-  splitter: { feed(text: string, last: boolean): T[] },
-): AsyncIterable<T[]> {
-  for await (const text of textOf(file, encoding)) yield splitter.feed(text, false)
-  yield splitter.feed('', true)
-}
-
 /** Reads the whole file. Throws bad_copy_file_format or character_not_in_repertoire, with the line. */
 export async function inspectFile(file: DataFile, options: FileOptions = {}): Promise<FileContents> {
   let head = ''
@@ -55,35 +49,62 @@ export async function inspectFile(file: DataFile, options: FileOptions = {}): Pr
     head += text
     if (head.length >= headLength) break
   }
-  const isJson = /\.(geo|nd)?json(l|s|seq)?$/i.test(file.name) || /^[\s\x1e]*(\[\s*)?\{/.test(head)
-  if (options.format === undefined ? isJson : options.format === 'json') return inspectJson(file, options)
+  const isJson =
+    /\.(geo|nd)?json(l|s|seq)?$/i.test(file.name) ||
+    (options.delimiter === undefined && options.header === undefined && /^[\s\x1e]*(\[\s*)?\{/.test(head))
+  if (options.format === undefined ? isJson : options.format === 'json')
+    return inspectJson(file, options, /^\s*\{/.test(head) && !/\.(ndjson|jsonl)$/i.test(file.name))
   return inspectCsv(file, options, head)
 }
 
-function inferText(
-  file: DataFile,
-  profile: ColumnProfile,
-  all: readonly ColumnProfile[],
-  usual?: 'point',
-): ReturnType<FileColumn['infer']> {
-  const notation = profile.notation(file, new Set(all.map((other) => other.provenStyle)), usual)
-  const { misfit, marker } = profile
-  if (notation !== undefined) return { type: notation.type, notation, note: marker && `${excerpt(marker)} is NULL` }
-  return { type: 'text', note: misfit && `not ${misfit.type}: line ${misfit.line} has ${excerpt(misfit.text)}` }
+const categories = { N: /^(bigint|numeric)/, D: /^(date|time)/ }
+
+function textColumn(file: DataFile, profile: ColumnProfile, hasCommas = false, keepsPoints = false): FileColumn {
+  return {
+    name: profile.name,
+    notation: (category) => (profile.fits(categories[category]) ? profile.notation(file, keepsPoints) : undefined),
+    infer() {
+      const notation = profile.notation(file, keepsPoints)
+      const { name, misfit, markers } = profile
+      if (notation === undefined)
+        return { type: 'text', note: misfit && `not ${misfit.type}: line ${misfit.line} has ${excerpt(misfit.text)}` }
+      const { type } = notation
+      const doubt = profile.doubtAbout(notation, hasCommas)
+      if (doubt !== undefined)
+        return {
+          type: 'text',
+          note: `line ${doubt.line} has ${excerpt(doubt.text)}, which need not be ${type}; --type ${excerpt(`${name}=${type}`)} converts it`,
+        }
+      return { type, note: markers.size === 0 ? undefined : `${[...markers].map(excerpt).join(' or ')} is NULL` }
+    },
+  }
 }
 
 async function inspectCsv(file: DataFile, options: FileOptions, head: string): Promise<FileContents> {
-  const layout = csvLayout(file, head, head.length < headLength, options)
-  const { header, width, delimiter, firstLine } = layout
-  const named = header === undefined ? width : header.findLastIndex((name) => name !== '') + 1
-  let repeatedHeaders = 0
+  const whole = head.length < headLength
+  let layout = csvLayout(file, head, whole, options)
+  const { delimiter } = layout
+  if (options.quote === undefined && mayLackQuotes(delimiter))
+    layout = csvLayout(file, head, whole, {
+      ...options,
+      delimiter,
+      quote: (await usesQuotes(file, options, layout)) ? 'double' : 'none',
+    })
+  const { header, width, namedWidth: named, firstLine } = layout
+  const fillerOf = ({ cells }: CsvRecord): 'empty' | 'header' | undefined => {
+    if (options.filler === 'keep') return undefined
+    if (cells.every((cell) => cell === null || (width > 1 && cell.trim() === ''))) return 'empty'
+    return named > 1 && header?.every((name, i) => name === (cells[i]?.trim() ?? '')) ? 'header' : undefined
+  }
+  const filler = { empty: { count: 0, line: 0 }, header: { count: 0, line: 0 } }
   async function* rows(): AsyncIterable<FileRow[]> {
     for await (const records of split(file, options, new CsvSplitter(file, layout)))
       yield records.flatMap((record) => {
         const { line, cells } = record
-        if (isBlank(record) || (header !== undefined && line === firstLine)) return []
-        if (named > 1 && header?.every((name, i) => name === (cells[i]?.trim() ?? ''))) {
-          repeatedHeaders++
+        if ((cells.length < named && isBlank(record)) || (header !== undefined && line === firstLine)) return []
+        const kind = fillerOf(record)
+        if (kind !== undefined) {
+          if (filler[kind].count++ === 0) filler[kind].line = line
           return []
         }
         if (cells.length < named || cells.slice(width).some((cell) => cell?.trim()))
@@ -91,43 +112,66 @@ async function inspectCsv(file: DataFile, options: FileOptions, head: string): P
             file,
             line,
             `the row has ${cells.length} values, and line ${firstLine} has ${width}`,
-            `Quote values that contain ${excerpt(delimiter)}, and remove totals and footnotes. If line ${firstLine} is a title, give --skip.`,
+            `Quote values that contain ${excerpt(delimiter)}. For a total or a footnote, give --skip-lines ${line}. If line ${firstLine} is a title, give --skip.`,
           )
         return { line, values: options.null === undefined ? cells : cells.map((c) => (c === options.null ? null : c)) }
       })
   }
   const profiles = Array.from({ length: width }, (_, i) => new ColumnProfile(header?.[i] || `column${i + 1}`, options))
   let rowCount = 0
-  let total: number | undefined
+  let last: FileRow | undefined
   for await (const batch of rows())
-    for (const { line, values } of batch) {
-      total = /^(grand )?totals?:?$/i.test(String(values[0])) ? line : undefined
+    for (last of batch) {
+      const { line, values } = last
       rowCount++
       for (let i = 0; i < width; i++) if (typeof values[i] === 'string') profiles[i].add(values[i] as string, line)
     }
-  // Spreadsheets append columns without a name or a value.
-  const used = profiles.slice(0, Math.max(named, profiles.findLastIndex(({ values }) => values > 0) + 1))
+  const used = profiles.slice(
+    0,
+    Math.max(named, profiles.findLastIndex(({ values, markers }) => values + markers.size > 0) + 1),
+  )
   const notes = [...layout.notes]
+  if (layout.quote === undefined) notes.unshift('quotes are part of the values')
   if (delimiter in delimiterNames) notes.unshift(`values are separated by ${delimiterNames[delimiter]}`)
-  if (total !== undefined) notes.push(`line ${total} looks like a total, and counts as a row`)
-  if (repeatedHeaders > 0) notes.push(`skipped ${repeatedHeaders} repetitions of the header`)
-  const usual = delimiter === ',' ? 'point' : undefined
-  const columns = used.map((profile) => ({ name: profile.name, infer: () => inferText(file, profile, used, usual) }))
+  if (/^(grand )?totals?:?$/i.test(String(last?.values[0])))
+    notes.push(`line ${last!.line} looks like a total, and counts as a row unless you give --skip-lines ${last!.line}`)
+  // A spreadsheet pads its table with empty rows. A heading cannot be a value of a typed column.
+  const isPadding = layout.isSpaced || (width > 2 && filler.empty.count > 1 && filler.empty.line > (last?.line ?? 0))
+  const isHeading = used.some((profile) => profile.values > 0 && profile.fits(/./) && !looksLikeValue(profile.name))
+  for (const [{ count, line }, isClear, one, many] of [
+    [filler.empty, isPadding, 'is empty', 'empty rows'],
+    [filler.header, isHeading, 'equals the header', 'repetitions of the header'],
+  ] as const) {
+    if (count > 0 && !isClear && options.filler === undefined)
+      throw badFile(file, line, `the row ${one}, and may be data or filler`, 'Give --filler keep or --filler skip.')
+    if (count > 0) notes.push(`skipped ${count} ${many}`)
+  }
+  const keepsPoints = delimiter === ',' && !used.some(({ provenStyle }) => provenStyle === 'comma')
+  const columns = used.map((profile) => textColumn(file, profile, delimiter === ',', keepsPoints))
   return { file, options, format: 'CSV', named: header !== undefined, columns, rowCount, notes, rows }
 }
+
+/** ISO 8601 dates and times, and UUIDs, as programs write them into JSON. */
+const standardString = /^(\d{4}-\d\d-\d\d([T ]\d\d:\S+)?|\d\d:\d\d:\d\d(\.\d+)?|[\da-f-]{36})$/
 
 /** The JSON types of one member's values. */
 class MemberProfile {
   readonly types = new Set<string>()
   readonly strings: ColumnProfile
+  readonly #hasDateOrder: boolean
+  #isStandard = true
 
   constructor(name: string, options: FileOptions) {
     this.strings = new ColumnProfile(name, options)
+    this.#hasDateOrder = options.dates !== undefined
   }
 
   add(value: JsonValue | undefined, line: number): void {
     if (value === null || value === undefined) return
-    if (typeof value === 'string') this.strings.add(value, line)
+    if (typeof value === 'string') {
+      this.strings.add(value, line)
+      this.#isStandard &&= standardString.test(value)
+    }
     if (isNumber(value)) this.types.add(/^-?\d{1,18}$/.test(value.rawJSON) ? 'bigint' : 'numeric')
     else this.types.add(typeof value === 'string' ? 'text' : typeof value === 'boolean' ? 'boolean' : 'jsonb')
   }
@@ -137,8 +181,11 @@ class MemberProfile {
     if (types.length > 1) return { type: 'jsonb', note: `has values of ${types.join(' and ')}` }
     if (types[0] !== 'text') return { type: types[0] ?? 'text' }
     // JSON has its own numbers and booleans, so only the types that it lacks are read from strings.
-    const isTyped = this.strings.fits(/^(date|time|uuid)/) && this.strings.marker === undefined
-    return isTyped ? inferText(file, this.strings, []) : { type: 'text' }
+    const isTyped =
+      this.strings.fits(/^(date|time|uuid)/) &&
+      this.strings.markers.size === 0 &&
+      (this.#isStandard || this.#hasDateOrder)
+    return isTyped ? textColumn(file, this.strings).infer() : { type: 'text' }
   }
 }
 
@@ -154,7 +201,16 @@ function unwrapped(object: JsonObject): JsonObject[] {
   return others.length === 0 && Array.isArray(items) && items.length > 0 && items.every(isObject) ? items : [object]
 }
 
-async function inspectJson(file: DataFile, options: FileOptions): Promise<FileContents> {
+/** @param mayWrap whether a single object may be a wrapper, not a row */
+async function inspectJson(file: DataFile, options: FileOptions, mayWrap: boolean): Promise<FileContents> {
+  if (options.skipLines ?? options.filler ?? options.quote)
+    throw badFile(
+      file,
+      undefined,
+      '--skip-lines, --filler and --quote do not apply to JSON',
+      'Remove the option, or give --format csv.',
+    )
+  const rowsIn = (object: JsonObject): JsonObject[] => (mayWrap ? unwrapped(object) : [object])
   const members = new Map<string, MemberProfile>()
   const ids = new MemberProfile('id', options)
   const shapes = new Set<string>()
@@ -187,12 +243,16 @@ async function inspectJson(file: DataFile, options: FileOptions): Promise<FileCo
       else add(record.value, record.line)
     }
   if (first === undefined) throw badFile(file, undefined, 'there are no rows', 'Check that the export completed.')
-  if (recordCount === 1) for (const object of unwrapped(first.value)) add(object, first.line)
-  if (recordCount === 1 && unwrapped(first.value)[0] !== first.value)
+  if (recordCount === 1) for (const object of rowsIn(first.value)) add(object, first.line)
+  if (recordCount === 1 && rowsIn(first.value)[0] !== first.value)
     notes.push(`the rows are the elements of "${Object.keys(first.value)[0]}"`)
   const { crs } = splitter
   const names = [...members.keys()]
-  const columns: FileColumn[] = Array.from(members, ([name, member]) => ({ name, infer: () => member.infer(file) }))
+  const columns: FileColumn[] = Array.from(members, ([name, member]) => ({
+    name,
+    infer: () => member.infer(file),
+    notation: (category) => (category === 'D' ? textColumn(file, member.strings).notation!(category) : undefined),
+  }))
   const [shape] =
     shapes.size === 1
       ? shapes
@@ -218,7 +278,7 @@ async function inspectJson(file: DataFile, options: FileOptions): Promise<FileCo
   async function* rows(): AsyncIterable<FileRow[]> {
     for await (const records of split(file, options, new JsonSplitter(file, options.bson)))
       yield records.flatMap(({ line, value }) =>
-        (recordCount === 1 ? unwrapped(value) : [value]).map((object) => rowOf(object, line)),
+        (recordCount === 1 ? rowsIn(value) : [value]).map((object) => rowOf(object, line)),
       )
   }
   return { file, options, format: format!, named: true, columns, rowCount, notes, rows }

@@ -39,8 +39,10 @@ interface TableColumn {
   /** pg_type.typcategory. */
   readonly category: string
   readonly generated: boolean
+  readonly isInferred?: boolean
 }
 
+const typeName = /^(?:[\p{L}\w. ]|"[^"]+"|\([\w, ]+\)|\[\d*\])+$/u
 const maxNameBytes = 63
 const describeTable = `select a.attname as name, pg_catalog.format_type(a.atttypid, a.atttypmod) as type,
     t.typcategory::text as category, a.attgenerated <> '' as generated
@@ -60,6 +62,64 @@ export function plainName(heading: string): string {
   return characters.join('')
 }
 
+const spellings = [
+  (name: string): string => name,
+  (name: string): string => name.toLowerCase(),
+  plainName,
+  (name: string): string =>
+    name
+      .normalize()
+      .toLowerCase()
+      .replace(/[^\p{L}\p{M}\p{N}]/gu, '') || name,
+]
+
+/** Finds a name by its closest spelling. Throws if several are equally close. */
+function named<T extends { readonly name: string }>(columns: readonly T[], name: string): T | undefined {
+  const found = spellings
+    .map((spell) => columns.filter((c) => spell(c.name) === spell(name)))
+    .find(({ length }) => length > 0)
+  if (found === undefined || found.length === 1) return found?.[0]
+  throw new DbError('ambiguous_column', `"${name}" may mean column "${found[0].name}" or "${found[1].name}"`, {
+    hint: 'Spell it exactly like one of them.',
+  })
+}
+
+type TypedColumn = TableColumn & { readonly note?: string }
+
+/** The file's columns, with the types that the options give or else the inferred ones. */
+async function typedColumns(session: ImportSession, contents: FileContents): Promise<TypedColumn[]> {
+  const { file, columns, options, format } = contents
+  const given = new Map<FileColumn, { type: string; category: string }>()
+  for (const [name, type] of options.type ?? []) {
+    const column = named(columns, name)
+    if (column === undefined)
+      throw new DbError('undefined_column', `${file.name} has no column "${name}"`, {
+        hint: `Give --type one of ${columns.map((c) => c.name).join(', ')}.`,
+      })
+    const describeType =
+      'select typcategory::text as category from pg_catalog.pg_type where oid = pg_catalog.to_regtype($1)'
+    const [found] = !typeName.test(type) ? [] : (await session.query(describeType, [type])).rows
+    if (found === undefined)
+      throw new DbError('undefined_object', `type "${type}" does not exist`, { hint: 'Write it as --type zip=text.' })
+    given.set(column, { type, category: (found as TableColumn).category })
+  }
+  return columns.map((column, i) => {
+    const isText = options.allText && !(format === 'GeoJSON' && i === 0)
+    const typed = given.get(column) ?? (isText ? { type: 'text' } : column.infer())
+    const category = /^(date|time)/.test(typed.type)
+      ? 'D'
+      : ({ text: 'S', bigint: 'N', numeric: 'N', boolean: 'B' }[typed.type] ?? 'U')
+    return { name: column.name, generated: false, isInferred: !given.has(column), category, ...typed }
+  })
+}
+
+function refuseTypes({ options }: FileContents): void {
+  if (options.type !== undefined)
+    throw new DbError('invalid_parameter_value', '--type applies only to a new table, and to CSV for a collection', {
+      hint: 'Remove it, or name a new table with --table.',
+    })
+}
+
 /**
  * @param name the table as the catalog spells it, optionally after a schema and a dot
  * @param newId returns an id for a document or feature that has none
@@ -73,22 +133,16 @@ export async function planImport(
   const table = name.split('.').map(quoteIdentifier).join('.')
   const existing = (await session.query(describeTable, [table])).rows as TableColumn[]
   if (existing.length > 0) {
-    const columns = collectionColumns(contents, existing, newId) ?? matchedColumns(contents, table, existing)
+    const columns =
+      (await collectionColumns(session, contents, existing, newId)) ?? matchedColumns(contents, table, existing)
     return { contents, table, columns, create: [] }
   }
   const taken = new Set(['tableoid', 'ctid', 'xmin', 'xmax', 'cmin', 'cmax'])
-  const columns = contents.columns.map((column, i) => {
+  const columns = (await typedColumns(session, contents)).map((column, i) => {
     let unique = plainName(column.name)
     for (let n = 2; taken.has(unique); n++) unique = `${plainName(column.name)}_${n}`
     taken.add(unique)
-    const { type, note } = column.infer()
-    const category = type === 'text' ? 'S' : 'U'
-    return {
-      name: unique,
-      type,
-      note,
-      text: converter(contents, i, { name: unique, type, category, generated: false }),
-    }
+    return { name: unique, type: column.type, note: column.note, text: converter(contents, i, column) }
   })
   const create = [`create table ${table} (${columns.map((c) => `${quoteIdentifier(c.name)} ${c.type}`).join(', ')})`]
   if (contents.format === 'GeoJSON') create.unshift('create extension if not exists postgis')
@@ -96,23 +150,27 @@ export async function planImport(
 }
 
 /** Recognizes the tables of `db.collection()` and `db.geo()`. */
-function collectionColumns(
+async function collectionColumns(
+  session: ImportSession,
   contents: FileContents,
   existing: readonly TableColumn[],
   newId: () => string,
-): PlannedColumn[] | undefined {
+): Promise<PlannedColumn[] | undefined> {
   const shape = existing
     .map(({ name, type, generated }) => `${name} ${type}${generated ? ' generated' : ''}`)
     .join(', ')
   // A TTL index adds the last column.
   if (/^doc jsonb, id jsonb generated(, expires_at [\w ]+ generated)?$/.test(shape)) {
-    const fromCsv = contents.format === 'CSV' ? csvDocuments(contents) : undefined
+    const fromCsv =
+      contents.format === 'CSV' ? csvDocuments(contents, await typedColumns(session, contents)) : undefined
+    if (fromCsv === undefined) refuseTypes(contents)
     const text = (row: FileRow): string => {
       const document = row.object ?? fromCsv!(row)
       return JSON.stringify(document._id === undefined ? { ...document, _id: newId() } : document)
     }
     return [{ name: 'doc', type: 'jsonb', text }]
   }
+  refuseTypes(contents)
   if (contents.format !== 'GeoJSON' || shape !== 'id text, geometry geography, properties jsonb') return undefined
   return [
     { ...existing[0], text: ({ object }) => textOfJson(object!.id ?? newId()) },
@@ -121,20 +179,31 @@ function collectionColumns(
   ]
 }
 
-function csvDocuments(contents: FileContents): (row: FileRow) => JsonObject {
+function csvDocuments(contents: FileContents, columns: readonly TypedColumn[]): (row: FileRow) => JsonObject {
   const { rawJSON } = JSON as unknown as { rawJSON(text: string): JsonValue }
-  const fields = contents.columns.map(({ name, infer }, i) => {
+  const fields = columns.map((column, i) => {
+    const { name, category } = column
     if (contents.columns.findIndex((other) => other.name === name) < i)
       throw badFile(contents.file, undefined, `two columns are named "${name}"`, 'Rename one.')
-    const { type } = infer()
-    const text = converter(contents, i, { name, type, category: type === 'text' ? 'S' : 'U', generated: false })
-    return { name, text, isBare: /^(bigint|numeric|boolean)$/.test(type) }
+    const converted = converter(contents, i, column)
+    // A document stores a time as a string, so one in ISO 8601 stays as it is.
+    const text = (row: FileRow): string | null =>
+      /^\d{4}-\d\d-\d\dT/.test(`${row.values[i]}`) ? `${row.values[i]}` : converted(row)
+    return { name, text, isBare: category === 'N' || category === 'B' }
   })
   return (row) =>
     Object.fromEntries(
       fields.flatMap(({ name, text, isBare }) => {
         const value = text(row)
-        return value === null ? [] : [[name, isBare ? rawJSON(value.toLowerCase()) : value]]
+        if (value === null) return []
+        if (isBare && !/^(true|false|-?(0|[1-9]\d*)(\.\d+)?(e[-+]?\d+)?)$/i.test(value))
+          throw badFile(
+            contents.file,
+            row.line,
+            `${excerpt(value)} in column "${name}" is no JSON number or boolean`,
+            'Give the column another --type.',
+          )
+        return [[name, isBare ? rawJSON(value.toLowerCase()) : value]]
       }),
     )
 }
@@ -145,7 +214,7 @@ function matchedColumns(contents: FileContents, table: string, existing: readonl
   const targetOf = ({ name }: FileColumn, i: number): TableColumn | undefined => {
     if (!contents.named) return writable[i]
     if (contents.format === 'GeoJSON' && i === 0) return spatial
-    return existing.find((c) => c.name === name) ?? existing.find((c) => plainName(c.name) === plainName(name))
+    return named(existing, name)
   }
   return contents.columns.flatMap((column, i) => {
     const target = targetOf(column, i)
@@ -175,9 +244,16 @@ function converter(contents: FileContents, index: number, target: TableColumn): 
   const { type, category } = target
   const isJson = /^jsonb?$/.test(type) && contents.format !== 'CSV'
   const keepsText = category === 'S' || category === 'E'
-  const notation = keepsText || isJson ? undefined : contents.columns[index].infer().notation
-  const { decimal, dates } = contents.options
-  const chosen = notations.filter(({ style }) => style !== undefined && style === (category === 'N' ? decimal : dates))
+  const { decimal, dates, allText, type: given } = contents.options
+  const converts = !allText || given !== undefined
+  const isWritten = converts && (category === 'N' || category === 'D')
+  const notation = isWritten ? contents.columns[index].notation?.(category) : undefined
+  const chosen = notations.filter(
+    ({ style }) => isWritten && style !== undefined && style === (category === 'N' ? decimal : dates),
+  )
+  // In other types, such as json and ltree, a marker may be a value.
+  const marker = converts && ('NDBTIARG'.includes(category) || /^(uuid|geo)/.test(type)) ? missingValue : /^(\\N)?$/
+  const keepsNaN = category === 'N' && !/int/.test(type) && !target.isInferred
   return ({ line, values }) => {
     const value = values[index]
     if (value === null || value === undefined) return null
@@ -185,7 +261,7 @@ function converter(contents: FileContents, index: number, target: TableColumn): 
     if (Array.isArray(value) && category === 'A') return arrayLiteral(value)
     if (typeof value !== 'string' || keepsText) return textOfJson(value)
     const text = value.trim()
-    if (missingValue.test(text) && !(category === 'N' && /^nan$/i.test(text) && !/int/.test(type))) return null
+    if (marker.test(text) && !(keepsNaN && /^nan$/i.test(text))) return null
     const read = notation?.read(text) ?? chosen.map((one) => one.read(text)).find((one) => one !== undefined)
     if (read !== undefined) return read
     // The server would read such a date by its DateStyle.
@@ -196,7 +272,7 @@ function converter(contents: FileContents, index: number, target: TableColumn): 
         `${excerpt(text)} in column "${target.name}" is not a date in the notation of the other rows, or lacks its century`,
         'Write dates as 2026-03-01, or with four digits in the year and --dates.',
       )
-    return text
+    return type === 'bytea' ? value : text
   }
 }
 

@@ -6,6 +6,9 @@ export interface Notation {
   readonly style?: 'point' | 'comma' | 'dmy' | 'mdy'
   /** Returns undefined if the text is not in this notation. */
   read(text: string): string | undefined
+  /** Texts in this notation that may as well be codes, lists or versions, unless the column also has a text of `proof`. */
+  readonly doubt?: RegExp
+  readonly proof?: RegExp
 }
 
 /** Texts that stand for NULL in a column of numbers, times or booleans. */
@@ -13,9 +16,9 @@ export const missingValue = /^(?:|null|\\N|na|n\/a|#n\/a|nan|none|-|–|—)$/i
 
 function decimal(style: 'point' | 'comma'): Notation {
   const [mark, group] = style === 'point' ? ['\\.', ','] : [',', '\\.']
-  const separator = `[${group} \u00a0\u202f'’]`
+  const groups = [group, ...` \u00a0\u202f'’`].map((separator) => `(?:${separator}\\d{3})+`).join('|')
   // A leading zero or plus sign marks an identifier, such as a postal code or a phone number.
-  const whole = `0|[1-9]\\d*|[1-9]\\d{0,2}(?:${separator}\\d{3})+`
+  const whole = `0|[1-9]\\d*|[1-9]\\d{0,2}(?:${groups})`
   const pattern = new RegExp(
     `^([-−]|\\+(?=\\d+${mark}))?(${whole}|(?=${mark}\\d))(?:${mark}(\\d+))?([eE][-+]?\\d{1,3})?$`,
   )
@@ -25,7 +28,10 @@ function decimal(style: 'point' | 'comma'): Notation {
     const minus = sign === undefined || sign === '+' ? '' : '-'
     return `${minus}${digits.replace(/\D/g, '') || '0'}${fraction === undefined ? '' : `.${fraction}`}${exponent}`
   }
-  return { type: 'numeric', style, read }
+  // 192.168.100.101, 555 123 456, 101,102,103 and 12E3.
+  const doubt = new RegExp(`^\\d+(?:(?:[${group} ]\\d{3})+|[eE]\\d+)$`)
+  const proof = new RegExp(`^[-−]|[eE][-+]|[${group} ]000$|,0\\d\\d|\\d[${group} ]\\d{3}${mark}|${mark}\\d+[eE]`)
+  return { type: 'numeric', style, read, doubt, proof }
 }
 
 function integer(of: Notation): Notation {
@@ -58,13 +64,13 @@ const suffixes = {
   timestamptz: new RegExp(`^(?:T|,?\\s+)(${clock}${zone})$`, 'i'),
 }
 const unambiguousDates = [
-  /^(?<y>\d{4})[-/.](?<m>\d\d?)[-/.](?<d>\d\d?)/,
+  /^(?<y>\d{4})([-/.])(?<m>\d\d?)\2(?<d>\d\d?)/,
   /^(?<d>\d\d?)\.?[- ](?<m>[a-z]{3,9})\.?[- ](?<y>\d{4})/i,
   /^(?<m>[a-z]{3,9})\.? (?<d>\d\d?),? (?<y>\d{4})/i,
 ]
 const orderedDates = {
-  dmy: /^(?<d>\d\d?)[-/.](?<m>\d\d?)[-/.](?<y>\d{4})/,
-  mdy: /^(?<m>\d\d?)[-/](?<d>\d\d?)[-/](?<y>\d{4})/,
+  dmy: /^(?<d>\d\d?)([-/.])(?<m>\d\d?)\2(?<y>\d{4})/,
+  mdy: /^(?<m>\d\d?)([-/])(?<d>\d\d?)\2(?<y>\d{4})/,
 }
 
 function dated(type: keyof typeof suffixes, style: 'dmy' | 'mdy'): Notation {
@@ -80,7 +86,7 @@ function dated(type: keyof typeof suffixes, style: 'dmy' | 'mdy'): Notation {
     }
     return undefined
   }
-  return { type, style, read }
+  return { type, style, read, doubt: /^(\d{4}\.\d+\.\d+|\d\d?\.\d\d?\.(?!1[89]|2[01])\d{4})$/, proof: /:/ }
 }
 
 const matching = (type: string, pattern: RegExp): Notation => ({
@@ -96,7 +102,12 @@ export const notations: readonly Notation[] = [
   ...decimals.map(integer),
   ...decimals,
   ...(['date', 'timestamp', 'timestamptz'] as const).flatMap((type) => [dated(type, 'dmy'), dated(type, 'mdy')]),
-  matching('time', timeOfDay),
+  {
+    type: 'time',
+    read: (text) => (timeOfDay.test(text) ? text.replace(',', '.') : undefined),
+    doubt: /^\d\d?:\d\d$/,
+    proof: /^0\d|:00$|:.*:|m$/i,
+  },
   matching('uuid', /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i),
 ]
 

@@ -36,6 +36,8 @@ export async function importUpload(io: Io, connection: PagedConnection, body: Re
   const choice = <T extends string>(field: string, choices: readonly T[]): T | undefined =>
     body.text(field, '') === '' ? undefined : body.oneOf(field, choices)
   const header = choice('header', ['yes', 'no'])
+  const skip = body.text('skip', '')
+  if (!/^\d{0,9}$/.test(skip)) throw new DbError('invalid_parameter_value', 'the lines to skip must be a whole number')
   async function* bytes(): AsyncIterable<Uint8Array> {
     for (let at = 0; at < content.length; at += chunkBytes) {
       if (connection.status === undefined) throw new DbError('query_canceled', 'the import was canceled')
@@ -50,6 +52,11 @@ export async function importUpload(io: Io, connection: PagedConnection, body: Re
       header: header && header === 'yes',
       decimal: choice('decimal', ['point', 'comma']),
       dates: choice('dates', ['dmy', 'mdy']),
+      delimiter: choice('delimiter', [',', ';', 'tab', '|']),
+      quote: choice('quote', ['double', 'single', 'none']),
+      filler: choice('filler', ['keep', 'skip']),
+      allText: choice('types', ['text']) !== undefined,
+      skip: skip === '' ? undefined : Number(skip),
     },
   )
   const session = importSession(connection)

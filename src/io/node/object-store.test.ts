@@ -150,6 +150,20 @@ test('S3: the credentials of a container role are renewed when they expire', asy
   assert.deepEqual(requests.map(keyOf), ['key1', 'key2', 'key2'])
 })
 
+test("S3: a profile's region applies unless a variable or the URL names one", (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'lattice-profile-'))
+  t.after(() => rmSync(directory, { recursive: true }))
+  const AWS_CONFIG_FILE = join(directory, 'config')
+  writeFileSync(
+    AWS_CONFIG_FILE,
+    '[default]\nregion = eu-west-3\n[profile work]\nregion=ap-south-1 # near\ns3 =\n  region = no\n',
+  )
+  const regions = [{}, { AWS_PROFILE: 'work' }, { AWS_PROFILE: 'none' }, { AWS_REGION: 'us-west-2' }].map(
+    (variables) => parseS3Location('s3://bucket', { AWS_CONFIG_FILE, ...variables }).region,
+  )
+  assert.deepEqual(regions, ['eu-west-3', 'ap-south-1', 'us-east-1', 'us-west-2'])
+})
+
 test('S3: locations', () => {
   const environment = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret', AWS_REGION: 'eu-west-1' }
   const { bucketUrl, prefix } = parseS3Location('s3://bucket/a/b', environment)

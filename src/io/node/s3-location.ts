@@ -1,6 +1,8 @@
-/** Parses `s3://bucket/prefix?parameter=…`. The AWS environment variables supply what the URL omits. */
+/** Parses `s3://bucket/prefix?parameter=…`. The AWS environment variables, and then the profile, supply what the URL omits. */
+import { join } from 'node:path'
 import { DbError } from '../../base/index.ts'
 import { redactLocation } from '../object-store.ts'
+import { readIniSection } from './ini-file.ts'
 import type { S3Credentials } from './s3-credentials.ts'
 
 export interface S3Location {
@@ -18,6 +20,26 @@ const variables = {
   access_key_id: ['AWS_ACCESS_KEY_ID'],
   secret_access_key: ['AWS_SECRET_ACCESS_KEY'],
   session_token: ['AWS_SESSION_TOKEN'],
+}
+
+/** As in the AWS CLI, the credentials file takes precedence. */
+function profileSetting(name: string, environment: NodeJS.ProcessEnv): string | undefined {
+  const profile = environment.AWS_PROFILE || 'default'
+  const home = environment.HOME ?? environment.USERPROFILE
+  const config = environment.AWS_CONFIG_FILE || (home && join(home, '.aws', 'config'))
+  const credentials = environment.AWS_SHARED_CREDENTIALS_FILE || (home && join(home, '.aws', 'credentials'))
+  const read = (file: string | undefined, section: string): string | undefined =>
+    file
+      ? readIniSection(file, section)
+          ?.get(name)
+          ?.replace(/\s[#;].*/, '')
+          .trim()
+      : undefined
+  return (
+    read(credentials, profile) ??
+    read(config, `profile ${profile}`) ??
+    (profile === 'default' ? read(config, profile) : undefined)
+  )
 }
 
 export function parseS3Location(location: string, environment: NodeJS.ProcessEnv): S3Location {
@@ -40,9 +62,9 @@ export function parseS3Location(location: string, environment: NodeJS.ProcessEnv
   if (!isComplete && (parameters.has('access_key_id') || parameters.has('secret_access_key')))
     throw invalid('incomplete credentials', 'Give both access_key_id and secret_access_key, or neither.')
   const bucket = parts[1]
-  const region = setting('region') ?? 'us-east-1'
+  const region = setting('region') ?? profileSetting('region', environment) ?? 'us-east-1'
   if (!/^[\w-]+$/.test(region)) throw invalid('malformed region', 'Write a region such as eu-west-1.')
-  const endpoint = setting('endpoint')?.replace(/\/+$/, '')
+  const endpoint = (setting('endpoint') ?? profileSetting('endpoint_url', environment))?.replace(/\/+$/, '')
   if (endpoint !== undefined && !(/^https?:\/\/[^/@?#]+$/.test(endpoint) && URL.canParse(endpoint)))
     throw invalid('malformed endpoint', 'Write https://HOST or http://HOST:PORT.')
   // The wildcard certificate of virtual-hosted URLs does not cover a bucket name with dots.

@@ -74,7 +74,7 @@ export const formats = {
   job: { title: 'job record', current: 2, oldest: 1, media: ['disk', 'peer'] },
   protection: { title: 'protected timestamp', current: 1, oldest: 1, media: ['disk', 'peer'] },
   replicationSlot: { title: 'replication slot', current: 1, oldest: 1, media: ['disk', 'peer'] },
-  subscription: { title: 'subscription', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  subscription: { title: 'subscription', current: 2, oldest: 1, media: ['disk', 'peer'] },
   /** The states, index entries and messages of the HTTP broker's topics. */
   topic: { title: 'broker topic', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** The backup source id, backup schedules and archive leases. */

@@ -61,7 +61,7 @@ export const lastRelease = {
   commit: '486debbc',
   clusterVersion: 4,
   /** Where its VERSIONS file differs from this release's. */
-  diskFormats: { indexEntries: 2, catalog: 4 } as Readonly<Record<string, number>>,
+  diskFormats: { indexEntries: 2, catalog: 4, subscription: 1 } as Readonly<Record<string, number>>,
 } as const
 
 /**
@@ -89,6 +89,7 @@ export const since = {
   exclusionDigests: 5,
   postgres18Definitions: 5,
   replacedStorages: 5,
+  resumableCopies: 5,
 } as const
 
 /** Returns the newest disk formats that a node writes at a cluster version. */

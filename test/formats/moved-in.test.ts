@@ -22,3 +22,16 @@ for (const name of fixtureNames('moved-in'))
       { subconninfo: 'host=127.0.0.1', subpublications: ['p'], datcollate: 'de_DE.UTF-8', f_table_name: 't' },
     ])
   })
+
+for (const name of fixtureNames('partial-copy'))
+  test(`${name}: dropping a subscription takes back its unfinished copy`, async (t) => {
+    const directory = mkdtempSync(join(tmpdir(), 'lattice-partial-copy-'))
+    t.after(() => rmSync(directory, { recursive: true }))
+    writeDirectory(directory, loadFixture(name, 'partial-copy'))
+    await using db = await open(directory)
+    const state = () =>
+      db.sql`select count(*), (select bool_and(indisvalid) from pg_index) as valid, (select srsubstate from pg_subscription_rel) from t`
+    assert.deepEqual(await state(), [{ count: 20, valid: false, srsubstate: 'd' }])
+    await db.query('drop subscription s')
+    assert.deepEqual(await state(), [{ count: 0, valid: true, srsubstate: null }])
+  })

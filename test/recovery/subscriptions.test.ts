@@ -1,49 +1,17 @@
 /** Subscriptions and `lattice import` against a real PostgreSQL, with a standalone node in this process. */
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { after, describe, test } from 'node:test'
+import { after, before, describe, test } from 'node:test'
 import pg from 'pg'
-import { type DatabaseImportOptions, runDatabaseImport } from '../../src/cli/import/database-command.ts'
-import { nodeIo } from '../../src/io/node/index.ts'
-import { checkConfig, startNode } from '../../src/node/index.ts'
 import { until } from '../wait.ts'
-import { needsPostgres, postgresBin, rowsAt, startSource } from './postgres-source.ts'
+import { startServers } from './import-pairs.ts'
+import { needsPostgres, rowsAt } from './postgres-source.ts'
 
-describe('moving from PostgreSQL', needsPostgres, async () => {
-  process.env.PATH += `:${postgresBin}`
-  const source = await startSource()
-  const directory = mkdtempSync(join(tmpdir(), 'lattice-subscriber-'))
-  const io = nodeIo({ logLevel: 'silent' })
-  const node = await startNode(checkConfig({ data: directory, pg: '127.0.0.1:0', http: '127.0.0.1:0' }, 'the test'), {
-    io,
-  })
-  const urlOf = (database: string, user = 'lattice') => `postgres://${user}@127.0.0.1:${node.pgPort}/${database}`
-  after(async () => {
-    await node.stop()
-    await io.stop()
-    source[Symbol.dispose]()
-    rmSync(directory, { recursive: true })
-  })
+type Servers = Awaited<ReturnType<typeof startServers>>
 
-  /** A new database on both servers. */
-  async function pair(name: string, schema: string) {
-    for (const url of [source.url(), urlOf('lattice')]) await rowsAt(url, `create database ${name}`)
-    const theirs = (text: string) => rowsAt(source.url(name), text)
-    const ours = (text: string) => rowsAt(urlOf(name), text)
-    await theirs(schema)
-    const lattice = async (options: Partial<DatabaseImportOptions> = {}): Promise<string> => {
-      const lines: string[] = []
-      const outcome = await runDatabaseImport(source.url(name), { url: urlOf(name), ...options }, (line) =>
-        lines.push(line),
-      ).catch((error) => `${error.message}\n${error.detail}\n${error.hint}`)
-      return `${lines.join('\n')}\nstatus ${outcome}`
-    }
-    const slots = async () =>
-      (await theirs(`select from pg_replication_slots where database = '${name}' and not temporary`)).length
-    return { theirs, ours, lattice, slots }
-  }
+describe('moving from PostgreSQL', needsPostgres, () => {
+  let { source, urlOf, pair, stop } = {} as Servers
+  before(async () => void ({ source, urlOf, pair, stop } = await startServers()))
+  after(() => stop())
 
   test('every kind of change arrives once, and triggers and foreign keys do not act again', async () => {
     const { theirs, ours, lattice, slots } = await pair(

@@ -36,6 +36,13 @@ export const serviceKnobs = {
   maxApplyParameters: threshold(4096, 1600),
   /** A local transaction takes further commits of the publisher until it has this many changes. */
   subscriptionGroupChanges: threshold(5_000, 2),
+  /** A subscription copies a smaller table in one transaction, with its indexes. */
+  wholeCopyBytes: threshold(128 * 1024, 256),
+  /** Bounds of one transaction of a larger table's copy. */
+  copyPieceRows: threshold(50_000, 200),
+  copyPieceBytes: threshold(16 << 20, 16 * 1024),
+  /** Changed keys that a resumed copy reads again in one transaction. */
+  copyRepairBytes: threshold(2 << 20, 4096),
   /** Interval between status updates to a publisher. */
   subscriptionStatusMs: threshold(500, 50),
   /** Interval between checks of the subscriptions. */
@@ -168,4 +175,10 @@ export const serviceKnobs = {
   jobWindowPollMs: threshold(1_000, 100),
 }
 
-export const serviceProbes = ['incrementalLiveQueries', 'sharedLiveBinding'] as const
+export const serviceProbes = [
+  'copyPiece',
+  'copyRestarted',
+  'copyResumed',
+  'incrementalLiveQueries',
+  'sharedLiveBinding',
+] as const

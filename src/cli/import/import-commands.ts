@@ -7,6 +7,25 @@ function parseCount(text: string): number {
   throw new InvalidArgumentError('Use a whole number.')
 }
 
+function parseLines(text: string, others: [number, number][] = []): [number, number][] {
+  return others.concat(
+    text.split(',').map((range): [number, number] => {
+      const [, first, last = first] = /^\s*([1-9]\d*)(?:-(\d*))?\s*$/.exec(range) ?? []
+      const [from, to] = [Number(first), last === '' ? Number.POSITIVE_INFINITY : Number(last)]
+      if (from <= to) return [from, to]
+      throw new InvalidArgumentError('Use line numbers and ranges, such as 2,40-42,90-.')
+    }),
+  )
+}
+
+function parseType(text: string, others: [string, string][] = []): [string, string][] {
+  const [, column, type] = /^(.+)=(.+)$/s.exec(text) ?? []
+  if (column === undefined) throw new InvalidArgumentError('Write it as zip=text.')
+  return [...others, [column, type.trim()]]
+}
+
+const collect = (value: string, others: string[] = []): string[] => [...others, value]
+
 export function addImportCommand(program: Command): void {
   program
     .command('import')
@@ -24,16 +43,34 @@ export function addImportCommand(program: Command): void {
     .option('--header', 'the first row names the columns')
     .option('--no-header', 'the first row is data')
     .option('--skip <lines>', 'lines above the first row (default: detected)', parseCount)
+    .option('--skip-lines <list>', 'other lines to leave out, such as 2,40-42,90-', parseLines)
+    .addOption(new Option('--filler <action>', 'for empty rows and repeated headers').choices(['keep', 'skip']))
+    .addOption(
+      new Option('--quote <kind>', 'quotes around CSV values (default: detected)').choices([
+        'double',
+        'single',
+        'none',
+      ]),
+    )
+    .option('--all-text', 'infer no types, and keep every value as it is written')
+    .option('--type <column=type>', "a new column's type, such as zip=text (repeatable)", parseType)
     .addOption(new Option('--decimal <mark>', 'decimal mark (default: detected)').choices(['point', 'comma']))
     .addOption(new Option('--dates <order>', 'order of day and month (default: detected)').choices(['dmy', 'mdy']))
     .option('--null <text>', 'text that stands for NULL in every CSV column')
     .optionsGroup('Databases:')
     .option('--data-only', 'fill existing tables instead of copying the schema')
     .option('--skip-unsupported', 'leave out the objects that LatticeDB does not support')
-    .option('--verify', 'compare every row with the source')
+    .option('--verify', 'compare the schema, owners, privileges and every row with the source')
+    .option('--recopy <table>', "delete a table's rows on the target and copy it again (repeatable)", collect)
+    .option('--allow-differences', 'list schema changes that the target lacks, instead of failing')
     .option('--cut-over', 'finish after writes to the source have stopped: set the sequences and end the import')
     .addOption(
-      new Option('--abandon', "end the import and remove the source's slot").conflicts(['verify', 'cutOver', 'dryRun']),
+      new Option('--abandon', "end the import and remove the source's slot").conflicts([
+        'verify',
+        'cutOver',
+        'dryRun',
+        'recopy',
+      ]),
     )
     .action(async (source: string, options, command: Command) => {
       const isDatabase = /^postgres(ql)?:\/\//.test(source)

@@ -3,10 +3,12 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { DbError, type Transaction } from '../../client/index.ts'
-import { qualified } from '../../operations/import/subscriptions/publisher-queries.ts'
+import { qualified, quoted } from '../../operations/import/subscriptions/publisher-queries.ts'
 import { withoutPassword } from '../../operations/import/subscriptions/subscription-views.ts'
 import { publisherAddress } from '../../wire/pg-client/publisher-client.ts'
 import { StatementSplitter } from '../shell/splitter.ts'
+import type { Statement } from './role-copy.ts'
+import type { Server } from './servers.ts'
 import type { Obstacle } from './source-inventory.ts'
 
 const dumpOptions = [
@@ -16,6 +18,8 @@ const dumpOptions = [
   '--no-tablespaces',
   '--encoding=UTF8',
   '--no-password',
+  // The target reserves words that an older source does not.
+  '--quote-all-identifiers',
 ]
 
 export async function dumpSchema(connection: string): Promise<string[]> {
@@ -46,7 +50,7 @@ const consequence = /^(42P01|42704|42883|3F000)$/
 export async function trySchema(tx: Transaction, statements: readonly string[]): Promise<Obstacle[]> {
   const obstacles: Obstacle[] = []
   const failed: string[] = []
-  let object = 'a role'
+  let object = 'the schema'
   for (const statement of statements) {
     const [, name, type, schema] = /^-- Name: (.*); Type: (.*); Schema: (.*); Owner/m.exec(statement) ?? []
     if (name !== undefined) object = `${type.toLowerCase()} ${schema === '-' ? '' : `${schema}.`}${name}`
@@ -69,6 +73,43 @@ export async function trySchema(tx: Transaction, statements: readonly string[]):
   }
   await tx.script('reset all')
   return obstacles
+}
+
+/** Runs independent statements, and returns those that the target rejects. */
+export async function tryStatements(tx: Transaction, statements: readonly Statement[]): Promise<Obstacle[]> {
+  const obstacles: Obstacle[] = []
+  for (const { object, text } of statements)
+    await tx
+      .savepoint(() => tx.script(text))
+      .catch((error: unknown) => {
+        if (!(error instanceof DbError) || /^(08|40|57)/.test(error.sqlstate)) throw error
+        obstacles.push({ object, cause: error.message, remedy: 'Change it on the source.', skippable: true })
+      })
+  return obstacles
+}
+
+/**
+ * Two parts of a schema wait for the import's end. A trigger that fires on a replica would repeat effects that are replicated too,
+ * and a domain's NOT VALID constraint would reject older values.
+ */
+export async function postponedStatements(server: Server, action: 'remove' | 'restore'): Promise<Statement[]> {
+  const triggers =
+    await server.query(`select tgrelid::regclass::text, tgname::text, case tgenabled when 'A' then 'always' else 'replica' end
+    from pg_trigger t where tgenabled in ('A', 'R') and not tgisinternal and coalesce(to_jsonb(t) ->> 'tgparentid', '0') = '0'`)
+  const checks = await server.query(`select contypid::regtype::text, conname::text, pg_get_constraintdef(oid)
+    from pg_constraint where contypid <> 0 and not convalidated`)
+  const restoring = (text: string | null): string | null => (action === 'restore' ? text : '')
+  return [
+    ...triggers.map(([table, name, mode]) => ({
+      object: `trigger ${name} of ${table}`,
+      text: `alter table ${table} enable ${restoring(mode)} trigger ${quoted(name!)}`,
+    })),
+    ...checks.map(([domain, name, definition]) => ({
+      object: `constraint ${name} of ${domain}`,
+      text: `alter domain ${domain} drop constraint if exists ${quoted(name!)};
+        ${restoring(`alter domain ${domain} add constraint ${quoted(name!)} ${definition}`)}`,
+    })),
+  ]
 }
 
 /** By table: the target's columns whose type takes no values, such as xml. CREATE TABLE accepts those types. */

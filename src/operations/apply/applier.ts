@@ -1,5 +1,5 @@
 /**
- * The applier that bridges, stream tables and subscriptions share. It writes other peers' rows with INSERT … ON CONFLICT DO UPDATE and
+ * The applier that bridges and stream tables share. It writes other peers' rows with INSERT … ON CONFLICT DO UPDATE and
  * DELETE, many rows to a statement, so indexes, constraints and replica triggers work as for any write.
  */
 import { knobs, type Step, WAIT, YIELD } from '../../base/index.ts'
@@ -14,7 +14,7 @@ import { forEachPrefetched } from '../../sql/execute/prefetch.ts'
 import { parse } from '../../sql/parse/parser.ts'
 import { standaloneWriter } from '../../sql/plan/modify/plan-modify.ts'
 import type { PlanBuilder } from '../../sql/plan/scope.ts'
-import type { WorkerContext } from '../../sql/session/contexts.ts'
+import type { CommandContext, WorkerContext } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import { ownSession } from '../../sql/session/database/internal-sessions.ts'
 import { lockedPlan } from '../../sql/session/portals/plan-locks.ts'
@@ -35,7 +35,7 @@ export interface AbsentRow {
 const statementSizes = [256, 32, 4, 1]
 
 /** Returns a session in which only ENABLE REPLICA and ENABLE ALWAYS triggers fire. */
-export function applierSession(database: Database, databaseOid: number, role: number): WorkerContext {
+export function applierSession(database: Database, databaseOid: number, role: number): CommandContext {
   const session = ownSession(database, databaseOid, role)
   session.settings.initialize('session_replication_role', 'replica')
   session.settings.initialize('default_transaction_isolation', 'read committed')

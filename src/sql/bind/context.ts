@@ -101,6 +101,8 @@ export interface BindContext {
   readonly beforeRebuild?: (table: number) => Catalog | undefined
   /** Absent: no batches, no way disabled. */
   readonly planning?: PlanSettings
+  /** The table to which a subscription applies rows. Its privileges, policies, rules and NOT VALID checks are skipped. */
+  readonly replicated?: number
   readonly cluster?: SqlCluster
   readonly hosts?: FragmentHosts
 }

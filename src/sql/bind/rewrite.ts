@@ -36,7 +36,12 @@ interface Made extends Rewritten {
 }
 
 /** The rules that a statement of the kind meets, as the session replicates or not. */
-export function rulesFor({ planning }: BindContext, relation: RelationDescriptor, event: Rule['event']): Rule[] {
+export function rulesFor(
+  { planning, replicated }: BindContext,
+  relation: RelationDescriptor,
+  event: Rule['event'],
+): Rule[] {
+  if (relation.oid === replicated) return []
   const role = planning?.replica ? 'R' : 'O'
   return (relation.rules ?? []).filter((r) => r.event === event && (r.enabled === role || r.enabled === 'A'))
 }

@@ -79,6 +79,8 @@ export class CopyIn implements Portal {
   readonly #node: CopyStmt
   readonly #options: CopyOptions
   readonly #last: boolean
+  /** See `BindContext.replicated`. It replaces the statement's table name. */
+  readonly #replicated: number | undefined
   #columns: readonly Column[]
   #relation: RelationDescriptor
   #reader: RecordReader | undefined
@@ -110,13 +112,20 @@ export class CopyIn implements Portal {
   #queue: QueuedRow[] = []
   #queuedBytes = 0
 
-  constructor(session: StatementContext & StatementLifecycle, node: CopyStmt, options: CopyOptions, last: boolean) {
+  constructor(
+    session: StatementContext & StatementLifecycle,
+    node: CopyStmt,
+    options: CopyOptions,
+    last: boolean,
+    replicated?: number,
+  ) {
+    this.#replicated = replicated
     this.#session = session
     this.#node = node
     this.#options = options
     this.#last = last
     const context = contextOf(session)
-    this.#relation = lookUpRelation(context, node.relation!)
+    this.#relation = this.#lookUp()
     refuseForeignTemporary(context.names, this.#relation)
     if (this.#relation.relkind !== 'r')
       throw new DbError(
@@ -140,7 +149,13 @@ export class CopyIn implements Portal {
     this.copy = { direction: 'in', binary: options.format === 'binary', columns: this.#columns.length }
   }
 
+  #lookUp(): RelationDescriptor {
+    if (this.#replicated !== undefined) return this.#session.catalog.relationOf(this.#replicated)
+    return lookUpRelation(contextOf(this.#session), this.#node.relation!)
+  }
+
   #requireRight(): void {
+    if (this.#replicated !== undefined) return
     const { rights } = this.#session
     if (!this.#columns.every((c) => rights.mayWithColumn(this.#relation, c.number, 'a'))) throw denied(this.#relation)
     if (isSecured(rights, this.#relation))
@@ -155,7 +170,7 @@ export class CopyIn implements Portal {
     let tables: RelationDescriptor[] = []
     for (let catalog: Catalog | undefined; catalog !== session.catalog; ) {
       catalog = session.catalog
-      this.#relation = lookUpRelation(contextOf(session), this.#node.relation!)
+      this.#relation = this.#lookUp()
       tables = [this.#relation, ...leavesOf(catalog, this.#relation)]
       for (const { oid, constraints } of tables) {
         yield* lockTable(session, oid, rowExclusive)
@@ -175,7 +190,8 @@ export class CopyIn implements Portal {
     session.startStatement()
     this.#columns = columnsOf(session, this.#relation, this.#node)
     this.#requireRight()
-    const builder = session.planBuilder(session.bindContext('', new ParameterTypes([], false)))
+    const context = session.bindContext('', new ParameterTypes([], false))
+    const builder = session.planBuilder({ ...context, replicated: this.#replicated })
     const { writer, scope } = standaloneWriter(builder, this.#relation)
     const { access } = writer.options
     const given = new Set(this.#columns.map((c) => c.number))

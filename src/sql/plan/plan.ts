@@ -61,7 +61,7 @@ export function makePlan(
   if (!isBounded()) return bounded(context, () => makePlan(context, query, tables, rows, explained, setUpFragment))
   const { catalog, rights } = context.names
   const { locks, related, guarded } = lockList(query, catalog)
-  if (guarded || !rights.superuser) checkRights(rights, query)
+  if ((guarded || !rights.superuser) && context.replicated === undefined) checkRights(rights, query)
   if (thread.isWorker && !locks.every(({ key }) => isPlainlyStored(catalog.relation(Number(key)))))
     requireOrderingThread()
   const plan: Planner = (adjust) => {

@@ -160,7 +160,7 @@ export function rowConditions(scope: PlanScope, entry: number, table: RelationDe
   const { modify, command, marks } = scope.query
   const isTarget = modify?.target === entry
   const rights = isTarget ? writer(scope) : scope.reader
-  if (!isSecured(rights, table)) return []
+  if (!isSecured(rights, table) || table.oid === scope.builder.context.replicated) return []
   requireFilter(scope, rights, table)
   const commands: Command[] = []
   if (isTarget && command === 'update') commands.push('w')
@@ -217,7 +217,7 @@ export function rowRules(
   state: 'new' | 'conflict' | 'merge' = 'new',
 ): readonly RowRule[] | undefined {
   const rights = writer(scope)
-  if (!isSecured(rights, table)) return undefined
+  if (!isSecured(rights, table) || table.oid === scope.builder.context.replicated) return undefined
   requireFilter(scope, rights, table)
   const rules = rulesFor(rights, table, command, state === 'new')
   // What the statement shows must be visible to it.

@@ -1,7 +1,7 @@
 /**
  * Connection URIs as libpq reads them: postgres://user:password@host:port,host:port/database?name=value&…
  *
- * A parameter overrides the same part of the URI, and PGPASSWORD applies when neither gives a password. Parameters that
+ * A parameter overrides the same part of the URI, and libpq's variables apply where neither gives a value. Parameters that
  * libpq does not define go to the server as settings. Errors never quote text that may be part of a password.
  *
  * Not here: connecting (remote-channel.ts).
@@ -74,6 +74,47 @@ const unsupported: Readonly<Record<string, readonly string[]>> = {
   sslsni: ['1'],
 }
 
+const securityVariables = {
+  PGPASSWORD: 'password',
+  PGSSLMODE: 'sslmode',
+  PGSSLROOTCERT: 'sslrootcert',
+  PGSSLCERT: 'sslcert',
+  PGSSLKEY: 'sslkey',
+  PGSSLCERTMODE: 'sslcertmode',
+  PGSSLCRL: 'sslcrl',
+  PGSSLCRLDIR: 'sslcrldir',
+  PGSSLMINPROTOCOLVERSION: 'ssl_min_protocol_version',
+  PGCHANNELBINDING: 'channel_binding',
+  PGGSSENCMODE: 'gssencmode',
+  PGREQUIREAUTH: 'require_auth',
+  PGREQUIREPEER: 'requirepeer',
+  PGCONNECT_TIMEOUT: 'connect_timeout',
+}
+/** They usually describe a PostgreSQL server, so a connection to LatticeDB ignores them. */
+const serverVariables = {
+  PGHOST: 'host',
+  PGHOSTADDR: 'hostaddr',
+  PGPORT: 'port',
+  PGUSER: 'user',
+  PGDATABASE: 'dbname',
+  PGOPTIONS: 'options',
+  PGAPPNAME: 'application_name',
+  PGTARGETSESSIONATTRS: 'target_session_attrs',
+}
+
+/** Returns the connection parameters that the environment sets. */
+export function libpqDefaults(environment: NodeJS.ProcessEnv, which: 'all' | 'security'): Map<string, string> {
+  const defaults = new Map<string, string>(environment.PGREQUIRESSL === '1' ? [['sslmode', 'require']] : [])
+  for (const [variable, name] of Object.entries({ ...securityVariables, ...(which === 'all' && serverVariables) }))
+    if (environment[variable]) defaults.set(name, environment[variable])
+  return defaults
+}
+
+/** Returns the parts and parameters of a URI by libpq's names. An absent part is empty. */
+export function connectionParameters(text: string): ReadonlyMap<string, string> {
+  return new Options(text).rest
+}
+
 export function isConnectionString(target: string): boolean {
   return /^(postgres|postgresql|lattice):\/\//.test(target)
 }
@@ -81,12 +122,17 @@ export function isConnectionString(target: string): boolean {
 /** Throws invalid_parameter_value, or feature_not_supported for a parameter of libpq that this client lacks. */
 export function parseConnectionString(text: string, usualPort = defaultPort): RemoteAddress {
   const options = new Options(text)
+  const inherited = [...libpqDefaults(process.env, 'security')].filter(
+    ([name]) => !options.rest.get(name) && !(name.startsWith('ssl') && options.rest.get('sslmode') === 'disable'),
+  )
+  for (const [name, value] of inherited) options.rest.set(name, value)
   for (const name of unavailable) options.number(name, 0)
   for (const [name, harmless] of Object.entries(unsupported)) {
     const value = options.take(name)
     if (value === undefined || harmless.includes(value)) continue
     const hint = harmless.length === 0 ? 'Remove it.' : `Remove it, or set it to ${harmless.join(' or ')}.`
-    throw new DbError('feature_not_supported', `connection parameter "${name}" is not supported`, { hint })
+    const detail = inherited.some(([one]) => one === name) ? 'Its environment variable is set.' : undefined
+    throw new DbError('feature_not_supported', `connection parameter "${name}" is not supported`, { hint, detail })
   }
   const user = options.take('user') ?? 'lattice'
   const authority = options.take('sslrootcert')
@@ -105,7 +151,7 @@ export function parseConnectionString(text: string, usualPort = defaultPort): Re
     shuffleHosts: options.choice('load_balance_hosts', ['disable', 'random'], 'disable') === 'random',
     sessionTarget: options.choice('target_session_attrs', sessionTargets, 'any'),
     user,
-    password: options.take('password') ?? (process.env.PGPASSWORD || undefined),
+    password: options.take('password'),
     database: options.take('dbname') ?? user,
     sslMode,
     channelBinding: options.choice('channel_binding', channelBindings, 'prefer'),

@@ -4,7 +4,7 @@ import { ByteWriter } from '../../encoding/index.ts'
 import type { Io, Socket } from '../../io/index.ts'
 import { waitAtMost } from '../../io/timers.ts'
 import type { PublisherConnection, TextRow } from '../../sql/ports/publisher.ts'
-import { BodyReader, backend, FrameReader, readReport, writeCopyData, writeQuery } from '../pg/index.ts'
+import { BodyReader, backend, FrameReader, isLoopback, readReport, writeCopyData, writeQuery } from '../pg/index.ts'
 import { type Host, isConnectionString, parseConnectionString, type RemoteAddress } from './connection-string.ts'
 import { Authenticator, openSocket, startupMessage } from './remote-socket.ts'
 
@@ -14,7 +14,10 @@ const maxMessageBytes = 1 << 30
 /** Settings under which values have one text form that loses nothing, and no policy hides a row. */
 export const canonicalSettings = `set datestyle = iso; set intervalstyle = postgres; set timezone = 'UTC';
   set extra_float_digits = 3; set bytea_output = hex; set search_path = pg_catalog; set row_security = off;
-  set statement_timeout = 0; set idle_in_transaction_session_timeout = 0`
+  set statement_timeout = 0; set idle_in_transaction_session_timeout = 0; set lock_timeout = 0; set lc_monetary = 'C';
+  set standard_conforming_strings = on; set default_transaction_read_only = off; set default_transaction_isolation = 'read committed'`
+const newerSettings = `select set_config(name, '0', false) from pg_settings
+  where name in ('idle_session_timeout', 'transaction_timeout', 'quote_all_identifiers', 'jit')`
 
 const keywordPair = /\s*(\w+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|((?:[^\s'\\]|\\.)*))\s*/gsy
 
@@ -40,7 +43,14 @@ export async function connectPublisher(io: Io, connection: string): Promise<Publ
   let failure: unknown
   for (const place of address.hosts) {
     const expiry = new AbortController()
-    const opening = PublisherClient.open(io, address, place, expiry.signal)
+    const opening = PublisherClient.open(io, address, place, expiry.signal).catch((error: DbError) => {
+      // As libpq does, try the other kind of connection if pg_hba.conf admits only that.
+      if (error.sqlstate !== '28000' || !['allow', 'prefer'].includes(address.sslMode)) throw error
+      const sslMode = address.sslMode === 'prefer' && !isLoopback(place.host) ? 'disable' : 'require'
+      return PublisherClient.open(io, { ...address, sslMode }, place, expiry.signal).catch((second: DbError) => {
+        throw second.code === 'connection_failure' ? error : second
+      })
+    })
     try {
       const client = await (address.connectTimeoutMs === 0
         ? opening
@@ -93,7 +103,12 @@ class PublisherClient implements PublisherConnection {
       client.#flush()
     })
     authenticator.finish()
-    await client.query(canonicalSettings)
+    await client.query(`${canonicalSettings}; ${newerSettings}`)
+    if (
+      /^(read-write|primary)$/.test(address.sessionTarget) &&
+      (await client.query('select pg_is_in_recovery()'))[0][0] === 't'
+    )
+      throw new DbError('connection_failure', `the server at ${place.host}:${place.port} is a standby`)
     return client
   }
 

@@ -11,9 +11,18 @@ export interface TableName {
 
 export interface PublishedTable extends TableName {
   readonly columns: readonly string[]
-  /** Selects the published rows and columns. */
-  readonly query: string
+  readonly oid: number
+  /** The FROM item and the condition that select the published rows. */
+  readonly from: string
+  readonly filter: string
 }
+
+/** Names for the publisher are always quoted, because it may reserve other words than this server. */
+export const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`
+export const quotedName = ({ schema, name }: TableName): string => `${quoted(schema)}.${quoted(name)}`
+
+/** Whether an error may pass by itself: a lost connection, a conflict, a shutdown, or a busy slot, lock or server. */
+export const isTransient = (sqlstate: string): boolean => /^(08|40|57|72|55006|55P03|53300)/.test(sqlstate)
 
 export const qualified = ({ schema, name }: TableName): string => `${quoteIdentifier(schema)}.${quoteIdentifier(name)}`
 
@@ -39,18 +48,25 @@ export async function publishedTables(
   // to_jsonb reads the columns that older servers lack.
   const rows = await publisher.query(`select p.schemaname, p.tablename, c.relkind, to_jsonb(p) ->> 'rowfilter',
       (select json_agg(a.attname order by a.attnum) from pg_attribute a
-        where a.attrelid = c.oid and a.attnum > 0 and not a.attisdropped and coalesce(to_jsonb(a) ->> 'attgenerated', '') = ''
-          and coalesce(to_jsonb(p) -> 'attnames' ? a.attname::text, true))
+        where a.attrelid = c.oid and a.attnum > 0 and not a.attisdropped
+          and (coalesce(to_jsonb(a) ->> 'attgenerated', '') = '' or current_setting('server_version_num')::int >= 180000)
+          and coalesce(to_jsonb(p) -> 'attnames' ? a.attname::text, true)), c.oid
     from pg_publication_tables p join pg_namespace n on n.nspname = p.schemaname
       join pg_class c on c.relnamespace = n.oid and c.relname = p.tablename
     where p.pubname in (${publications.map(quoteLiteral)}) order by 1, 2`)
   return Array.from(Map.groupBy(rows, ([schema, name]) => `${schema}\0${name}`).values(), (entries) => {
-    const [schema, name, kind, , list] = entries[0] as string[]
+    const [schema, name, kind, , list, oid] = entries[0] as string[]
     const columns: string[] = JSON.parse(list ?? '[]')
     const filters = entries.map((entry) => entry[3])
-    const from = `${kind === 'p' ? '' : 'only '}${qualified({ schema, name })}`
-    const where = filters.includes(null) ? '' : ` where ${filters.join(' or ')}`
-    return { schema, name, columns, query: `select ${columns.map(quoteIdentifier)} from ${from}${where}` }
+    const from = `${kind === 'p' ? '' : 'only '}${quotedName({ schema, name })}`
+    return {
+      oid: Number(oid),
+      schema,
+      name,
+      columns,
+      from,
+      filter: filters.includes(null) ? 'true' : filters.join(' or '),
+    }
   })
 }
 

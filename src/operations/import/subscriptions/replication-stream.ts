@@ -4,6 +4,7 @@ import { ByteReader } from '../../../encoding/byte-reader.ts'
 import type { TableName } from './publisher-queries.ts'
 
 export interface RemoteTable extends TableName {
+  readonly oid: number
   readonly columns: readonly string[]
   /** The positions of the replica identity's columns. */
   readonly key: readonly number[]
@@ -27,6 +28,11 @@ export type StreamMessage =
   | { readonly type: 'commit'; readonly end: bigint; readonly micros: number }
   /** The publisher has sent every commit before `end`. */
   | { readonly type: 'keepalive'; readonly end: bigint }
+
+/** Returns the new row, with its unchanged out-of-line values from the old one. */
+export function wholeRow({ row, old }: RowMessage): Tuple | undefined {
+  return row?.map((value, i) => (value === undefined ? old?.[i] : value))
+}
 
 function malformed(cause: string): DbError {
   return new DbError('protocol_violation', `invalid logical replication message: ${cause}`)
@@ -87,9 +93,11 @@ export class StreamDecoder {
       case 'C':
         reader.raw(9)
         return { type: 'commit', end: reader.lsn(), micros: reader.i64() }
-      case 'R':
-        this.#tables.set(reader.u32(), tableOf(reader))
+      case 'R': {
+        const table = tableOf(reader)
+        this.#tables.set(table.oid, table)
         return undefined
+      }
       case 'I':
       case 'U':
       case 'D': {
@@ -127,6 +135,7 @@ export class StreamDecoder {
 }
 
 function tableOf(reader: MessageReader): RemoteTable {
+  const oid = reader.u32()
   const [schema, name, identity] = [reader.name() || 'pg_catalog', reader.name(), reader.letter()]
   const key: number[] = []
   const columns = Array.from({ length: reader.u16() }, (_, i) => {
@@ -135,7 +144,7 @@ function tableOf(reader: MessageReader): RemoteTable {
     reader.raw(8)
     return column
   })
-  return { schema, name, columns, key, full: identity === 'f' }
+  return { oid, schema, name, columns, key, full: identity === 'f' }
 }
 
 /** A standby status update, which asks for a keepalive in return. */

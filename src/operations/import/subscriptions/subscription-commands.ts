@@ -7,13 +7,13 @@ import type {
   DropSubscriptionStmt,
   Node,
 } from '@pgsql/types'
-import { DbError } from '../../../base/index.ts'
+import { DbError, since } from '../../../base/index.ts'
 import { roleOf } from '../../../sql/ddl/access/roles.ts'
 import { type Command, type CommandTable, type DdlContext, refuseInBlock } from '../../../sql/ddl/context.ts'
 import { optionText } from '../../../sql/ddl/publication/publications.ts'
 import { awaited } from '../../../sql/execute/awaited.ts'
 import type { PublisherConnection } from '../../../sql/ports/publisher.ts'
-import { type OwnedTransaction, type Transaction, transact } from '../../../transaction/index.ts'
+import type { OwnedTransaction, Transaction } from '../../../transaction/index.ts'
 import { localColumns, localTable } from './change-writer.ts'
 import {
   createSlot,
@@ -63,7 +63,7 @@ export const subscriptionCommands: CommandTable = {
 }
 
 /** PostgreSQL's options that are accepted only with the value that describes LatticeDB. */
-const fixedOptions = ['binary', 'streaming', 'two_phase', 'disable_on_error']
+const fixedOptions = ['binary', 'streaming', 'two_phase']
 
 class Options {
   readonly #values = new Map<string, string>()
@@ -161,7 +161,14 @@ const notFound = (name: string): DbError => new DbError('undefined_object', `sub
 
 async function create(session: DdlContext, node: CreateSubscriptionStmt): Promise<void> {
   const { subname: name = '', conninfo: connection = '' } = node
-  const options = new Options(node.options, ['connect', 'enabled', 'create_slot', 'slot_name', 'copy_data'])
+  const options = new Options(node.options, [
+    'connect',
+    'enabled',
+    'create_slot',
+    'slot_name',
+    'copy_data',
+    'disable_on_error',
+  ])
   const connects = options.flag('connect', true)
   const [enabled, createsSlot, copies] = ['enabled', 'create_slot', 'copy_data'].map((option) => {
     if (connects || !options.flag(option, false)) return options.flag(option, connects)
@@ -180,6 +187,7 @@ async function create(session: DdlContext, node: CreateSubscriptionStmt): Promis
     slot,
     createsSlot: createsSlot && slot !== undefined,
     enabled,
+    disablesOnError: options.flag('disable_on_error', false) || undefined,
     version: 1,
     changes: 0,
   })
@@ -226,7 +234,7 @@ async function alter(session: DdlContext, node: AlterSubscriptionStmt): Promise<
   const tx = session.block.open()
   const found = await find(session, name)
   if (found === undefined) throw notFound(name)
-  const { change, copies } = changeOf(found, node)
+  const { change, copies, recopied } = changeOf(found, node)
   const { connection, publications } = checked({ ...found, ...change })
   const service = session.service(SubscriptionService)
   const tables =
@@ -238,13 +246,26 @@ async function alter(session: DdlContext, node: AlterSubscriptionStmt): Promise<
   if (stored === undefined) throw notFound(name)
   putRecord(tx, checked({ ...stored, ...change, version: stored.version + 1, error: undefined }))
   if (tables !== undefined) putTables(tx, found.oid, statesOf(tables, copies!, await lockTables(tx, found.oid)))
+  if (recopied !== undefined) await recopy(session, tx, found.oid, recopied)
+}
+
+async function recopy(session: DdlContext, tx: Transaction, oid: number, name: string): Promise<void> {
+  session.database.store.versionGate.check('recopy', since.resumableCopies)
+  const table = session.types.names.lookup('regclass', name)
+  const [record, tables] = [(await lockRecord(tx, oid))!, await lockTables(tx, oid)]
+  if (!(table in tables))
+    throw new DbError('undefined_table', `table ${name} is not part of subscription "${record.name}"`, {
+      hint: 'Publish it, and run ALTER SUBSCRIPTION … REFRESH PUBLICATION.',
+    })
+  putRecord(tx, { ...record, recopy: [...(record.recopy ?? []), table] })
+  putTables(tx, oid, { ...tables, [table]: null })
 }
 
 /** `copies` is defined if the list of tables is to be refreshed. */
 function changeOf(
   record: SubscriptionRecord,
   node: AlterSubscriptionStmt,
-): { change: Partial<SubscriptionRecord>; copies?: boolean } {
+): { change: Partial<SubscriptionRecord>; copies?: boolean; recopied?: string } {
   const given = namesOf(node.publication)
   const refreshing = (publications: readonly string[]): ReturnType<typeof changeOf> => {
     const options = new Options(node.options, ['refresh', 'copy_data'])
@@ -267,9 +288,11 @@ function changeOf(
     case 'ALTER_SUBSCRIPTION_ADD_PUBLICATION':
       return refreshing([...others, ...given])
     case 'ALTER_SUBSCRIPTION_OPTIONS': {
-      const options = new Options(node.options, ['slot_name', 'apply_until'])
+      const options = new Options(node.options, ['slot_name', 'apply_until', 'disable_on_error', 'recopy'])
       const slot = options.has('slot_name') && { slot: options.text('slot_name'), createsSlot: false }
-      return { change: { ...slot, ...(options.has('apply_until') && { applyUntil: options.text('apply_until') }) } }
+      const hold = options.has('apply_until') && { applyUntil: options.text('apply_until') }
+      const stop = options.has('disable_on_error') && { disablesOnError: options.flag('disable_on_error', false) }
+      return { change: { ...slot, ...hold, ...stop }, recopied: options.text('recopy') }
     }
     default:
       throw new DbError('feature_not_supported', 'ALTER SUBSCRIPTION … SKIP is not supported', {
@@ -298,27 +321,23 @@ async function drop(session: DdlContext, node: DropSubscriptionStmt): Promise<vo
   if (found === undefined && node.missing_ok) return session.notice(`subscription "${name}" does not exist, skipping`)
   if (found === undefined) throw notFound(name)
   const { oid, slot, connection } = found
+  const service = session.service(SubscriptionService)
+  if ((slot !== undefined || found.copy !== undefined) && session.block.outlastsCommand)
+    throw new DbError('active_sql_transaction', 'DROP SUBSCRIPTION cannot run inside a transaction block')
+  if (slot === undefined && found.copy !== undefined) await service.halt(oid)
   if (slot !== undefined) {
-    if (session.block.outlastsCommand)
-      throw new DbError('active_sql_transaction', 'DROP SUBSCRIPTION cannot run inside a transaction block')
     const dropRemote = async (publisher: PublisherConnection): Promise<void> => {
       // The job must not use or create the slot again.
-      await transact(session.database.store, async (own) => {
-        const stored = await lockRecord(own, oid)
-        if (stored !== undefined) putRecord(own, { ...stored, enabled: false, version: stored.version + 1 })
-      })
+      await service.halt(oid)
       await dropSlot(publisher, slot)
     }
-    await session
-      .service(SubscriptionService)
-      .withPublisher(connection, dropRemote)
-      .catch((error: unknown) => {
-        if (!(error instanceof DbError)) throw error
-        const release = `ALTER SUBSCRIPTION ${name} DISABLE and ALTER SUBSCRIPTION ${name} SET (slot_name = NONE)`
-        throw new DbError(error.code, `could not drop replication slot "${slot}": ${error.message}`, {
-          hint: `To drop the subscription anyway, first run ${release}. Later ${dropSlotHint(slot)}.`,
-        })
+    await service.withPublisher(connection, dropRemote).catch((error: unknown) => {
+      if (!(error instanceof DbError)) throw error
+      const release = `ALTER SUBSCRIPTION ${name} DISABLE and ALTER SUBSCRIPTION ${name} SET (slot_name = NONE)`
+      throw new DbError(error.code, `could not drop replication slot "${slot}": ${error.message}`, {
+        hint: `To drop the subscription anyway, first run ${release}. Later ${dropSlotHint(slot)}.`,
       })
+    })
   }
   requireOpen(session, tx)
   await lockRecord(tx, oid)

@@ -6,6 +6,22 @@ import { readForUpdate, storageEnd, type Transaction, type TransactionStore } fr
 /** A log sequence number in PostgreSQL's notation, such as 16/B374D848. */
 export type Lsn = string
 
+/** A table's initial copy, between the commits of its pieces. */
+export interface PartialCopy {
+  readonly table: number
+  /** Invariant: up to the cursor, the rows that the publisher has not changed since this position are equal. */
+  readonly position: Lsn
+  /** The publisher's table and the order of its rows, to which the cursor belongs. */
+  readonly shape?: string
+  readonly cursor?: readonly string[]
+  readonly rows: number
+  readonly commits: number
+  /** Only indexes are missing. */
+  readonly isLoaded?: boolean
+  /** The indexes that are still to be built. */
+  readonly indexes: readonly number[]
+}
+
 export interface SubscriptionRecord {
   /** Also the id of its job. */
   readonly oid: number
@@ -19,6 +35,10 @@ export interface SubscriptionRecord {
   /** Whether the job still has to create the slot. */
   readonly createsSlot: boolean
   readonly enabled: boolean
+  readonly disablesOnError?: boolean
+  readonly copy?: PartialCopy
+  /** Tables to empty before their next copy. */
+  readonly recopy?: readonly number[]
   /** Commits at or after this position wait. */
   readonly applyUntil?: Lsn
   /** Raised by ALTER SUBSCRIPTION. A worker that started on another version commits nothing. */
@@ -28,7 +48,7 @@ export interface SubscriptionRecord {
   readonly changes: number
   /** The publisher's time of the last applied commit, in microseconds since 2000. */
   readonly lastCommitMicros?: number
-  /** The cause of the current retries. */
+  /** The cause of the current retries, or of the stop. */
   readonly error?: Pick<DbError, 'sqlstate' | 'message' | 'hint'>
 }
 

@@ -1,13 +1,14 @@
-/** The job that runs a subscription. It retries after every error, as PostgreSQL does, until the subscription is dropped. */
+/** The job that runs a subscription. As in PostgreSQL, it retries after every error unless `disable_on_error` is set. */
 import { DbError, knobs } from '../../../base/index.ts'
 import { redactCredentials } from '../../../io/index.ts'
 import { waitAtMost } from '../../../io/timers.ts'
 import type { Job, JobKinds } from '../../../jobs/index.ts'
 import type { ConnectPublisher, PublisherConnection } from '../../../sql/ports/publisher.ts'
-import type { Database } from '../../../sql/session/database/database.ts'
+import { type Database, superuser } from '../../../sql/session/database/database.ts'
 import type { DatabaseService } from '../../../sql/session/modules.ts'
 import { transact } from '../../../transaction/index.ts'
-import { dropSlot, dropSlotHint } from './publisher-queries.ts'
+import { LocalProgress } from './local-progress.ts'
+import { dropSlot, dropSlotHint, isTransient } from './publisher-queries.ts'
 import {
   deleteSubscription,
   lockRecord,
@@ -17,6 +18,7 @@ import {
   type Subscription,
 } from './subscription-records.ts'
 import { SubscriptionWorker } from './subscription-worker.ts'
+import { discardCopy } from './table-copy.ts'
 
 export function isHeld({ position, applyUntil }: Subscription): boolean {
   return applyUntil !== undefined && position !== undefined && parseLsn(position) >= parseLsn(applyUntil)
@@ -44,6 +46,7 @@ export class SubscriptionService implements DatabaseService {
       if (!(error instanceof DbError) || /^(42601|22|0A)/.test(error.sqlstate)) throw error
       throw new DbError('connection_failure', `could not connect to the publisher: ${error.message}`, {
         hint: 'Check that every node reaches it, and that the role has LOGIN and REPLICATION and is admitted by pg_hba.conf.',
+        cause: error,
       })
     }
   }
@@ -53,13 +56,28 @@ export class SubscriptionService implements DatabaseService {
     return work(publisher).finally(() => publisher.close())
   }
 
+  /** Disables the subscription, so that its job commits nothing more, and takes back an unfinished copy. */
+  async halt(oid: number): Promise<void> {
+    const record = await transact(this.#database.store, async (tx) => {
+      const stored = await lockRecord(tx, oid)
+      const disabled = stored && { ...stored, enabled: false, version: stored.version + 1 }
+      if (disabled !== undefined) putRecord(tx, disabled)
+      return disabled
+    })
+    if (record?.copy === undefined || !this.#database.knows(record.database)) return
+    const local = new LocalProgress(this.#database, record, superuser)
+    await discardCopy(local).finally(() => local.session.close())
+  }
+
   async #read(job: Job): Promise<Subscription | undefined> {
     return (await readSubscriptions(this.#database.store, job.record.id))[0]
   }
 
   async #run(job: Job): Promise<void> {
+    let stoppedBy: Subscription['error']
     for (let isWaiting = false; ; ) {
       const subscription = await this.#read(job)
+      stoppedBy = subscription?.enabled ? undefined : subscription?.error
       if (subscription === undefined) return
       const database = this.#database
       while (database.sync?.isCurrent() === false) await database.sync.renew()
@@ -68,6 +86,15 @@ export class SubscriptionService implements DatabaseService {
         isWaiting = false
         await this.#follow(job, subscription)
         continue
+      }
+      if (stoppedBy !== undefined) {
+        // The publisher keeps its WAL meanwhile.
+        const error = new DbError('object_not_in_prerequisite_state', `stopped: ${stoppedBy.message}`, {
+          hint: stoppedBy.hint,
+        })
+        const applies = (): boolean =>
+          stoppedBy !== undefined && !job.signal.aborted && database.knows(subscription.database)
+        database.io.problems.report('job', `subscription ${subscription.name}`, error, applies)
       }
       if (!isWaiting) await job.save({ phase: 'waiting' })
       isWaiting = true
@@ -94,11 +121,11 @@ export class SubscriptionService implements DatabaseService {
       while (!(await waitAtMost(tasks, knobs.subscriptionPollMs, running))) {
         const current = await this.#read(job)
         if (current?.version !== subscription.version || !this.#database.knows(subscription.database)) return
-        const rows = before + worker.copiedRows + current.changes - subscription.changes
+        const rows = before + worker.local.copiedRows + current.changes - subscription.changes
         const micros = clock.monotonicMicros()
-        if (worker.phase === saved.phase && micros - saved.micros < (rows === saved.rows ? 30e6 : 1e6)) continue
-        saved = { phase: worker.phase, rows, micros }
-        await job.save({ phase: worker.phase, rows })
+        if (worker.local.phase === saved.phase && micros - saved.micros < (rows === saved.rows ? 30e6 : 1e6)) continue
+        saved = { phase: worker.local.phase, rows, micros }
+        await job.save({ phase: worker.local.phase, rows })
       }
     } catch (error) {
       job.signal.throwIfAborted()
@@ -113,12 +140,18 @@ export class SubscriptionService implements DatabaseService {
   async #fail({ oid, version }: Subscription, cause: unknown): Promise<void> {
     const { sqlstate, message, hint } = cause instanceof DbError ? cause : new DbError('internal_error', String(cause))
     const error = { sqlstate, message: redactCredentials(message), hint }
-    const isCurrent = await transact(this.#database.store, async (tx) => {
+    const isRefused =
+      cause instanceof DbError && cause.cause instanceof DbError && /^(28|3D|42|58)/.test(cause.cause.sqlstate)
+    const retries = await transact(this.#database.store, async (tx) => {
       const stored = await lockRecord(tx, oid)
-      if (stored?.version === version) putRecord(tx, { ...stored, error })
-      return stored?.version === version
+      if (stored?.version !== version) return false
+      // One retry tells a lasting error from a race with DDL or a moment of memory pressure.
+      const stops =
+        stored.disablesOnError && stored.error?.sqlstate === sqlstate && (isRefused || !isTransient(sqlstate))
+      putRecord(tx, { ...stored, error, ...(stops && { enabled: false, version: version + 1 }) })
+      return !stops
     })
-    if (isCurrent) throw new DbError('connection_failure', error.message, { hint, cause })
+    if (retries) throw new DbError('connection_failure', error.message, { hint, cause })
   }
 
   /** The job was cancelled or its database dropped. An unreachable publisher's slot is reported as a problem. */
@@ -126,6 +159,10 @@ export class SubscriptionService implements DatabaseService {
     const subscription = await this.#read(job)
     if (subscription === undefined) return
     const { oid, name, slot, connection } = subscription
+    await this.halt(oid).catch((error: unknown) => {
+      if (!(error instanceof DbError) || isTransient(error.sqlstate)) throw error
+      this.#database.io.problems.report('job', `indexes of subscription ${name}`, error)
+    })
     if (slot !== undefined)
       await this.withPublisher(connection, (publisher) => dropSlot(publisher, slot)).catch((cause: Error) => {
         const error = new DbError('connection_failure', `could not drop the slot: ${cause.message}`, {

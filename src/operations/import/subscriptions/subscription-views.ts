@@ -61,6 +61,7 @@ export function defineSubscriptionViews(): void {
       subname: s.name,
       subowner: s.owner,
       subenabled: s.enabled,
+      subdisableonerr: s.disablesOnError === true,
       subtwophasestate: 'd',
       subconninfo: withoutPassword(s.connection),
       subslotname: s.slot,
@@ -69,11 +70,11 @@ export function defineSubscriptionViews(): void {
     })),
   )
   live('pg_subscription_rel', (session) =>
-    inDatabase(session).flatMap(({ oid, tables }) =>
+    inDatabase(session).flatMap(({ oid, tables, copy }) =>
       Object.entries(tables).map(([table, at]) => ({
         srsubid: oid,
         srrelid: Number(table),
-        srsubstate: at === null ? 'i' : 'r',
+        srsubstate: at !== null ? 'r' : copy?.table === Number(table) ? 'd' : 'i',
         srsublsn: lsnValue(at),
       })),
     ),

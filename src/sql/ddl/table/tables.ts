@@ -245,7 +245,7 @@ function* truncate(session: DdlContext, node: any): Command {
     const relation = yield* openRelation(session, n.RangeVar, accessExclusive, 'D')
     if (relation.relkind !== 'r') throw new DbError('wrong_object_type', `"${relation.name}" is not a table`)
     refuseForeignTemporary(session.names, relation, 'truncate')
-    if (!tableDefiners.of(relation).truncating?.(session, relation)) requireCapability(relation, 'truncate', 'TRUNCATE')
+    requireTruncatable(session, relation)
     tables.push(relation)
   }
   for (const [i, table] of [...tables].entries()) {
@@ -289,13 +289,26 @@ function* truncate(session: DdlContext, node: any): Command {
       if (tables.some((t) => t.oid === r.sequence?.ownedTable)) requireRelationOwner(session, r)
   const triggered = tables.filter((t) => t.triggers !== undefined)
   for (const table of triggered) yield* runStatementTriggers(session, table, 'before')
-  for (const { oid } of tables) {
-    const table = session.catalog.relationOf(oid)
-    emptyTable(session, { ...table, emptiedStorage: emptiedStorageOf(session, table) }, node.restart_seqs === true)
-  }
-  yield* storageReplaced(session, tables)
+  yield* emptyTables(session, tables, node.restart_seqs === true)
   for (const table of triggered) yield* runStatementTriggers(session, table, 'after')
   return { tag: 'TRUNCATE TABLE' }
+}
+
+export function requireTruncatable(session: DdlContext, relation: RelationDescriptor): void {
+  if (!tableDefiners.of(relation).truncating?.(session, relation)) requireCapability(relation, 'truncate', 'TRUNCATE')
+}
+
+/** The caller has locked the tables. */
+export function* emptyTables(
+  session: DdlContext,
+  tables: readonly RelationDescriptor[],
+  restart: boolean,
+): Generator<Step, void, void> {
+  for (const { oid } of tables) {
+    const table = session.catalog.relationOf(oid)
+    emptyTable(session, { ...table, emptiedStorage: emptiedStorageOf(session, table) }, restart)
+  }
+  yield* storageReplaced(session, tables)
 }
 
 /** New storage for the table and its indexes: the old one is dropped at commit. */

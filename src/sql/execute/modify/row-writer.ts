@@ -83,6 +83,8 @@ export interface WriterOptions {
   readonly unordered: readonly IndexWriter[]
   readonly exclusions: readonly CompiledExclusion[]
   readonly checks: readonly CompiledCheck[]
+  /** The rows are a publisher's, and may predate a NOT VALID constraint. */
+  readonly isReplica?: boolean
   /** Generated columns by attribute number. */
   readonly generated: readonly { readonly column: number; readonly value: RowEval; readonly inputs: Inputs }[]
   readonly triggers: TableTriggers | undefined
@@ -199,7 +201,7 @@ export class RowWriter {
     for (let i = 0; i < columns.length; i++) {
       if (
         (values[i] === null || values[i] === undefined) &&
-        rejectsNull(columns[i]) &&
+        (columns[i].notNull || (rejectsNull(columns[i]) && !this.options.isReplica)) &&
         !columns[i].virtual &&
         !columns[i].dropped
       )

@@ -143,6 +143,7 @@ function bodyContext(outer: BindContext, catalog: Catalog, f: FunctionDescriptor
     },
     text: f.body,
     transitions: undefined,
+    replicated: undefined,
     parameters: new ParameterTypes(
       inputs.map((a) => a.type),
       true,

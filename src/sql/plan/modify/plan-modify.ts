@@ -78,17 +78,21 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
       suspends: suspending > before,
     }
   }
-  const indexes = access.indexes.map(compiled)
+  const isReplica = scope.builder.context.replicated !== undefined
+  const isWritten = ({ info }: IndexAccess): boolean => !isReplica || info.build !== 'queued'
+  const indexes = access.indexes.filter(isWritten).map(compiled)
   const exclusions = access.exclusions.map((index) => compileExclusion(scope, descriptor, compiled(index)))
   // A row may have thousands of entries, or is compared with many centroids.
   if (access.unordered.length > 0) scope.builder.slowDown(16)
-  const unordered = access.unordered.map((index) => indexPlanners.of(index.info).writer!(compiled(index), scope))
+  const unordered = access.unordered
+    .filter(isWritten)
+    .map((index) => indexPlanners.of(index.info).writer!(compiled(index), scope))
   const checks = [
     ...descriptor.columns
-      .filter((c) => c.virtual && rejectsNull(c))
+      .filter((c) => c.virtual && (isReplica ? c.notNull : rejectsNull(c)))
       .map((c) => ({ name: c.name, isNotNull: true, test: on(isNotNull(c)) })),
     ...descriptor.constraints
-      .filter((c) => c.type === 'c' && !c.notEnforced)
+      .filter((c) => c.type === 'c' && !c.notEnforced && (c.validated || !isReplica))
       .map((c) => ({ name: c.name, test: on(c.check!) })),
   ]
   const generated = descriptor.columns
@@ -101,7 +105,7 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
   const triggers = compileTriggers(scope.builder, descriptor)
   const { context } = scope.builder
   const belongs = partitionTest(context.names.catalog, descriptor, context.types, keyCompiler(scope.builder))
-  const options = { access, registers, indexes, unordered, exclusions, checks, generated, triggers, belongs }
+  const options = { access, registers, indexes, unordered, exclusions, checks, generated, triggers, belongs, isReplica }
   return tablePlanners.of(descriptor).writer(options, context.names.catalog)
 }
 

@@ -62,26 +62,28 @@ export class DeferredChecks {
     this.rollbackTo(atStart)
   }
 
-  /** Runs the checks of constraints that are not deferred any more, or `all`. Raises the violation. Checks may write, and queue more. */
-  *runImmediate(session: DdlContext, all = false): Writing {
+  /** Runs the checks of constraints that are not deferred any more, or those whose position is `chosen`. They may queue more. */
+  *runImmediate(session: DdlContext, chosen?: (position: number) => boolean): Writing {
     session.startStatement()
     const x = new Execution(0, [], session.block.tx!, session)
     x.startSlice()
     const entries = this.#entries
-    const take = (entry: Entry): boolean => {
-      if (!entry.due || (!all && this.#committing === undefined && this.isDeferred(entry.constraint))) return false
+    const take = (i: number): boolean => {
+      const entry = entries[i]
+      if (!entry.due || !(chosen?.(i) ?? (this.#committing !== undefined || !this.isDeferred(entry.constraint))))
+        return false
       entry.due = false
       this.#done.push(entry)
       return true
     }
     for (let i = 0; i < entries.length; i++) {
-      if (!take(entries[i])) continue
+      if (!take(i)) continue
       const { check, constraint } = entries[i]
       if (check.block === undefined) x.afterStatement.push(check)
       else {
         // A block has one entry for each of its constraints. Those that are due run together, row by row.
         const due = new Set([constraint.oid])
-        while (entries[i + 1]?.check === check) if (take(entries[++i])) due.add(entries[i].constraint.oid)
+        while (entries[i + 1]?.check === check) if (take(++i)) due.add(entries[i].constraint.oid)
         x.afterStatement.push((y) => check.block!.run(y, due))
       }
       // Constraint checks add no entries, so they can run together.

@@ -2,6 +2,7 @@
 import type { Plant } from '../plant.ts'
 
 const subscriptions = 'test/recovery/subscriptions.test.ts'
+const safety = 'test/recovery/import-safety.test.ts'
 const folder = 'operations/import/subscriptions'
 
 const planted = (name: string, breaks: string, edit: Plant['edits'][number], test: string, guards: RegExp): Plant => ({
@@ -24,7 +25,7 @@ export const importPlants: readonly Plant[] = [
   planted(
     'subscription-triggers-as-superuser',
     "A table's replica triggers run as the subscription's owner.",
-    { file: `${folder}/change-writer.ts`, find: 'asOwner(this.#session, table.owner, work)', replace: 'work()' },
+    { file: `${folder}/replica-statements.ts`, find: 'asOwner(this.session, table.owner, work)', replace: 'work()' },
     subscriptions,
     /only a superuser names a source/,
   ),
@@ -41,6 +42,48 @@ export const importPlants: readonly Plant[] = [
     { file: 'cli/import/table-comparison.ts', find: 'suspects.size === 0', replace: 'counts[0] === counts[1]' },
     subscriptions,
     /obstacles and schema changes/,
+  ),
+  planted(
+    'resumed-copy-without-repair',
+    'A resumed copy keeps rows that changed between its snapshots.',
+    { file: `${folder}/table-copy.ts`, find: 'if (changed.size > 0) await', replace: 'if (false) await' },
+    safety,
+    /a stopped copy resumes/,
+  ),
+  planted(
+    'partial-key-applied',
+    'A change whose key lacks a generated column hits other rows.',
+    { file: `${folder}/change-writer.ts`, find: 'affected > size', replace: 'false' },
+    safety,
+    /generated columns in a replica identity/,
+  ),
+  planted(
+    'import-breaks-source-updates',
+    "A publication without generated columns makes the source's updates fail.",
+    { file: 'cli/import/import-start.ts', find: 'columns = stored', replace: 'columns = none' },
+    safety,
+    /generated columns in a replica identity/,
+  ),
+  planted(
+    'verification-lists-source-only',
+    'The verification misses objects that the source has dropped.',
+    { file: 'cli/import/catalog-comparison.ts', find: ', ...target.keys()', replace: '' },
+    safety,
+    /names each change of the catalog/,
+  ),
+  planted(
+    'sequences-not-called',
+    'A cut-over sets and checks sequences without is_called, which only a dump shows.',
+    { file: 'cli/import/cut-over.ts', find: 'is_called::text', replace: 'false::text' },
+    'test/recovery/import-random.test.ts',
+    /random writes and DDL/,
+  ),
+  planted(
+    'codes-become-numbers',
+    'Type inference converts addresses and versions.',
+    { file: 'operations/import/files/file-contents.ts', find: 'doubt !== undefined', replace: 'false' },
+    'src/cli/import/file-property.test.ts',
+    /any dialect/,
   ),
   planted(
     'cascade-with-stale-writer',

@@ -1,0 +1,147 @@
+/** The first step of a database import: its checks, then the roles, the schema, the publication and the subscription. */
+import { randomBytes } from 'node:crypto'
+import { DbError, type Transaction } from '../../client/index.ts'
+import { quoteLiteral } from '../../sql/functions/string/quote.ts'
+import { compareCatalogs, fingerprintOf, listCatalog } from './catalog-comparison.ts'
+import { commentOn, type Manifest } from './import-manifest.ts'
+import { subscription } from './import-subscription.ts'
+import { databaseStatements, isUsed, listRoles, roleStatements } from './role-copy.ts'
+import { dumpSchema, postponedStatements, trySchema, tryStatements, unsupportedColumns } from './schema-copy.ts'
+import { asServer, type Server, type Servers } from './servers.ts'
+import {
+  digestOf,
+  listTables,
+  type Obstacle,
+  publishesGenerated,
+  serverObstacles,
+  tableObstacle,
+} from './source-inventory.ts'
+
+export interface StartOptions {
+  readonly dryRun?: boolean
+  readonly dataOnly?: boolean
+  readonly skipUnsupported?: boolean
+}
+
+/** Reports every obstacle. Without any, creates the schema and the subscription in one transaction. Returns the import's name. */
+export async function startImport(servers: Servers, options: StartOptions): Promise<string> {
+  const { connection, source, print } = servers
+  const name = `${subscription}_${randomBytes(8).toString('hex')}`
+  const tables = await listTables(source)
+  const listing = await listCatalog(source, 'source')
+  const sendsGenerated = await publishesGenerated(source)
+  const obstacles = [
+    ...(await serverObstacles(source)),
+    ...tables.flatMap((table) => tableObstacle(table, sendsGenerated) ?? []),
+  ]
+  await using tx = await servers.target.begin()
+  if (!options.dataOnly) {
+    const schema = await dumpSchema(connection).catch((error: unknown) => {
+      // A missing privilege fails pg_dump too.
+      report(servers, obstacles, options)
+      throw error
+    })
+    if (compareCatalogs(listing, await listCatalog(source, 'source')).length > 0)
+      throw new DbError('object_in_use', "the source's schema changed while it was being read", {
+        hint: 'Run the command again.',
+      })
+    obstacles.push(...(await copyRoles(servers, tx)), ...(await trySchema(tx, schema)))
+    obstacles.push(...(await tryStatements(tx, await postponedStatements(await asServer(tx), 'remove'))))
+  }
+  const target = await asServer(tx)
+  const present = new Map((await listTables(target)).map((table) => [table.name, table]))
+  const unreadable = await unsupportedColumns(tx)
+  obstacles.push(...unreadable.values())
+  const published = tables.filter((table) => table.isLogged && present.has(table.name) && !unreadable.has(table.name))
+  for (const { name: table } of options.dataOnly ? tables : []) {
+    const object = `table ${table}`
+    if (!present.has(table))
+      obstacles.push({ object, cause: 'the target lacks it', remedy: 'Create it.', skippable: true })
+    else if ((await tx.query(`select from only ${table} limit 1`)).rowCount > 0)
+      obstacles.push({ object, cause: 'it has rows on the target', remedy: 'Truncate it.', skippable: false })
+  }
+  const subscribe = `create subscription ${subscription} connection ${quoteLiteral(connection)} publication ${name}
+    with (slot_name = ${name}, disable_on_error)`
+  // The publication does not exist yet, so this only tests the connection.
+  await tx
+    .savepoint(() => tx.query(subscribe))
+    .catch(({ code, message, hint }: DbError) => {
+      if (code === 'connection_failure')
+        obstacles.push({ object: 'the target', cause: message, remedy: hint ?? '', skippable: false })
+    })
+  await printNotes(servers, target)
+  report(servers, obstacles, options)
+  print(`${published.length} tables ${options.dryRun ? 'can be imported' : 'to import'}`)
+  if (options.dryRun) return name
+  const baseline = compareCatalogs(listing, await listCatalog(target, 'target')).map(fingerprintOf)
+  const manifest: Manifest = { version: 2, isDataOnly: options.dataOnly === true, tables: {}, baseline }
+  for (const table of tables)
+    manifest.tables[table.oid] = {
+      digest: digestOf(table.signature),
+      target: published.includes(table) ? present.get(table.name)!.oid : undefined,
+    }
+  const members = published.length === 0 ? '' : `for table ${published.map((table) => `only ${table.sqlName}`)}`
+  await source.query(`create publication ${name} ${members} ${sendsGenerated ? 'with (publish_generated_columns = stored)' : ''};
+    ${commentOn(name, manifest)}`)
+  await tx.query(subscribe).catch(async (error: unknown) => {
+    await source.query(`drop publication ${name}`)
+    throw error
+  })
+  await tx.commit()
+  return name
+}
+
+async function copyRoles({ source, print }: Servers, tx: Transaction): Promise<Obstacle[]> {
+  const target = await asServer(tx)
+  // The target lists pg_maintain only while it has members.
+  const existing = new Set((await listRoles(target)).map(({ name }) => name)).add('pg_maintain')
+  const roles = await listRoles(source, isUsed)
+  const list = (label: string, listed: typeof roles): void => {
+    const names = listed.map(({ name }) => name).filter((name) => !existing.has(name))
+    if (names.length > 0) print(`${label}: ${names.join(', ')}`)
+  }
+  list('new roles', roles)
+  list(
+    'note: set the passwords that cannot be copied, of',
+    roles.filter(({ password }) => password === 'hidden'),
+  )
+  list(
+    'note: roles without privileges of their own in this database are not copied',
+    await listRoles(source, `rolcanlogin and not (${isUsed})`),
+  )
+  return tryStatements(tx, [...roleStatements(roles, existing), ...(await databaseStatements(source, target))])
+}
+
+async function printNotes({ source, print }: Servers, target: Server): Promise<void> {
+  const query = `select coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale', datcollate)
+    from pg_database d where datname = current_database()`
+  const [[[theirs]], [[ours]]] = [await source.query(query), await target.query(query)]
+  const language = (locale: string): string => locale.replace(/\..*/, '').replace('_', '-').replace('POSIX', 'C')
+  if (language(theirs!) !== language(ours!))
+    print(
+      `note: the source sorts text as ${theirs}, and the target as ${ours}. CREATE DATABASE … LOCALE '${theirs}' matches the source.`,
+    )
+  for (const [other] of await source.query(`select pubname from pg_publication where pubname ~ '^${subscription}_'`))
+    print(
+      `note: ${other} is another import of this source. If its target is gone, drop the publication and the slot of that name.`,
+    )
+}
+
+/** Prints the obstacles, and throws unless all are skipped. */
+function report({ print }: Servers, obstacles: readonly Obstacle[], { skipUnsupported }: StartOptions): void {
+  const blocking = obstacles.filter(({ skippable }) => !(skippable && skipUnsupported))
+  for (const obstacle of obstacles) {
+    const { object, cause, remedy } = obstacle
+    print(blocking.includes(obstacle) ? `${object}: ${cause}\n  ${remedy}` : `skipping ${object}: ${cause}`)
+  }
+  if (blocking.length === 0) return
+  throw new DbError(
+    'object_not_in_prerequisite_state',
+    `the import has ${blocking.length} obstacle${blocking.length === 1 ? '' : 's'}, and changed nothing`,
+    {
+      hint: blocking.some(({ skippable }) => skippable)
+        ? '--skip-unsupported leaves out the objects that are not supported.'
+        : undefined,
+    },
+  )
+}

@@ -1,104 +1,8 @@
-/**
- * Dumps the facts of a running PostgreSQL's system catalogs into src/sql/catalog/data/: what types, functions,
- * operators, casts, … there are and what they are called, so that our catalog answers with the same oids and names.
- *
- *   node tools/catalog-data.ts "postgres://postgres@127.0.0.1/postgres"
- *
- * Each file is {"columns": [...], "rows": ["tab-separated values, \\N for null, as COPY writes them", …]}: one row a
- * line, so that differences between versions read well, and one string a row, so that loading is one JSON.parse.
- * Only built-in rows (oid below 16384) are kept; descriptions and view definitions are not.
- *
- * Rows of extensions are added to the same files, under ids that are fixed: the extension's first stands for the schema
- * that it is created in, its objects follow in the order in which CREATE EXTENSION makes them. Those of an extension that
- * this PostgreSQL lacks stay as they are. Their settings are there when their libraries are loaded:
- *
- *   postgres -c shared_preload_libraries=pg_trgm,pg_stat_statements
- *
- * Not here: how the rows are used (src/sql/functions/registry.ts, src/sql/types/registry.ts, src/sql/catalog).
- */
-
-import { execFileSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { readFileSync } from 'node:fs'
 import { extensionOf, extensions } from '../src/sql/catalog/extensions.ts'
 import { firstPostgisOid } from '../src/sql/types/oids.ts'
+import { type Dump, dump, fileOf, idOf, ids, queries, run, write } from './catalog-files.ts'
 import { postgisRows } from './postgis-rows.ts'
-
-const builtin = 'oid < 16384'
-
-/** File name to query. `*` never: a new column of a new version must not slip in unseen. */
-const queries: Record<string, string> = {
-  pg_type: `select oid, typname, typnamespace, typlen, typbyval, typtype, typcategory, typispreferred, typdelim, typrelid,
-    typsubscript::text, typelem, typarray, typinput::text, typoutput::text, typreceive::text, typsend::text, typmodin::text,
-    typmodout::text, typanalyze::text, typalign, typstorage, typnotnull, typbasetype, typtypmod, typndims, typcollation
-    from pg_type where ${builtin} order by oid`,
-  pg_proc: `select oid, proname, pronamespace, prolang, procost, prorows, provariadic, prosupport::text, prokind, prosecdef,
-    proleakproof, proisstrict, proretset, provolatile, proparallel, pronargs, pronargdefaults, prorettype,
-    array_to_string(proargtypes::oid[], ' ') as proargtypes, array_to_string(proallargtypes, ' ') as proallargtypes,
-    array_to_string(proargmodes, ' ') as proargmodes, array_to_string(proargnames, ' ', '') as proargnames,
-    pg_get_expr(proargdefaults, 0) as proargdefaults, prosrc from pg_proc where ${builtin} order by oid`,
-  pg_operator: `select oid, oprname, oprnamespace, oprkind, oprcanmerge, oprcanhash, oprleft, oprright, oprresult, oprcom,
-    oprnegate, oprcode::oid, case when oprrest = 0 then '-' else oprrest::text end as oprrest,
-    case when oprjoin = 0 then '-' else oprjoin::text end as oprjoin from pg_operator where ${builtin} order by oid`,
-  pg_cast: `select oid, castsource, casttarget, castfunc, castcontext, castmethod from pg_cast where ${builtin} order by oid`,
-  pg_aggregate: `select aggfnoid::oid, aggkind, aggnumdirectargs, aggtransfn::text, aggfinalfn::text, aggcombinefn::text,
-    aggserialfn::text, aggdeserialfn::text, aggmtransfn::text, aggminvtransfn::text, aggmfinalfn::text, aggfinalextra,
-    aggmfinalextra, aggfinalmodify, aggmfinalmodify, aggsortop, aggtranstype, aggtransspace, aggmtranstype, aggmtransspace,
-    agginitval, aggminitval from pg_aggregate where aggfnoid < 16384 order by 1`,
-  pg_am: `select oid, amname, amhandler::text, amtype from pg_am where ${builtin} order by oid`,
-  pg_opfamily: `select oid, opfmethod, opfname, opfnamespace from pg_opfamily where ${builtin} order by oid`,
-  pg_opclass: `select oid, opcmethod, opcname, opcnamespace, opcfamily, opcintype, opcdefault, opckeytype from pg_opclass
-    where ${builtin} order by oid`,
-  pg_amop: `select oid, amopfamily, amoplefttype, amoprighttype, amopstrategy, amoppurpose, amopopr, amopmethod,
-    amopsortfamily from pg_amop where ${builtin} order by oid`,
-  pg_amproc: `select oid, amprocfamily, amproclefttype, amprocrighttype, amprocnum, amproc::oid from pg_amproc
-    where ${builtin} order by oid`,
-  pg_collation: `select oid, collname, collnamespace, collprovider, collisdeterministic, collencoding, collcollate,
-    collctype, colliculocale, collversion from pg_collation where oid < 10000 order by oid`,
-  pg_language: `select oid, lanname, lanispl, lanpltrusted, lanplcallfoid, laninline, lanvalidator from pg_language
-    where oid < 10000 order by oid`,
-  pg_conversion: `select oid, conname, connamespace, conforencoding, contoencoding, conproc::text, condefault
-    from pg_conversion where ${builtin} order by oid`,
-  pg_range: `select rngtypid, rngsubtype, rngmultitypid, rngcollation, rngsubopc, rngcanonical::text, rngsubdiff::text
-    from pg_range where rngtypid < 16384 order by 1`,
-  pg_ts_config: `select oid, cfgname, cfgnamespace, cfgparser from pg_ts_config where ${builtin} order by oid`,
-  pg_ts_config_map: `select mapcfg, maptokentype, mapseqno, mapdict from pg_ts_config_map where mapcfg < 16384 order by 1, 2, 3`,
-  pg_ts_dict: `select oid, dictname, dictnamespace, dicttemplate, dictinitoption from pg_ts_dict where ${builtin} order by oid`,
-  pg_ts_parser: `select oid, prsname, prsnamespace, prsstart::text, prstoken::text, prsend::text, prsheadline::text,
-    prslextype::text from pg_ts_parser where ${builtin} order by oid`,
-  pg_ts_template: `select oid, tmplname, tmplnamespace, tmplinit::text, tmpllexize::text from pg_ts_template
-    where ${builtin} order by oid`,
-  ts_stop_words: `select replace(file, '.stop', '') as language, array_to_string(regexp_split_to_array(trim(e'\\n' from
-    pg_read_file(folder || '/' || file)), '\\s+'), ' ') as words from (select setting || '/tsearch_data' as folder from pg_config
-    where name = 'SHAREDIR') s, pg_ls_dir(folder) as file where file ~ '\\.stop$' order by 1`,
-  unaccent_rules: `select trim(split_part(line, e'\\t', 2)) as plain, string_agg(split_part(line, e'\\t', 1), '' order by n) as
-    letters from (select setting || '/tsearch_data/unaccent.rules' as file from pg_config where name = 'SHAREDIR') s,
-    regexp_split_to_table(pg_read_file(file), e'\\n') with ordinality l (line, n) where line <> '' group by 1 order by min(n)`,
-  pg_namespace: `select oid, nspname from pg_namespace where ${builtin} and nspname !~ '^pg_(toast|temp)' order by oid`,
-  pg_class: `select oid, relname, relnamespace, reltype, relam, relisshared, relkind, relnatts, relreplident
-    from pg_class where ${builtin} and relkind in ('r', 'v') order by oid`,
-  pg_index: `select indexrelid, c.relname, indrelid, indisunique, indisprimary, indkey::text,
-    array_to_string(indclass::oid[], ' ') as indclass, array_to_string(indcollation::oid[], ' ') as indcollation
-    from pg_index i join pg_class c on c.oid = indexrelid join pg_class t on t.oid = indrelid
-    where indexrelid < 16384 and t.relnamespace = 11 order by 1`,
-  pg_attribute: `select attrelid, attname, atttypid, attlen, attnum, attndims, atttypmod, attbyval, attalign, attstorage,
-    attnotnull, attcollation from pg_attribute a join pg_class c on c.oid = attrelid where attrelid < 16384
-    and relkind in ('r', 'v') and attnum > 0 order by attrelid, attnum`,
-  pg_settings: `select name, boot_val as setting, unit, category, context, vartype, min_val, max_val,
-    array_to_string(enumvals, ',') as enumvals, boot_val from pg_settings order by name`,
-  pg_keywords: `select word, catcode, barelabel from pg_get_keywords() order by word`,
-  pg_timezone_abbrevs: `select abbrev, extract(epoch from utc_offset)::int as seconds, is_dst from pg_timezone_abbrevs order by 1`,
-  // What each zone has last called each of its offsets: "3600=CET 7200=CEST".
-  pg_timezone_names: `select name, (
-    select string_agg(label, ' ' order by label) from (
-      select distinct on (split_part(label, '=', 1)) label
-      from generate_series(timestamptz '1900-01-15Z', '2026-01-15Z', '1000 hours') as t, lateral (
-        select case when set_config('timezone', name, true) <> '' then extract(timezone from t) || to_char(t, '=TZ') end
-      ) as shown (label)
-      order by split_part(label, '=', 1), t desc) as latest
-    where label ~ '=[A-Z]' and label !~ 'LMT') as letters
-    from pg_timezone_names where name !~ '^(posix|right/|localtime|Factory)' order by name collate "C"`,
-}
 
 /** LatticeDB's own functions and views, as lines of COPY. */
 const own: Readonly<Record<string, readonly string[]>> = {
@@ -491,31 +395,13 @@ const own: Readonly<Record<string, readonly string[]>> = {
   ],
 }
 
-function run(url: string, sql: string): string {
-  const options = { encoding: 'utf8', maxBuffer: 1 << 28 } as const
-  return execFileSync('psql', [url, '-X', '-q', '-v', 'ON_ERROR_STOP=1', '-c', sql], options)
-}
-
 const url = process.argv[2]
 if (url === undefined) throw new Error('usage: catalog-data.ts <connection URL of a PostgreSQL>')
-
-type Dump = Record<string, { columns: string[]; rows: string[] }>
-
-function dump(at: string, sql: Record<string, string>): Dump {
-  const out: Dump = {}
-  for (const [name, query] of Object.entries(sql)) {
-    const [header, ...rows] = run(at, `copy (${query}) to stdout (format text, header)`).trimEnd().split('\n')
-    out[name] = { columns: header.split('\t'), rows }
-  }
-  return out
-}
 
 const ofExtensions =
   'pg_namespace pg_type pg_proc pg_operator pg_cast pg_aggregate pg_am pg_opfamily pg_opclass pg_amop pg_amproc pg_ts_template pg_ts_dict pg_class pg_attribute'.split(
     ' ',
   )
-
-const fileOf = (name: string) => join(import.meta.dirname, '../src/sql/catalog/data', `${name}.json`)
 
 /** What the files have of an extension that this PostgreSQL lacks. */
 function keptRows(name: string): Dump {
@@ -526,11 +412,6 @@ function keptRows(name: string): Dump {
   }
   return out
 }
-
-const idOf = (row: string) => row.split('\t', 1)[0]
-
-/** Cells, or numbers of a list in one, that can be ids. */
-const ids = /(?<![^\t ])\d{5,}(?![^\t ])/g
 
 /** What an extension adds to a new database, its ids counted from `first`. */
 function extensionRows(name: string, first: number): Dump {
@@ -577,9 +458,4 @@ for (const [name, { first }] of extensions) {
   const added = available.includes(name) ? extensionRows(name, first) : keptRows(name)
   for (const [file, { rows }] of Object.entries(added)) if (file !== 'pg_namespace') facts[file].rows.push(...rows)
 }
-for (const [name, { columns, rows }] of Object.entries(facts)) {
-  const lines = rows.map((row) => `    ${JSON.stringify(row)}`).join(',\n')
-  const text = `{\n  "columns": ${JSON.stringify(columns)},\n  "rows": [\n${lines}\n  ]\n}\n`
-  writeFileSync(fileOf(name), text)
-  console.log(`${name}: ${rows.length} rows`)
-}
+write(facts)

@@ -63,6 +63,8 @@ const table = {
   singleton_sql_json_item_required: ['22038', 400, false],
   invalid_argument_for_sql_json_datetime_function: ['22031', 400, false],
   invalid_sql_json_subscript: ['22033', 400, false],
+  more_than_one_sql_json_item: ['22034', 400, false],
+  no_sql_json_item: ['22035', 400, false],
   non_numeric_sql_json_item: ['22036', 400, false],
   sql_json_member_not_found: ['2203A', 400, false],
   sql_json_number_not_found: ['2203B', 400, false],

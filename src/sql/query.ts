@@ -43,6 +43,7 @@ export type Expr =
   | NextValue
   | CurrentRow
   | Collate
+  | JsonExpr
 
 interface Typed {
   /** Result type oid, and modifier (-1 none). */
@@ -292,6 +293,54 @@ export interface Collate extends Typed {
   readonly kind: 'collate'
   readonly arg: Expr
   readonly collation: number
+}
+
+/** A SQL/JSON construct. All its subexpressions are in `args`, and `operation` refers to them by position. */
+export interface JsonExpr extends Typed {
+  readonly kind: 'json'
+  readonly operation: JsonOperation
+  readonly args: readonly Expr[]
+}
+
+export type JsonOperation =
+  /** Converts an argument to json or jsonb. `formatted`: it was written with FORMAT JSON. */
+  | { readonly is: 'input'; readonly formatted: boolean }
+  /** The argument of an aggregate form is the call of the plain aggregate. `binary`: it is built as jsonb. */
+  | {
+      readonly is: 'object' | 'array' | 'objectagg' | 'arrayagg'
+      readonly absentOnNull: boolean
+      readonly unique: boolean
+      readonly binary: boolean
+    }
+  | { readonly is: 'parse'; readonly unique: boolean }
+  | { readonly is: 'scalar' | 'serialize' }
+  /** Rejects a NULL key of JSON_OBJECTAGG, whose error differs from that of PostgreSQL 15's json_object_agg. */
+  | { readonly is: 'key' }
+  | { readonly is: 'predicate'; readonly shape: 'any' | 'object' | 'array' | 'scalar'; readonly unique: boolean }
+  /** In the last two, the document comes first, and then the values of `passing`. */
+  | { readonly is: 'lookup'; readonly passing: readonly string[]; readonly lookup: JsonLookup }
+  | { readonly is: 'table'; readonly passing: readonly string[]; readonly rows: JsonRows; readonly raises: boolean }
+
+/** ON EMPTY or ON ERROR. A number is the position of a DEFAULT expression. */
+export type JsonFallback = 'error' | 'null' | 'true' | 'false' | 'unknown' | 'empty array' | 'empty object' | number
+
+/** JSON_EXISTS, JSON_QUERY or JSON_VALUE, or a column of JSON_TABLE, which has a name. */
+export interface JsonLookup extends Typed {
+  readonly is: 'exists' | 'query' | 'value'
+  readonly name?: string
+  readonly path: number
+  readonly wrapper?: 'conditional' | 'unconditional'
+  readonly omitsQuotes: boolean
+  readonly onEmpty: JsonFallback
+  readonly onError: JsonFallback
+}
+
+/** A COLUMNS clause of JSON_TABLE. Its own columns precede the nested ones in the result. */
+export interface JsonRows {
+  readonly name: string
+  readonly path: number
+  readonly fields: readonly (JsonLookup | (Typed & { readonly is: 'ordinality'; readonly name: string }))[]
+  readonly nested: readonly JsonRows[]
 }
 
 export interface SortItem {

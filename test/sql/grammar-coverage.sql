@@ -91,3 +91,12 @@ create table period (id int4range, during int4range, constraint present not null
 alter table period add constraint own foreign key (id, period during) references period (id, period during) not enforced
 alter table period alter constraint own enforced deferrable; alter table period alter constraint present no inherit
 merge into period using (select) s on false when not matched by source then delete returning with (old as o) merge_action(), o.id
+
+select json_object('a': 1 absent on null with unique returning text), json_array(1 returning text), json_array(select 1 returning text)
+select json('1' with unique), json_scalar(1), json_serialize('1' returning text), '1' is json with unique
+select json_objectagg('a': 1 absent on null with unique returning text) filter (where true) over (), json_arrayagg(1 order by 1)
+select json_query('1', '$' passing 1 as a returning text default '1' on empty null on error)
+select from json_table('1', '$' as p passing 1 as a columns (nested '$' columns (a int null on empty null on error)) error on error) j
+create text search dictionary words (template = simple); alter text search dictionary words (accept = true)
+create text search configuration own (copy = simple); alter text search configuration own alter mapping for word with words
+alter text search configuration own alter mapping replace words with simple; alter text search configuration own drop mapping if exists for tag

@@ -101,15 +101,27 @@ function restoredView(backup: Catalog, now: Catalog, view: RelationDescriptor): 
 
 /** Rows and bound expressions name other objects by OID, so those must still be the same objects. */
 function requireDependencies(backup: Catalog, now: Catalog, relation: RelationDescriptor, own: ReadonlySet<unknown>) {
-  const { relations, functions, types } = usesOf(relation, undefined)
+  const { relations, functions, types, searchObjects } = usesOf(relation, undefined)
   const find = (catalog: Catalog, oid: number) =>
-    catalog.relation(oid) ?? catalog.type(oid) ?? catalog.function(oid) ?? catalog.collation(oid)
+    catalog.relation(oid) ??
+    catalog.type(oid) ??
+    catalog.function(oid) ??
+    catalog.collation(oid) ??
+    catalog.searchConfiguration(oid) ??
+    catalog.searchDictionary(oid)
   const layoutOf = (catalog: Catalog, oid: number) =>
     catalog.relation(catalog.type(oid)?.relation ?? 0)?.layouts ?? [
       catalog.collation(oid)?.locale,
       catalog.collation(oid)?.nondeterministic,
     ]
-  for (const oid of [...relations.keys(), ...functions, ...types, ...collationsIn(relation), relation.ofType ?? 0]) {
+  for (const oid of [
+    ...relations.keys(),
+    ...functions,
+    ...searchObjects,
+    ...types,
+    ...collationsIn(relation),
+    relation.ofType ?? 0,
+  ]) {
     const then = oid < firstUserOid || own.has(oid) ? undefined : find(backup, oid)
     if (then === undefined) continue
     if (find(now, oid)?.name === then.name && String(layoutOf(now, oid)) === String(layoutOf(backup, oid))) continue

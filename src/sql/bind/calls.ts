@@ -157,7 +157,12 @@ export function chooseFunction(
 /** LatticeDB's functions after the first release yield to users' functions of the same name, whose calls must keep working. */
 export function isLateBuiltin({ oid: id, source }: FunctionRow): boolean {
   const isOfTimeSeries = id >= 14_400 && id < 14_500
-  return isOfTimeSeries || (id < oid.firstExtensionOid && source.startsWith('lattice_'))
+  return (
+    isOfTimeSeries ||
+    oid.isLaterFunction(id) ||
+    oid.isHalfvecObject(id) ||
+    (id < oid.firstExtensionOid && source.startsWith('lattice_'))
+  )
 }
 
 export function notUnique(call: string): DbError {
@@ -546,7 +551,12 @@ export function chooseOperator(
     const sameBase = base === known ? undefined : binary.find((c) => c.types[0] === base && c.types[1] === base)
     if (sameBase !== undefined) return { row: sameBase.row, args: sameBase.types }
   }
-  const chosen = choose(context, binary, [left, right])
+  // Two literals are vectors, as they were before halfvec.
+  const areUntyped = left === oid.unknownOid && right === oid.unknownOid
+  const chosen = choose(context, areUntyped ? binary.filter(({ row }) => !oid.isHalfvecObject(row.oid)) : binary, [
+    left,
+    right,
+  ])
   if (chosen === undefined) throw undefinedOperator(context, name, left, right, at)
   if (chosen === 'ambiguous') throw ambiguousOperator(context, name, left, right, at)
   return { row: chosen.row, args: chosen.types }

@@ -189,6 +189,11 @@ export function tryCoerce(
   if (expr.kind === 'const' && expr.type === oid.unknownOid) {
     // Interval qualifiers and the like need the modifier in the input function; the planner passes it.
     const literal: Const = { ...expr, type: target, typmod: target === oid.intervalOid ? typmod : -1 }
+    if (expr.text !== undefined && (target === oid.regconfigOid || target === oid.regdictionaryOid)) {
+      // A user's object goes by OID, so that an index matches under any search path and follows a rename.
+      const id = typeOf(context, target).parse(expr.text, -1, context.types)
+      if (id >= oid.firstUserOid) return { ...literal, text: String(id), at: undefined }
+    }
     return applyTypmod(literal, typmod, cast, context)
   }
   if (expr.kind === 'array' && expr.type === oid.unknownOid) return undefined
@@ -295,6 +300,7 @@ const withModifier = new Set([
   oid.timestamptzOid,
   oid.intervalOid,
   oid.vectorOid,
+  oid.halfvecOid,
   oid.geometryOid,
   oid.geographyOid,
   1560,

@@ -1,7 +1,7 @@
 /** Finds the objects that a stored expression or query depends on. */
 
 import type { Entry, Modify, Query } from '../query.ts'
-import { isCoreOid } from '../types/oids.ts'
+import { firstUserOid, isCoreOid, regconfigOid, regdictionaryOid } from '../types/oids.ts'
 import { forEachUngrouped } from './grouping.ts'
 import { isTargetVersion } from './scope.ts'
 
@@ -10,6 +10,8 @@ export interface Uses {
   readonly functions: Set<number>
   readonly operators: Set<number>
   readonly types: Set<number>
+  /** Users' text search configurations and dictionaries. */
+  readonly searchObjects: Set<number>
 }
 
 /** The fields that the walk reads, of whichever kind of node has them. */
@@ -33,7 +35,13 @@ interface TreeNode {
 
 /** What a stored expression or query mentions. `self` is the table whose columns bare column references mean. */
 export function usesOf(tree: unknown, self: number | undefined): Uses {
-  const uses: Uses = { relations: new Map(), functions: new Set(), operators: new Set(), types: new Set() }
+  const uses: Uses = {
+    relations: new Map(),
+    functions: new Set(),
+    operators: new Set(),
+    types: new Set(),
+    searchObjects: new Set(),
+  }
   const relation = (oid: number, column: number) => {
     const columns = uses.relations.get(oid) ?? new Set()
     uses.relations.set(oid, columns.add(column))
@@ -61,6 +69,12 @@ export function usesOf(tree: unknown, self: number | undefined): Uses {
       for (const c of written?.columns ?? []) relation(value.modify!.relation, c)
     if (value.kind === 'nextval') relation(value.sequence, 0)
     if (value.kind === 'const' && value.type === 2205 && /^\d+$/.test(value.text ?? '')) relation(Number(value.text), 0)
+    if (
+      value.kind === 'const' &&
+      [regconfigOid, regdictionaryOid].includes(value.type) &&
+      Number(value.text) >= firstUserOid
+    )
+      uses.searchObjects.add(Number(value.text))
     if (!isCoreOid(value.operator ?? 0)) uses.operators.add(value.operator)
     else if (!isCoreOid(value.func ?? 0)) uses.functions.add(value.func)
     if (!isCoreOid(value.type ?? 0)) uses.types.add(value.type)

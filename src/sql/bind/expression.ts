@@ -17,6 +17,7 @@ import { errorAt, notePlace, placeOf, typeOf } from './context.ts'
 import { bounded, isBounded } from './effort.ts'
 import { selectField } from './fields.ts'
 import { bindFunctionCall, bindGrouping, refuseSets } from './function-call.ts'
+import { jsonBinders } from './json-constructors.ts'
 import { bindMergeAction } from './returning.ts'
 import { forEachChild as forEach, type QueryScope, repeated } from './scope.ts'
 import { bindSubselect, wrapWithTypes } from './select.ts'
@@ -29,9 +30,9 @@ export const booleanType = { type: oid.boolOid, typmod: -1 } as const
 export function bindExpr(scope: QueryScope, node: Node): Expr {
   if (!isBounded()) return bounded(scope.context, () => bindExpr(scope, node))
   const kind = Object.keys(node)[0]
-  const bind = binders[kind]
+  const bind = binders[kind] ?? jsonBinders[kind]
   if (bind === undefined) throw new DbError('feature_not_supported', `${kind} is not supported in expressions`)
-  const expr = bind(scope, (node as any)[kind])
+  const expr = bind(scope, node[kind as never])
   if (expr.kind !== 'const') notePlace(expr, startOf(node))
   return expr
 }

@@ -3,7 +3,7 @@
  * join tree; which names each part sees is set on the way.
  */
 
-import type { JoinExpr, Node, RangeFunction, RangeSubselect, RangeVar } from '@pgsql/types'
+import type { JoinExpr, JsonTable, Node, RangeFunction, RangeSubselect, RangeVar } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import { defaultCollation } from '../catalog/collations.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
@@ -19,6 +19,7 @@ import { bindExpr, booleanType, locationOf, settleUnknown } from './expression.t
 import type { FieldType } from './fields.ts'
 import { rowTypeColumns } from './fields.ts'
 import { contains } from './function-call.ts'
+import { bindJsonTable } from './json-queries.ts'
 import { sampled } from './sample.ts'
 import { columnVar, forEachChild, type NamespaceItem, type QueryScope } from './scope.ts'
 import { bindSubselect } from './select.ts'
@@ -72,6 +73,7 @@ function bindFromItem(scope: QueryScope, node: Node): Item {
   if (n.RangeVar) return single(scope, bindRangeVar(scope, n.RangeVar))
   if (n.RangeSubselect) return single(scope, bindRangeSubselect(scope, n.RangeSubselect))
   if (n.RangeFunction) return single(scope, bindRangeFunction(scope, n.RangeFunction))
+  if (n.JsonTable) return single(scope, jsonTableEntry(scope, n.JsonTable))
   if (n.JoinExpr) return bindJoin(scope, n.JoinExpr)
   if (n.RangeTableSample) {
     const { relation } = n.RangeTableSample
@@ -315,6 +317,24 @@ function bindRangeFunction(scope: QueryScope, node: RangeFunction): Entry {
     alias,
     explicitAlias: node.alias !== undefined,
     columns: aliased(alias, columns, names),
+    columnAliases: names.length > 0 ? names : undefined,
+  }
+}
+
+function jsonTableEntry(scope: QueryScope, node: JsonTable): Entry {
+  const inner = lateralScope(scope, true)
+  inner.clause = 'from function'
+  const table = bindJsonTable(inner, node)
+  const alias = node.alias?.aliasname ?? 'json_table'
+  const names = aliasNames(node.alias)
+  return {
+    kind: 'function',
+    functions: [table],
+    ordinality: false,
+    lateral: true,
+    alias,
+    explicitAlias: node.alias !== undefined,
+    columns: aliased(alias, table.columns, names),
     columnAliases: names.length > 0 ? names : undefined,
   }
 }

@@ -171,6 +171,7 @@ export function mapChildren(expr: Expr, map: (e: Expr) => Expr): Expr {
     case 'or':
     case 'coalesce':
     case 'minmax':
+    case 'json':
       out = { ...expr, args: many(expr.args) }
       break
     case 'chain':
@@ -250,6 +251,7 @@ export function forEachChild(expr: Expr, visit: (e: Expr) => void): void {
     case 'or':
     case 'coalesce':
     case 'minmax':
+    case 'json':
       return many(expr.args)
     case 'chain':
       visit(expr.first)

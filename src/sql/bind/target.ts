@@ -106,6 +106,17 @@ export function figureName(node: any): string {
   return nameOf(node).name ?? '?column?'
 }
 
+const jsonNames: Readonly<Record<string, string>> = {
+  JsonObjectConstructor: 'json_object',
+  JsonArrayConstructor: 'json_array',
+  JsonArrayQueryConstructor: 'json_array',
+  JsonObjectAgg: 'json_objectagg',
+  JsonArrayAgg: 'json_arrayagg',
+  JsonParseExpr: 'json',
+  JsonScalarExpr: 'json_scalar',
+  JsonSerializeExpr: 'json_serialize',
+}
+
 /** `strong` names come from the expression itself; weak ones (a cast's type) only serve when nothing better is found. */
 function nameOf(node: any): { name: string | undefined; strong: boolean } {
   const kind = Object.keys(node ?? {})[0]
@@ -130,6 +141,8 @@ function nameOf(node: any): { name: string | undefined; strong: boolean } {
     }
     case 'CollateClause':
       return nameOf(n.arg)
+    case 'JsonFuncExpr':
+      return strong(n.op.slice(0, -'_OP'.length).toLowerCase())
     case 'MergeSupportFunc':
       return strong('merge_action')
     case 'GroupingFunc':
@@ -163,6 +176,6 @@ function nameOf(node: any): { name: string | undefined; strong: boolean } {
           .toLowerCase(),
       )
     default:
-      return { name: undefined, strong: false }
+      return strong(jsonNames[kind])
   }
 }

@@ -179,10 +179,13 @@ function makeTypmod(context: BindContext, type: number, mods: number[], at: numb
     case 1562:
       return mods[0]
     case oid.vectorOid:
+    case oid.halfvecOid: {
+      const { name } = typeOf(context, type)
       if (mods.length !== 1) throw fail('invalid type modifier')
-      if (mods[0] < 1) throw fail('dimensions for type vector must be at least 1')
-      if (mods[0] > maxDimensions) throw fail(`dimensions for type vector cannot exceed ${maxDimensions}`)
+      if (mods[0] < 1) throw fail(`dimensions for type ${name} must be at least 1`)
+      if (mods[0] > maxDimensions) throw fail(`dimensions for type ${name} cannot exceed ${maxDimensions}`)
       return mods[0]
+    }
     default:
       throw errorAt(
         context,
@@ -258,7 +261,7 @@ export function formatType(context: Pick<BindContext, 'names' | 'types'>, type: 
   }
   const sql = sqlNames.get(type)
   if (sql !== undefined) return sql
-  const dimensions = type === oid.vectorOid && typmod >= 0 ? `(${typmod})` : ''
+  const dimensions = (type === oid.vectorOid || type === oid.halfvecOid) && typmod >= 0 ? `(${typmod})` : ''
   const name = quoteIdentifier(t.name) + (isSpatial(type) ? formatGeometryTypmod(typmod) : dimensions)
   return typeVisible(context.names, type, t.name)
     ? name
@@ -295,6 +298,7 @@ const reserved = new Set(
   else end except exists extract false fetch float for foreign freeze from full grant greatest group grouping having ilike
   in initially inner inout int integer intersect interval into is isnull join lateral leading least left like limit
   localtime localtimestamp national natural nchar none normalize not notnull null nullif numeric offset on only or order
+  json_array json_arrayagg json_exists json_objectagg json_query json_scalar json_serialize json_table json_value merge_action system_user
   out outer overlaps overlay placing position precision primary real references returning right row select session_user
   setof similar smallint some substring symmetric table tablesample then time timestamp to trailing treat trim true union
   unique user using values varchar variadic verbose when where window with xmlattributes xmlconcat xmlelement xmlexists

@@ -25,6 +25,9 @@ import type {
   RelationDescriptor,
   RoleDescriptor,
   SchemaDescriptor,
+  SearchConfigurationDescriptor,
+  SearchDescriptor,
+  SearchDictionaryDescriptor,
   SettingDescriptor,
   StatisticsDescriptor,
   StatisticsObject,
@@ -109,6 +112,8 @@ export class Catalog {
       this.#tables.function === functions &&
       this.#tables.extension === extension &&
       this.#tables.collation === other.#tables.collation &&
+      this.#tables.searchConfiguration === other.#tables.searchConfiguration &&
+      this.#tables.searchDictionary === other.#tables.searchDictionary &&
       this.#valueTypes() === other.#valueTypes() &&
       !this.#hasRenamed('schema', other) &&
       // The search path may contain "$user".
@@ -214,6 +219,22 @@ export class Catalog {
   }
   collation(oid: number): CollationDescriptor | undefined {
     return this.#tables.collation.get(oid) as CollationDescriptor | undefined
+  }
+  /** Configurations precede dictionaries, which they may use. */
+  searchObjects(): SearchDescriptor[] {
+    return [
+      ...this.#tables.searchConfiguration.values(),
+      ...this.#tables.searchDictionary.values(),
+    ] as SearchDescriptor[]
+  }
+  searchObjectNamed(kind: SearchDescriptor['kind'], schema: number, name: string): SearchDescriptor | undefined {
+    return this.#tables[kind].named(`${schema}.${name}`) as SearchDescriptor | undefined
+  }
+  searchConfiguration(oid: number): SearchConfigurationDescriptor | undefined {
+    return this.#tables.searchConfiguration.get(oid) as SearchConfigurationDescriptor | undefined
+  }
+  searchDictionary(oid: number): SearchDictionaryDescriptor | undefined {
+    return this.#tables.searchDictionary.get(oid) as SearchDictionaryDescriptor | undefined
   }
   publications(): Iterable<PublicationDescriptor> {
     return this.#tables.publication.values() as Iterable<PublicationDescriptor>

@@ -8,6 +8,7 @@
  * Not here: look-ups (catalog.ts), the pg_catalog relations made from these.
  */
 import type { Expr, Query } from '../query.ts'
+import type { SearchConfiguration, SearchDictionary } from '../types/type.ts'
 
 export const kinds = [
   'database',
@@ -24,6 +25,8 @@ export const kinds = [
   'eventDatabase',
   'publication',
   'collation',
+  'searchConfiguration',
+  'searchDictionary',
 ] as const
 export type Kind = (typeof kinds)[number]
 
@@ -490,6 +493,18 @@ export interface CollationDescriptor extends Named {
   readonly nondeterministic?: true
 }
 
+export interface SearchConfigurationDescriptor extends Named, SearchConfiguration {
+  readonly kind: 'searchConfiguration'
+  readonly schema: number
+}
+
+export interface SearchDictionaryDescriptor extends Named, SearchDictionary {
+  readonly kind: 'searchDictionary'
+  readonly schema: number
+}
+
+export type SearchDescriptor = SearchConfigurationDescriptor | SearchDictionaryDescriptor
+
 export const publicationActions = ['insert', 'update', 'delete', 'truncate'] as const
 export type PublicationAction = (typeof publicationActions)[number]
 
@@ -585,6 +600,7 @@ export type Descriptor =
   | StatisticsDescriptor
   | PublicationDescriptor
   | CollationDescriptor
+  | SearchDescriptor
 
 /** Returns the storage ids that a relation owns, apart from those of its indexes. */
 export function storagesOf({ storage, versionStorage }: RelationDescriptor): number[] {

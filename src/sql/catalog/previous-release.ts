@@ -13,7 +13,7 @@ import previous from './data/previous-release.json' with { type: 'json' }
 type Release = typeof previous | typeof last
 
 import { since } from '../../base/index.ts'
-import type { Expr, Query } from '../query.ts'
+import type { CommonTable, Expr, Modify, Query } from '../query.ts'
 import { type Descriptor, systemSettingsOid } from './descriptors.ts'
 import { maintainRole } from './privileges.ts'
 import { laterColumns } from './system-schema.ts'
@@ -36,9 +36,6 @@ const oidFields = new Set('func step final type result base element subtype stat
 /** By name: the values of an enumeration, or true for a field of any other type. */
 type Fields = Readonly<Record<string, true | readonly unknown[]>>
 
-/** money and its array: earlier releases list them in pg_type, but have no code for them. */
-const unimplementedTypes: readonly number[] = [790, 791]
-
 /** Returns the first result of `check` for a field at any depth. An array counts as one field for each element. */
 function search(
   value: unknown,
@@ -55,7 +52,7 @@ function search(
 
 function newBuiltin(known: Release, field: string, oid: unknown): string | undefined {
   if (typeof oid !== 'number' || oid <= 0 || oid >= firstUserOid || !oidFields.has(field)) return undefined
-  const isKnown = known.builtins.some(([from, to]) => oid >= from && oid <= to) && !unimplementedTypes.includes(oid)
+  const isKnown = known.builtins.some(([from, to]) => oid >= from && oid <= to)
   return isKnown ? undefined : `the built-in ${field === 'func' ? 'function' : 'object'} with OID ${oid}`
 }
 
@@ -70,9 +67,12 @@ function hasHigherDimensions({ type, base, typmod, text }: Readonly<Record<strin
   return isScalar && typeof text === 'string' && parseGeometry(text).dimensions !== 0
 }
 
-/** Finds the features that are new values of a field of free text or numbers. */
+/** Finds the features that are new values, or new combinations, of known fields. */
 function newValue(field: string, value: unknown): string | undefined {
   if (field === 'memberOf' && value === maintainRole) return 'the role pg_maintain'
+  if (field === 'modify' && (value as Modify).merge && (value as Modify).returning)
+    return 'a stored MERGE with RETURNING'
+  if (field === 'ctes' && (value as CommonTable).query.command === 'merge') return 'a stored MERGE in WITH'
   if (typeof value !== 'string') return undefined
   if (field === 'acl' && /=[a-z*]*m[a-z*]*\/\d+$/i.test(value)) return 'the MAINTAIN privilege'
   const isSetting = field === 'values' || field === 'settings'

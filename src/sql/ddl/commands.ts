@@ -23,6 +23,7 @@ import { alterTableCommands } from './table/alter-table.ts'
 import { invalidationCommands } from './table/invalidate-constraints.ts'
 import { statisticsCommands } from './table/statistics.ts'
 import { tableCommands } from './table/tables.ts'
+import { textSearchCommands } from './text-search.ts'
 import { typeCommands } from './type/types.ts'
 import { viewCommands } from './views.ts'
 
@@ -50,5 +51,6 @@ export const ddlCommands: CommandTable = {
   ...statisticsCommands,
   ...publicationCommands,
   ...collationCommands,
+  ...textSearchCommands,
   ...invalidationCommands,
 }

@@ -6,6 +6,7 @@ import { coerceBoolean } from '../bind/coerce.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { bindExpr } from '../bind/expression.ts'
 import { lookUpRelation, relationEntry } from '../bind/from.ts'
+import { isMutableJson } from '../bind/json-queries.ts'
 import { type Clause, forEachChild, QueryScope, systemColumnName } from '../bind/scope.ts'
 import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
 import { creationSchema, findRelation, requireSchema, typeIn } from '../catalog/names.ts'
@@ -16,7 +17,7 @@ import { superuser } from '../session/database/database.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
 import { requireUnrestricted } from '../session/restricted.ts'
 import { lockTable, takeTurns } from '../session/transaction/table-locks.ts'
-import { dateOid, timestampOid, timestamptzOid } from '../types/oids.ts'
+import { dateOid, moneyOid, timestampOid, timestamptzOid } from '../types/oids.ts'
 import type { Type } from '../types/type.ts'
 import {
   mayInDatabase,
@@ -276,7 +277,11 @@ export function refuseSystemColumns(expr: Expr, what: string): void {
 
 /** Types whose texts depend on settings or on the catalog. */
 function hasMutableText({ oid, name, category }: Type): boolean {
-  return 'AEC'.includes(category) || name.startsWith('reg') || [dateOid, timestampOid, timestamptzOid].includes(oid)
+  return (
+    'AEC'.includes(category) ||
+    name.startsWith('reg') ||
+    [moneyOid, dateOid, timestampOid, timestamptzOid].includes(oid)
+  )
 }
 
 /** anytextcat, textanycat */
@@ -287,6 +292,7 @@ export function requireImmutable(context: BindContext, expr: Expr, message: stri
   const type = (oid: number) => context.types.types.type(oid)
   const changes = (e: Expr): boolean => {
     if (e.kind === 'sqlvalue' || e.kind === 'nextval') return true
+    if (e.kind === 'json') return isMutableJson(context, e)
     if (e.kind === 'viatext') return hasMutableText(type(e.type)) || hasMutableText(type(e.arg.type))
     // As volatile as the text of what is put to the other.
     if (e.kind === 'func' && concatenations.has(e.func)) return e.args.some((a) => hasMutableText(type(a.type)))

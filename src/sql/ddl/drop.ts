@@ -37,9 +37,11 @@ import { dropPublication } from './publication/publications.ts'
 import {
   bodiesUsing,
   dropFunctions,
+  dropSearchObject,
   dropTypeUsers,
   functionsOf,
   functionWords,
+  searchWords,
   type User,
   usersOfFunction,
   withReaders,
@@ -522,6 +524,7 @@ function* dropSchema(
   const functions = [...catalog.functions()].filter((f) => f.schema === schema.oid && !isConstructor(f))
   const extensions = [...catalog.extensions()].filter((e) => e.schema === schema.oid)
   const collations = [...catalog.collations()].filter((c) => c.schema === schema.oid)
+  const searchObjects = catalog.searchObjects().filter((o) => o.schema === schema.oid)
   // Those of its own tables go with them.
   const statistics = [...session.catalog.statisticsObjects()].filter(
     ({ object, table }) => object.schema === schema.oid && table.schema !== schema.oid,
@@ -532,6 +535,7 @@ function* dropSchema(
     ...types.map((t) => ({ oid: t.oid, words: `type ${t.name}` })),
     ...functions.map((f) => ({ oid: f.oid, words: functionWords(session, f) })),
     ...collations.map((c) => ({ oid: c.oid, words: `collation ${c.name}` })),
+    ...searchObjects.map((o) => ({ oid: o.oid, words: searchWords(session, o) })),
     ...extensions.map((e) => ({ oid: e.oid, words: `extension ${e.name}` })),
     ...statistics.map(({ object }) => ({ oid: object.oid, words: statisticsWords(session, object) })),
   ]
@@ -556,6 +560,7 @@ function* dropSchema(
     if (r.relkind === 'S' && r.sequence?.ownedTable !== undefined && going.has(r.sequence.ownedTable)) continue
     yield* dropRelation(session, now, true, going)
   }
+  for (const o of searchObjects) yield* dropSearchObject(session, o, true)
   for (const e of extensions) yield* dropExtension(session, e.name, false, true)
   for (const f of functions) session.change('function', f.oid, undefined)
   for (const t of types) yield* dropTypeUsers(session, t, what, true, going)

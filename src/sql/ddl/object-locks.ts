@@ -19,6 +19,7 @@ import { type Descriptor, inputsOf } from '../catalog/descriptors.ts'
 import { extensionOf } from '../catalog/extensions.ts'
 import { nameOf } from '../catalog/layer.ts'
 import { parseAcl } from '../catalog/privileges.ts'
+import { searchPartsOf } from '../catalog/search-objects.ts'
 import { awaited } from '../execute/awaited.ts'
 import { ObjectIdsExhausted } from '../ports/cluster.ts'
 import { lastOf } from '../session/database/catalog-sync.ts'
@@ -166,14 +167,22 @@ function lockOf(catalog: Catalog, oid: number): string | undefined {
   const whole = relation?.index?.table ?? type?.relation ?? type?.element
   if (whole !== undefined) return lockOf(catalog, whole)
   const object =
-    relation ?? type ?? catalog.function(oid) ?? catalog.role(oid) ?? catalog.extension(oid) ?? catalog.collation(oid)
+    relation ??
+    type ??
+    catalog.function(oid) ??
+    catalog.role(oid) ??
+    catalog.extension(oid) ??
+    catalog.collation(oid) ??
+    catalog.searchConfiguration(oid) ??
+    catalog.searchDictionary(oid)
   return object && String(oid)
 }
 
 /** Ids of what a descriptor cannot do without. Foreign keys and inheritance write the descriptors of both tables. */
 function* namedBy(catalog: Catalog, d: Descriptor): Iterable<number | undefined> {
-  const { relations, functions, operators, types } = usesOf(d, undefined)
-  yield* [...relations.keys(), ...functions, ...operators, ...types]
+  const { relations, functions, operators, types, searchObjects } = usesOf(d, undefined)
+  yield* [...relations.keys(), ...functions, ...operators, ...types, ...searchObjects]
+  if (d.kind === 'searchConfiguration' || d.kind === 'searchDictionary') yield* searchPartsOf(d)
   yield 'owner' in d ? d.owner : d.oid
   if ('schema' in d) yield d.schema
   if ('acl' in d) for (const { grantee } of parseAcl(catalog, d.acl ?? [])) yield grantee

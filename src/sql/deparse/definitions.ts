@@ -199,6 +199,7 @@ export function keyColumn(
   const e = c.expr!
   const call =
     (e.kind === 'func' && e.operator === undefined && e.form !== 'cast' && e.form !== 'implicit') ||
+    (e.kind === 'json' && e.operation.is !== 'predicate') ||
     ['coalesce', 'minmax', 'nullif', 'sqlvalue'].includes(e.kind)
   return call ? text : `(${text})`
 }

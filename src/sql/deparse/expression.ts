@@ -19,6 +19,7 @@ import { operatorByOid } from '../functions/registry.ts'
 import type { Const, Expr, Frame, Query, Relabel, SortItem, Window } from '../query.ts'
 import { CompositeType } from '../types/container/record.ts'
 import * as oid from '../types/oids.ts'
+import { jsonText } from './json.ts'
 import { isSimple } from './parentheses.ts'
 
 /** What a text is written for. */
@@ -88,6 +89,8 @@ export function deparse(d: Deparser, e: Expr, implicit = false): string {
         (text, step) => deparse({ ...d, caseValue: around({ ...d, pretty: !d.pretty }, text) }, step),
         deparse(d, e.first),
       )
+    case 'json':
+      return jsonText(d, e)
     case 'coalesce':
       return `COALESCE(${list(d, e.args)})`
     case 'nullif':
@@ -218,6 +221,9 @@ function display(d: Deparser, e: Const): string {
 }
 
 function cast(d: Deparser, arg: Expr, type: number, typmod: number, parent: Expr): string {
+  // A cast function and the modifier that follows it were written as one cast.
+  if (typmod >= 0 && arg.kind === 'func' && arg.form === 'cast' && arg.type === type && arg.typmod < 0)
+    return cast(d, arg.args[0], type, typmod, parent)
   const name = typeName(d, type, typmod)
   if (arg.kind === 'const' && arg.text !== undefined && arg.type === type && arg.typmod === -1) {
     const bare = constant(d, arg).replace(/::[^']*$/, '')
@@ -299,7 +305,8 @@ export function functionName(d: { readonly context: Pick<BindContext, 'names' | 
   const { names } = d.context
   const schema = schemaOfFunction(names.catalog, func)
   const name = quoteIdentifier(row.name)
-  if (isLateBuiltin(row) && names.catalog.functionsNamed(row.name).length > 0) return `pg_catalog.${name}`
+  if (schema === pgCatalog && isLateBuiltin(row) && names.catalog.functionsNamed(row.name).length > 0)
+    return `pg_catalog.${name}`
   if (schema === pgCatalog || (schema !== names.temporarySchema && effectivePath(names).includes(schema))) return name
   return `${quoteIdentifier(schemaName(names, schema))}.${name}`
 }
@@ -375,7 +382,7 @@ function isConstantKey(e: Expr): e is Relabel {
   return e.kind === 'relabel' && e.arg.kind === 'const' && e.arg.type === e.type && e.coerce === undefined
 }
 
-function filter(d: Deparser, e: Expr | undefined): string {
+export function filter(d: Deparser, e: Expr | undefined): string {
   return e === undefined ? '' : ` FILTER (WHERE ${deparse(d, e)})`
 }
 
@@ -388,7 +395,7 @@ function aggregate(d: Deparser, e: Expr & { kind: 'agg' }): string {
   return `${name}(${args}${order === '' ? '' : ` ORDER BY ${order}`})${filter(d, e.filter)}`
 }
 
-function over(d: Deparser, index: number): string {
+export function over(d: Deparser, index: number): string {
   const window = d.windows[index]
   if (window?.name !== undefined) return quoteIdentifier(window.name)
   return window === undefined ? '(?)' : `(${windowText(d, window)})`

@@ -29,6 +29,8 @@ function shapeOf(e: Expr): Shape {
       return 'word'
     case 'func':
       return e.operator !== undefined ? 'operator' : 'call'
+    case 'json':
+      return e.operation.is === 'predicate' ? 'test' : 'call'
     case 'subscript':
     case 'array':
     case 'row':

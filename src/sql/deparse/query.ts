@@ -432,6 +432,8 @@ class QueryWriter {
     const { functions, ordinality } = entry
     const [first] = functions
     const lateral = this.#needsLateral(entry) ? 'LATERAL ' : ''
+    if (first.call.kind === 'json' && first.call.operation.is === 'table')
+      return `${lateral}${deparse(this.#d, first.call)} ${alias}${entry.columnAliases === undefined ? '' : columns}`
     const collate = (oid: number | undefined): string =>
       oid ? ` COLLATE ${quoteIdentifier(collationName(this.#context.names.catalog, oid)!)}` : ''
     const defined = (f: FromFunction) =>

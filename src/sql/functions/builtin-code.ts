@@ -10,6 +10,7 @@ import { orderedSetCode } from './aggregate/aggregates-ordered.ts'
 import { statisticsCode } from './aggregate/aggregates-statistics.ts'
 import { windowCode } from './aggregate/window.ts'
 import { arrayCode, arrayMakers } from './array.ts'
+import { arrayOrderCode, arrayOrderMakers } from './array-order.ts'
 import { castCode } from './casts.ts'
 import { comparisonCode, comparisonMakers } from './comparisons.ts'
 import { datetimeCode } from './datetime/datetime.ts'
@@ -20,6 +21,7 @@ import { bookendAggregates, timeBucketCode } from './datetime/time-bucket.ts'
 import { citextCode, citextSetMakers } from './extensions/citext.ts'
 import { floatVectorAggregates, floatVectorCode, floatVectorMakers } from './extensions/float-vector.ts'
 import { fuzzyCode } from './extensions/fuzzystrmatch.ts'
+import { halfVectorAggregates, halfVectorCode, halfVectorMakers } from './extensions/half-vector.ts'
 import { hstoreCode, hstoreMakers, hstoreSetMakers } from './extensions/hstore.ts'
 import { ltreeCode } from './extensions/ltree.ts'
 import { pgcryptoCode } from './extensions/pgcrypto.ts'
@@ -43,6 +45,7 @@ import { networkCode } from './network.ts'
 import { floatCode } from './number/float.ts'
 import { formulaCode } from './number/formulas.ts'
 import { integerCode } from './number/integer.ts'
+import { moneyCode } from './number/money.ts'
 import { numericCode } from './number/numeric.ts'
 import { rangeCode, rangeMakers } from './ranges.ts'
 import { setMakers } from './sets.ts'
@@ -59,6 +62,7 @@ import { textSearchCode, textSearchMakers, textSearchSetMakers } from './string/
 /** Code that is the same at every call site. */
 export const builtinCode: Record<string, FunctionCode> = {
   ...arrayCode,
+  ...arrayOrderCode,
   ...byteaCode,
   ...castCode,
   ...citextCode,
@@ -72,6 +76,7 @@ export const builtinCode: Record<string, FunctionCode> = {
   ...formulaCode,
   ...fuzzyCode,
   ...generalCode,
+  ...halfVectorCode,
   ...hashCode,
   ...hstoreCode,
   ...integerCode,
@@ -81,6 +86,7 @@ export const builtinCode: Record<string, FunctionCode> = {
   ...jsonbChangeCode,
   ...likeCode,
   ...ltreeCode,
+  ...moneyCode,
   ...networkCode,
   ...numericCode,
   ...pgcryptoCode,
@@ -102,10 +108,12 @@ export const builtinCode: Record<string, FunctionCode> = {
 /** Code made for a call site. */
 export const builtinMakers: Record<string, FunctionMaker> = {
   ...arrayMakers,
+  ...arrayOrderMakers,
   ...comparisonMakers,
   ...floatVectorMakers,
   ...formatMakers,
   ...generalMakers,
+  ...halfVectorMakers,
   ...hstoreMakers,
   ...jsonOutputMakers,
   ...jsonPathMakers,
@@ -137,6 +145,7 @@ export const builtinAggregates: Record<string, AggregateCode> = {
   ...aggregateCode,
   ...bookendAggregates,
   ...floatVectorAggregates,
+  ...halfVectorAggregates,
   ...jsonAggregateCode,
   ...orderedSetCode,
   ...postgisAggregates,

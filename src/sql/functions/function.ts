@@ -35,7 +35,7 @@ export interface CallSite {
   readonly argTypes: readonly number[]
   readonly resultType: number
   readonly typmod: number
-  /** For min and max: the argument's type with the order of its collation. */
+  /** For min, max and array_sort: the argument's type with the order of its collation. */
   readonly orderedType?: Type
   /** The last argument is an array given with the word VARIADIC to a function of VARIADIC "any". */
   readonly variadicArray?: boolean

@@ -65,7 +65,7 @@ export function meterAggregate(row: FunctionRow, context: TypeContext, code: Agg
 }
 
 /** @param flatArguments how many leading arguments reserve `flatBytes` */
-function meter(context: TypeContext, code: FunctionCode, flatArguments: number): FunctionCode {
+export function meter(context: TypeContext, code: FunctionCode, flatArguments: number): FunctionCode {
   const effort = new Effort(context.limits)
   return (...args: Value[]) => {
     if (!effort.enter()) return code(...args)

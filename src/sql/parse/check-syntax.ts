@@ -23,9 +23,6 @@ interface FieldRule {
 const clauseNames: Readonly<Record<string, string>> = {
   'ColumnDef.fdwoptions': 'OPTIONS on a column',
 
-  JsonFuncExpr: 'JSON_EXISTS, JSON_QUERY or JSON_VALUE',
-  JsonIsPredicate: 'IS JSON',
-
   RangeTableFunc: 'XMLTABLE',
   TRANS_STMT_PREPARE: 'PREPARE TRANSACTION',
 }

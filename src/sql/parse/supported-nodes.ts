@@ -32,6 +32,8 @@ export const readFields: Readonly<Record<string, string>> = {
   AlterStatsStmt: 'defnames stxstattarget missing_ok',
   AlterSubscriptionStmt: 'kind:AlterSubscriptionType subname conninfo publication options',
   AlterSystemStmt: 'setstmt:VariableSetStmt',
+  AlterTSConfigurationStmt: 'cfgname tokentype dicts override replace missing_ok',
+  AlterTSDictionaryStmt: 'dictname options',
   AlterTableCmd: 'subtype:AlterTableType name num newowner:RoleSpec def behavior:DropBehavior missing_ok',
   AlterTableStmt: 'relation:RangeVar cmds objtype:ObjectType missing_ok',
   BitString: 'bsval',
@@ -121,6 +123,31 @@ export const readFields: Readonly<Record<string, string>> = {
   Integer: 'ival',
   IntoClause: 'rel:RangeVar colNames options onCommit:OnCommitAction skipData',
   JoinExpr: 'jointype:JoinType isNatural larg rarg usingClause join_using_alias:Alias quals alias:Alias',
+  JsonAggConstructor: 'output:JsonOutput agg_filter agg_order over:WindowDef',
+  JsonArgument: 'val:JsonValueExpr name',
+  JsonArrayAgg: 'constructor:JsonAggConstructor arg:JsonValueExpr absent_on_null',
+  JsonArrayConstructor: 'exprs output:JsonOutput absent_on_null',
+  JsonArrayQueryConstructor: 'query output:JsonOutput format:JsonFormat',
+  JsonBehavior: 'btype:JsonBehaviorType expr',
+  JsonFormat: 'format_type:JsonFormatType encoding:JsonEncoding',
+  JsonFuncExpr: `
+    op:JsonExprOp context_item:JsonValueExpr pathspec passing output:JsonOutput on_empty:JsonBehavior
+    on_error:JsonBehavior wrapper:JsonWrapper quotes:JsonQuotes`,
+  JsonIsPredicate: 'expr item_type:JsonValueType unique_keys',
+  JsonKeyValue: 'key value:JsonValueExpr',
+  JsonObjectAgg: 'constructor:JsonAggConstructor arg:JsonKeyValue absent_on_null unique',
+  JsonObjectConstructor: 'exprs output:JsonOutput absent_on_null unique',
+  JsonOutput: 'typeName:TypeName returning:JsonReturning',
+  JsonParseExpr: 'expr:JsonValueExpr unique_keys',
+  JsonReturning: 'format:JsonFormat',
+  JsonScalarExpr: 'expr',
+  JsonSerializeExpr: 'expr:JsonValueExpr output:JsonOutput',
+  JsonTable: 'context_item:JsonValueExpr pathspec:JsonTablePathSpec passing columns on_error:JsonBehavior alias:Alias',
+  JsonTableColumn: `
+    coltype:JsonTableColumnType name typeName:TypeName pathspec:JsonTablePathSpec format:JsonFormat
+    wrapper:JsonWrapper quotes:JsonQuotes columns on_empty:JsonBehavior on_error:JsonBehavior`,
+  JsonTablePathSpec: 'string name',
+  JsonValueExpr: 'raw_expr format:JsonFormat',
   List: 'items',
   ListenStmt: 'conditionname',
   LockStmt: 'relations mode nowait',
@@ -196,19 +223,20 @@ export const ignoredFields: readonly { readonly reason: string; readonly fields:
     reason: 'A position in the text, or a hint for query fingerprints.',
     fields: `
     A_Expr.rexpr_list_start A_Expr.rexpr_list_end A_ArrayExpr.list_start A_ArrayExpr.list_end
-    VariableSetStmt.jumble_args`,
+    VariableSetStmt.jumble_args JsonTablePathSpec.name_location`,
   },
   {
     reason: 'The grammar gives it one value in supported statements.',
-    fields: 'NamedArgExpr.argnumber ColumnDef.is_local DefElem.defaction MergeSupportFunc.msftype',
+    fields:
+      'NamedArgExpr.argnumber ColumnDef.is_local DefElem.defaction MergeSupportFunc.msftype JsonIsPredicate.format JsonArrayQueryConstructor.absent_on_null',
   },
   {
     reason: 'It follows from fields that are read.',
     fields: `
     Constraint.initially_valid ObjectWithArgs.objfuncargs DefineStmt.oldstyle DeallocateStmt.isall
-    PublicationObjSpec.pubobjtype RangeFunction.is_rowsfrom`,
+    PublicationObjSpec.pubobjtype RangeFunction.is_rowsfrom AlterTSConfigurationStmt.kind`,
   },
-  { reason: 'A function in FROM is always lateral.', fields: 'RangeFunction.lateral' },
+  { reason: 'A function in FROM is always lateral.', fields: 'RangeFunction.lateral JsonTable.lateral' },
 
   {
     reason: 'Physical storage changes no result, and dumps name it.',
@@ -269,6 +297,16 @@ export const enumValues: Readonly<Record<string, string>> = {
   GrantTargetType: 'ACL_TARGET_OBJECT ACL_TARGET_ALL_IN_SCHEMA ACL_TARGET_DEFAULTS',
   GroupingSetKind: 'GROUPING_SET_EMPTY GROUPING_SET_ROLLUP GROUPING_SET_CUBE GROUPING_SET_SETS',
   JoinType: 'JOIN_INNER JOIN_LEFT JOIN_FULL JOIN_RIGHT',
+  JsonBehaviorType: `
+    JSON_BEHAVIOR_NULL JSON_BEHAVIOR_ERROR JSON_BEHAVIOR_TRUE JSON_BEHAVIOR_FALSE JSON_BEHAVIOR_UNKNOWN
+    JSON_BEHAVIOR_EMPTY_ARRAY JSON_BEHAVIOR_EMPTY_OBJECT JSON_BEHAVIOR_DEFAULT`,
+  JsonEncoding: 'JS_ENC_DEFAULT JS_ENC_UTF8 JS_ENC_UTF16 JS_ENC_UTF32',
+  JsonExprOp: 'JSON_EXISTS_OP JSON_QUERY_OP JSON_VALUE_OP',
+  JsonFormatType: 'JS_FORMAT_DEFAULT JS_FORMAT_JSON',
+  JsonQuotes: 'JS_QUOTES_UNSPEC JS_QUOTES_KEEP JS_QUOTES_OMIT',
+  JsonTableColumnType: 'JTC_FOR_ORDINALITY JTC_REGULAR JTC_EXISTS JTC_FORMATTED JTC_NESTED',
+  JsonValueType: 'JS_TYPE_ANY JS_TYPE_OBJECT JS_TYPE_ARRAY JS_TYPE_SCALAR',
+  JsonWrapper: 'JSW_UNSPEC JSW_NONE JSW_CONDITIONAL JSW_UNCONDITIONAL',
   LimitOption: 'LIMIT_OPTION_DEFAULT LIMIT_OPTION_COUNT LIMIT_OPTION_WITH_TIES',
   LockClauseStrength: 'LCS_FORKEYSHARE LCS_FORSHARE LCS_FORNOKEYUPDATE LCS_FORUPDATE',
   LockWaitPolicy: 'LockWaitBlock LockWaitSkip LockWaitError',

@@ -119,7 +119,7 @@ export const restrictions: { readonly [Type in KeysOf<Node>]?: Restriction<NodeO
   CreateSubscriptionStmt: ({ options }) => anyOf(options, laterSubscriptionOptions),
   CreatedbStmt: ({ options }) => anyOf(options, ['oid', 'location', 'icu_rules', 'builtin_locale']),
   DefineStmt: ({ kind, definition, args }) => {
-    if (kind !== 'OBJECT_AGGREGATE') return anyOf(definition, ['rules'])
+    if (kind !== 'OBJECT_AGGREGATE') return kind === 'OBJECT_COLLATION' && anyOf(definition, ['rules'])
     const isVariadic = all('FunctionParameter', all('List', args)[0]?.items).some(
       ({ mode }) => mode === 'FUNC_PARAM_VARIADIC',
     )

@@ -2,12 +2,11 @@
 
 import { DbError } from '../../base/index.ts'
 import { candidatesNamed, functionRow, operatorsNamed } from '../bind/calls.ts'
-import { ParameterTypes } from '../bind/context.ts'
+import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { findType, formatType, quoteIdentifier, resolveTypeName } from '../bind/type-name.ts'
 import { collationName, collationNamed } from '../catalog/collations.ts'
 import { schemaOfFact } from '../catalog/extensions.ts'
 import {
-  effectivePath,
   findRelation,
   pgCatalog,
   relationVisible,
@@ -15,12 +14,12 @@ import {
   schemaNamed,
   schemaOfFunction,
 } from '../catalog/names.ts'
+import { isSearchObjectVisible, searchObject, searchObjectNamed } from '../catalog/search-objects.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
 import { operatorByOid, operatorsByName } from '../functions/registry.ts'
 import { parse } from '../parse/parser.ts'
-import { configurationNames, dictionaryNames } from '../text-search/dictionaries.ts'
 import { truncateName } from '../types/string/text.ts'
-import type { CatalogNames, RegKind } from '../types/type.ts'
+import type { CatalogNames, RegKind, SearchObjects } from '../types/type.ts'
 import type { Planning } from './contexts.ts'
 
 export class RegNames implements CatalogNames {
@@ -28,6 +27,10 @@ export class RegNames implements CatalogNames {
 
   constructor(session: Planning) {
     this.#session = session
+  }
+
+  searchObjects(): SearchObjects {
+    return this.#session.catalog
   }
 
   get #context() {
@@ -75,17 +78,8 @@ export class RegNames implements CatalogNames {
       case 'regcollation':
         return collationNamed(names.catalog, text.replace(/^pg_catalog\./, '').replaceAll('"', ''))
       case 'regconfig':
-      case 'regdictionary': {
-        const parts = splitName(text)
-        const oid = textSearchNames[kind].get(parts.at(-1)!)
-        const schema = oid === undefined ? undefined : schemaOfFact(names.catalog, oid)
-        const isSeen =
-          schema !== undefined &&
-          (parts.length === 1 ? effectivePath(names).includes(schema) : parts.at(-2) === schemaName(names, schema))
-        if (oid === undefined || !isSeen)
-          throw new DbError('undefined_object', `text search ${textSearchKinds[kind]} "${text}" does not exist`)
-        return oid
-      }
+      case 'regdictionary':
+        return searchObjectNamed(names, searchKinds[kind], splitName(text)).oid
     }
   }
 
@@ -153,19 +147,18 @@ export class RegNames implements CatalogNames {
         return collationName(names.catalog, oid) === undefined ? String(oid) : `"${collationName(names.catalog, oid)}"`
       case 'regconfig':
       case 'regdictionary': {
-        const schema = schemaOfFact(names.catalog, oid)
-        for (const [name, one] of textSearchNames[kind]) {
-          if (one !== oid || schema === undefined) continue
-          return effectivePath(names).includes(schema) ? name : `${quoteIdentifier(schemaName(names, schema))}.${name}`
-        }
-        return String(oid)
+        const object = searchObject(names.catalog, searchKinds[kind], oid)
+        if (object === undefined) return String(oid)
+        const name = quoteIdentifier(object.name)
+        return isSearchObjectVisible(names, object)
+          ? name
+          : `${quoteIdentifier(schemaName(names, object.schema))}.${name}`
       }
     }
   }
 }
 
-const textSearchNames = { regconfig: configurationNames, regdictionary: dictionaryNames }
-const textSearchKinds = { regconfig: 'configuration', regdictionary: 'dictionary' }
+const searchKinds = { regconfig: 'searchConfiguration', regdictionary: 'searchDictionary' } as const
 
 function known(find: () => unknown): boolean {
   try {
@@ -176,13 +169,16 @@ function known(find: () => unknown): boolean {
 }
 
 function typeOid(context: ReturnType<Planning['bindContext']>, text: string): number {
-  const quick = findType(context, splitName(text))
-  if (quick !== undefined) return quick
+  return findType(context, splitName(text)) ?? typeWritten(context, text).type
+}
+
+/** Resolves a type name with its modifier, such as `numeric(5, 2)`. */
+export function typeWritten(context: BindContext, text: string): { type: number; typmod: number } {
   const [raw] = parse(`SELECT NULL::${text}`)
   const cast = (raw.node as any).SelectStmt?.targetList?.[0].ResTarget.val.TypeCast
   if (cast === undefined) throw new DbError('syntax_error', `invalid type name "${text}"`)
   try {
-    return resolveTypeName(context, cast.typeName).type
+    return resolveTypeName(context, cast.typeName)
   } catch (error) {
     if (error instanceof DbError) error.position = undefined
     throw error

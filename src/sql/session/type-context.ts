@@ -23,7 +23,7 @@ export function typeContextOf(session: QueryContext & StatementLifecycle): TypeC
     statementMicros: 0,
     clockMicros: () => session.clock.wallMicros() - microsTo2000,
     random: () => session.database.io.random.below(0x1_0000_0000) / 0x1_0000_0000,
-    requireFinalized: (feature) => session.database.store.versionGate.check(feature),
+    requireFinalized: (feature, version) => session.database.store.versionGate.check(feature, version),
     randomBytes: (n) => session.database.io.random.bytes(n),
     limits: {
       memory: () => Math.min(session.cachedSettings.statementMemory, session.database.io.tasks.heapBytes / 2),

@@ -13,24 +13,27 @@ import pgTsConfig from '../catalog/data/pg_ts_config.json' with { type: 'json' }
 import pgTsConfigMap from '../catalog/data/pg_ts_config_map.json' with { type: 'json' }
 import pgTsDict from '../catalog/data/pg_ts_dict.json' with { type: 'json' }
 import tsStopWords from '../catalog/data/ts_stop_words.json' with { type: 'json' }
+import { parseBool } from '../types/bool.ts'
 import { catalogCells } from '../types/catalog-table.ts'
+import { firstUserOid } from '../types/oids.ts'
 import { lowerCase } from '../types/string/letter-case.ts'
+import type { SearchConfiguration, SearchDictionary, TypeContext } from '../types/type.ts'
 import { stemEnglish } from './english.ts'
+import { unaccent } from './unaccent.ts'
 
-/** The lexeme of a word; undefined for a stop word. */
-export type Dictionary = (word: string) => string | undefined
+/** Returns a word's lexeme, undefined for a stop word, or null for a word that it does not recognize. */
+export type Dictionary = (word: string) => string | undefined | null
 
 /** By kind of token; kinds that are not there are left out. */
 export type Configuration = readonly (Dictionary | undefined)[]
 
-/** The object id of the dictionary that a configuration has for a kind of token. */
-export function dictionaryFor(configuration: number, kind: number): number | undefined {
-  const start = `${configuration}\t${kind}\t`
-  const row = pgTsConfigMap.rows.find((r) => r.startsWith(start))
-  return row === undefined ? undefined : Number(row.slice(row.lastIndexOf('\t') + 1))
-}
+export const templates = { simple: 3727, snowball: 13_150, unaccent: 15_805 }
 
-const simple: Dictionary = lowerCase
+/** The only filtering dictionary: the next one receives its result. */
+const withoutAccents: Dictionary = (word) => {
+  const plain = unaccent(word)
+  return plain === word ? null : plain
+}
 
 /** Longer words have no stem. */
 const longest = 1000
@@ -55,25 +58,28 @@ function stemmerOf(language: string): Stemmer {
   return (word) => stemmer.stem(word)
 }
 
-function stopWords(language: string): ReadonlySet<string> {
+function missingFile(name: string): DbError {
+  return new DbError('feature_not_supported', `text search file "${name}" is not available`, {
+    hint: 'Only the stop words and unaccent rules that come with PostgreSQL are built in.',
+  })
+}
+
+function stopWords(language: string | undefined): ReadonlySet<string> {
+  if (language === undefined) return new Set()
   for (const row of tsStopWords.rows) {
     const [name, words] = catalogCells(row)
     if (name === language) return new Set(words!.split(' '))
   }
-  return new Set()
+  throw missingFile(`${language}.stop`)
 }
 
-function snowball(language: string): Dictionary {
+function snowball(language: string, stops: ReadonlySet<string>): Dictionary {
   let stem: Stemmer | undefined
-  let stops: ReadonlySet<string>
   const known = new Map<string, string | undefined>()
   return (word) => {
     const found = known.get(word)
     if (found !== undefined || known.has(word)) return found
-    if (stem === undefined) {
-      stem = stemmerOf(language)
-      stops = stopWords(language)
-    }
+    stem ??= stemmerOf(language)
     const lower = lowerCase(word)
     const lexeme = stops.has(lower) ? undefined : lower.length > longest ? lower : stem(lower) || lower
     if (known.size === knobs.maxCachedLexemes) known.clear()
@@ -82,36 +88,96 @@ function snowball(language: string): Dictionary {
   }
 }
 
-const dictionaries = new Map<number, Dictionary>()
-
-/** Raises undefined_object for an unknown oid. */
-export function dictionaryOf(oid: number): Dictionary {
-  let dictionary = dictionaries.get(oid)
-  if (dictionary !== undefined) return dictionary
-  const row = pgTsDict.rows.map(catalogCells).find((cells) => Number(cells[0]) === oid)
-  if (row === undefined) throw new DbError('undefined_object', `cache lookup failed for text search dictionary ${oid}`)
-  const language = /language = '(\w+)'/.exec(row[4] ?? '')?.[1]
-  dictionary = language === undefined ? simple : snowball(language)
-  dictionaries.set(oid, dictionary)
-  return dictionary
+/** Throws for a wrong parameter. */
+export function makeDictionary({ template, parameters }: SearchDictionary): Dictionary {
+  const invalid = (message: string): DbError => new DbError('invalid_parameter_value', message)
+  const read = (title: string, ...known: string[]): (string | undefined)[] => {
+    const other = parameters.find(([name]) => !known.some((one) => one.toLowerCase() === name))
+    if (other !== undefined) throw invalid(`unrecognized ${title} parameter: "${other[0]}"`)
+    return known.map((one) => {
+      const given = parameters.filter(([name]) => name === one.toLowerCase())
+      if (given.length > 1) throw invalid(`multiple ${one} parameters`)
+      return given[0]?.[1]
+    })
+  }
+  if (template === templates.unaccent) {
+    const [rules] = read('Unaccent', 'Rules')
+    if (rules !== 'unaccent')
+      throw rules === undefined ? invalid('missing Rules parameter') : missingFile(`${rules}.rules`)
+    return withoutAccents
+  }
+  if (template === templates.snowball) {
+    const [language, stops] = read('Snowball', 'Language', 'StopWords')
+    if (language === undefined) throw invalid('missing Language parameter')
+    return snowball(language.toLowerCase(), stopWords(stops))
+  }
+  const [file, accept = 'true'] = read('simple dictionary', 'StopWords', 'Accept')
+  const [stops, accepts] = [stopWords(file), parseBool(accept)]
+  if (accepts === undefined) throw new DbError('syntax_error', 'accept requires a Boolean value')
+  return (word) => {
+    const lower = lowerCase(word)
+    return lower === '' || stops.has(lower) ? undefined : accepts ? lower : null
+  }
 }
 
-const configurations = new Map<number, Configuration>()
+const builtinDictionaries = new Map(
+  pgTsDict.rows.map(catalogCells).map(([oid, , , template, options]): [number, SearchDictionary] => {
+    const parameters = [...(options ?? '').matchAll(/(\w+) = '(\w+)'/g)].map(
+      ([, name, value]) => [name, value] as const,
+    )
+    return [Number(oid), { template: Number(template), parameters }]
+  }),
+)
 
-/** Raises undefined_object for an unknown oid. */
-export function configurationOf(oid: number): Configuration {
-  let configuration = configurations.get(oid)
-  if (configuration !== undefined) return configuration
-  const made: (Dictionary | undefined)[] = []
-  for (const row of pgTsConfigMap.rows) {
-    const [owner, kind, , dictionary] = row.split('\t').map(Number)
-    if (owner === oid) made[kind] = dictionaryOf(dictionary)
-  }
-  if (made.length === 0)
+const dictionaries = new WeakMap<SearchDictionary, Dictionary>()
+
+/** Throws undefined_object for an unknown OID. */
+export function dictionaryOf(oid: number, { names }: TypeContext): Dictionary {
+  const definition = builtinDictionaries.get(oid) ?? names.searchObjects?.().searchDictionary(oid)
+  if (definition === undefined)
+    throw new DbError('undefined_object', `cache lookup failed for text search dictionary ${oid}`)
+  if (!dictionaries.has(definition)) dictionaries.set(definition, makeDictionary(definition))
+  return dictionaries.get(definition)!
+}
+
+/** Throws undefined_object for an unknown OID. */
+export function mappingsOf(oid: number, { names }: TypeContext): SearchConfiguration['mappings'] {
+  const rows = pgTsConfigMap.rows.filter((row) => row.startsWith(`${oid}\t`)).map((row) => row.split('\t').map(Number))
+  if (rows.length > 0) return rows.map(([, token, , dictionary]) => ({ token, dictionaries: [dictionary] }))
+  const own = names.searchObjects?.().searchConfiguration(oid)
+  if (own === undefined)
     throw new DbError('undefined_object', `cache lookup failed for text search configuration ${oid}`)
-  configuration = made
-  configurations.set(oid, configuration)
-  return configuration
+  return own.mappings
+}
+
+/** The first dictionary that recognizes a word decides. */
+function chained(chain: readonly Dictionary[]): Dictionary {
+  return (token) => {
+    let word = token
+    for (const dictionary of chain) {
+      const lexeme = dictionary(word)
+      if (lexeme === null) continue
+      if (dictionary !== withoutAccents) return lexeme
+      word = lexeme!
+    }
+    return null
+  }
+}
+
+/** By catalog snapshot. The built-in configurations are under `pgTsConfig`. */
+const configurations = new WeakMap<object, Map<number, Configuration>>()
+
+export function configurationOf(oid: number, context: TypeContext): Configuration {
+  const owner = (oid >= firstUserOid && context.names.searchObjects?.()) || pgTsConfig
+  if (!configurations.has(owner)) configurations.set(owner, new Map())
+  const known = configurations.get(owner)!
+  if (!known.has(oid)) {
+    const made: Dictionary[] = []
+    for (const mapping of mappingsOf(oid, context))
+      made[mapping.token] = chained(mapping.dictionaries.map((one) => dictionaryOf(one, context)))
+    known.set(oid, made)
+  }
+  return known.get(oid)!
 }
 
 function named(rows: readonly string[]): ReadonlyMap<string, number> {

@@ -8,7 +8,7 @@
 import { charge, DbError, reserve } from '../../base/index.ts'
 import { utf8Length } from '../types/string/code-points.ts'
 import type { TsQuery, WordNode } from '../types/string/tsquery.ts'
-import { type Configuration, configurationOf } from './dictionaries.ts'
+import type { Configuration } from './dictionaries.ts'
 import { Excerpts, type Token } from './excerpts.ts'
 import { termsOf } from './hits.ts'
 import { readTokens, tokenKinds } from './tokens.ts'
@@ -93,10 +93,10 @@ function tokenize(configuration: Configuration, text: string, terms: WordNode[],
   let position = 0
   readTokens(text, (kind, written) => {
     const dictionary = configuration[kind]
-    if (dictionary !== undefined) position++
-    const lexeme = dictionary?.(written)
+    const lexeme = dictionary === undefined ? null : dictionary(written)
+    if (lexeme !== null) position++
     const matching =
-      lexeme === undefined ? [] : terms.filter((t) => (t.prefix ? lexeme.startsWith(t.text) : lexeme === t.text))
+      typeof lexeme !== 'string' ? [] : terms.filter((t) => (t.prefix ? lexeme.startsWith(t.text) : lexeme === t.text))
     charge(terms.length >> 1)
     reserve(100 * matching.length)
     const highlighted = matching.length > 0
@@ -113,8 +113,8 @@ function tokenize(configuration: Configuration, text: string, terms: WordNode[],
   return tokens
 }
 
-export function headline(configuration: number, text: string, { root }: TsQuery, options: Options): string {
-  const tokens = tokenize(configurationOf(configuration), text, termsOf(root), options)
+export function headline(configuration: Configuration, text: string, { root }: TsQuery, options: Options): string {
+  const tokens = tokenize(configuration, text, termsOf(root), options)
   const whole = options.highlightAll || tokens.length === 0
   const ranges = whole ? [{ from: 0, to: tokens.length - 1 }] : new Excerpts(tokens, options).select(root)
   let out = ''

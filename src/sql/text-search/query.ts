@@ -38,7 +38,7 @@ function wordsOf(
   let node: OpenNode | undefined
   let last = 0
   lexemesOf(
-    configurationOf(configuration),
+    configurationOf(configuration, context),
     text,
     0,
     (lexeme, position) => {

@@ -8,9 +8,6 @@
 import unaccentRules from '../catalog/data/unaccent_rules.json' with { type: 'json' }
 import { catalogCells } from '../types/catalog-table.ts'
 
-/** The dictionary's object id. */
-export const unaccentDictionary = 15806
-
 let plainOf: ReadonlyMap<string, string> | undefined
 
 function rules(): ReadonlyMap<string, string> {

@@ -31,8 +31,9 @@ export function lexemesOf(
       })
       return
     }
-    position++
     const lexeme = dictionary(token)
+    if (lexeme === null) return
+    position++
     if (lexeme !== undefined) take(lexeme, position)
   })
   return position
@@ -45,7 +46,7 @@ class VectorBuilder {
   #position = 0
 
   constructor(configuration: number, context: TypeContext) {
-    this.#configuration = configurationOf(configuration)
+    this.#configuration = configurationOf(configuration, context)
     this.#context = context
   }
 

@@ -39,6 +39,10 @@ export const uuidOid = 2950
 export const anyenumOid = 3500
 export const anyrangeOid = 3831
 export const jsonbOid = 3802
+export const jsonpathOid = 4072
+export const moneyOid = 790
+export const regconfigOid = 3734
+export const regdictionaryOid = 3769
 export const tsvectorOid = 3614
 export const anymultirangeOid = 4537
 export const anycompatiblemultirangeOid = 4538
@@ -53,6 +57,7 @@ export const geometryOid = 14_001
 export const geographyOid = 14_002
 export const citextOid = 15_301
 export const vectorOid = 15_501
+export const halfvecOid = 15_599
 export const hstoreOid = 15_831
 
 /** From here to the users' are objects of extensions; see catalog/extensions.ts. */
@@ -70,4 +75,13 @@ export function isPostgisOid(oid: number): boolean {
 /** Whether an object exists in every database: it belongs neither to an extension nor to a user. */
 export function isCoreOid(oid: number): boolean {
   return oid < firstExtensionOid && !isPostgisOid(oid)
+}
+
+export function isHalfvecObject(oid: number): boolean {
+  return oid >= halfvecOid && oid < 15_700
+}
+
+/** Whether a function comes from PostgreSQL 16 to 18. */
+export function isLaterFunction(oid: number): boolean {
+  return (oid >= 6210 && oid <= 6216) || (oid >= 6275 && oid < 7000)
 }

@@ -26,6 +26,7 @@ import { type CompositeField, CompositeType, RecordType } from './container/reco
 import { DateType, IntervalType, TimestampType, TimeType, TimeTzType } from './datetime/datetime-types.ts'
 import { CitextType } from './extensions/citext.ts'
 import { FloatVectorType } from './extensions/float-vector.ts'
+import { HalfVectorType } from './extensions/half-vector.ts'
 import { HstoreType } from './extensions/hstore.ts'
 import { LtreeType } from './extensions/ltree.ts'
 import { JsonbType, JsonType } from './json/json-types.ts'
@@ -33,6 +34,7 @@ import { JsonPathType } from './json/jsonpath.ts'
 import { InetType, MacType } from './network.ts'
 import { FloatType } from './number/floats.ts'
 import { Int8Type, SmallIntegerType, UnsignedType } from './number/integers.ts'
+import { MoneyType } from './number/money.ts'
 import { NumericType } from './number/numeric-type.ts'
 import { GeometryType } from './spatial/geometry-type.ts'
 import { PointOrBoxType } from './spatial/point-box.ts'
@@ -91,6 +93,8 @@ const makers: Record<string, (facts: TypeFacts) => Type> = {
   pg_mcv_list: (f) => new McvListType(f),
   citext: (f) => new CitextType(f),
   vector: (f) => new FloatVectorType(f),
+  halfvec: (f) => new HalfVectorType(f),
+  money: (f) => new MoneyType(f),
   point: (f) => new PointOrBoxType(f),
   box: (f) => new PointOrBoxType(f),
   geometry: (f) => new GeometryType(f),

@@ -19,7 +19,8 @@
  *   jsonb                         Jsonb (jsonb.ts)
  *   enums                         string: the label
  *   tsvector tsquery              TsVector (tsvector.ts), TsQuery (tsquery.ts)
- *   vector (pgvector)             Float32Array
+ *   vector halfvec (pgvector)     Float32Array
+ *   money                         cents, as int8
  *   point box                     Box (spatial/geometry.ts)
  *   geometry geography            Geometry (spatial/geometry.ts)
  *   hstore                        Hstore { keys, values }
@@ -59,7 +60,7 @@ export interface TypeContext {
   /** The clock at the call, likewise: clock_timestamp(). */
   clockMicros(): number
   /** Throws until a rolling upgrade is finalized. For values that the previous release cannot read. */
-  requireFinalized?(feature: string): void
+  requireFinalized?(feature: string, version?: number): void
   /** Uniform in [0, 1): random(). */
   random(): number
   /** Cryptographically fit bytes in the real node: gen_random_uuid(). */
@@ -76,6 +77,23 @@ export interface TypeContext {
 export interface CatalogNames {
   lookup(kind: RegKind, text: string): number
   display(kind: RegKind, oid: number): string
+  searchObjects?(): SearchObjects
+}
+
+export interface SearchConfiguration {
+  /** By ascending token type: the dictionaries in the order in which they are consulted. */
+  readonly mappings: readonly { readonly token: number; readonly dictionaries: readonly number[] }[]
+}
+
+export interface SearchDictionary {
+  readonly template: number
+  readonly parameters: readonly (readonly [name: string, value: string])[]
+}
+
+/** An immutable snapshot of the users' text search objects. */
+export interface SearchObjects {
+  searchConfiguration(oid: number): SearchConfiguration | undefined
+  searchDictionary(oid: number): SearchDictionary | undefined
 }
 export type RegKind =
   | 'regclass'

@@ -11,6 +11,7 @@ import { dropCollation } from '../collations.ts'
 import type { Command, CommandTable, DdlContext } from '../context.ts'
 import { describeRelation, dropRelation } from '../drop.ts'
 import { dropPublication } from '../publication/publications.ts'
+import { dropSearchObject, searchWords } from '../routine/function-dependents.ts'
 import { removeTrigger } from '../routine/triggers.ts'
 import { removeStatistics, replaceStatistics, statisticsWords } from '../table/statistics.ts'
 import { hooksOf } from '../table-hooks.ts'
@@ -44,7 +45,7 @@ function* reassign(session: DdlContext, node: any): Command {
   for (const d of [...catalog.databases()])
     if (roles.has(d.owner)) session.change('database', d.oid, ownedBy(session, d, owner))
   for (const e of [...catalog.eventDatabases()]) if (roles.has(e.owner)) session.change(e.kind, e.oid, { ...e, owner })
-  for (const p of [...catalog.publications(), ...catalog.collations()])
+  for (const p of [...catalog.publications(), ...catalog.collations(), ...catalog.searchObjects()])
     if (roles.has(p.owner)) session.change(p.kind, p.oid, { ...p, owner })
   return { tag: 'REASSIGN OWNED' }
 }
@@ -86,6 +87,8 @@ function* dropOwned(session: DdlContext, node: any): Command {
     if (users) throw inUse(`type ${t.name}`)
     session.change('type', t.oid, undefined)
   }
+  for (const o of session.catalog.searchObjects())
+    if (roles.has(o.owner)) yield* dropSearchObject(session, o, node.behavior === 'DROP_CASCADE')
   for (const c of [...session.catalog.collations()]) if (roles.has(c.owner)) dropCollation(session, c)
   for (const s of [...session.catalog.schemas()]) {
     if (!roles.has(s.owner)) continue
@@ -139,6 +142,7 @@ export function refuseDependents(session: DdlContext, role: RoleDescriptor): voi
   for (const { oid, acl } of catalog.builtinAcls() ?? [])
     note({ oid, owner: 0, acl }, `function ${session.types.names.display('regprocedure', oid)}`)
   for (const p of [...catalog.publications(), ...catalog.collations()]) note(p, `${p.kind} ${p.name}`)
+  for (const o of catalog.searchObjects()) note(o, searchWords(session, o))
   for (const d of catalog.databases()) note(d, `database ${d.name}`)
   for (const r of catalog.roles())
     if (r.defaultAcls?.some((d) => d.database === session.databaseOid && granted(d.acl)) && r.oid !== role.oid)
@@ -152,7 +156,8 @@ export function refuseDependents(session: DdlContext, role: RoleDescriptor): voi
       relations.filter((r) => r.owner === role.oid || granted(r.acl) || onColumns(r)).length +
       [...other.functions(), ...other.schemas()].filter((o) => o.owner === role.oid || granted(o.acl)).length +
       (d.builtinAcls ?? []).filter(({ acl }) => granted(acl)).length +
-      [...other.publications(), ...other.collations()].filter((p) => p.owner === role.oid).length
+      [...other.publications(), ...other.collations(), ...other.searchObjects()].filter((p) => p.owner === role.oid)
+        .length
     if (count > 0) detail.push(`${count} object${count === 1 ? '' : 's'} in database ${d.name}`)
   }
   if (detail.length === 0) return

@@ -5,6 +5,7 @@ import { lookUpRelation } from '../../bind/from.ts'
 import { formatType, nameParts, resolveTypeName } from '../../bind/type-name.ts'
 import type { RelationDescriptor, SchemaDescriptor } from '../../catalog/descriptors.ts'
 import { informationSchema, pgCatalog } from '../../catalog/names.ts'
+import { searchClasses } from '../../catalog/search-objects.ts'
 import { systemSchemaNamed } from '../../catalog/system-schema.ts'
 import { superuser } from '../../session/database/database.ts'
 import { initialAcl } from '../access/grants.ts'
@@ -26,6 +27,7 @@ import { ruleOf } from '../routine/rules.ts'
 import { triggerOf } from '../routine/triggers.ts'
 import { notNullNamed, recordNotNull } from '../table/not-null.ts'
 import { ownStatistics } from '../table/statistics.ts'
+import { ownSearchObject, searchObjectTypes } from '../text-search.ts'
 import { ownDatabase } from './databases.ts'
 
 export const schemaCommands: CommandTable = {
@@ -183,6 +185,11 @@ function commentTarget(session: DdlContext, node: any): { oid: number; sub: numb
       if (oid === undefined) throw new DbError('undefined_object', `extension "${parts[0]}" does not exist`)
       requireOwner(session, session.catalog.extension(oid)?.owner ?? 10, `extension ${parts[0]}`)
       return { oid, sub: 0, classOid: classes.extension }
+    }
+    case 'OBJECT_TSCONFIGURATION':
+    case 'OBJECT_TSDICTIONARY': {
+      const kind = searchObjectTypes[node.objtype as keyof typeof searchObjectTypes]
+      return { oid: ownSearchObject(session, kind, parts).oid, sub: 0, classOid: searchClasses[kind] }
     }
     case 'OBJECT_COLLATION':
       return { oid: ownCollation(session, parts.at(-1)!).oid, sub: 0, classOid: classes.collation }

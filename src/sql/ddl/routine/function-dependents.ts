@@ -12,9 +12,11 @@ import {
   type IndexInfo,
   isConstructor,
   type RelationDescriptor,
+  type SearchDescriptor,
   type TypeDescriptor,
 } from '../../catalog/descriptors.ts'
 import { extensionOf } from '../../catalog/extensions.ts'
+import { type SearchObject, searchKindNames, searchPartsOf } from '../../catalog/search-objects.ts'
 import { operatorClassByOid } from '../../functions/registry.ts'
 import { isTrueArray } from '../../types/container/array.ts'
 import { policyWords, removePolicy } from '../access/policies.ts'
@@ -153,7 +155,11 @@ export function* dropExtensionUsers(session: DdlContext, { name }: ExtensionDesc
       return type === undefined ? undefined : typeWords(type)
     },
   }
-  const users = [...usersOfTypes(session, going, typeWords), ...usersOf(session, going)]
+  const users = [
+    ...usersOfTypes(session, going, typeWords),
+    ...usersOf(session, going),
+    ...searchObjectsUsing(session, isPart),
+  ]
   yield* dropUsers(session, `extension ${name}`, users, cascade)
 }
 
@@ -180,6 +186,46 @@ export function* dropTypeUsers(
   // Tables are dropped too often to search all expressions for their rows.
   const expressions = type.relation === undefined ? usersOf(session, going, new Set(along)) : []
   yield* dropUsers(session, what, [...usersOfTypes(session, going, words), ...expressions], cascade)
+}
+
+export function searchWords({ types }: DdlContext, { kind, oid }: Pick<SearchObject, 'kind' | 'oid'>): string {
+  return `${searchKindNames[kind]} ${types.names.display(kind === 'searchDictionary' ? 'regdictionary' : 'regconfig', oid)}`
+}
+
+function removeSearchObject(session: DdlContext, { kind, oid }: SearchDescriptor): void {
+  if (session.catalog.comment(oid) !== undefined) session.change('comment', oid, undefined)
+  session.change(kind, oid, undefined)
+}
+
+/** Yields the configurations and dictionaries that use a dropped dictionary or template, and their dependents. */
+function* searchObjectsUsing(session: DdlContext, isDropped: (oid: number) => boolean): Iterable<User> {
+  for (const object of session.catalog.searchObjects()) {
+    const oid = searchPartsOf(object).find(isDropped)
+    if (oid === undefined) continue
+    const needs =
+      object.kind === 'searchDictionary'
+        ? `text search template ${extensionOf(oid)}`
+        : searchWords(session, { kind: 'searchDictionary', oid })
+    const drop = function* (): Dropping {
+      removeSearchObject(session, object)
+    }
+    yield { name: searchWords(session, object), needs, drop }
+    yield* usersOfSearchObject(session, object)
+  }
+}
+
+function usersOfSearchObject(session: DdlContext, object: SearchDescriptor): User[] {
+  const going: Going = {
+    column: () => false,
+    func: () => undefined,
+    in: (tree) => (usesOf(tree, undefined).searchObjects.has(object.oid) ? searchWords(session, object) : undefined),
+  }
+  return [...searchObjectsUsing(session, (oid) => oid === object.oid), ...usersOf(session, going)]
+}
+
+export function* dropSearchObject(session: DdlContext, object: SearchDescriptor, cascade: boolean): Dropping {
+  yield* dropUsers(session, searchWords(session, object), usersOfSearchObject(session, object), cascade)
+  removeSearchObject(session, object)
 }
 
 function* dropUsers(session: DdlContext, what: string, found: readonly User[], cascade: boolean): Dropping {

@@ -72,6 +72,8 @@ export class ConstraintNames {
 export interface WrittenConstraint {
   readonly node: any
   readonly column: Column | undefined
+  /** Replaces `key` at the end of a generated name. */
+  readonly label?: string
 }
 
 /** The table with the constraint added; indexes are created (and filled when the table has rows). */
@@ -175,7 +177,7 @@ function* addKey(
   const parts = primary
     ? [relation.name]
     : [relation.name, ...columnNames, ...include.map((n) => relation.columns[n - 1].name)]
-  const name = names.take(node.conname, parts, primary ? 'pkey' : 'key', true)
+  const name = names.take(node.conname, parts, primary ? 'pkey' : (written.label ?? 'key'), true)
   let table = relation
   if (primary)
     table = {
@@ -236,7 +238,7 @@ export function keyLike(session: DdlContext, table: RelationDescriptor, key: Con
     deferrable: key.deferrable,
     initdeferred: key.deferred,
   }
-  return { node, column: undefined }
+  return { node, column: undefined, label: withoutOverlaps && 'excl' }
 }
 
 /** The index that ADD CONSTRAINT … USING INDEX names. Raises what PostgreSQL does of one that cannot stand for a key. */

@@ -7,7 +7,7 @@ import { DbError } from '../../../base/index.ts'
 import { type Jsonb, jsonNull, objectOf, quoteJson } from '../../types/json/jsonb.ts'
 import type { Value } from '../../types/type.ts'
 import type { AggregateCode } from '../function.ts'
-import { type JsonForm, jsonForm, keyText } from '../json/json-output.ts'
+import { claimKey, type JsonForm, jsonForm, keyText, nullObjectKey } from '../json/json-output.ts'
 
 interface TextList {
   readonly form: JsonForm
@@ -70,9 +70,46 @@ function pairs(show: (form: JsonForm, value: Value) => unknown, finish: (state: 
   }
 }
 
+/** The _strict forms skip NULL values, and the _unique forms reject a repeated key, even that of a skipped value. */
+function pairsWith(
+  plain: AggregateCode<Pairs>,
+  binary: boolean,
+  skipsNulls: boolean,
+  unique: boolean,
+): AggregateCode<Pairs & { seen: Set<string>; hasRows: boolean }> {
+  return {
+    strict: false,
+    collects: true,
+    init: (site, context) => ({ ...plain.init(site, context), seen: new Set(), hasRows: false }),
+    step(state, key, value) {
+      if (key === null && !binary) throw nullObjectKey()
+      state.hasRows = true
+      if (key === null || value !== null || !skipsNulls) plain.step(state, key, value)
+      if (unique) claimKey(state.seen, keyText(key, state.keyForm), binary)
+      return state
+    },
+    finish: (state, context) =>
+      plain.finish(state, context) ?? (!state.hasRows ? null : binary ? objectOf([], []) : '{  }'),
+  }
+}
+
+function withoutNulls(plain: AggregateCode, empty: Value): AggregateCode {
+  return {
+    ...plain,
+    init: (site, context) => ({ ...plain.init(site, context), hasRows: false }),
+    step(state, value) {
+      state.hasRows = true
+      return value === null ? state : plain.step(state, value)
+    },
+    finish: (state, context) => plain.finish(state, context) ?? (state.hasRows ? empty : null),
+  }
+}
+
 export const jsonAggregateCode: Record<string, AggregateCode> = {
   json_agg: jsonAgg,
   jsonb_agg: jsonbAgg,
+  json_agg_strict: withoutNulls(jsonAgg, '[]'),
+  jsonb_agg_strict: withoutNulls(jsonbAgg, []),
   json_object_agg: pairs(
     (form, value) => (value === null ? 'null' : form.text(value)),
     (state) => `{ ${state.keys.map((key, i) => `${quoteJson(key)} : ${state.values[i]}`).join(', ')} }`,
@@ -82,3 +119,12 @@ export const jsonAggregateCode: Record<string, AggregateCode> = {
     (state) => objectOf(state.keys, state.values),
   ),
 }
+
+for (const name of ['json_object_agg', 'jsonb_object_agg'])
+  for (const suffix of ['strict', 'unique', 'unique_strict'])
+    jsonAggregateCode[`${name}_${suffix}`] = pairsWith(
+      jsonAggregateCode[name],
+      name.startsWith('jsonb'),
+      suffix.endsWith('strict'),
+      suffix.startsWith('unique'),
+    )

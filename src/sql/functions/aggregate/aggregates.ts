@@ -15,6 +15,7 @@ import type { AggregateCode } from '../function.ts'
 import { overflow } from '../number/float.ts'
 import { addInt8, subtractInt8 } from '../number/formulas.ts'
 import { type Int8, toInt8 } from '../number/integer.ts'
+import { moneyCode } from '../number/money.ts'
 
 const numericOid = 1700
 
@@ -365,6 +366,19 @@ const arrayOfArrays: AggregateCode<{ arrays: SqlArray[] }> = {
   },
 }
 
+/** An aggregate whose state is a value of its argument's type, and starts as the first one that is not NULL. */
+export function reducing(combine: (state: Value, value: Value) => Value): AggregateCode<{ value: Value }> {
+  return {
+    strict: true,
+    init: () => ({ value: null }),
+    step(state, value) {
+      state.value = state.value === null ? value : combine(state.value, value)
+      return state
+    },
+    finish: ({ value }) => value,
+  }
+}
+
 const maximum = extreme(1)
 const minimum = extreme(-1)
 const and = truths((state) => state.no === 0)
@@ -385,6 +399,8 @@ export const aggregateCode: Record<string, AggregateCode> = {
   'avg(int8)': averageInteger,
   'avg(numeric)': averageNumeric,
   'avg(interval)': averageInterval,
+  'sum(money)': reducing(moneyCode.cash_pl),
+  any_value: reducing((first) => first),
   max: maximum,
   min: minimum,
   bool_and: and,

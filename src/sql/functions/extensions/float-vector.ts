@@ -14,9 +14,9 @@ import type { AggregateCode, FunctionCode, FunctionMaker } from '../function.ts'
 
 type Vector = Float32Array
 
-function checkSame(a: Vector, b: Vector): void {
+export function checkSame(a: Vector, b: Vector, name = 'vector'): void {
   if (a.length !== b.length)
-    throw new DbError('data_exception', `different vector dimensions ${a.length} and ${b.length}`)
+    throw new DbError('data_exception', `different ${name} dimensions ${a.length} and ${b.length}`)
 }
 
 function squaredDistance(a: Vector, b: Vector): number {
@@ -64,7 +64,7 @@ function taxicabDistance(a: Vector, b: Vector): number {
   return sum
 }
 
-function outOfRange(how: string): DbError {
+export function outOfRange(how: string): DbError {
   return new DbError('numeric_value_out_of_range', `value out of range: ${how}`)
 }
 
@@ -93,19 +93,21 @@ function compare(a: Vector, b: Vector): number {
 /** What a cast leaves out, or the modifier that a call names. */
 const typmodOf = (typmod: unknown): number => (typeof typmod === 'number' ? typmod : -1)
 
-const fromArray: FunctionMaker = (site, context) => {
-  const { name } = context.types.type(context.types.type(site.argTypes[0]).element)
-  const number = name === 'numeric' ? (v: Numeric) => toFloat(v) : (v: number) => v
-  return (array: SqlArray, typmod: unknown) => {
-    if (array.dimensions.length > 1) throw new DbError('data_exception', 'array must be 1-D')
-    if (array.items.includes(null)) throw new DbError('null_value_not_allowed', 'array must not contain nulls')
-    const vector = toVector(array.items.map(number))
-    expectDimensions(typmodOf(typmod), vector.length)
-    return vector
+export const fromArray =
+  (convert: typeof toVector): FunctionMaker =>
+  (site, context) => {
+    const { name } = context.types.type(context.types.type(site.argTypes[0]).element)
+    const number = name === 'numeric' ? (v: Numeric) => toFloat(v) : (v: number) => v
+    return (array: SqlArray, typmod: unknown) => {
+      if (array.dimensions.length > 1) throw new DbError('data_exception', 'array must be 1-D')
+      if (array.items.includes(null)) throw new DbError('null_value_not_allowed', 'array must not contain nulls')
+      const vector = convert(array.items.map(number))
+      expectDimensions(typmodOf(typmod), vector.length)
+      return vector
+    }
   }
-}
 
-export const floatVectorMakers: Record<string, FunctionMaker> = { array_to_vector: fromArray }
+export const floatVectorMakers: Record<string, FunctionMaker> = { array_to_vector: fromArray(toVector) }
 
 export const floatVectorCode: Record<string, FunctionCode> = {
   l2_distance: (a: Vector, b: Vector) => Math.sqrt(squaredDistance(a, b)),

@@ -339,9 +339,26 @@ function pairsOf(first: SqlArray, second: SqlArray | undefined): [key: string, v
   return first.items.map((key, i) => [checkKey(key), second.items[i]])
 }
 
-function checkKey(key: string | null): string {
-  if (key === null) throw new DbError('null_value_not_allowed', 'null value not allowed for object key')
+export function checkKey(key: string | null): string {
+  if (key === null) throw nullObjectKey()
   return key
+}
+
+export function nullObjectKey(): DbError {
+  return new DbError('null_value_not_allowed', 'null value not allowed for object key')
+}
+
+export function duplicateKey(key?: string): DbError {
+  return new DbError(
+    'duplicate_json_object_key_value',
+    `duplicate JSON object key value${key === undefined ? '' : `: ${quoteJson(key)}`}`,
+  )
+}
+
+/** For WITH UNIQUE KEYS. PostgreSQL names the key only when it builds text. */
+export function claimKey(seen: Set<string>, key: string, binary: boolean): void {
+  if (seen.has(key)) throw duplicateKey(binary ? undefined : key)
+  seen.add(key)
 }
 
 function objectText(first: SqlArray, second?: SqlArray): string {

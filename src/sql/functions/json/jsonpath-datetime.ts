@@ -37,9 +37,17 @@ export class DateTimeItem {
     this.text = text
   }
 
+  sqlText(context: TypeContext): string {
+    return builtinType(oids[this.kind]).format(this.value, context)
+  }
+
   get typeName(): string {
     return titles[this.kind]
   }
+}
+
+export function dateTimeKindOf(type: number): DateTimeKind | undefined {
+  return (Object.keys(oids) as DateTimeKind[]).find((kind) => oids[kind] === type)
 }
 
 /** The ISO forms that .datetime() tries without a template. */

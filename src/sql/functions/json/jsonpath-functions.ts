@@ -52,7 +52,7 @@ function quietly<T>(silent: boolean, otherwise: T, body: () => T): T {
 }
 
 /** A result as jsonb: dates become their text. */
-function asJsonb(item: Item): Jsonb {
+export function asJsonb(item: Item): Jsonb {
   return item instanceof DateTimeItem ? item.text : item
 }
 

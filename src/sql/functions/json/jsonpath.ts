@@ -34,6 +34,10 @@ import { compareDateTimes, DateTimeItem, readDateTime } from './jsonpath-datetim
 
 /** What flows through a path: documents, and dates made by .datetime(). */
 export type Item = Jsonb | DateTimeItem
+export interface PathVariables {
+  get(name: string): Item | undefined
+}
+
 type Truth = boolean | null
 
 export function pathError(code: ErrorCode, message: string): DbError {
@@ -49,14 +53,14 @@ export class PathRun {
   #exacting: boolean
   readonly #root: Jsonb
   /** Undefined for the operators @? and @@, which have none to give: any is null there. */
-  readonly #variables: JsonObject | undefined
+  readonly #variables: PathVariables | undefined
   readonly #context: TypeContext
   readonly #zoned: boolean
   /** What `last` means: the length of the array being subscripted. */
   #length = -1
   readonly #effort = Effort.current()
 
-  constructor(path: JsonPath, root: Jsonb, variables: JsonObject | undefined, context: TypeContext, zoned: boolean) {
+  constructor(path: JsonPath, root: Jsonb, variables: PathVariables | undefined, context: TypeContext, zoned: boolean) {
     this.#strict = path.strict
     this.#exacting = path.strict
     this.#root = root
@@ -150,7 +154,7 @@ export class PathRun {
     }
   }
 
-  #variable(name: string): Jsonb {
+  #variable(name: string): Item {
     if (this.#variables === undefined) return jsonNull
     const value = this.#variables.get(name)
     if (value === undefined) throw new DbError('undefined_object', `could not find jsonpath variable "${name}"`)

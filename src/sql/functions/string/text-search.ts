@@ -4,13 +4,13 @@
  * Not here: how texts become vectors and queries, are matched and ranked (text-search).
  */
 import { DbError } from '../../../base/index.ts'
-import { dictionaryFor, dictionaryOf } from '../../text-search/dictionaries.ts'
+import { configurationOf, dictionaryOf, mappingsOf } from '../../text-search/dictionaries.ts'
 import { headline, headlineOptions } from '../../text-search/headline.ts'
 import { matches } from '../../text-search/match.ts'
 import { plainQuery, webQuery, writtenQuery } from '../../text-search/query.ts'
 import { coverRank, rank, weightsOf } from '../../text-search/rank.ts'
 import { readTokens, tokenKinds } from '../../text-search/tokens.ts'
-import { unaccent, unaccentDictionary } from '../../text-search/unaccent.ts'
+import { unaccent } from '../../text-search/unaccent.ts'
 import { documentVector, type JsonPart, partsAsked, textsOf, textVector } from '../../text-search/vector.ts'
 import { arrayOf, type SqlArray } from '../../types/container/array.ts'
 import { SqlRecord } from '../../types/container/record.ts'
@@ -256,17 +256,22 @@ type Show = (change: (text: string) => string, document: any) => unknown
 
 /** ts_headline over one type of document, with and without options. */
 function headlines(name: string, show: Show): Record<string, FunctionCode> {
-  const run = (configuration: number, document: unknown, query: TsQuery, options: string) => {
+  const run = (configuration: number, document: unknown, query: TsQuery, options: string, x: TypeContext) => {
     const read = headlineOptions(options)
-    return show((text) => headline(configuration, text, query, read), document)
+    return show((text) => headline(configurationOf(configuration, x), text, query, read), document)
   }
   return {
     [`${name}_byid_opt`]: run,
-    [`${name}_byid`]: (c: number, document: unknown, query: TsQuery) => run(c, document, query, ''),
+    [`${name}_byid`]: (c: number, document: unknown, query: TsQuery, x: TypeContext) => run(c, document, query, '', x),
     [`${name}_opt`]: (document: unknown, query: TsQuery, options: string, x: TypeContext) =>
-      run(usual(x), document, query, options),
-    [name]: (document: unknown, query: TsQuery, x: TypeContext) => run(usual(x), document, query, ''),
+      run(usual(x), document, query, options, x),
+    [name]: (document: unknown, query: TsQuery, x: TypeContext) => run(usual(x), document, query, '', x),
   }
+}
+
+function lexize(dictionary: number, word: string, context: TypeContext): SqlArray | null {
+  const lexeme = dictionaryOf(dictionary, context)(word)
+  return lexeme === null ? null : arrayOf(textOid, lexeme === undefined ? [] : [lexeme])
 }
 
 export const textSearchCode: Record<string, FunctionCode> = {
@@ -277,23 +282,14 @@ export const textSearchCode: Record<string, FunctionCode> = {
   ...headlines('ts_headline_jsonb', (change, document: Jsonb) => withTexts(document, change)),
   ...headlines('ts_headline_json', (change, text: string) => withWrittenTexts(text, readJsonText(text), change)),
   get_current_ts_config: usual,
-  ts_lexize(dictionary: number, word: string) {
-    if (dictionary === unaccentDictionary) {
-      const plain = unaccent(word)
-      // It does not know words without accents.
-      return plain === word ? null : arrayOf(textOid, [plain])
-    }
-    const lexeme = dictionaryOf(dictionary)(word)
-    return arrayOf(textOid, lexeme === undefined ? [] : [lexeme])
-  },
+  ts_lexize: lexize,
 }
 
 export const textSearchMakers: Record<string, FunctionMaker> = {
   unaccent_dict: ({ argTypes }) =>
     argTypes.length === 1
       ? unaccent
-      : (dictionary: number, text: string) =>
-          dictionary === unaccentDictionary ? unaccent(text) : (dictionaryOf(dictionary)(text) ?? text),
+      : (dictionary: number, text: string, x: TypeContext) => dictionaryOf(dictionary, x)(text) ?? text,
 }
 
 /** Functions that may take milliseconds, and how many rows of them may follow each other. */
@@ -304,9 +300,9 @@ export const slowCode: ReadonlyMap<string, number> = new Map(
 )
 
 /** The only parser there is. */
-const defaultParser = 3722
+export const defaultParser = 3722
 
-function requireParser(parser: number | string): void {
+export function requireParser(parser: number | string): void {
   if (typeof parser === 'number') {
     if (parser !== defaultParser)
       throw new DbError('undefined_object', `cache lookup failed for text search parser ${parser}`)
@@ -333,7 +329,8 @@ const kinds: FunctionMaker = () => {
 }
 
 /** What becomes of each token of a text. */
-function* debug(configuration: number, text: string): Iterable<SqlRecord> {
+function* debug(configuration: number, text: string, context: TypeContext): Iterable<SqlRecord> {
+  const mappings = mappingsOf(configuration, context)
   const regdictionary = 3769
   const types = [textOid, textOid, textOid, 3770, regdictionary, textArrayOid].map(builtinType)
   const names = ['alias', 'description', 'token', 'dictionaries', 'dictionary', 'lexemes']
@@ -341,17 +338,17 @@ function* debug(configuration: number, text: string): Iterable<SqlRecord> {
   readTokens(text, (kind, token) => tokens.push([kind, token]))
   for (const [kind, token] of tokens) {
     const [, alias, description] = tokenKinds[kind - 1]
-    const dictionary = dictionaryFor(configuration, kind)
-    const lexeme = dictionary === undefined ? undefined : dictionaryOf(dictionary)(token)
+    const dictionaries = mappings.find((mapping) => mapping.token === kind)?.dictionaries ?? []
+    const dictionary = dictionaries.find((one) => lexize(one, token, context) !== null)
     yield new SqlRecord(
       types,
       [
         alias,
         description,
         token,
-        arrayOf(regdictionary, dictionary === undefined ? [] : [dictionary]),
+        arrayOf(regdictionary, dictionaries),
         dictionary ?? null,
-        dictionary === undefined ? null : arrayOf(textOid, lexeme === undefined ? [] : [lexeme]),
+        dictionary === undefined ? null : lexize(dictionary, token, context),
       ],
       names,
     )
@@ -360,7 +357,7 @@ function* debug(configuration: number, text: string): Iterable<SqlRecord> {
 
 export const textSearchSetMakers: Record<string, FunctionMaker> = {
   'ts_debug(regconfig,text)': () => debug,
-  'ts_debug(text)': () => (text: string, x: TypeContext) => debug(usual(x), text),
+  'ts_debug(text)': () => (text: string, x: TypeContext) => debug(usual(x), text, x),
   ts_parse_byid: parse,
   ts_parse_byname: parse,
   ts_token_type_byid: kinds,

@@ -25,6 +25,7 @@ import type { Writing } from '../../execute/modify/row-writer.ts'
 import type { IndexAccess } from '../../execute/tables.ts'
 import { operatorClasses } from '../../functions/catalog-rows.ts'
 import { floatVectorCode } from '../../functions/extensions/float-vector.ts'
+import { halfVectorCode } from '../../functions/extensions/half-vector.ts'
 import type { DatabaseService } from '../../session/modules.ts'
 
 export type Vector = Float32Array
@@ -47,6 +48,10 @@ const byClass: Readonly<Record<string, Metric>> = {
   vector_l2_ops: { distance: floatVectorCode.l2_distance as Metric['distance'], by: 'distance' },
   vector_ip_ops: { distance: floatVectorCode.vector_negative_inner_product as Metric['distance'], by: 'product' },
   vector_cosine_ops: { distance: floatVectorCode.cosine_distance as Metric['distance'], by: 'angle' },
+  halfvec_l2_ops: { distance: halfVectorCode.halfvec_l2_distance, by: 'distance' },
+  halfvec_l1_ops: { distance: halfVectorCode.halfvec_l1_distance, by: 'distance' },
+  halfvec_ip_ops: { distance: halfVectorCode.halfvec_negative_inner_product, by: 'product' },
+  halfvec_cosine_ops: { distance: halfVectorCode.halfvec_cosine_distance, by: 'angle' },
 }
 
 /** By the operator class's object id; each method has its own. */

@@ -1,19 +1,20 @@
 /** The vector index method: pgvector's hnsw and ivfflat, both stored as an inverted file. cells.ts has the layout. */
 
 import { DbError } from '../../../base/index.ts'
+import type { IndexColumn } from '../../catalog/descriptors.ts'
 import type { AccessMethod, IndexParameters } from '../../ddl/index/index-definer.ts'
 import { defaultOperatorClass } from '../../functions/registry.ts'
 import type { IndexMethod } from '../../methods/index-method.ts'
+import { halfvecOid } from '../../types/oids.ts'
 import { tendCells } from './cell-maintenance.ts'
 import { KnownCells } from './cells.ts'
 import { neighbourPaths } from './neighbour-path.ts'
 import { buildVectorIndex } from './vector-build.ts'
 import { VectorWriter } from './vector-writer.ts'
 
-const mostDimensions = 2000
-
-/** Raises invalid_parameter_value, program_limit_exceeded. @param typmod of the column */
-function requireDimensions(typmod: number, method: string): void {
+/** Raises invalid_parameter_value, program_limit_exceeded. */
+function requireDimensions({ type, typmod }: IndexColumn, method: string): void {
+  const mostDimensions = type === halfvecOid ? 4000 : 2000
   if (typmod < 0)
     throw new DbError('invalid_parameter_value', 'column does not have dimensions', {
       hint: 'Give it the type vector(n), or index an expression: (embedding::vector(n)).',
@@ -39,7 +40,7 @@ function accessMethod(name: string, oid: number, parameters: IndexParameters): A
     oid,
     parameters,
     hasDefaultClass: (type) => defaultOperatorClass(oid, type.oid) !== undefined,
-    checkColumn: ({ typmod }) => requireDimensions(typmod, name),
+    checkColumn: (column) => requireDimensions(column, name),
   }
 }
 

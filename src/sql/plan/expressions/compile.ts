@@ -37,6 +37,7 @@ import { virtualValue } from '../virtual-columns.ts'
 import { collatedCode, equalityType, foldingOf, orderedType, withInputCollation } from './collation.ts'
 import { callNode, checkingDomains, compileChain, routineCall } from './compile-call.ts'
 import { compileArray, compileField, compileRow, compileSubscript, recordAs } from './compile-composite.ts'
+import { compileJson } from './compile-json.ts'
 import { buildBoolean, buildCase, buildCoalesce, buildNot, buildNullTest } from './compile-logic.ts'
 import { isFixed, isImmutable } from './constant-folding.ts'
 import { type Source, tiered } from './generate.ts'
@@ -229,6 +230,8 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
       return buildCase(scope, expr, sub)
     case 'chain':
       return compileChain(scope, expr, sub)
+    case 'json':
+      return compileJson(scope, expr, sub)
     case 'coalesce':
       return buildCoalesce(expr.args.map(sub))
     case 'minmax': {
@@ -420,9 +423,10 @@ export function callable(
   if (user !== undefined && user.language !== 'internal')
     return compileRoutine(scope, withInputCollation(scope, user, more?.args ?? []), argTypes, more?.columns)
   requireBuiltinExecute(context.names.rights, row)
+  const ordered = more?.args && row.name === 'array_sort' ? orderedType(scope, more.args[0]) : undefined
   const code =
     (more?.args && collatedCode(scope, row.source, more.args)) ??
-    codeOf(row, { argTypes, resultType, typmod, ...more }, context.types)
+    codeOf(row, { argTypes, resultType, typmod, orderedType: ordered, ...more }, context.types)
   if (code === undefined)
     throw new DbError('feature_not_supported', `function ${row.name} is not supported`, { hint: missingHint(row.name) })
   const slow = slowCode.get(row.source)

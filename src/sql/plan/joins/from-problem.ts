@@ -513,6 +513,7 @@ const countedSeries: ReadonlySet<number> = new Set([1066, 1067, 1068, 1069])
 
 /** How many rows a function is expected to return. */
 export function functionRows(scope: PlanScope, call: Expr): number {
+  if (call.kind === 'json' && call.operation.is === 'table') return 100
   if (call.kind !== 'srf') return 1
   const user = scope.builder.context.names.catalog.function(call.func)
   if (user !== undefined) return user.rows ?? 1000
@@ -564,6 +565,7 @@ export function iterator(
 ): { iterate: (x: import('../../execute/execution.ts').Execution) => Iterable<Value>; uses: Set<number> } {
   if (call.kind !== 'srf') {
     const c = compile(scope, record !== undefined && call.kind === 'func' ? { ...call, columns: record } : call)
+    if (call.kind === 'json' && call.operation.is === 'table') return { iterate: c.eval, uses: c.uses }
     // A row that is NULL as a whole is a row of NULLs.
     return { iterate: (x) => [c.eval(x)], uses: c.uses }
   }

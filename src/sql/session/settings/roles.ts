@@ -8,9 +8,13 @@
  * The latter two are settings, so that SET LOCAL, savepoints and rollbacks do with them what they do with others.
  */
 import { DbError } from '../../../base/index.ts'
+import { quoteIdentifier } from '../../bind/type-name.ts'
+import { schemaName } from '../../catalog/names.ts'
 import { membershipsOf } from '../../catalog/privileges.ts'
+import { findSearchObject } from '../../catalog/search-objects.ts'
 import type { Terms } from '../../execute/session.ts'
 import type { CallContext, PreparedStatements } from '../contexts.ts'
+import { splitName } from '../reg-names.ts'
 import { checkSetting, settingFacts } from './settings.ts'
 
 export const memoryCeiling = 'lattice.max_statement_memory'
@@ -72,10 +76,17 @@ export function maySettleAs(session: CallContext, name: string, value: string): 
   }
 }
 
+function qualifiedConfiguration({ names }: CallContext, text: string): string {
+  const found = findSearchObject(names, 'searchConfiguration', splitName(text))
+  if (found !== undefined) return [schemaName(names, found.schema), found.name].map(quoteIdentifier).join('.')
+  throw new DbError('invalid_parameter_value', `invalid value for parameter "default_text_search_config": "${text}"`)
+}
+
 /** SET, where the session may. */
 export function setParameter(session: CallContext, name: string, value: string | undefined, local: boolean): void {
   requireSettable(session, name, value)
-  session.settings.set(name, value, local)
+  const isConfiguration = value !== undefined && name.toLowerCase() === 'default_text_search_config'
+  session.settings.set(name, isConfiguration ? qualifiedConfiguration(session, value) : value, local)
   // Whoever the session becomes begins as itself.
   if (name.toLowerCase() === 'session_authorization') session.settings.set('role', undefined, local)
 }

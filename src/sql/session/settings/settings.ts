@@ -609,8 +609,8 @@ function special(name: string, value: string, current: string): string {
     }
     case 'default_text_search_config': {
       const plain = value.replace(/^pg_catalog\./, '')
-      if (configurationNames.has(plain)) return `pg_catalog.${plain}`
-      throw new DbError('invalid_parameter_value', `invalid value for parameter "${name}": "${value}"`)
+      // SET looks a user's configuration up (roles.ts). A stored default may name one that a restore has yet to create.
+      return configurationNames.has(plain) ? `pg_catalog.${plain}` : value
     }
     default:
       return value

@@ -24,6 +24,7 @@ import {
 } from '../../catalog/names.ts'
 import { predefinedRoles } from '../../catalog/privileges.ts'
 import { isPublishable, replicaIdentityIndex } from '../../catalog/publications.ts'
+import { isSearchObjectVisible, searchObject } from '../../catalog/search-objects.ts'
 import { systemRelation } from '../../catalog/system-schema.ts'
 import { statisticsVisible } from '../../ddl/table/statistics.ts'
 import { sharedTableHooks } from '../../ddl/table-hooks.ts'
@@ -356,8 +357,16 @@ function visibility(): void {
   sessionFunction('pg_collation_is_visible', (s, oid: number) =>
     collationName(s.catalog, oid) === undefined ? null : true,
   )
+  for (const [name, kind] of [
+    ['config', 'searchConfiguration'],
+    ['dict', 'searchDictionary'],
+  ] as const)
+    sessionFunction(`pg_ts_${name}_is_visible`, (s, oid: number) => {
+      const object = searchObject(s.catalog, kind, oid)
+      return object === undefined ? null : isSearchObjectVisible(s.names, object)
+    })
   // Of these kinds there are built-in ones only, and those of extensions.
-  for (const kind of ['opclass', 'opfamily', 'conversion', 'ts_config', 'ts_dict', 'ts_parser', 'ts_template']) {
+  for (const kind of ['opclass', 'opfamily', 'conversion', 'ts_parser', 'ts_template']) {
     sessionFunction(`pg_${kind}_is_visible`, inPath)
   }
   sessionFunction(

@@ -16,6 +16,7 @@ import { setParameter } from '../../session/settings/roles.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { formatFloat4 } from '../../types/number/floats.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
+import { registerInputFunctions } from './input-functions.ts'
 import { sleep } from './sleep.ts'
 
 type Code = (session: WorkerContext, ...args: any[]) => Value
@@ -33,6 +34,7 @@ export function registerSessionFunctions(): void {
   settings()
   sequences()
   advisory()
+  registerInputFunctions()
   allowOnWorkers('current_database', 'current_user', 'session_user', 'current_schema', 'current_schemas', 'nextval_oid')
   allowOnWorkers('pg_backend_pid', 'pgsql_version', 'pg_sleep', 'show_config_by_name', 'show_config_by_name_missing_ok')
 }

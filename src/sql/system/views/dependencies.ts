@@ -12,6 +12,7 @@
 import { groupedByKey, usesOf } from '../../bind/dependencies.ts'
 import { isConstructor, type RelationDescriptor, type TypeDescriptor } from '../../catalog/descriptors.ts'
 import { extensionOfFact, factsOf } from '../../catalog/facts.ts'
+import { searchClasses, searchPartsOf } from '../../catalog/search-objects.ts'
 import { readByKey } from '../../execute/modify/partition-router.ts'
 import type { CatalogAccess } from '../../session/contexts.ts'
 import { firstUserOid, isCoreOid } from '../../types/oids.ts'
@@ -30,6 +31,8 @@ const classes = {
   trigger: 2620,
   policy: 3256,
   statistics: 3381,
+  searchTemplate: 3764,
+  ...searchClasses,
 }
 type Class = keyof typeof classes
 
@@ -59,6 +62,8 @@ function* ofTree(
     for (const c of real.length > 0 ? real : [0]) yield row(from, ['relation', oid, c], oid === self ? onSelf : 'n')
   }
   for (const f of uses.functions) yield row(from, ['proc', f], 'n')
+  for (const o of uses.searchObjects)
+    yield row(from, [s.catalog.searchDictionary(o) ? 'searchDictionary' : 'searchConfiguration', o], 'n')
   for (const o of uses.operators) yield row(from, ['operator', o], 'n')
   for (const t of uses.types) if (t < firstUserOid || s.catalog.type(t) !== undefined) yield row(from, ['type', t], 'n')
 }
@@ -202,6 +207,12 @@ export function defineDependencies(): void {
     for (const t of s.catalog.triggers()) {
       yield row(['trigger', t.oid], ['relation', t.table], 'a')
       if (t.func >= firstUserOid) yield row(['trigger', t.oid], ['proc', t.func], 'n')
+    }
+    for (const o of s.catalog.searchObjects()) {
+      yield row([o.kind, o.oid], ['namespace', o.schema], 'n')
+      for (const part of searchPartsOf(o))
+        if (!isCoreOid(part))
+          yield row([o.kind, o.oid], [o.kind === 'searchDictionary' ? 'searchTemplate' : 'searchDictionary', part], 'n')
     }
     yield* ofExtensions(s)
     for (const e of s.catalog.extensions())

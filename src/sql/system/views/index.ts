@@ -12,6 +12,7 @@ import { definePublications } from './publications.ts'
 import { registerDefined } from './relation.ts'
 import { defineRelations } from './relations.ts'
 import { defineStatements } from './statements.ts'
+import { defineTextSearch } from './text-search.ts'
 import { defineTypes } from './types.ts'
 import { defineViews } from './views.ts'
 
@@ -28,6 +29,7 @@ export function registerSystemCatalogs(): void {
     defineViews()
     defineJointStatistics()
     defineDependencies()
+    defineTextSearch()
     defineActivity()
     defineStatements()
     definePublications()

@@ -22,10 +22,10 @@ export function expectDimensions(typmod: number, dimensions: number): void {
 }
 
 /** Raises program_limit_exceeded, data_exception. */
-export function checkDimensions(dimensions: number): void {
-  if (dimensions < 1) throw new DbError('data_exception', 'vector must have at least 1 dimension')
+export function checkDimensions(dimensions: number, name = 'vector'): void {
+  if (dimensions < 1) throw new DbError('data_exception', `${name} must have at least 1 dimension`)
   if (dimensions > maxDimensions)
-    throw new DbError('program_limit_exceeded', `vector cannot have more than ${maxDimensions} dimensions`)
+    throw new DbError('program_limit_exceeded', `${name} cannot have more than ${maxDimensions} dimensions`)
 }
 
 /** Of numbers that singles may not hold. */
@@ -39,8 +39,8 @@ export function toVector(numbers: ArrayLike<number>): Float32Array {
   return out
 }
 
-function notFinite(value: number): DbError {
-  return new DbError('data_exception', `${Number.isNaN(value) ? 'NaN' : 'infinite value'} not allowed in vector`)
+export function notFinite(value: number, name = 'vector'): DbError {
+  return new DbError('data_exception', `${Number.isNaN(value) ? 'NaN' : 'infinite value'} not allowed in ${name}`)
 }
 
 function malformed(text: string, detail?: string): DbError {

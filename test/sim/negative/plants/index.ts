@@ -12,6 +12,7 @@ import { historyPlants } from './history.ts'
 import { hotRowPlants } from './hot-rows.ts'
 import { importPlants } from './imports.ts'
 import { knobPlants } from './knobs.ts'
+import { laterSqlPlants } from './later-sql.ts'
 import { leasePlants } from './leases.ts'
 import { livePlants } from './live.ts'
 import { longTransactionPlants } from './long-transactions.ts'
@@ -60,6 +61,7 @@ export const plants: readonly Plant[] = [
   ...queryPlants,
   ...knobPlants,
   ...resultPlants,
+  ...laterSqlPlants,
   ...executionPlants,
   ...importPlants,
   ...threadPlants,

@@ -1,0 +1,56 @@
+-- The SQL of PostgreSQL 16 to 18, money, text search and halfvec. It runs on PostgreSQL 18 and on LatticeDB.
+create extension btree_gist;
+create extension unaccent;
+create extension vector;
+create schema app;
+create text search dictionary app.stops (template = simple, stopwords = english, accept = false);
+create text search configuration app.words (copy = french);
+alter text search configuration app.words alter mapping for word, asciiword with unaccent, app.stops, french_stem;
+alter text search configuration app.words owner to ann;
+comment on text search dictionary app.stops is 'English only';
+
+create table draft (
+  id serial primary key,
+  token uuid default uuidv7(),
+  title text constraint has_title not null,
+  price money default 1 check (price > '5') not enforced,
+  count int not null no inherit,
+  each money generated always as (price / count),
+  words tsvector generated always as (to_tsvector('app.words', title)) stored,
+  doc jsonb default json_object('n': json_array(1, 2) returning jsonb) check (doc is json object),
+  near halfvec(2),
+  owner int references draft not enforced
+);
+alter table draft rename to item;
+create index on item using gin (to_tsvector('app.words', title));
+create index on item using hnsw (near halfvec_cosine_ops);
+create index on item (json_value(doc, '$.n[0]' returning int));
+insert into item (token, title, price, count, near, owner) values (null, 'the Hôtels', '1,234.50', 2, '[0.1,1]', 9), (null, 'none', 1, 0, null, null);
+create table heir (more int constraint has_more not null) inherits (item);
+alter table item add constraint has_near not null near not valid;
+comment on constraint has_title on item is 'shown';
+
+create table log (id int generated always as identity, day int constraint has_day not null, next int generated always as (day + 1), during int4range,
+  unique (day, during without overlaps)) partition by list (day);
+create table log_1 partition of log default;
+insert into log (day) values (1);
+create table ticket (id int constraint has_number not null generated always as identity primary key);
+create table room (id int, during daterange, primary key (id, during without overlaps));
+create table stay (room int, during daterange, foreign key (room, period during) references room deferrable);
+insert into room values (1, '[2020-01-01,2020-02-01)');
+insert into stay values (1, '[2020-01-05,2020-01-06)');
+
+create view numbers as
+  select any_value(title), json_arrayagg(n order by n desc), json_objectagg(o: json_query(doc, '$.n[*]' with wrapper)), array_sort(array_agg(n), true)
+  from item, json_table(doc, '$' columns (nested '$.n[*]' columns (o for ordinality, n int path '$' default 0 on empty))) j
+  where id = 1 and not pg_input_is_valid(title, 'int');
+create function recount() returns setof text begin atomic
+  merge into only item using (select 1 k) s on id = k when matched then update set count = 3 when not matched by source then do nothing
+  returning with (old as o) concat(merge_action(), o.each, new.each);
+end;
+
+grant all on item, room to ann;
+revoke truncate on item from ann;
+grant maintain on stay to ann;
+grant select, insert, update, delete, truncate, references, trigger on log to ann;
+alter default privileges grant maintain on tables to ann;

@@ -190,6 +190,8 @@ export interface Relabel extends Typed {
   readonly arg: Expr
   readonly form: 'cast' | 'implicit'
   readonly coerce?: 'explicit' | 'assignment'
+  /** The entry and number of the virtual column that `arg` computes. Set only by the planner. */
+  readonly virtualColumn?: readonly [number, number]
 }
 /** A cast through the output and input functions. */
 export interface ViaText extends Typed {

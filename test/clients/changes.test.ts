@@ -113,6 +113,15 @@ for (const kind of ['embedded', 'remote']) {
       await assert.rejects(take(stream, 1), { code: 'insufficient_privilege' })
     })
 
+    test('a policy on a virtual column applies', async () => {
+      await db.script(`reset role; create role viewer; create table pair (id int primary key, odd int generated always as (nullif(id % 2, 0)));
+        alter table pair enable row level security; create policy even on pair using (odd is null);
+        grant select on pair to viewer; set role viewer`)
+      await using stream = await follow(db, 'pair')
+      await db.script('reset role; insert into pair values (1), (2)')
+      assert.equal((await take(stream, 1))[0].new!.id, 2)
+    })
+
     test('cancellation and bad input', async () => {
       await db.script(
         'create table d (id int); create view v as select 1; create table q (id int primary key) with (replication = quorum)',

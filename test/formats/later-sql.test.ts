@@ -57,6 +57,8 @@ const gated = [
   "alter role team set transaction_timeout = '1s'",
   "create view v as select '1' is json",
   'create view v as select any_value(1)',
+  "select '$.integer()'::jsonpath",
+  'create domain d int; alter domain d add constraint present not null',
   'create view v as select conenforced from pg_constraint',
   'create function f() returns int begin atomic delete from t returning old.n; end',
   'create function f() returns int begin atomic merge into t using (select) s on true when matched then delete returning n; end',
@@ -66,6 +68,7 @@ const gated = [
 ]
 const released = [
   'grant all on t to team',
+  'create domain d int constraint present not null',
   'grant team to app with admin option',
   'create table u (n int constraint present not null check (n > 0) primary key references u, m money, g int generated always as (n) stored)',
   'create view v as select * from pg_constraint, pg_auth_members',

@@ -36,7 +36,6 @@ test('a clause that would be ignored is rejected', async () => {
     'create table u partition of parts (n generated always as identity) default',
     'create schema s create table u (id setof int)',
     'create domain e as int unique',
-    'alter domain d add not null',
     'create sequence q restart 5',
     "create function g() returns int window language sql as 'select 1'",
     "create function g() returns int transform for type int language sql as 'select 1'",

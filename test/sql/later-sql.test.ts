@@ -88,6 +88,15 @@ test('a live query follows a virtual column', async () => {
   await live.return()
 })
 
+test('a column that storage reads cannot be virtual', async () => {
+  await using db = await open(':memory:')
+  for (const option of ["ttl = 'infinity'", "time_column = 'expires_at'"])
+    await assert.rejects(
+      db.query(`create table t (at timestamptz, expires_at timestamptz generated always as (at)) with (${option})`),
+      { code: 'feature_not_supported', message: /cannot be a virtual column/ },
+    )
+})
+
 test('indexes serve halfvec, JSON_VALUE and a text search configuration', async () => {
   await using db = await open(':memory:')
   await db.script(`create role ann; ${readFileSync(new URL('dump/later-objects.sql', import.meta.url), 'utf8')}; drop table heir;

@@ -50,6 +50,7 @@ const runsAs: Readonly<Record<string, 'owner' | 'caller' | 'none'>> = {
   'TriggerDescriptor.when': 'owner',
   'TypeDescriptor.check': 'owner',
   'TypeDescriptor.default': 'owner',
+  'TypeDescriptor.notNullConstraint': 'none',
 }
 
 /** Lists the fields with an expression, a query or a function's OID, and those whose names the previous release lacks. */

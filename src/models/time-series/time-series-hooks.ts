@@ -77,6 +77,10 @@ export function withTimeSeries(table: RelationDescriptor): RelationDescriptor {
     throw new DbError('undefined_column', `the time_column "${name}" of "${table.name}" does not exist`)
   if (time.type !== timestamptzOid && time.type !== timestampOid)
     throw new DbError('datatype_mismatch', `the time_column "${name}" must be of type timestamptz or timestamp`)
+  if (time.virtual)
+    throw new DbError('feature_not_supported', `the time_column "${name}" cannot be a virtual column`, {
+      hint: 'Declare it STORED.',
+    })
   const timeSeries: TimeSeries = { column: time.number }
   return { ...table, timeSeries, columns: table.columns.with(time.number - 1, { ...time, notNull: true }) }
 }

@@ -30,6 +30,10 @@ function check(table: RelationDescriptor, needsColumn: boolean): void {
   const feature = conflictingFeature(table)
   if (feature !== undefined) refuseWithTtl(table, feature)
   const column = expiryColumn(table)
+  if (column?.virtual)
+    throw new DbError('feature_not_supported', `${expiryColumnName} cannot be a virtual column`, {
+      hint: 'Declare it STORED.',
+    })
   const needsDefault = column?.generated !== undefined && !isInfinite(table)
   if (column === undefined ? needsColumn : column.type !== timestamptzOid || needsDefault)
     throw new DbError('invalid_table_definition', `the ttl of "${table.name}" needs the column ${expiryColumnName}`, {

@@ -8,6 +8,7 @@ import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { Execution } from '../../sql/execute/execution.ts'
 import { compile } from '../../sql/plan/expressions/compile.ts'
 import { PlanScope } from '../../sql/plan/scope.ts'
+import { withVirtualValues } from '../../sql/plan/virtual-columns.ts'
 import type { Expr } from '../../sql/query.ts'
 import type { StatementContext } from '../../sql/session/contexts.ts'
 import type { Value } from '../../sql/types/type.ts'
@@ -30,7 +31,7 @@ export function compileRowTest(
 ): RowTest {
   const builder = session.planBuilder(session.bindContext('', new ParameterTypes([], false)))
   const scope = new PlanScope(builder, { ...emptyQuery(), entries: [relationEntry(table, undefined)] }, undefined)
-  const exprs = conditionsOf(scope)
+  const exprs = conditionsOf(scope).map((expr) => withVirtualValues(session.catalog, expr, scope.query))
   const used = usesOf(exprs, table.oid).relations.get(table.oid) ?? new Set()
   const columns = table.columns.filter((c) => !c.dropped && (used.has(c.number) || used.has(0))).map((c) => c.number)
   const registers = columns.map((column) => scope.register(0, column))

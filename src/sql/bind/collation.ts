@@ -86,6 +86,7 @@ function merge(context: BindContext, a: Derivation, b: Derivation): Derivation {
 function derive(context: BindContext, level: QueryLevel, expr: Expr): Derivation {
   const own = typeCollation(context, expr.type)
   if (own === 0) return byDefault
+  if (expr.kind === 'relabel' && expr.virtualColumn !== undefined) return asColumn(derive(context, level, expr.arg))
   switch (expr.kind) {
     case 'collate':
       return { collation: expr.collation, strength: 'explicit' }

@@ -3,6 +3,7 @@
  */
 import type { GroupingSet, Node } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
+import { declaredType } from '../catalog/index-traits.ts'
 import type { Aggregate, Expr, Query, Target, Var } from '../query.ts'
 import { type BindContext, errorAt, placeOf } from './context.ts'
 import { spend } from './effort.ts'
@@ -252,7 +253,7 @@ function functionallyDependent(context: BindContext, query: Query): Set<number> 
     if (entry.kind !== 'relation') return
     const primary = context.names.catalog
       .relation(entry.relation)
-      ?.constraints.find((c) => c.type === 'p' && !c.deferrable)
+      ?.constraints.find((c) => declaredType(context.names.catalog, c) === 'p' && !c.deferrable)
     if (primary === undefined) return
     const has = (column: number) =>
       always.some((g) => g.kind === 'var' && g.up === 0 && g.entry === i && g.column === column)

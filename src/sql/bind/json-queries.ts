@@ -224,5 +224,5 @@ export function isMutableJson(context: BindContext, { operation, args }: JsonExp
   const isZoned =
     text.includes('.datetime()') ||
     args.slice(1, 1 + operation.passing.length).some(({ type }) => type === timestamptzOid || type === timetzOid)
-  return isZoned && /[<=>]/.test(text)
+  return /\.(date|time|timestamp)(_tz)?\(/.test(text) || (isZoned && /[<=>]/.test(text))
 }

@@ -20,6 +20,7 @@ import {
   typeVisible,
 } from '../catalog/names.ts'
 import { maxDimensions } from '../types/extensions/float-vector.ts'
+import { packNumericTypmod } from '../types/number/numeric-type.ts'
 import * as oid from '../types/oids.ts'
 import { formatGeometryTypmod, geometryTypmod } from '../types/spatial/geometry-type.ts'
 import { type BindContext, errorAt, type NameDependency, typeOf } from './context.ts'
@@ -161,12 +162,8 @@ function makeTypmod(context: BindContext, type: number, mods: number[], at: numb
       if (mods[0] > 10485760) throw fail(`length for type ${label} cannot exceed 10485760`)
       return mods[0] + varlenaHeader
     }
-    case oid.numericOid: {
-      const [precision, scale = 0] = mods
-      if (precision < 1 || precision > 1000) throw fail(`NUMERIC precision ${precision} must be between 1 and 1000`)
-      if (scale < -1000 || scale > 1000) throw fail(`NUMERIC scale ${scale} must be between -1000 and 1000`)
-      return ((precision << 16) | (scale & 0x7ff)) + varlenaHeader
-    }
+    case oid.numericOid:
+      return packNumericTypmod(mods, fail)
     case oid.timeOid:
     case oid.timetzOid:
     case oid.timestampOid:

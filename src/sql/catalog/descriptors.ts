@@ -385,6 +385,8 @@ export interface TypeDescriptor extends Named {
   readonly collation?: number
   readonly typmod?: number
   readonly notNull?: boolean
+  /** Set if a domain's NOT NULL was given a name or a comment. */
+  readonly notNullConstraint?: NotNullConstraint
   readonly default?: Expr
   readonly checks?: readonly {
     readonly oid: number

@@ -49,6 +49,7 @@ import { giveStatistics, moveStatistics, renameStatistics } from './table/statis
 import { renewHolders } from './table/stored-rows.ts'
 import { tablesChangedWith } from './table/typed-tables.ts'
 import { adapted, requireRenamable } from './table-hooks.ts'
+import { nameNotNull, namesNotNull } from './type/domain-not-null.ts'
 import { requireFreeType } from './type/types.ts'
 
 export const renameCommands: CommandTable = {
@@ -156,10 +157,12 @@ function* rename(session: DdlContext, node: any): Command {
     }
     case 'OBJECT_DOMCONSTRAINT': {
       const type = ownType(session, nameParts(node.object.List.items))
-      session.change('type', type.oid, {
-        ...type,
-        checks: type.checks?.map((c) => (c.name === node.subname ? { ...c, name: to } : c)),
-      })
+      if (namesNotNull(type, node.subname)) nameNotNull(session, type, to)
+      else
+        session.change('type', type.oid, {
+          ...type,
+          checks: type.checks?.map((c) => (c.name === node.subname ? { ...c, name: to } : c)),
+        })
       return { tag: 'ALTER DOMAIN' }
     }
     case 'OBJECT_DATABASE': {

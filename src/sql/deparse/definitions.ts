@@ -24,6 +24,7 @@ import {
   type Rule,
   type StatisticsObject,
   type TriggerDescriptor,
+  type TypeDescriptor,
 } from '../catalog/descriptors.ts'
 import { schemaOfFact } from '../catalog/extensions.ts'
 import { declaredType } from '../catalog/index-traits.ts'
@@ -98,6 +99,7 @@ type Found =
   | { readonly relation: RelationDescriptor; readonly constraint: Constraint }
   | { readonly column: Column }
   | { readonly check: Expr; readonly validated: boolean }
+  | { readonly domain: TypeDescriptor }
 
 const constraintsByOid = new WeakMap<Catalog, ReadonlyMap<number, Found>>()
 
@@ -111,6 +113,8 @@ function constraintsOf(catalog: Catalog): ReadonlyMap<number, Found> {
     for (const { columns } of catalog.relations())
       for (const column of columns) if (column.notNullConstraint) all.set(column.notNullConstraint.oid, { column })
     for (const t of catalog.types()) for (const c of t.checks ?? []) all.set(c.oid, c)
+    for (const domain of catalog.types())
+      if (domain.notNullConstraint) all.set(domain.notNullConstraint.oid, { domain })
     found = all
     constraintsByOid.set(catalog, found)
   }
@@ -124,6 +128,7 @@ export function constraintDefinition(s: DeparseContext, oid: number, pretty: boo
     const deferral = s.catalog.trigger(oid)?.deferral
     return deferral === undefined ? undefined : `TRIGGER${deferralText(deferral)}`
   }
+  if ('domain' in found) return 'NOT NULL'
   if ('column' in found)
     return `NOT NULL ${quoteIdentifier(found.column.name)}${attributesText(notNullCheck(found.column))}`
   if ('constraint' in found) return constraintText(s, found.relation, found.constraint, pretty)

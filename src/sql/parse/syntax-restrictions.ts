@@ -83,10 +83,7 @@ function newSequence(nodes: readonly Node[] | undefined, known: readonly string[
 
 export const restrictions: { readonly [Type in KeysOf<Node>]?: Restriction<NodeOf<Type>> } = {
   AlterDefaultPrivilegesStmt: ({ action }) => action?.objtype === 'OBJECT_LARGEOBJECT' && 'ON LARGE OBJECTS',
-  AlterDomainStmt: ({ def, typeName }, database) =>
-    all('Constraint', [def]).some(({ contype }) => contype !== 'CONSTR_CHECK')
-      ? 'ALTER DOMAIN … ADD NOT NULL'
-      : qualified(typeName, database),
+  AlterDomainStmt: ({ typeName }, database) => qualified(typeName, database),
   AlterEnumStmt: ({ typeName }, database) => qualified(typeName, database),
   AlterFunctionStmt: ({ actions }) => otherThan(actions, functionOptions),
   AlterSeqStmt: ({ options }) => otherThan(options, [...sequenceOptions, 'restart']),

@@ -9,7 +9,7 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Expr, FromNode, Query, Var } from '../query.ts'
 
-type Level = Pick<Query, 'entries' | 'from' | 'modify' | 'groupBy'>
+type Level = Pick<Query, 'entries' | 'from' | 'modify' | 'groupBy' | 'groupingSets'>
 
 export function hasVirtualColumns({ columns }: RelationDescriptor): boolean {
   return columns.some(({ virtual }) => virtual)
@@ -32,7 +32,10 @@ export function virtualValue(catalog: Catalog, level: Level, { up, entry, column
   const isCollated =
     collation !== 0 &&
     [column, ...columnsOf(found.generated!)].some((n) => source.columns[n - 1]?.collation !== undefined)
-  const value: Expr = isCollated ? { kind: 'collate', arg, collation, type, typmod } : arg
+  let value: Expr = isCollated ? { kind: 'collate', arg, collation, type, typmod } : arg
+  // A column's collation is implicit, and grouping sets must tell the column from an equal expression.
+  if (isCollated || level.groupingSets !== undefined)
+    value = { kind: 'relabel', arg: value, form: 'implicit', type, typmod, virtualColumn: [entry, column] }
   return source.kind === 'returned' || level.from.some(hasOuterJoin) ? ifPresent(value, entry, up) : value
 }
 

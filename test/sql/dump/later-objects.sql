@@ -54,3 +54,5 @@ revoke truncate on item from ann;
 grant maintain on stay to ann;
 grant select, insert, update, delete, truncate, references, trigger on log to ann;
 alter default privileges grant maintain on tables to ann;
+create domain amount as int constraint given not null check (value > 0);
+comment on constraint given on domain amount is 'always';

@@ -10,9 +10,9 @@ select amname, opcname, opcintype::regtype, opcdefault, opfname from pg_opclass 
 
 select amname, opfname, amopstrategy, amoppurpose, amopopr::regoperator, amopsortfamily::regclass is null from pg_amop o join pg_opfamily f on f.oid = amopfamily join pg_am a on a.oid = amopmethod where amoplefttype = 'vector'::regtype order by 1, 2, 3;
 
-select amname, opfname, amprocnum, amproc::regproc from pg_amproc p join pg_opfamily f on f.oid = amprocfamily join pg_am a on a.oid = opfmethod where amproclefttype = 'vector'::regtype order by 1, 2, 3;
+select amname, opfname, amprocnum, (select proname from pg_proc where oid = amproc) from pg_amproc p join pg_opfamily f on f.oid = amprocfamily join pg_am a on a.oid = opfmethod where amproclefttype = 'vector'::regtype order by 1, 2, 3;
 
-select pg_describe_object(classid, objid, 0) from pg_depend where deptype = 'e' and refobjid = (select oid from pg_extension where extname = 'vector') order by pg_describe_object(classid, objid, 0) collate "C"; select pg_identify_object(2601, oid, 0) from pg_am where amname in ('btree', 'hnsw') order by 1;
+select pg_describe_object(classid, objid, 0) from pg_depend where deptype = 'e' and refobjid = (select oid from pg_extension where extname = 'vector') and pg_describe_object(classid, objid, 0) !~ 'halfvec' order by pg_describe_object(classid, objid, 0) collate "C"; select pg_identify_object(2601, oid, 0) from pg_am where amname in ('btree', 'hnsw') order by 1;
 
 create table item (id int primary key, embedding vector(3), loose vector, title text);
 

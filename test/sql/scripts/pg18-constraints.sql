@@ -133,3 +133,22 @@ alter table stay add foreign key (room, period during) references room on delete
 create table p (like room including all) partition by list (id); create table p1 partition of p default; insert into p table room; table defs
 
 insert into p values (1, '[0,2)')
+
+create domain dn as int; alter domain dn add constraint has not null; create domain dm as int constraint given not null; create domain dp as int not null
+
+select null::dn
+
+alter domain dn add constraint again not null; alter domain dm rename constraint given to kept; comment on constraint dp_not_null on domain dp is 'x';
+  select conname, contype, pg_get_constraintdef(oid), obj_description(oid) from pg_constraint where contypid in ('dn'::regtype, 'dm'::regtype, 'dp'::regtype) order by 1
+
+alter domain dn drop constraint has; alter domain dm drop not null; alter domain dp drop constraint dp_not_null; create table nulls as select null::dn, null::dm, null::dp
+
+alter domain dm drop constraint kept
+
+alter domain dn add not null
+
+create table keyed_apart (a int, primary key (a), not null a no inherit)
+
+create table keyed_later (a int not null no inherit); alter table keyed_later add primary key (a)
+
+select quote_ident('system_user')

@@ -108,7 +108,7 @@ alter table item alter embedding type vector(2);
 
 select format_type(atttypid, atttypmod) from pg_attribute where attrelid = 'item'::regclass and attname = 'embedding'; select udt_name, data_type from information_schema.columns where table_name = 'item' and column_name = 'embedding'; select typlen, typcategory, typmodin, typmodout, typstorage from pg_type where typname = 'vector'; create view v as select embedding::vector(3) as e, embedding <-> '[1,2,3]'::vector as d from item; select pg_get_viewdef('v'::regclass);
 
-select oprname, oprcode, oprcom::regoperator, oprresult::regtype from pg_operator where oprleft = 'vector'::regtype order by oprname collate "C"; select castsource::regtype, casttarget::regtype, castcontext from pg_cast where 'vector'::regtype in (castsource, casttarget) order by castsource::regtype::text, casttarget::regtype::text;
+select oprname, (select proname from pg_proc where oid = oprcode), oprcom::regoperator, oprresult::regtype from pg_operator where oprleft = 'vector'::regtype order by oprname collate "C"; select castsource::regtype, casttarget::regtype, castcontext from pg_cast where 'vector'::regtype in (castsource, casttarget) and 'halfvec' not in (castsource::regtype::text, casttarget::regtype::text) order by castsource::regtype::text, casttarget::regtype::text;
 
 drop extension vector;
 

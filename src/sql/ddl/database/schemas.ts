@@ -28,6 +28,7 @@ import { triggerOf } from '../routine/triggers.ts'
 import { notNullNamed, recordNotNull } from '../table/not-null.ts'
 import { ownStatistics } from '../table/statistics.ts'
 import { ownSearchObject, searchObjectTypes } from '../text-search.ts'
+import { nameNotNull, namesNotNull } from '../type/domain-not-null.ts'
 import { ownDatabase } from './databases.ts'
 
 export const schemaCommands: CommandTable = {
@@ -214,6 +215,8 @@ function commentTarget(session: DdlContext, node: any): { oid: number; sub: numb
       const [named, constraint] = node.object.List.items
       const domain = session.catalog.type(resolveTypeName(context, named.TypeName).type)
       if (domain !== undefined) requireTypeOwner(session, domain)
+      if (domain !== undefined && namesNotNull(domain, constraint.String.sval))
+        return { oid: nameNotNull(session, domain, constraint.String.sval), sub: 0, classOid: classes.constraint }
       const found = domain?.checks?.find((c) => c.name === constraint.String.sval)
       if (found === undefined)
         throw new DbError(

@@ -3,6 +3,7 @@
 import type { ATAlterConstraint } from '@pgsql/types'
 import { DbError, type Step } from '../../../base/index.ts'
 import { shareRowExclusive } from '../../../transaction/index.ts'
+import type { Catalog } from '../../catalog/catalog.ts'
 import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { withParts } from '../../catalog/partitions.ts'
 import { type DdlContext, lockRelation } from '../context.ts'
@@ -22,6 +23,25 @@ export function requireAlterable(table: RelationDescriptor, change: ATAlterConst
     change.alterEnforceability && !change.alterDeferrability
       ? `cannot alter enforceability of ${subject}`
       : `${subject} is not a foreign key constraint`,
+  )
+}
+
+/** Throws if a partition has the foreign key from an ancestor. */
+export function refuseDerived(catalog: Catalog, table: RelationDescriptor, name: string): void {
+  let [root, key] = [table, table.constraints.find((c) => c.name === name && c.type === 'f')]
+  while (key?.partOf !== undefined && root.partitionOf !== undefined) {
+    const { partOf } = key
+    root = catalog.relationOf(root.partitionOf.parent)
+    key = root.constraints.find((c) => c.oid === partOf)
+  }
+  if (root === table || key === undefined) return
+  throw new DbError(
+    'object_not_in_prerequisite_state',
+    `cannot alter constraint "${name}" on relation "${table.name}"`,
+    {
+      detail: `Constraint "${name}" is derived from constraint "${key.name}" of relation "${root.name}".`,
+      hint: 'You may alter the constraint it derives from instead.',
+    },
   )
 }
 

@@ -6,6 +6,7 @@ import { groupedByKey } from '../../bind/dependencies.ts'
 import { domainDefault } from '../../bind/modify.ts'
 import { columnsOf } from '../../bind/scope.ts'
 import type { Column, Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { declaredType } from '../../catalog/index-traits.ts'
 import { inheritsFrom } from '../../catalog/inheritance.ts'
 import { requireCapability, supports } from '../../catalog/table-traits.ts'
 import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
@@ -67,7 +68,15 @@ import {
 import { dropExpression, recheckColumn, setExpression } from './generated-columns.ts'
 import { chooseIndex } from './index-marks.ts'
 import { addParent, changeHeirs, dropParent, refuseInherited } from './inheritance.ts'
-import { alterNotNull, copiedNotNull, declareNotNulls, dropNotNull, requireNoNulls, setNotNull } from './not-null.ts'
+import {
+  alterNotNull,
+  copiedNotNull,
+  declareNotNulls,
+  dropNotNull,
+  requireFitForPrimaryKey,
+  requireNoNulls,
+  setNotNull,
+} from './not-null.ts'
 import {
   alignParts,
   attachPartition,
@@ -684,12 +693,18 @@ export function* addAndCheck(
 ): Generator<Step, void, void> {
   const before = new Set(table.constraints.filter((c) => !c.notEnforced).map((c) => c.oid))
   // A second primary key is refused before any row is read.
-  if (written.node.contype === 'CONSTR_PRIMARY' && !table.constraints.some((c) => c.type === 'p'))
+  if (
+    written.node.contype === 'CONSTR_PRIMARY' &&
+    !table.constraints.some((c) => declaredType(session.catalog, c) === 'p')
+  ) {
+    const columns = keyColumns(session, table, written)
+    for (const column of columns) requireFitForPrimaryKey(table, column)
     yield* requireNoNulls(
       session,
       table,
-      keyColumns(session, table, written).filter((c) => !c.notNull),
+      columns.filter((c) => !c.notNull),
     )
+  }
   const after = yield* addConstraint(session, table, written, names)
   for (const c of after.constraints) if (!before.has(c.oid) && c.validated) yield* checkRows(session, after, c)
 }
@@ -729,7 +744,7 @@ function* dropConstraint(
     })
     const what = `constraint ${c.name} on table ${table.name}`
     const views = viewsOver(session, table.oid)
-      .filter((v) => c.type === 'p' && groupedByKey(v.view).has(table.oid))
+      .filter((v) => declaredType(session.catalog, c) === 'p' && groupedByKey(v.view).has(table.oid))
       .flatMap((v) => [...withReaders(session, v, what)])
     requireCascade(session, what, [...dependents, ...views], cascade)
     for (const v of views) yield* v.drop()

@@ -47,6 +47,7 @@ import { requireOutsideKey } from './partitions.ts'
 import { forgetStatisticsOf } from './statistics.ts'
 import { refuseSelfHolding, requireNoHolders, viewsOfField } from './stored-rows.ts'
 import { checkRows, rewriteWith, rowExpression } from './table-rewrite.ts'
+import { requirePeriodType } from './temporal-keys.ts'
 
 /** Whether a trigger is about the column, by UPDATE OF or WHEN. */
 export function readsColumn(t: TriggerDescriptor, column: number): boolean {
@@ -281,6 +282,7 @@ function retypeDependents(
   for (const oid of before.indexes) {
     const index = session.catalog.relationOf(oid)
     const info = index.index!
+    if (info.withoutOverlaps) requirePeriodType(session, after.columns[info.columns.at(-1)!.column - 1])
     const columns = info.columns.map((c) => {
       if (!changes.has(c.column) && !reads(c.expr)) return c
       const expr = reads(c.expr) ? stripped(session, bindOver(context, after, written(c.expr), 'index')) : undefined

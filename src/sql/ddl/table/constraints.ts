@@ -178,6 +178,7 @@ function* addKey(
     ? [relation.name]
     : [relation.name, ...columnNames, ...include.map((n) => relation.columns[n - 1].name)]
   const name = names.take(node.conname, parts, primary ? 'pkey' : (written.label ?? 'key'), true)
+
   let table = relation
   if (primary)
     table = {

@@ -26,6 +26,7 @@ import { passesOnNotNull, rejectsNull } from '../../catalog/not-null.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import { contextOf, type DdlContext, lockRelation, openRelation } from '../context.ts'
 import { refuseRowTransitions } from '../routine/triggers.ts'
+import { refuseDerived } from './alter-constraint.ts'
 import { saved } from './constraints.ts'
 import { requireParentExpressions, requireSameGeneration } from './generated-columns.ts'
 import { copiedNotNull } from './not-null.ts'
@@ -385,6 +386,8 @@ export function refuseInherited(session: DdlContext, table: RelationDescriptor, 
       if (part !== undefined && liveColumn(catalog.relationOf(part.parent), cmd.name)?.notNull)
         throw refused(`column "${cmd.name}" is marked NOT NULL in parent table`)
       return
+    case 'AT_AlterConstraint':
+      return refuseDerived(catalog, table, cmd.def.ATAlterConstraint.conname)
     case 'AT_DropConstraint': {
       const c = table.constraints.find((own) => own.name === cmd.name)
       if (c !== undefined && (c.partOf !== undefined || constraintParents(catalog, table, c) > 0))

@@ -21,6 +21,10 @@ import { validateRows } from './validate-constraint.ts'
 
 type Steps<T = void> = Generator<Step, T, void>
 
+const inheritHint =
+  'You might need to make the existing constraint inheritable using ALTER TABLE ... ALTER CONSTRAINT ... INHERIT.'
+const validateHint = 'You might need to validate it using ALTER TABLE ... VALIDATE CONSTRAINT.'
+
 function nameOf(table: RelationDescriptor, column: Column): string {
   return column.notNullConstraint?.name ?? objectName([table.name, column.name], 'not_null')
 }
@@ -103,6 +107,23 @@ function define(session: DdlContext, table: RelationDescriptor, column: Column, 
   recordNotNull(session, table, next, { name, noInherit })
 }
 
+function declaresPrimaryKey({ node, column }: WrittenConstraint, { name }: Column): boolean {
+  return node.contype === 'CONSTR_PRIMARY' && (column ? column.name === name : nameParts(node.keys).includes(name))
+}
+
+export function requireFitForPrimaryKey(
+  table: RelationDescriptor,
+  { name, notNull, notNullConstraint: own }: Column,
+): void {
+  if (own === undefined || (notNull && !own.noInherit)) return
+  const [mark, hint] = own.noInherit ? ['NO INHERIT', inheritHint] : ['NOT VALID', validateHint]
+  const detail = `The constraint "${own.name}" on column "${name}" of table "${table.name}", marked ${mark}, is incompatible with a primary key.`
+  throw new DbError('object_not_in_prerequisite_state', `cannot create primary key on column "${name}"`, {
+    detail,
+    hint,
+  })
+}
+
 /** Adds the NOT NULL constraints of a new table or column. */
 export function declareNotNulls(session: DdlContext, oid: number, written: readonly WrittenConstraint[]): void {
   const names = new Map<number, string>()
@@ -125,6 +146,11 @@ export function declareNotNulls(session: DdlContext, oid: number, written: reado
         `cannot define not-null constraint with NO INHERIT on column "${column.name}"`,
         { detail: 'The column has an inherited not-null constraint.' },
       )
+    if (node.is_no_inherit && written.some((other) => declaresPrimaryKey(other, column)))
+      throw new DbError(
+        'syntax_error',
+        `conflicting NO INHERIT ${at ? 'declarations for not-null constraints' : 'declaration for not-null constraint'} on column "${column.name}"`,
+      )
     names.set(column.number, node.conname ?? earlier)
     define(session, table, column, { ...node, skip_validation: false })
   }
@@ -140,13 +166,9 @@ function requireCompatible(
   const [code, name] = ['object_not_in_prerequisite_state', nameOf(table, column)] as const
   const subject = `constraint "${name}" on relation "${table.name}"`
   if (!node.is_no_inherit !== passesOnNotNull(column))
-    throw new DbError(code, `cannot change NO INHERIT status of NOT NULL ${subject}`, {
-      hint: 'You might need to make the existing constraint inheritable using ALTER TABLE ... ALTER CONSTRAINT ... INHERIT.',
-    })
+    throw new DbError(code, `cannot change NO INHERIT status of NOT NULL ${subject}`, { hint: inheritHint })
   if (!column.notNull && !node.skip_validation)
-    throw new DbError(code, `incompatible NOT VALID ${subject}`, {
-      hint: 'You might need to validate it using ALTER TABLE ... VALIDATE CONSTRAINT.',
-    })
+    throw new DbError(code, `incompatible NOT VALID ${subject}`, { hint: validateHint })
   if (!isInherited && name !== (node.conname ?? name))
     throw new DbError(
       code,

@@ -169,6 +169,8 @@ function columnsWritten(session: DdlContext, table: RelationDescriptor, elements
         throw new DbError('feature_not_supported', 'statistics creation on system columns is not supported')
       throw new DbError('undefined_column', `column "${written}" does not exist`)
     }
+    if (column.virtual)
+      throw new DbError('feature_not_supported', 'statistics creation on virtual generated columns is not supported')
     if (!session.types.types.type(column.type).ordered) {
       const type = formatType(contextOf(session), column.type, -1)
       const message = `column "${written}" cannot be used in statistics because its type ${type} has no default btree operator class`

@@ -8,6 +8,11 @@ import type { DdlContext } from '../context.ts'
 import { indexColumn } from '../index/indexes.ts'
 import { requireKeyColumns } from './partitions.ts'
 
+export function requirePeriodType(session: DdlContext, { name, type }: Column): void {
+  if (session.types.types.type(type).category !== 'R')
+    throw new DbError('datatype_mismatch', `column "${name}" in WITHOUT OVERLAPS is not a range or multirange type`)
+}
+
 export function temporalKey(
   session: DdlContext,
   table: RelationDescriptor,
@@ -15,11 +20,7 @@ export function temporalKey(
   type: 'p' | 'u',
 ): IndexInfo {
   const period = columns.at(-1)!
-  if (session.types.types.type(period.type).category !== 'R')
-    throw new DbError(
-      'datatype_mismatch',
-      `column "${period.name}" in WITHOUT OVERLAPS is not a range or multirange type`,
-    )
+  requirePeriodType(session, period)
   if (columns.length < 2)
     throw new DbError('syntax_error', 'constraint using WITHOUT OVERLAPS needs at least two columns')
   requireCapability(table, 'exclusion', 'WITHOUT OVERLAPS')

@@ -1,6 +1,6 @@
 /** CREATE TYPE (enum, composite), CREATE DOMAIN, and what alters them. */
 
-import { DbError, type Step } from '../../../base/index.ts'
+import { DbError, type Step, since } from '../../../base/index.ts'
 import { shareRowExclusive } from '../../../transaction/index.ts'
 import { coerceBoolean, tryCoerce } from '../../bind/coerce.ts'
 import { declaredCollation } from '../../bind/collation.ts'
@@ -30,6 +30,7 @@ import { columnType, stripped } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
 import { refuseTwice } from '../table/inheritance.ts'
 import { rowExpression } from '../table/table-rewrite.ts'
+import { nameNotNull, namesNotNull } from './domain-not-null.ts'
 import { renameLabel } from './enum-labels.ts'
 import { createRange } from './range-types.ts'
 import { holding } from './stored-values.ts'
@@ -182,10 +183,11 @@ function* createDomain(session: DdlContext, node: any): Command {
   const context = contextOf(session)
   const base = resolveTypeName(context, node.typeName)
   let notNull = false
+  let notNullName: string | undefined
   let defaultExpr: Expr | undefined
   const checks: NonNullable<TypeDescriptor['checks']>[number][] = []
   for (const c of ((node.constraints ?? []) as any[]).map((n) => n.Constraint)) {
-    if (c.contype === 'CONSTR_NOTNULL') notNull = true
+    if (c.contype === 'CONSTR_NOTNULL') [notNull, notNullName] = [true, c.conname]
     else if (c.contype === 'CONSTR_DEFAULT') defaultExpr = domainDefault(session, c.raw_expr, base)
     else if (c.contype === 'CONSTR_CHECK') checks.push(domainCheck(session, c, base, name, checks.length))
   }
@@ -204,6 +206,13 @@ function* createDomain(session: DdlContext, node: any): Command {
     default: defaultExpr,
     checks,
   }))
+  // PostgreSQL 15 accepts and discards the name.
+  if (
+    notNullName !== undefined &&
+    session.database.store.versionGate.allows(since.postgres18Definitions) &&
+    !checks.some((c) => c.name === notNullName)
+  )
+    nameNotNull(session, session.catalog.typeNamed(schema, name)!, notNullName)
   return { tag: 'CREATE DOMAIN' }
 }
 
@@ -260,25 +269,25 @@ function* alterDomain(session: DdlContext, node: any): Command {
   requireTypeOwner(session, type)
   const base = { type: type.base!, typmod: type.typmod ?? -1 }
   const change = (d: Partial<TypeDescriptor>) => session.change('type', type.oid, { ...type, ...d })
-  switch (node.subtype) {
+  const added = node.def?.Constraint
+  const dropsNotNull = node.subtype === 'X' && namesNotNull(type, node.name)
+  switch (added?.contype === 'CONSTR_NOTNULL' ? 'O' : dropsNotNull ? 'N' : node.subtype) {
     case 'T':
       change({ default: node.def === undefined ? undefined : domainDefault(session, node.def, base) })
       break
     case 'N':
-      change({ notNull: false })
+      change({ notNull: false, notNullConstraint: undefined })
       break
     case 'O':
-      change({ notNull: true })
+      if (added?.conname !== undefined && !type.notNull) nameNotNull(session, type, added.conname)
+      else change({ notNull: true })
       yield* checkValues(session, type, 'not null')
       break
     case 'C':
       change({
-        checks: [
-          ...(type.checks ?? []),
-          domainCheck(session, node.def.Constraint, base, type.name, type.checks?.length ?? 0),
-        ],
+        checks: [...(type.checks ?? []), domainCheck(session, added, base, type.name, type.checks?.length ?? 0)],
       })
-      if (!node.def.Constraint.skip_validation) yield* checkValues(session, type, 'check')
+      if (!added.skip_validation) yield* checkValues(session, type, 'check')
       break
     case 'X': {
       const checks = (type.checks ?? []).filter((c) => c.name !== node.name)

@@ -116,7 +116,7 @@ export const jsonAggregateCode: Record<string, AggregateCode> = {
   ),
   jsonb_object_agg: pairs(
     (form, value) => (value === null ? jsonNull : form.tree(value)),
-    (state) => objectOf(state.keys, state.values),
+    (state) => objectOf(state.keys.slice(), state.values.slice()),
   ),
 }
 

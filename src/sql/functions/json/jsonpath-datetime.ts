@@ -10,6 +10,7 @@ import { type Micros, midnight } from '../../types/datetime/calendar.ts'
 import { formatTimestampTz } from '../../types/datetime/datetime-output.ts'
 import { TimeTz } from '../../types/datetime/datetime-types.ts'
 import { zoneOf } from '../../types/datetime/time-zone.ts'
+import type { DateTimeConversion } from '../../types/json/jsonpath.ts'
 import { builtinType } from '../../types/registry.ts'
 import { plainContext, type TypeContext, type Value } from '../../types/type.ts'
 import { toUtc } from '../datetime/datetime.ts'
@@ -75,10 +76,49 @@ export function readDateTime(text: string, template: string | undefined, context
     )
   }
   const [kind] = form
-  const zone = /([+-])(\d{1,2})(?::(\d{1,2}))?$/.exec(kind.endsWith('tz') ? text : '')
-  const offset = zone === null ? 0 : (zone[1] === '-' ? -1 : 1) * (Number(zone[2]) * 3600 + Number(zone[3] ?? 0) * 60)
+  const offset = offsetIn(kind.endsWith('tz') ? text : '')
   const value = builtinType(oids[kind]).parse(text, -1, context)
   return new DateTimeItem(kind, value, show(kind, value, offset, context))
+}
+
+/** Returns the offset at the end of a text, in seconds east. */
+function offsetIn(text: string): number {
+  const zone = /([+-])(\d{1,2})(?::(\d{1,2}))?$/.exec(text)
+  return zone === null ? 0 : (zone[1] === '-' ? -1 : 1) * (Number(zone[2]) * 3600 + Number(zone[3] ?? 0) * 60)
+}
+
+/** For each method: the type that it returns, then the others that it accepts. */
+const convertible: Record<DateTimeConversion, readonly DateTimeKind[]> = {
+  date: ['date', 'timestamp', 'timestamptz'],
+  time: ['time', 'timetz', 'timestamp', 'timestamptz'],
+  time_tz: ['timetz', 'time', 'timestamptz'],
+  timestamp: ['timestamp', 'date', 'timestamptz'],
+  timestamp_tz: ['timestamptz', 'date', 'timestamp'],
+}
+
+export function convertDateTime(
+  item: unknown,
+  method: DateTimeConversion,
+  precision: number,
+  zoned: boolean,
+  context: TypeContext,
+): DateTimeItem {
+  const code = 'invalid_argument_for_sql_json_datetime_function'
+  if (typeof item !== 'string')
+    throw new DbError(code, `jsonpath item method .${method}() can only be applied to a string`)
+  const unrecognized = (): DbError => new DbError(code, `${method} format is not recognized: "${item}"`)
+  const written = item.replace(/(Z|UTC)$/i, '+00')
+  const from = forms.find(([, pattern]) => pattern.test(written))?.[0]
+  const [to] = convertible[method]
+  if (from === undefined || !convertible[method].includes(from) || /\s-/.test(written)) throw unrecognized()
+  const [source, target] = [builtinType(oids[from]), builtinType(oids[to])]
+  const parsed = unlessInvalid(() => source.parse(written, -1, context), unrecognized)
+  if (!zoned && from.endsWith('tz') !== to.endsWith('tz')) throw needZone(from, to)
+  const zone = zoneOf(context.timeZone)
+  const local = from === 'timestamptz' ? formatTimestampTz(parsed, zone) : written.replace('T', ' ')
+  const value = target.parse(local, Math.min(precision, 6), context)
+  const offset = to === 'timestamptz' ? offsetIn(from === to ? written : formatTimestampTz(value, zone)) : 0
+  return new DateTimeItem(to, value, show(to, value, offset, context))
 }
 
 /** ISO text; a timestamptz keeps the offset it was written with. */
@@ -104,9 +144,8 @@ function asInstant(item: DateTimeItem, context: TypeContext): Micros {
   return item.kind === 'timestamptz' ? local : toUtc(local, zoneOf(context.timeZone))
 }
 
-function needZone(a: DateTimeItem, b: DateTimeItem): DbError {
-  const [plain, zoned] = a.kind.endsWith('tz') ? [b, a] : [a, b]
-  const message = `cannot convert value from ${plain.kind} to ${zoned.kind} without time zone usage`
+function needZone(from: DateTimeKind, to: DateTimeKind): DbError {
+  const message = `cannot convert value from ${from} to ${to} without time zone usage`
   return new DbError('feature_not_supported', message, { hint: 'Use *_tz() function for time zone support.' })
 }
 
@@ -121,7 +160,7 @@ export function compareDateTimes(
   const isTime = (item: DateTimeItem) => item.kind === 'time' || item.kind === 'timetz'
   if (isTime(a) !== isTime(b)) return null
   const mixed = a.kind.endsWith('tz') !== b.kind.endsWith('tz')
-  if (mixed && !zoned) throw needZone(a, b)
+  if (mixed && !zoned) throw a.kind.endsWith('tz') ? needZone(b.kind, a.kind) : needZone(a.kind, b.kind)
   if (isTime(a)) {
     const east = zoneOf(context.timeZone).offsetAt(946_684_800)
     const lift = (item: DateTimeItem) => (item.kind === 'timetz' ? item.value : new TimeTz(item.value, 0 - east))
@@ -134,4 +173,13 @@ export function compareDateTimes(
   }
   const [x, y] = [asInstant(a, context), asInstant(b, context)]
   return x < y ? -1 : x > y ? 1 : 0
+}
+
+/** Runs a conversion, and replaces its data exception with the path method's own. */
+export function unlessInvalid(convert: () => Value, replacement: () => DbError): Value {
+  try {
+    return convert()
+  } catch (error) {
+    throw error instanceof DbError && error.sqlstate.startsWith('22') ? replacement() : error
+  }
 }

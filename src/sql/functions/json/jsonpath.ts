@@ -30,6 +30,7 @@ import {
 } from '../../types/number/numeric.ts'
 import { compareText } from '../../types/string/code-points.ts'
 import type { TypeContext } from '../../types/type.ts'
+import { convertItem } from './jsonpath-conversions.ts'
 import { compareDateTimes, DateTimeItem, readDateTime } from './jsonpath-datetime.ts'
 
 /** What flows through a path: documents, and dates made by .datetime(). */
@@ -225,6 +226,9 @@ export class PathRun {
         } else if (this.#test(step.condition, item) === true) {
           yield item
         }
+        return
+      case 'conversion':
+        yield* this.#each(item, open, (one) => convertItem(one, step.name, step.modifiers, this.#zoned, this.#context))
         return
       case 'datetime':
         yield* this.#each(item, open, (one) => this.#datetime(step.template, one))

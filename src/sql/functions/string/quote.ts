@@ -8,8 +8,8 @@ import pgKeywords from '../../catalog/data/pg_keywords.json' with { type: 'json'
 import { catalogCells } from '../../types/catalog-table.ts'
 import { replaceText } from './text-builder.ts'
 
-/** Words that need quotes as identifiers: all keywords but the unreserved ones. */
-const keywords = new Set<string>()
+/** Words that need quotes as identifiers: all keywords but the unreserved ones, and the one that PostgreSQL 16 reserves. */
+const keywords = new Set(['system_user'])
 for (const line of pgKeywords.rows) {
   const [word, category] = catalogCells(line)
   if (category !== 'U') keywords.add(word!)

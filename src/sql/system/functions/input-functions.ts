@@ -17,11 +17,14 @@ const inputErrors = /^(22|23|3F|42(?!501))/
 function checking(result: (error: DbError | undefined) => Value): FunctionMaker {
   return () => {
     // The type is usually a constant, and resolving it runs the parser.
-    let last: { name: string; names: WeakRef<object>; type: number; typmod: number } | undefined
+    const lastByNames = new WeakMap<object, { name: string; type: number; typmod: number }>()
     return (text: string, name: string, context: TypeContext) => {
       const session = sessionOf(context)
-      if (last?.name !== name || last.names.deref() !== session.names)
-        last = { name, names: new WeakRef(session.names), ...typeWritten(contextOf(session), name) }
+      let last = lastByNames.get(session.names)
+      if (last?.name !== name) {
+        last = { name, ...typeWritten(contextOf(session), name) }
+        lastByNames.set(session.names, last)
+      }
       try {
         context.types.type(last.type).parse(text, last.typmod, context)
         return result(undefined)

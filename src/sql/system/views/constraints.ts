@@ -125,12 +125,13 @@ export function defineConstraints(): void {
       yield { ...constraintRow(s, table, c), conkey: null }
     }
     for (const t of s.catalog.types()) {
-      for (const c of t.checks ?? []) {
+      const notNull = t.notNullConstraint ? [{ ...t.notNullConstraint, validated: true, check: undefined }] : []
+      for (const c of [...(t.checks ?? []), ...notNull]) {
         yield {
           oid: c.oid,
           conname: c.name,
           connamespace: t.schema,
-          contype: 'c',
+          contype: c.check || s.cachedSettings.isDump ? 'c' : 'n',
           convalidated: c.validated,
           contypid: t.oid,
           conenforced: true,
@@ -138,7 +139,7 @@ export function defineConstraints(): void {
           confdeltype: ' ',
           confmatchtype: ' ',
           conislocal: true,
-          conbin: nodeTree(c.check),
+          conbin: c.check ? nodeTree(c.check) : null,
         }
       }
     }

@@ -12,6 +12,7 @@
 import { groupedByKey, usesOf } from '../../bind/dependencies.ts'
 import { isConstructor, type RelationDescriptor, type TypeDescriptor } from '../../catalog/descriptors.ts'
 import { extensionOfFact, factsOf } from '../../catalog/facts.ts'
+import { declaredType } from '../../catalog/index-traits.ts'
 import { searchClasses, searchPartsOf } from '../../catalog/search-objects.ts'
 import { readByKey } from '../../execute/modify/partition-router.ts'
 import type { CatalogAccess } from '../../session/contexts.ts'
@@ -92,7 +93,7 @@ function* ofRelation(s: CatalogAccess, r: RelationDescriptor): Iterable<Cells> {
     yield* ofTree(s, rule, r.view, undefined, 'n')
     for (const table of groupedByKey(r.view))
       for (const c of s.catalog.relation(table)?.constraints ?? [])
-        if (c.type === 'p') yield row(rule, ['constraint', c.oid], 'n')
+        if (declaredType(s.catalog, c) === 'p') yield row(rule, ['constraint', c.oid], 'n')
   }
   yield* ofIndex(s, r)
   yield* ofConstraints(s, r)

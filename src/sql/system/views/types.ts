@@ -9,7 +9,7 @@ import { procNamed } from '../../catalog/facts.ts'
 import { classInput } from '../../catalog/type-lookup.ts'
 import { deparseAlone } from '../../deparse/definitions.ts'
 import { defaultOperatorClass } from '../../functions/registry.ts'
-import type { DdlContext, Planning } from '../../session/contexts.ts'
+import type { DdlContext } from '../../session/contexts.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { aclArray, type Cells, define, textArray, vector } from './relation.ts'
 import { layoutOf, nodeTree } from './relations.ts'
@@ -23,7 +23,7 @@ const inputs: Record<TypeDescriptor['form'], readonly [string, string, string, s
   multirange: ['multirange_in', 'multirange_out', 'multirange_recv', 'multirange_send'],
 }
 
-function typeRow(s: Planning, t: TypeDescriptor): Cells {
+function typeRow(s: DdlContext, t: TypeDescriptor): Cells {
   const type = s.types.types.type(t.oid)
   const layout = layoutOf(s, t.oid)
   const [input, output, receive, send] = inputs[t.form].map(procNamed)
@@ -49,7 +49,8 @@ function typeRow(s: Planning, t: TypeDescriptor): Cells {
     typanalyze: t.form === 'array' ? procNamed('array_typanalyze') : 0,
     typalign: layout.align,
     typstorage: layout.storage,
-    typnotnull: t.notNull === true,
+    // pg_dump writes a named one from pg_constraint.
+    typnotnull: t.notNull === true && !(t.notNullConstraint && s.cachedSettings.isDump),
     typbasetype: t.base ?? 0,
     typtypmod: t.typmod ?? -1,
     typndims: t.form === 'domain' && type.category === 'A' ? 1 : 0,

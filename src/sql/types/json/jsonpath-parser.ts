@@ -14,6 +14,7 @@ import type {
   ComparisonOperator,
   JsonPath,
   Path,
+  PathConversion,
   PathHead,
   PathMethod,
   PathStep,
@@ -33,6 +34,20 @@ const keywords = new Set(
     'datetime keyvalue like_regex'
   ).split(' '),
 )
+/** The most arguments that each conversion method takes. */
+const conversionArguments: Record<PathConversion, number> = {
+  boolean: 0,
+  string: 0,
+  integer: 0,
+  bigint: 0,
+  number: 0,
+  decimal: 2,
+  date: 0,
+  time: 1,
+  time_tz: 1,
+  timestamp: 1,
+  timestamp_tz: 1,
+}
 const symbols = [
   '&&',
   '||',
@@ -165,6 +180,7 @@ const comparisons: Record<string, ComparisonOperator> = {
 const maxDepth = 300
 
 class PathParser {
+  readonly #conversions: PathConversion[] = []
   readonly #tokens: readonly Token[]
   #at = 0
   #filters = 0
@@ -180,7 +196,7 @@ class PathParser {
     if (this.#isWord('strict') || this.#isWord('lax')) strict = this.#next().text.toLowerCase() === 'strict'
     const { path } = this.#or()
     if (this.#peek().kind !== 'end') throw syntaxError(this.#peek())
-    return { strict, path }
+    return { conversions: this.#conversions, strict, path }
   }
 
   #peek(): Token {
@@ -435,6 +451,7 @@ class PathParser {
     if (token.kind !== 'word') throw syntaxError(token)
     const name = token.text.toLowerCase()
     if (!this.#is('(')) return { kind: 'key', name: token.text }
+    if (Object.hasOwn(conversionArguments, name)) return this.#conversion(name as PathConversion)
     if (name === 'datetime') {
       this.#at++
       let template: string | undefined
@@ -447,6 +464,21 @@ class PathParser {
     this.#at++
     this.#expect(')')
     return { kind: 'method', name: name as PathMethod }
+  }
+
+  #conversion(name: PathConversion): PathStep {
+    this.#expect('(')
+    const modifiers: number[] = []
+    while (modifiers.length < conversionArguments[name] && !this.#is(')')) {
+      if (modifiers.length > 0) this.#expect(',')
+      const sign = name === 'decimal' && (this.#is('-') || this.#is('+')) ? this.#next().text : ''
+      const token = this.#next()
+      if (token.kind !== 'number' || !/^\d{1,9}$/.test(token.text)) throw syntaxError(token)
+      modifiers.push(Number(sign + token.text))
+    }
+    this.#expect(')')
+    this.#conversions.push(name)
+    return { kind: 'conversion', name, modifiers }
   }
 
   #levels(): PathStep {

@@ -9,6 +9,7 @@
  * (functions/json/jsonpath.ts).
  */
 
+import { since } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
 import { BaseType, type TypeFacts } from '../base-type.ts'
 import { formatNumeric, type Numeric } from '../number/numeric.ts'
@@ -36,6 +37,9 @@ export type PathHead =
 
 export type PathMethod = 'type' | 'size' | 'abs' | 'floor' | 'ceiling' | 'double' | 'keyvalue'
 
+export type DateTimeConversion = 'date' | 'time' | 'time_tz' | 'timestamp' | 'timestamp_tz'
+export type PathConversion = 'boolean' | 'string' | 'integer' | 'bigint' | 'number' | 'decimal' | DateTimeConversion
+
 export type PathStep =
   | { readonly kind: 'key'; readonly name: string }
   | { readonly kind: 'anyKey' | 'anyElement' }
@@ -43,6 +47,7 @@ export type PathStep =
   /** `.**{from to last}`; Infinity is the last level. */
   | { readonly kind: 'descendants'; readonly from: number; readonly to: number }
   | { readonly kind: 'method'; readonly name: PathMethod }
+  | { readonly kind: 'conversion'; readonly name: PathConversion; readonly modifiers: readonly number[] }
   | { readonly kind: 'datetime'; readonly template: string | undefined }
   | { readonly kind: 'filter'; readonly condition: Path }
 
@@ -53,6 +58,8 @@ export interface Path {
 
 export interface JsonPath {
   readonly strict: boolean
+  /** The conversion methods that the path calls. */
+  readonly conversions: readonly PathConversion[]
   readonly path: Path
 }
 
@@ -151,6 +158,8 @@ function formatStep(step: PathStep): string {
       return `.**{${level(step.from)} to ${level(step.to)}}`
     case 'method':
       return `.${step.name}()`
+    case 'conversion':
+      return `.${step.name}(${step.modifiers.join(',')})`
     case 'datetime':
       return `.datetime(${step.template === undefined ? '' : quoteJson(step.template)})`
     case 'filter':
@@ -164,6 +173,13 @@ function format(path: Path, brackets: boolean): string {
 
 function formatJsonPath(value: JsonPath): string {
   return (value.strict ? 'strict ' : '') + format(value.path, true)
+}
+
+/** Earlier releases cannot parse the conversion methods. */
+function readable(path: JsonPath, context: TypeContext | undefined): JsonPath {
+  for (const name of path.conversions)
+    context?.requireFinalized?.(`the jsonpath method .${name}()`, since.postgres18Definitions)
+  return path
 }
 
 /** jsonpath has no order; it is stored and sent as a version byte (1) and its text. */
@@ -180,8 +196,8 @@ export class JsonPathType extends BaseType {
     return false
   }
 
-  parse(text: string): JsonPath {
-    return parseJsonPath(text)
+  parse(text: string, _typmod?: number, context?: TypeContext): JsonPath {
+    return readable(parseJsonPath(text), context)
   }
 
   format(value: JsonPath): string {
@@ -194,6 +210,6 @@ export class JsonPathType extends BaseType {
   }
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): JsonPath {
-    return parseJsonPath((client ? decodeText : decodeUtf8)(bytes, start + 1, end))
+    return readable(parseJsonPath((client ? decodeText : decodeUtf8)(bytes, start + 1, end)), client)
   }
 }

@@ -234,3 +234,12 @@ export class NumericType extends BaseType {
     return at + 1
   }
 }
+
+export function packNumericTypmod(
+  [precision, scale = 0]: readonly number[],
+  fail: (message: string) => DbError,
+): number {
+  if (precision < 1 || precision > 1000) throw fail(`NUMERIC precision ${precision} must be between 1 and 1000`)
+  if (scale < -1000 || scale > 1000) throw fail(`NUMERIC scale ${scale} must be between -1000 and 1000`)
+  return ((precision << 16) | (scale & 0x7ff)) + 4
+}

@@ -16,6 +16,7 @@ import {
 import { ignoreDamage, isOnHistory, markHistory, requireOwnArchive } from './history.ts'
 import type { BackupOptions } from './options.ts'
 import { diffQuorumRows } from './quorum-diff.ts'
+import { rateLimit } from './rate-limit.ts'
 import { type Manifest, nameOf, type Part, prefixes, writerOf } from './repository/manifest.ts'
 import { collect, pipelined } from './repository/pipeline.ts'
 import { Repository } from './repository/repository.ts'
@@ -29,7 +30,6 @@ import { ChangeReader } from './stream/read-changes.ts'
 import { readSnapshot } from './stream/read-snapshot.ts'
 import { jobProtectionPrefix } from './stream/retained-changes.ts'
 import type { NodeStores, Positions } from './stream/source.ts'
-import { Throttle } from './throttle.ts'
 
 export const backupKind = 'backup'
 
@@ -87,7 +87,8 @@ class BackupRun {
   readonly #job: Job
   readonly #options: BackupOptions
   #repository!: Repository
-  #throttle!: Throttle
+  #spend!: (bytes: number) => Promise<void>
+  readonly #pace = (): Promise<void> => this.#stores.store.io.scheduler.pace('backup')
 
   constructor(stores: NodeStores, jobs: JobRunner, job: Job) {
     this.#stores = stores
@@ -104,7 +105,7 @@ class BackupRun {
     if (scheduled && (record.phase ?? heldPhase) === heldPhase) await this.#job.awaitWindow()
     this.#repository = await Repository.open(store.io, location, this.#options, await sourceId(store))
     await this.#waitForEarlierBackups()
-    this.#throttle = new Throttle(store, this.#job.pause, bytesPerSecond)
+    this.#spend = rateLimit(store.io.clock, this.#job.pause, bytesPerSecond)
     const checkpoint = (record.checkpoint ?? {}) as Checkpoint
     const at = checkpoint.stored ?? (await this.#write(checkpoint))
     if (historySeconds > 0)
@@ -183,7 +184,7 @@ class BackupRun {
     const saved = await this.#repository.readJson<Progress>(progressName)
     const { parts, positions, lastKey: resumeKey } = saved ?? { parts: [], positions: {} }
     const after = resumeKey === undefined ? undefined : Buffer.from(resumeKey, 'hex')
-    const batches = readSnapshot(this.#stores, { at, positions, after, pace: this.#throttle.pace })
+    const batches = readSnapshot(this.#stores, { at, positions, after, pace: this.#pace })
     let savedParts = parts.length
     for await (const { lastKey } of this.#upload(at, batches, parts)) {
       // The object lists all parts, so it is rewritten less often as it grows.
@@ -199,7 +200,7 @@ class BackupRun {
     const parent = chain.at(-1)!
     const repository = this.#repository
     const stores = this.#stores
-    const { pace } = this.#throttle
+    const pace = this.#pace
     await stores.store.feed.protect(protectionOf(this.#job.record), parent.timestamp, Number.MAX_SAFE_INTEGER)
     await this.#job.save({ phase: 'incremental backup' })
     const started = await stores.store.feed.now()
@@ -235,7 +236,7 @@ class BackupRun {
         await this.#job.save({ rows })
         reported = clock.monotonicMicros()
       }
-      await this.#throttle.spend(read)
+      await this.#spend(read)
     }
   }
 }

@@ -39,25 +39,3 @@ export function divideMemory(total: number, isExplicit: boolean, cache?: number)
   const rest = bytes - arenasPerBudget * memtable - transactions - queries - runtime
   return { total: bytes, isExplicit, cache: cache ?? rest, memtable, transactions, queries, runtime }
 }
-
-/** A part of the budget that is counted while it is used. Its users spill to disk while it is exhausted. */
-export class MemoryPool {
-  limit: number
-  used = 0
-
-  constructor(limit: number) {
-    this.limit = limit
-  }
-
-  get isExhausted(): boolean {
-    return this.used > this.limit
-  }
-
-  charge(bytes: number): void {
-    this.used += bytes
-  }
-
-  release(bytes: number): void {
-    this.used -= bytes
-  }
-}

@@ -98,8 +98,11 @@ export class PeriodicTask {
     this.#pending = undefined
     this.#running = synchronousRun
     let result: unknown
+    const { clock, scheduler } = this.#io
+    const began = clock.monotonicMicros()
     try {
       result = this.#work()
+      scheduler.stalls.note('background', this.#name, clock.monotonicMicros() - began)
     } catch (error) {
       this.#failed(error)
       return this

@@ -9,6 +9,7 @@ import type { DbError } from '../base/index.ts'
 import type { Machine } from './machine.ts'
 import type { ObjectStore } from './object-store.ts'
 import type { Problems } from './problems.ts'
+import type { Scheduler } from './scheduler.ts'
 import type { Threads } from './threads.ts'
 
 export interface Clock {
@@ -88,7 +89,7 @@ export interface Tasks {
   readonly heapBytes: number
   /** Calls back after at least `delayMs`. */
   after(delayMs: number, callback: () => void): Timer
-  /** Resolves when other ready work of the loop has had its turn. */
+  /** Resolves in the next turn of the event loop. For protocol work: a long loop yields through the `Scheduler`. */
   yield(): Promise<void>
   /** Runs a named pure job off the loop: a worker in production, after a seeded delay in simulation. */
   cpu<I, O>(job: CpuJob<I, O>, input: I, transfer?: readonly ArrayBufferLike[]): Promise<O>
@@ -250,6 +251,7 @@ export interface Io {
   readonly disk: Disk
   readonly network: Network
   readonly tasks: Tasks
+  readonly scheduler: Scheduler
   readonly log: Log
   readonly problems: Problems
   /** Absent in simulation. */

@@ -2,7 +2,7 @@
  * What drives SQL: the PostgreSQL wire, HTTP and the embedded client all speak to a `Session` through these interfaces.
  *
  * Everything is synchronous until it must wait: `run` answers a step, and on WAIT the driver awaits `ready()` and calls
- * `run` again; on YIELD it lets the loop turn (or the socket drain) and calls again. Errors are thrown as `DbError`.
+ * `run` again; on YIELD it awaits `task.yield()` (or the socket's drain) and calls again. Errors are thrown as `DbError`.
  *
  *   both             while (session.parse(text) !== END) await session.ready()      few texts wait
  *   simple query     script = session.script(text); while ((portal = script.next())) run it to END
@@ -11,6 +11,7 @@
  */
 
 import { DbError, type Step } from '../base/index.ts'
+import type { Task } from '../io/index.ts'
 import type { TlsParameters } from '../io/ports.ts'
 import type { Type, TypeContext, Value } from './types/type.ts'
 
@@ -85,6 +86,11 @@ export interface SqlSession {
   events: SessionEvents
   /** 'I' idle, 'T' in a transaction, 'E' in a failed one. */
   readonly status: 'I' | 'T' | 'E'
+
+  /** The driver resumes it around its calls, yields through it after YIELD, and finishes it with each request. */
+  readonly task: Task
+  /** Call it before a request. After WAIT, await `ready()` and go on without another call. */
+  admit(): Step
 
   /**
    * Called before `script` or `prepare` with their text. END: go on. WAIT: a worker parses it, or DDL holds one of its

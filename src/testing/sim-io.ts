@@ -4,7 +4,19 @@
  *
  * Not here: what survives (sim-disk.ts), other nodes (sim-world.ts).
  */
-import type { Clock, CpuJob, Io, Log, LogFields, Network, ObjectStore, Random, Tasks, Timer } from '../io/index.ts'
+import {
+  type Clock,
+  type CpuJob,
+  type Io,
+  type Log,
+  type LogFields,
+  type Network,
+  type ObjectStore,
+  type Random,
+  Scheduler,
+  type Tasks,
+  type Timer,
+} from '../io/index.ts'
 import { Problems } from '../io/problems.ts'
 import type { EventOwner, SimEvent } from './event-queue.ts'
 import type { SimDisk, SimDiskPort } from './sim-disk.ts'
@@ -24,6 +36,7 @@ export class SimIo implements Io, EventOwner {
   readonly tasks: Tasks
   readonly log: Log
   readonly problems: Problems
+  readonly scheduler: Scheduler
   readonly incarnation: number
   /** Why the incarnation ended by itself, if it did. */
   fatalReason: string | undefined
@@ -54,6 +67,7 @@ export class SimIo implements Io, EventOwner {
     this.network = world.internet.attach(this)
     this.tasks = new SimTasks(this, world.random.fork(`tasks ${incarnation}`))
     this.log = new SimLog(this, {})
+    this.scheduler = new Scheduler(this.clock, this.tasks)
     this.problems = new Problems(this.clock, this.log)
   }
 

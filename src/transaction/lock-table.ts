@@ -46,8 +46,17 @@ export class LockOwner {
   /** In a cluster, where DDL may have passed this node by: what to wait for before a weak lock of the table counts. */
   admission: ((table: string, mode: number) => Promise<void> | undefined) | undefined
 
+  /** The latest wait that found this owner among the holders of its lock. */
+  blocked: LockWait | undefined
+
   constructor(id: number) {
     this.id = id
+  }
+
+  /** Whether another owner on this node waits for one of its locks. */
+  get blocksOthers(): boolean {
+    const lock = this.blocked?.lock
+    return lock !== undefined && lock.queue.length > 0 && lock.holders.includes(this)
   }
 
   /** Wraps the wait for a remote request, so that cancelling or closing the session rejects it. */
@@ -221,6 +230,7 @@ export class LockTable {
     if (lock.queue === nobody) lock.queue = []
     lock.queue.splice(this.#placeOf(lock, owner), 0, waiting)
     owner.waiting = waiting
+    for (const holder of lock.holders) if (holder !== owner && !holder.blocksOthers) holder.blocked = waiting
     for (let cycle = cycleOf(waiting); cycle !== undefined; cycle = cycleOf(waiting)) {
       const polite = cycle.find((one) => one.table.#isFree(one))
       if (polite === undefined) {
@@ -430,6 +440,7 @@ function grant(wait: LockWait): void {
   lock.queue.splice(lock.queue.indexOf(wait), 1)
   lock.add(wait.owner, 1 << wait.mode)
   wait.granted = true
+  if (lock.queue.length > 0) wait.owner.blocked = lock.queue[0]
   wait.resolve()
 }
 

@@ -30,7 +30,9 @@ export async function addParts(transaction: StandaloneTransaction): Promise<Logg
     if (!overlay.spilled || store.memory.used + keptBytes < store.memory.limit) kept?.push(part)
     else kept = undefined
     inFlight.push(store.addPart(part, id))
-    await (inFlight.length > knobs.commitPartsInFlight ? inFlight.shift() : store.io.tasks.yield())
+    await (inFlight.length > knobs.commitPartsInFlight
+      ? inFlight.shift()
+      : store.io.scheduler.pace('preparing a large commit'))
   }
   return { count, parts: kept ?? store.readParts(id) }
 }

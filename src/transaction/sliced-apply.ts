@@ -45,7 +45,7 @@ export async function applyInSlices(
     )
     for (let left = Math.max(1, count); left > 0 && !cancelled(); left -= perStep) {
       task.step(perStep)
-      await (engine.stalled ? engine.unstalled() : io.tasks.yield())
+      await (engine.stalled ? engine.unstalled() : io.scheduler.pace('applying a large commit', 'urgent'))
     }
   }
   for await (const part of engine.load?.(recorded(), timestamp, cancelled) ?? recorded()) {

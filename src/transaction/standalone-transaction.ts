@@ -83,7 +83,8 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
       const large = overlay.bytes > store.largeBytes || overlay.spilled || this.lockCount > knobs.standaloneSliceLocks
       if (large && !this.#isPrepared()) return WAIT
       const step = this.tails && (this.#appendCheck ??= checkAppends(this)).next().value
-      if (step !== undefined) return step === WAIT ? WAIT : this.waitUntil(store.io.tasks.yield())
+      if (step !== undefined)
+        return step === WAIT ? WAIT : this.waitUntil(store.io.scheduler.pace('validating a large commit', 'urgent'))
       const room = store.makeRoom(large ? 0 : overlay.bytes)
       if (room !== undefined) return this.waitUntil(room)
       if (!this.#validate()) return this.waitFor(this.probe)
@@ -128,7 +129,7 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
     for (let id = 0; id < this.rowLocks.size && !this.ended; ) {
       const end = Math.min(id + knobs.standaloneSliceLocks, this.rowLocks.size)
       id = checkLocks(this, id, end)
-      await (id < end ? this.probe.ready() : io.tasks.yield())
+      await (id < end ? this.probe.ready() : io.scheduler.pace('validating a large commit', 'urgent'))
     }
     preparation.logged = logged
   }

@@ -3,8 +3,8 @@ import {
   DbError,
   type HybridClock,
   knobs,
+  MemoryAccount,
   type MemoryBudget,
-  MemoryPool,
   type Timestamp,
   VersionGate,
 } from '../base/index.ts'
@@ -34,7 +34,7 @@ export abstract class StoreState {
   largeBytes: number = knobs.largeCommitBytes
   spillBytes: number = knobs.spilledWritesBytes
   spill: SpillSpace | undefined
-  readonly memory = new MemoryPool(256 * 1024 * 1024)
+  readonly memory = new MemoryAccount(256 * 1024 * 1024)
   budget: MemoryBudget | undefined
   commits = 0
   rollbacks = 0

@@ -1,5 +1,5 @@
 /** A node's transactional key-value store. `StandaloneStore` commits to the local log, and `ClusterStore` through Raft. */
-import type { MemoryBudget, MemoryPool } from '../base/index.ts'
+import type { MemoryAccount, MemoryBudget } from '../base/index.ts'
 import { DbError, type HybridClock, type Timestamp, type VersionGate } from '../base/index.ts'
 import type { Io } from '../io/index.ts'
 import type { Engine, Span, SpillSpace } from '../storage/index.ts'
@@ -41,7 +41,7 @@ export interface TransactionStore {
   spillBytes: number
   spill: SpillSpace | undefined
   /** The memory of write sets and external sorts. */
-  readonly memory: MemoryPool
+  readonly memory: MemoryAccount
   /** Undefined in memory and in simulations. */
   readonly budget: MemoryBudget | undefined
 

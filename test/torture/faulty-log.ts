@@ -28,6 +28,7 @@ export function withPorts(io: SimIo, { disk = io.disk, clock = io.clock }: { dis
     disk,
     network: io.network,
     tasks: io.tasks,
+    scheduler: io.scheduler,
     log: io.log,
     problems: io.problems,
     get dead() {

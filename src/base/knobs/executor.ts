@@ -15,14 +15,10 @@ export const executorKnobs = {
   indexOnlyScans: fastPath(),
   /** An index scan that misses the block cache fetches its rows in key order. */
   sortedFetch: fastPath(),
-  /** The executor's time slice between turns of the event loop. */
-  executorSliceMicros: threshold(5_000, 50, 500),
   /** Rows between two checks of the time slice. */
   rowsPerClockCheck: threshold(1024, 2, 16),
   /** The same at the start of a statement, when the cost of a row is unknown. */
   firstRowsPerClockCheck: threshold(8, 1),
-  /** A shorter routine call is not suspended: the replay would cost more than the call. */
-  minSuspendedCallMicros: threshold(10_000, 0),
   /** Sequence counters that a worker thread caches. */
   maxBorrowedCounters: threshold(4096, 1),
   /** Row ids that are reserved at once. */

@@ -7,6 +7,7 @@ import { executorKnobs } from './executor.ts'
 import type { Knob } from './knob.ts'
 import { plannerKnobs } from './planner.ts'
 import { replicationKnobs } from './replication.ts'
+import { resourceKnobs } from './resources.ts'
 import { serviceKnobs } from './service.ts'
 import { sqlKnobs } from './sql.ts'
 import { storageKnobs } from './storage.ts'
@@ -22,6 +23,7 @@ const registry = {
   ...plannerKnobs,
   ...executorKnobs,
   ...serviceKnobs,
+  ...resourceKnobs,
 }
 
 export type Knobs = { readonly [Name in keyof typeof registry]: (typeof registry)[Name]['default'] }

@@ -4,6 +4,7 @@ import { executorProbes } from './executor.ts'
 import { gatewayProbes } from './gateway.ts'
 import { plannerProbes } from './planner.ts'
 import { replicationProbes } from './replication.ts'
+import { resourceProbes } from './resources.ts'
 import { serviceProbes } from './service.ts'
 import { sqlProbes } from './sql.ts'
 import { storageProbes } from './storage.ts'
@@ -20,6 +21,7 @@ export const probesByLayer = {
   planner: plannerProbes,
   executor: executorProbes,
   service: serviceProbes,
+  resources: resourceProbes,
 } as const
 
 export type Probe = (typeof probesByLayer)[keyof typeof probesByLayer][number]

@@ -157,8 +157,6 @@ export const serviceKnobs = {
   archiveRoundMs: threshold(500, 100),
   /** Interval between advances of its protected timestamp. */
   archiveProtectMicros: threshold(5_000_000, 500_000),
-  /** A backup's time slice. */
-  backupSliceMicros: threshold(2_000, 200),
   /** Events that a backup reads, or a restore writes, at once. */
   backupPageEvents: threshold(1_000, 2),
   /** Size at which such a page ends early. */

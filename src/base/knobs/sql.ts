@@ -72,8 +72,6 @@ export const sqlKnobs = {
   minRoutineBailouts: threshold(16, 1, 1e9),
   /** Iterations of a compiled loop between two clock checks. Invariant: a power of two. */
   loopIterationsPerClockCheck: threshold(32, 1),
-  /** The time slice of a compiled loop. */
-  compiledLoopSliceMicros: threshold(2000, 0),
   /** Statements after these are left to the interpreter, which bounds the time that compiling takes. */
   maxCompiledStatements: threshold(500, 4),
   /** Worst-case steps up to which V8's backtracking engine matches a pattern. */
@@ -108,8 +106,6 @@ export const sqlKnobs = {
   maxOptimisticBackoff: threshold(64, 1),
   /** A longer statement yields before and after planning. */
   longStatementLength: threshold(10_000, 100),
-  /** The time slice of a command that is not a query. */
-  commandSliceMicros: threshold(5_000, 50),
   /** The first delay before an autocommit statement is retried. It doubles, with jitter. */
   firstStatementRetryMs: threshold(2, 1, 20),
 }

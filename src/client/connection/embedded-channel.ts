@@ -5,7 +5,7 @@
  * Not here: values' meaning (values.ts), opening the database (open.ts).
  */
 
-import { asDbError, DbError, END, ROW, type Step, TextCache, WAIT } from '../../base/index.ts'
+import { asDbError, DbError, END, ROW, type Step, TextCache, WAIT, YIELD } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import {
   type Field,
@@ -21,7 +21,7 @@ import type { Type, Value } from '../../sql/types/type.ts'
 import type { FieldInfo, Message } from '../client.ts'
 import { RowMaker } from '../values/rows.ts'
 import { formatValue, parserOf } from '../values/values.ts'
-import { type Channel, type ChannelCopyIn, type ChannelCursor, isStale, type StatementResult } from './channel.ts'
+import { type Channel, isStale, type StatementResult } from './channel.ts'
 
 /** COPY output collected before it is handed out; bytes. */
 const copyBytes = 64 * 1024
@@ -145,8 +145,8 @@ export class EmbeddedChannel implements Channel {
   async #settle(step: Step, ready: () => Promise<void>): Promise<void> {
     if (step === WAIT) {
       this.#wait = this.#io.guest?.during(ready()) ?? ready()
-      await this.#wait
-    } else if (step !== END && step !== ROW) await this.#io.tasks.yield()
+      await this.#session.task.wait(this.#wait)
+    } else if (step !== END && step !== ROW) await this.#session.task.yield()
     this.#requireLive()
   }
 
@@ -160,7 +160,9 @@ export class EmbeddedChannel implements Channel {
   async #run(portal: Portal, sink: RowSink, maxRows: number): Promise<Step> {
     this.#requireLive()
     for (;;) {
+      this.#session.task.resume()
       const step = portal.run(sink, maxRows)
+      this.#session.task.suspend()
       if (step === END || step === ROW) return step
       await this.#settle(step, () => portal.ready())
     }
@@ -170,7 +172,7 @@ export class EmbeddedChannel implements Channel {
     this.#requireLive()
     for (;;) {
       const step = this.#session.sync()
-      if (step === END) return
+      if (step === END) return this.#session.task.finish()
       await this.#settle(step, () => this.#session.ready())
     }
   }
@@ -184,10 +186,13 @@ export class EmbeddedChannel implements Channel {
     const repeats = single && this.status === 'I'
     for (let waits = false; ; ) {
       try {
-        if (waits) await this.#settle(WAIT, () => this.#session.ready())
+        if (waits || this.#session.admit() === WAIT) await this.#settle(WAIT, () => this.#session.ready())
+        this.#session.task.resume()
         this.#session.syncFollows = repeats
         const result = await body()
         await this.#sync()
+        // A transaction's statements skip admission, and awaiting them runs only microtasks.
+        if (this.status !== 'I' && this.#io.scheduler.isOverloaded) await this.#io.tasks.yield()
         return result
       } catch (error) {
         if (this.#io.guest?.failure !== undefined) throw this.#io.guest.failure
@@ -295,6 +300,7 @@ export class EmbeddedChannel implements Channel {
       for (let portal = script.next(); portal !== undefined; portal = script.next()) {
         try {
           results.push(await this.#collect(portal, false))
+          if (this.#session.task.isSpent()) await this.#settle(YIELD, () => portal!.ready())
         } finally {
           portal.close()
         }
@@ -374,9 +380,11 @@ export class EmbeddedChannel implements Channel {
   async copyIn(text: string): Promise<ChannelCopyIn> {
     const portal = await this.#startCopy(text, 'in')
     const feed = async (take: () => Step) => {
+      this.#session.task.resume()
       for (let step = take(); step !== END; step = portal.copyIn(nothing)) {
         await this.#settle(step, () => portal.ready())
       }
+      this.#session.task.suspend()
     }
     let over = false
     const guarded = async <T>(body: () => Promise<T>): Promise<T> => {
@@ -427,6 +435,7 @@ export class EmbeddedChannel implements Channel {
             throw asDbError(error)
           }
         }
+        this.#session.task.suspend()
         return collector.takeCopied()
       },
       close: async () => {
@@ -452,6 +461,7 @@ export class EmbeddedChannel implements Channel {
     if (this.#io.guest?.failure !== undefined) return
     this.#session.cancel()
     await this.#wait?.catch(() => {})
+    this.#session.task.finish()
     this.#session.close()
   }
 }

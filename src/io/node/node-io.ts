@@ -7,6 +7,7 @@ import { availableParallelism } from 'node:os'
 import type { LogLine } from '../machine.ts'
 import type { Io, Log } from '../ports.ts'
 import { Problems } from '../problems.ts'
+import { Scheduler } from '../scheduler.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeDisk } from './node-disk.ts'
 import { NodeGuest } from './node-guest.ts'
@@ -18,6 +19,7 @@ import { NodeTasks } from './node-tasks.ts'
 import { guestThreads, nodeThreads } from './node-threads.ts'
 import { RetainingLog } from './retaining-log.ts'
 import { S3ObjectStore } from './s3-object-store.ts'
+import { realTimers } from './real-timers.ts'
 
 /** The exit status after a fatal failure: EX_SOFTWARE of sysexits.h. */
 export const fatalStatus = 70
@@ -69,6 +71,8 @@ function createIo(options: NodeIoOptions, guest: NodeGuest | undefined): NodeIo 
     guest,
     network: new NodeNetwork(),
     tasks,
+    // Its timer stands for runnable work, so it keeps the process alive.
+    scheduler: new Scheduler(clock, { ...realTimers, yield: () => tasks.yield() }),
     log,
     problems: new Problems(clock, log),
     machine: new NodeMachine(recent),

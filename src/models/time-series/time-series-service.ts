@@ -204,11 +204,15 @@ export class TimeSeriesService implements DatabaseService {
   ): Promise<T | undefined> {
     const database = this.#database
     while (database.sync?.isCurrent() === false) await database.sync.renew()
-    return inBackground({ database, databaseOid, restMs: 0, stopped: () => !this.#active }, table.owner, (session) => {
-      this.#owners.set(session.owner, session)
-      session.onClose(() => this.#owners.delete(session.owner))
-      return work(session)
-    })
+    return inBackground(
+      { database, databaseOid, name: 'time series maintenance', stopped: () => !this.#active },
+      table.owner,
+      (session) => {
+        this.#owners.set(session.owner, session)
+        session.onClose(() => this.#owners.delete(session.owner))
+        return work(session)
+      },
+    )
   }
 
   async #retain(task: Task): Promise<void> {

@@ -55,7 +55,7 @@ function hasConsensusRows({ store }: Database, { storage }: RelationDescriptor):
 }
 
 function removeOption(database: Database, databaseOid: number, oid: number): Promise<unknown> {
-  const background = { database, databaseOid, restMs: 0, stopped: () => database.io.dead }
+  const background = { database, databaseOid, name: 'quorum table migration', stopped: () => database.io.dead }
   return inBackground(background, superuser, (session) =>
     withClaims(session, function* () {
       const table = session.catalog.relation(oid)

@@ -76,7 +76,7 @@ export async function servePage(replica: Replica, request: PageRequest): Promise
         for (const row of range.rows) writeRow(out, row, table, replica.log.id)
       }
       if (range.truncated || out.length >= donorRange.bytes) break
-      await replica.database.io.tasks.yield()
+      await replica.database.io.scheduler.pace('stream checkpoint')
     }
     return { body: { ...described, header: table.headerText, differing, end: toText(end) }, payload: out.bytes }
   })
@@ -213,7 +213,7 @@ async function readOwn(
     after = ranges.at(-1)!.end
   ) {
     ranges.push(await readRange(tx, table, replica.log.id, [after, undefined], ownRange))
-    await replica.database.io.tasks.yield()
+    await replica.database.io.scheduler.pace('stream checkpoint')
   }
   return { table, ranges }
 }

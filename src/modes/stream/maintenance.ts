@@ -102,6 +102,6 @@ async function forEachPage(
     }
     more = page?.more === true
     if (more) start = successor(page!.entries[page!.entries.length - 1].key)
-    await replica.database.io.tasks.yield()
+    await replica.database.io.scheduler.pace('stream maintenance')
   }
 }

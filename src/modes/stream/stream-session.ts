@@ -119,8 +119,9 @@ export class StreamSession implements TransactionParticipant {
     }
     const step = this.#publishing?.next().value
     if (step === undefined) return END
-    const { tasks } = this.#session.database.io
-    this.blocker = step === WAIT ? this.#publisher!.blocker : { ready: () => tasks.yield() }
+    const { scheduler } = this.#session.database.io
+    this.blocker =
+      step === WAIT ? this.#publisher!.blocker : { ready: () => scheduler.pace('preparing a large commit') }
     return WAIT
   }
 

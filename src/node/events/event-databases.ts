@@ -8,21 +8,21 @@
  * Not here: routes (wire/http), where spaces are kept (the caller's `openMap`).
  */
 
-import { DbError, logStreams, Mutex, nodeLocalSpaces } from '../../base/index.ts'
+import { DbError, knobs, logStreams, Mutex, nodeLocalSpaces } from '../../base/index.ts'
 import { EngineMaps } from '../../events/store/engine-map.ts'
 import { type OrderedMap, openEventStore, type SyncReport, type SyncStore } from '../../events/store/index.ts'
 import { openViews } from '../../events/store/views/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
 import type { CommitLog, Engine } from '../../storage/index.ts'
 import type { DatabaseSettings, EventDatabase, EventDatabases } from '../../wire/index.ts'
-import { checkPeer, cleanToken, type LivePorts, meetOnce, withoutCredentials } from '../../wire/sync/index.ts'
+import { checkPeer, cleanToken, meetOnce, withoutCredentials } from '../../wire/sync/index.ts'
 import type { OpenedStore } from '../store/store.ts'
 import { EventLinks } from './event-links.ts'
 import { checkNewSchema, compileBatchCheck } from './event-schema.ts'
 import type { EventOptions } from './sql-events.ts'
 
 export interface EventDatabasesOptions extends EventOptions {
-  readonly io: Pick<Io, 'clock' | 'random' | 'tasks' | 'log' | 'guest'>
+  readonly io: Pick<Io, 'clock' | 'random' | 'tasks' | 'scheduler' | 'log' | 'guest'>
   readonly web: LivePorts['web']
   /** The space of that name; the same name gives the same bytes, also after a restart. */
   readonly openMap: (space: string) => Promise<OrderedMap>
@@ -135,7 +135,13 @@ export class NodeEventDatabases implements EventDatabases {
     const { io, web, openMap } = this.#options
     const { clock, random, tasks, log } = io
     const store = await openEventStore({ name, map: await openMap(`events/${name}`), clock, random })
-    const views = await openViews({ map: await openMap(`views/${name}`), stores: [store], clock, tasks })
+    const views = await openViews({
+      map: await openMap(`views/${name}`),
+      stores: [store],
+      clock,
+      tasks: io.scheduler.paced('event views'),
+      limits: { sliceMicros: knobs.contendedSliceMicros },
+    })
     const links = new EventLinks(store, { web, tasks, random, guest: io.guest }, log, this.#options.syncPeers)
     const viewChanged = (view: string) => this.onView?.(name, view, views.definitions().get(view))
     const opened = { database: { store, views, settings: {}, links: () => links.list(), viewChanged }, links }

@@ -101,7 +101,7 @@ export class PartitionSizes {
             cumulative.push({ key: bytes.slice(at, at + 4), bytes: seen })
           else if (seen - last.bytes > total / 64) cumulative.push({ key: bytes.slice(at, b.keyEnd[i]), bytes: seen })
         }
-        await io.tasks.yield()
+        await io.scheduler.pace('partition sizing')
       }
     } finally {
       cursor.close()

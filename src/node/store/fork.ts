@@ -68,7 +68,7 @@ async function readImage(io: Io, source: Engine, applied: readonly number[]): Pr
         const value = valueStart[i] < 0 ? undefined : bytes.subarray(valueStart[i], valueEnd[i])
         writer.add(bytes.subarray(keyStart[i], keyEnd[i]), timestamps[i], value)
       }
-      await io.tasks.yield()
+      await io.scheduler.pace('fork')
     }
   } finally {
     cursor.close()

@@ -151,6 +151,7 @@ export class BorrowedSession implements SessionLink {
     if (this.hasLeft) return END
     if (statement === undefined) this.#isUnnamedChanged = true
     this.#frames.feed(request)
+    this.#session.task.resume()
     return this.#advance(END)
   }
 
@@ -171,6 +172,8 @@ export class BorrowedSession implements SessionLink {
   #advance(first: Step): Step {
     let step = first
     while (step === END && this.#frames.next()) if (!this.hasLeft) step = this.#conversation.handle(this.#frames)
+    if (step === END) this.#session.task.finish()
+    else this.#session.task.suspend()
     return step
   }
 
@@ -179,16 +182,18 @@ export class BorrowedSession implements SessionLink {
   }
 
   rested(): Promise<void> {
-    return this.#outbox.blocked && !this.#output.isFull ? this.#outbox.drained() : this.#worker.io.tasks.yield()
+    return this.#outbox.blocked && !this.#output.isFull ? this.#outbox.drained() : this.#session.task.yield()
   }
 
   resume(): Step {
+    this.#session.task.resume()
     if (this.#output.isFull && this.#tx?.ended === false && !this.#tx.committing)
       return this.interrupted(leaveWorkerNow)
     return this.#advance(this.#conversation.resume())
   }
 
   interrupted(error: unknown): Step {
+    this.#session.task.resume()
     return this.#advance(this.#conversation.interrupted(error))
   }
 

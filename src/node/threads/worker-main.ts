@@ -88,7 +88,7 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
     store,
     database,
     connections,
-    rounds: new Rounds(io.tasks),
+    rounds: new Rounds(io.scheduler),
     requests: 0,
     reportStatistics(): void {
       if (worker.requests > 0 || hasFragments) calls.tell('report', takeStatistics(database, store, worker.requests))

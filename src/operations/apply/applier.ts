@@ -54,7 +54,7 @@ export async function drive<T>(
     for (;;) {
       const { done, value } = steps.next()
       if (done) return value
-      await (value === WAIT ? holder.blocker!.ready() : database.io.tasks.yield())
+      await (value === WAIT ? holder.blocker!.ready() : database.io.scheduler.pace('applying replicated rows'))
     }
   } finally {
     steps.return(undefined as T)

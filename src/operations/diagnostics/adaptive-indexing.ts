@@ -150,7 +150,7 @@ export class AdaptiveIndexing {
     try {
       const sink = { row, copyOut: () => true }
       for (let step = portal.run(sink, 0); step !== END; step = portal.run(sink, 0))
-        await (step === WAIT ? portal.ready() : this.#database.io.tasks.yield())
+        await (step === WAIT ? portal.ready() : this.#database.io.scheduler.pace('adaptive indexing'))
       return value
     } finally {
       portal.close()

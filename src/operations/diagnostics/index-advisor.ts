@@ -142,7 +142,12 @@ export class IndexAdvisor {
   /** Plans as the statement's own role, because planning evaluates immutable functions. */
   async #cost(counts: StatementCounts, planned: PlannedQuery): Promise<readonly MissingIndex[]> {
     const database = this.#database
-    const background = { database, databaseOid: counts.database, restMs: 0, stopped: () => database.io.dead }
+    const background = {
+      database,
+      databaseOid: counts.database,
+      name: 'index advisor',
+      stopped: () => database.io.dead,
+    }
     try {
       const found = await inBackground(background, counts.user, function* (session) {
         const steps = missingIndexes(session, planned)

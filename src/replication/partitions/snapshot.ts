@@ -123,10 +123,15 @@ export class SnapshotSender {
     for (const cursor of sending.cursors) cursor.close()
   }
 
-  async #next(token: number): Promise<Uint8Array> {
+  #offered(token: number): Sending {
     const sending = this.#sending.get(token)
     if (sending === undefined)
       throw new DbError('object_not_in_prerequisite_state', 'the snapshot is no longer offered')
+    return sending
+  }
+
+  async #next(token: number): Promise<Uint8Array> {
+    const sending = this.#offered(token)
     sending.timer.cancel()
     sending.timer = this.#timer(token)
     const out = new ByteWriter(knobs.raftSnapshotChunkBytes + 64 * 1024)
@@ -142,8 +147,7 @@ export class SnapshotSender {
           // The receiver would take an io_error for a failure of its own disk.
           throw new DbError('object_not_in_prerequisite_state', error.message)
         })
-        if (!this.#sending.has(token))
-          throw new DbError('object_not_in_prerequisite_state', 'the snapshot is no longer offered')
+        this.#offered(token)
         continue
       }
       if (step === END) {
@@ -153,6 +157,8 @@ export class SnapshotSender {
       }
       assert(step === ROW, 'a cursor answers ROW, END or WAIT')
       writeEntries(out, cursor)
+      await this.#host.io.scheduler.pace('replica transfer')
+      this.#offered(token)
     }
     const last = sending.cursors.length === 0
     if (last) this.#end(token)
@@ -256,7 +262,9 @@ export class SnapshotReceiver {
         if (host.io.dead || replica.removed) return
         if (new DataView(chunk.buffer, chunk.byteOffset).getUint32(1) !== checksum(chunk.subarray(5)))
           throw new DbError('data_corrupted', 'snapshot chunk checksum mismatch')
-        readEntries(chunk, (key, timestamp, value) => writer.add(key, timestamp, value))
+        for (const read = new ByteReader(chunk, 5); !read.done; await host.io.scheduler.pace('replica transfer'))
+          readEntries(read, (key, timestamp, value) => writer.add(key, timestamp, value))
+        if (host.io.dead || replica.removed) return
         if (writer.full) await writer.drain()
         if (chunk[0] === 1) break
       }
@@ -329,12 +337,12 @@ function recordSpan(stream: number): Span {
   return { start, end: Uint8Array.of(...start, 0) }
 }
 
+/** Reads one step's worth of entries. */
 function readEntries(
-  chunk: Uint8Array,
+  read: ByteReader,
   add: (key: Uint8Array, timestamp: number, value: Uint8Array | undefined) => void,
 ): void {
-  const read = new ByteReader(chunk, 5)
-  while (!read.done) {
+  for (let count = 0; count < 256 && !read.done; count++) {
     const key = read.block()
     const timestamp = read.i64()
     const length = read.varint()

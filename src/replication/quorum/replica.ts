@@ -53,7 +53,7 @@ export const maxResponseBytes = 2 * 1024 * 1024
 export class QuorumReplica implements LocalStore {
   readonly self: NodeId
   readonly engine: Engine
-  readonly tasks: Io['tasks']
+  readonly tasks: Pick<Io['tasks'], 'yield'>
   readonly log: QuorumLog
   readonly queue: WriteQueue
   readonly indexes: LocalIndexes
@@ -69,7 +69,7 @@ export class QuorumReplica implements LocalStore {
   private constructor(io: Io, self: NodeId, engine: Engine, log: QuorumLog) {
     this.self = self
     this.engine = engine
-    this.tasks = io.tasks
+    this.tasks = io.scheduler.paced('quorum table scan')
     this.log = log
     this.#found = engine.found()
     this.queue = new WriteQueue(io, engine, log, {

@@ -19,8 +19,6 @@ import type { Database } from '../session/database/database.ts'
 import { SystemSettings } from '../session/settings/system-settings.ts'
 
 const kind = 'analyze'
-/** Rest between slices, several times as long as they are: clients' statements come first. */
-const restMs = 10
 
 export class AutoAnalyze {
   readonly jobKinds: JobKinds = { [kind]: { run: (job) => this.#run(job) } }
@@ -136,6 +134,6 @@ export class AutoAnalyze {
   }
 
   #background(databaseOid: number): Background {
-    return { database: this.#database, databaseOid, restMs, stopped: () => this.#rounds.stopped }
+    return { database: this.#database, databaseOid, name: 'automatic analyze', stopped: () => this.#rounds.stopped }
   }
 }

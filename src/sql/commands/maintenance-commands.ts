@@ -59,7 +59,7 @@ function* vacuum(session: DdlContext, node: any): Command {
   }
   const { database, databaseOid } = session
   let over = false
-  const background = { database, databaseOid, restMs: 0, stopped: () => over || database.io.dead }
+  const background = { database, databaseOid, name: 'maintenance command', stopped: () => over || database.io.dead }
   try {
     for (const r of owned) if (r.oid >= 16384) yield* awaited(session, maintainIndexes(background, r, isVacuum))
   } finally {

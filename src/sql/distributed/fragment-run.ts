@@ -66,7 +66,8 @@ export class FragmentRun implements RunningFragment {
     ;[session.types.transactionMicros, session.types.statementMicros] = micros
     const { plan, inputs } = planner.plan(this.#fragment)
     // The first time slice would hold back the messages that start the query's other fragments.
-    await session.database.io.tasks.yield()
+    session.latestStatement.text = 'query fragment'
+    await session.task.yield()
     const roots = [plan.operator, ...plan.builder.subplans.map((s) => s.plan)]
     const measured = analyze === 'no' ? undefined : instrument(roots, session.clock, analyze === 'timing')
     const run = new PlanRun(session, plan, [], Number.POSITIVE_INFINITY)
@@ -88,7 +89,7 @@ export class FragmentRun implements RunningFragment {
       x.startSlice()
       const step = next()
       if (step === END || step === ROW) return step
-      await (step === WAIT ? x.blocker!.ready() : this.#session.database.io.tasks.yield())
+      await (step === WAIT ? x.session.task.wait(x.blocker!.ready()) : x.session.task.yield())
       if (this.#session.cancelled !== undefined) throw this.#session.cancelled
     }
   }
@@ -116,8 +117,8 @@ export class FragmentRun implements RunningFragment {
       }
     }
     while ((await this.#drive(run, fill)) === ROW) {
-      await this.outflow.drained()
-      await this.#session.database.io.tasks.yield()
+      await x.session.task.wait(this.outflow.drained())
+      await x.session.task.yield()
       if (this.#session.cancelled !== undefined) throw this.#session.cancelled
     }
   }

@@ -107,28 +107,31 @@ export class Execution extends Account {
     this.pace = Math.min(this.pace, rows)
   }
 
-  startSlice(): void {
-    this.deadline = this.session.clock.monotonicMicros() + knobs.executorSliceMicros
-  }
+  /** When the slice began, on the monotonic clock. */
+  sliceStarted = 0
+  #checkedMicros = 0
 
-  /** Microseconds of the monotonic clock. */
-  get sliceStarted(): number {
-    return this.deadline - knobs.executorSliceMicros
+  startSlice(): void {
+    const now = (this.#checkedMicros = this.sliceStarted = this.session.clock.monotonicMicros())
+    this.deadline = this.session.task.sliceEnd(now)
   }
 
   /** For a part of an expression that goes on where it was: computing again what is before it may have used up the slice. */
   resumeSlice(): void {
     const now = this.session.clock.monotonicMicros()
-    this.deadline = now + Math.max(knobs.executorSliceMicros, now - this.sliceStarted)
+    this.deadline = Math.max(this.deadline, 2 * now - this.sliceStarted)
   }
 
-  /** True when the slice is used up; raises query_canceled. Called about every thousand rows, and sets the pace for that. */
+  /** Whether the slice is over. Throws query_canceled. Adjusts `pace` so that the shortest slice has several checks. */
   get spent(): boolean {
     if (this.session.cancelled !== undefined) throw this.session.cancelled
-    const late = this.session.clock.monotonicMicros() - this.deadline
-    if (late > knobs.executorSliceMicros) this.pace = Math.max(1, this.pace >> 2)
-    else if (late <= 0 && this.pace < this.#fullPace) this.pace *= 2
-    return late > 0
+    const now = this.session.clock.monotonicMicros()
+    const interval = now - this.#checkedMicros
+    this.#checkedMicros = now
+    if (interval > knobs.contendedSliceMicros)
+      this.pace = Math.max(1, this.pace >> (interval > knobs.idleSliceMicros ? 2 : 1))
+    else if (4 * interval < knobs.contendedSliceMicros && this.pace < this.#fullPace) this.pace *= 2
+    return now > this.deadline
   }
 
   /**

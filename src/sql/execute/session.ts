@@ -1,7 +1,7 @@
 /** What running statements ask of the session that runs them. */
 
 import type { DbError, Step } from '../../base/index.ts'
-import type { Clock } from '../../io/index.ts'
+import type { Clock, Task } from '../../io/index.ts'
 import type { LockOwner, OwnedTransaction } from '../../transaction/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Deferrable, FunctionDescriptor, RelationDescriptor } from '../catalog/descriptors.ts'
@@ -51,6 +51,7 @@ export interface ValueCasts {
 export interface ExecutionSession extends SystemSession, Participating {
   readonly types: TypeContext
   readonly clock: Clock
+  readonly task: Task
   readonly catalog: Catalog
   readonly names: NameScope
   readonly tables: Tables

@@ -42,7 +42,8 @@ export class UserCalls {
   overdue(x: Execution): boolean {
     if (this.depth === 0) return false
     const micros = x.session.clock.monotonicMicros() - this.#sinceMicros
-    if (this.pinned === 0) return micros >= knobs.minSuspendedCallMicros
+    // Replaying the expression would cost a shorter call more than its own work.
+    if (this.pinned === 0) return 2 * micros >= knobs.contendedSliceMicros
     if (micros > mostAtOneGoMicros) throw tooMuchForOneCall()
     return false
   }

@@ -69,7 +69,7 @@ function* indexBatch(
   try {
     return yield* relay(session, x, {
       next: () => {
-        x.deadline = session.database.io.clock.monotonicMicros() + 5_000
+        x.startSlice()
         return steps.next()
       },
     })

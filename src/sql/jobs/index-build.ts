@@ -124,7 +124,7 @@ class IndexBuild {
     const table = database.catalog(record.database).relation(tableOid)
     if (after === undefined || table === undefined) return
     await maintainIndexes(
-      { database, databaseOid: record.database, restMs: 0, stopped: () => signal.aborted },
+      { database, databaseOid: record.database, name: 'index build', stopped: () => signal.aborted },
       table,
       false,
     )

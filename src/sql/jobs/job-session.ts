@@ -25,7 +25,7 @@ export async function jobTransaction<T>(
   const cancel = (): void => running?.cancel(signal.reason)
   signal.addEventListener('abort', cancel)
   try {
-    const background = { database, databaseOid: record.database, restMs: 0, stopped: () => signal.aborted }
+    const background = { database, databaseOid: record.database, name: 'schema job', stopped: () => signal.aborted }
     const result = await inBackground(background, record.owner, function* (session) {
       running = session
       for (const [name, value] of (record.payload as { settings: string[][] }).settings)

@@ -95,7 +95,7 @@ export class Compiler {
 ${saved.map(([variable, copy]) => `${copy} = ${variable};`).join(' ')}
 ${iteration}
 counter.next = i += counter.step;
-if (${this.#isLate()}) return false;
+if (${this.#isLate(true)}) return false;
 }`
     return this.#finish(body, saved.map(([variable, copy]) => `${variable} = ${copy};`).join(' '))
   }
@@ -110,10 +110,12 @@ ${undo}`,
     )
   }
 
-  /** The first look at the clock starts the slice. */
-  #isLate(): string {
+  /** @param canYield otherwise the work is repeated in the interpreter, so it gets the longest slice from its first check on */
+  #isLate(canYield = false): string {
     const now = `${this.#out.value(this.#session.clock)}.monotonicMicros()`
-    return `(++iterations & ${knobs.loopIterationsPerClockCheck - 1}) === 0 && ${now} > (deadline ||= ${now} + ${knobs.compiledLoopSliceMicros})`
+    const mask = knobs.loopIterationsPerClockCheck - 1
+    if (!canYield) return `(++iterations & ${mask}) === 0 && ${now} > (deadline ||= ${now} + ${knobs.idleSliceMicros})`
+    return `(++iterations > ${mask}) && (iterations = deadline = 0, ${now} > x.session.task.deadline)`
   }
 
   #attempt(compile: () => string): string | undefined {

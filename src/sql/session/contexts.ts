@@ -95,9 +95,10 @@ export interface NodeAccess extends Shared<'clock' | 'service' | 'sequences'> {
 }
 
 /** Suspending, cancelling and time-slicing the running statement. */
-export interface Waiting extends Shared<'running' | 'blocker' | 'ready' | 'cancelled'> {
+export interface Waiting extends Shared<'task' | 'running' | 'blocker' | 'ready' | 'cancelled'> {
   readonly owner: LockOwner
   readonly closed: boolean
+  readonly latestStatement: LatestStatement
   cancelled: DbError | undefined
   /** True when a long command has used its time slice, which starts the next one. Throws the cancellation, if any. */
   readonly sliceSpent: boolean

@@ -9,12 +9,11 @@ import {
   END,
   type ErrorCode,
   type ErrorFields,
-  knobs,
   requireOrderingThread,
   type Step,
   WAIT,
 } from '../../base/index.ts'
-import type { Clock } from '../../io/index.ts'
+import type { Clock, Task } from '../../io/index.ts'
 import { endWait, LockOwner, type Transaction } from '../../transaction/index.ts'
 import { readOnlyStandby } from '../../transaction/store.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
@@ -48,6 +47,7 @@ import { currentRow } from './portals/current-row.ts'
 import { SessionPortals } from './portals/portals.ts'
 import { requireUnrestricted } from './restricted.ts'
 import { rowEstimator } from './row-estimates.ts'
+import { awaitAdmission, taskOf } from './scheduling.ts'
 import { bindSession } from './session-lookup.ts'
 import { CachedSettings } from './settings/cached-settings.ts'
 import { initializeSettings } from './settings/initial-settings.ts'
@@ -83,6 +83,7 @@ export class Session implements SqlSession, CommandContext {
   readonly types: TypeContext
   readonly settings: Settings
   readonly owner: LockOwner
+  readonly task: Task
   readonly statements = new Map<string, Prepared>()
   readonly portals = new SessionPortals()
   readonly systemRows: SystemRows = new SystemRows(this)
@@ -139,6 +140,7 @@ export class Session implements SqlSession, CommandContext {
     const random = database.io.random.bytes(4)
     this.secretKey = new DataView(random.buffer, random.byteOffset).getInt32(0)
     this.owner = new LockOwner(processId)
+    this.task = taskOf(this)
     if (database.sync !== undefined) this.owner.admission = (table, mode) => admission(this, table, mode)
     this.startedMicros = database.io.clock.wallMicros()
     this.settings = new Settings((name, value) => this.#settingChanged(name, value), database.maxConnections)
@@ -268,12 +270,8 @@ export class Session implements SqlSession, CommandContext {
       this.cancelled = undefined
       throw error
     }
-    const now = this.clock.monotonicMicros()
-    if (now < this.#sliceEnd) return false
-    this.#sliceEnd = now + knobs.commandSliceMicros
-    return true
+    return this.task.isSpent()
   }
-  #sliceEnd = 0
 
   readonly tableRows = rowEstimator(this)
 
@@ -339,6 +337,12 @@ export class Session implements SqlSession, CommandContext {
   get status(): 'I' | 'T' | 'E' {
     return !this.block.isExplicit ? 'I' : this.block.failed ? 'E' : 'T'
   }
+  admit(): Step {
+    if (!this.task.scheduler.isOverloaded || this.block.tx !== undefined || this.block.isExplicit) return END
+    this.#called()
+    return awaitAdmission(this)
+  }
+
   parse(text: string): Step {
     const read = this.reading.written(text)
     const step = this.#earlyLocks.advance(read)

@@ -27,7 +27,7 @@ export class GarbageCollector {
   thorough = false
   sweeps = 0
   readonly #store: VersionStore
-  readonly #tasks: Tasks
+  readonly #tasks: Pick<Tasks, 'yield'>
   /** By storage id: the threshold from which a sweep is worthwhile. */
   readonly #due = new Map<number, Timestamp>()
   /** By storage id: the threshold and the store's `revealed` at the last sweep. */
@@ -35,7 +35,7 @@ export class GarbageCollector {
   #purge: Task | undefined
   #sweep: Task | undefined
 
-  constructor(store: VersionStore, tasks: Tasks) {
+  constructor(store: VersionStore, tasks: Pick<Tasks, 'yield'>) {
     this.#store = store
     this.#tasks = tasks
   }

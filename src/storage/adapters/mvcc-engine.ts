@@ -85,7 +85,7 @@ export class MvccEngine implements Engine {
       if (!holdFlush) this.#flushing.runNow()
     })
     this.#changes = new ChangeChecker(store)
-    this.#collector = new GarbageCollector(store, io.tasks)
+    this.#collector = new GarbageCollector(store, io.scheduler.paced('collecting old versions'))
     this.#flushing = engineTask(
       io,
       'flush',

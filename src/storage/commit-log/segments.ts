@@ -117,7 +117,9 @@ export class Segments {
     const old = segment.file
     segment.readers++
     try {
-      const bytes = await segment.cipher!.reseal(await readWhole(old), segment.written, () => io.tasks.yield())
+      const bytes = await segment.cipher!.reseal(await readWhole(old), segment.written, () =>
+        io.scheduler.pace('encryption'),
+      )
       await replaceFile(io, io.disk, segment.path, bytes)
       segment.file = await io.disk.open(segment.path, { durable: true })
       while (segment.readers > 1) await sleep(io.tasks, 1)

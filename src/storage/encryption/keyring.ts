@@ -75,7 +75,7 @@ export class Keyring implements FileOpener {
   /** Returns the bytes that `open` would store for this content. */
   seal(plain: Uint8Array): Promise<Buffer> {
     const header = this.#newHeader()
-    return sealImage(this.#fileKey(header, this.#directory), header, plain, () => this.#io.tasks.yield())
+    return sealImage(this.#fileKey(header, this.#directory), header, plain, () => this.#io.scheduler.pace('encryption'))
   }
 
   /** Whether a file that `open` returned is under the active key. */

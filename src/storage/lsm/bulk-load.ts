@@ -119,7 +119,7 @@ export class BulkLoad {
     new Uint8Array(batch.arena).set(part, at)
     batch.ends.push(at + part.length)
     batch.rawBytes += rawBytes
-    await io.tasks.yield()
+    await io.scheduler.pace('applying a large commit', 'urgent')
     return true
   }
 

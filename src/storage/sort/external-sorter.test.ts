@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { END, MemoryPool, ROW, WAIT } from '../../base/index.ts'
+import { END, MemoryAccount, ROW, WAIT } from '../../base/index.ts'
 import { SimRandom, SimWorld } from '../../testing/index.ts'
 import { ExternalSorter } from './external-sorter.ts'
 import { RunMerge } from './run-merge.ts'
@@ -19,7 +19,7 @@ for (const [name, keyOf] of Object.entries(shapes))
     const disk = world.disk()
     const io = world.node(disk)
     const random = new SimRandom(name)
-    const memory = new MemoryPool(1 << 20)
+    const memory = new MemoryAccount(1 << 20)
     const spill = {
       available: true,
       create: () => io.disk.open('/sort', { create: true }),

@@ -6,7 +6,7 @@
  * Input that is already in order is not sorted, and forms one run.
  */
 
-import { knobs, type MemoryPool } from '../../base/index.ts'
+import { knobs, type MemoryAccount } from '../../base/index.ts'
 import { copyBytes, copyWords } from '../../encoding/index.ts'
 import type { Tasks } from '../../io/index.ts'
 import type { Slab } from '../engine.ts'
@@ -20,7 +20,7 @@ export interface SortSpace {
   readonly io: { readonly tasks: Tasks }
   readonly spill: SpillSpace | undefined
   /** Runs stay in memory while it has room. */
-  readonly memory: MemoryPool
+  readonly memory: MemoryAccount
 }
 
 const firstBufferBytes = 4096

@@ -97,7 +97,12 @@ export async function* sortedWrites(
   const targetBytes = pieceBytesOf(store)
   const building: Promise<SortedWrites>[] = []
   let loadedStorage = -1
-  for await (const piece of writeSets(overlay, io.tasks, targetBytes, boundaryAfter)) {
+  for await (const piece of writeSets(
+    overlay,
+    io.scheduler.paced('preparing a large commit'),
+    targetBytes,
+    boundaryAfter,
+  )) {
     const { low, high, writes } = piece
     const storage = storageOfKey(low)
     const isLarge = storage === loadedStorage || 4 * writes.length >= targetBytes
@@ -120,7 +125,7 @@ export async function* sortedWrites(
 /** A storage with many writes shares no write set with the next one, nor, if it is staged, with the one before. */
 async function* writeSets(
   overlay: Overlay,
-  tasks: Tasks,
+  tasks: Pick<Tasks, 'yield'>,
   targetBytes: number,
   boundaryAfter: BoundaryAfter | undefined,
 ): AsyncGenerator<SortedWrites, void, void> {

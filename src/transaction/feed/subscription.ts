@@ -103,7 +103,7 @@ export class Subscription implements FeedSubscription {
 
   async #next(waitMs: number): Promise<FeedBatch> {
     this.#deadline = this.#now() + waitMs * 1000
-    if (this.#sorter !== undefined) await this.#host.store.io.tasks.yield()
+    if (this.#sorter !== undefined) await this.#host.store.io.scheduler.pace('change feed')
     for (let quickRounds = 0; this.#sorter?.head === undefined; ) {
       const began = this.#now()
       if (quickRounds > 1) await this.#sleep(backoffMs)
@@ -161,7 +161,7 @@ export class Subscription implements FeedSubscription {
       const page = await source.read({ spans, after, previous: this.#previous })
       await sorter.add(page.changes)
       spans = page.rest
-      if (spans.length > 0) await store.io.tasks.yield()
+      if (spans.length > 0) await store.io.scheduler.pace('change feed')
     }
     await sorter.finish()
     this.position = at

@@ -179,7 +179,7 @@ export class LargeCommits {
       })
       if (!there) return false
       part.keys = keys
-      await host.io.tasks.yield()
+      await host.io.scheduler.pace('validating a large commit', 'urgent')
     }
     return !host.io.dead
   }
@@ -201,7 +201,8 @@ export class LargeCommits {
       while (engine.get(key, maxTimestamp, found) === WAIT) await found.ready()
       if (keyChanged(engine, key, found, at))
         throw conflict('a row that it depends on was changed by another transaction')
-      if (i % knobs.largeCommitSliceKeys === knobs.largeCommitSliceKeys - 1) await io.tasks.yield()
+      if (i % knobs.largeCommitSliceKeys === knobs.largeCommitSliceKeys - 1)
+        await io.scheduler.pace('validating a large commit', 'urgent')
     }
     for (const span of checks.spans) {
       const met = this.#at.pending.blockingSpan(span, maxTimestamp, transaction)
@@ -253,7 +254,8 @@ export class LargeCommits {
       if (text < start || text >= end) continue
       while (engine.get(keys[i], maxTimestamp, found) === WAIT) await found.ready()
       if (found.timestamp > tail.at || this.#at.locks.isWrittenByOther(owner, text)) throw contestedInsert(keys[i])
-      if (i % knobs.largeCommitSliceKeys === knobs.largeCommitSliceKeys - 1) await host.io.tasks.yield()
+      if (i % knobs.largeCommitSliceKeys === knobs.largeCommitSliceKeys - 1)
+        await host.io.scheduler.pace('validating a large commit', 'urgent')
     }
   }
 }

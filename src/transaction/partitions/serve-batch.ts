@@ -51,7 +51,7 @@ export async function serveBatch(
     const one: LockRequest = { owner, transaction: owner.session, key, mode, policy: 'skip' }
     let answer = leaseholder.locks.lockNow(one, holder!)
     if (answer === undefined || ++work % knobs.batchSliceReads === 0) {
-      if (answer !== undefined) await io.tasks.yield()
+      if (answer !== undefined) await io.scheduler.pace('serving a batch', 'urgent')
       answer ??= await lockAfterCommits(leaseholder, one, request.quota === undefined).catch(unanswered)
       if (leaseholder.locks.of(owner) !== holder) throw new DbError('query_canceled', 'the transaction has ended')
     }
@@ -62,7 +62,7 @@ export async function serveBatch(
 
   for (const { key } of request.reads) {
     if (bytesLeft <= 0) break
-    if (++work % knobs.batchSliceReads === 0) await io.tasks.yield()
+    if (++work % knobs.batchSliceReads === 0) await io.scheduler.pace('serving a batch', 'urgent')
     const one = { key, at, uncertainTo, chosenBy }
     const answer = leaseholder.reads.readNow(one) ?? (await reader.read(one).catch(unanswered))
     reads.push(answer)
@@ -73,7 +73,7 @@ export async function serveBatch(
     if (bytesLeft <= 0) break
     if (work >= knobs.batchSliceReads) {
       work = 0
-      await io.tasks.yield()
+      await io.scheduler.pace('serving a batch', 'urgent')
     }
     const one = { ...item, at: item.latest ? latestTimestamp : at, uncertainTo, chosenBy, maxBytes: bytesLeft }
     const answer = await reader.scan(one).catch(unanswered)

@@ -25,7 +25,7 @@ export async function validateLocks(
   // One span check shows that a storage is unchanged since the first lock in it. That saves a look-up per row.
   const unchanged = new Map<number, Timestamp>()
   for (let id = 0; id < locks.size; id++) {
-    if (id % knobs.validatedLocksPerTurn === 0) await io.tasks.yield()
+    if (id % knobs.validatedLocksPerTurn === 0) await io.scheduler.pace('preparing a large commit')
     if (locks.mode(id) < forKeyShare) continue
     const storage = locks.storage(id)
     if (!(unchanged.get(storage)! <= locks.timestamp(id))) unchanged.set(storage, locks.timestamp(id))
@@ -51,7 +51,10 @@ export async function validateLocks(
       else if (mode !== forNoKeyUpdate) checks.push({ key: locks.key(id), at: request.upTo, mode })
     }
     const groups = Map.groupBy(checks, ({ key }) => store.partitionOf(key))
-    await Promise.all([io.tasks.yield(), ...Array.from(groups.values(), (keys) => validate(keys, []))])
+    await Promise.all([
+      io.scheduler.pace('preparing a large commit'),
+      ...Array.from(groups.values(), (keys) => validate(keys, [])),
+    ])
   }
 }
 
@@ -93,6 +96,6 @@ export async function confirmLocks(
         .catch((error: unknown) => (isUnsupported(error) ? false : Promise.reject(error)))
       if (areKept) return void nodes.delete(responder)
     }
-    await Promise.all([confirm(keys), store.io.tasks.yield()])
+    await Promise.all([confirm(keys), store.io.scheduler.pace('preparing a large commit')])
   }
 }

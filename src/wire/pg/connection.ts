@@ -11,7 +11,7 @@
  * Not here: what messages mean to SQL (conversation.ts), how many connections there may be (pg-server.ts).
  */
 import { asDbError, DbError, END, knobs, type Step, WAIT, YIELD } from '../../base/index.ts'
-import type { Io, SecureSocket, Socket, TlsServerOptions } from '../../io/index.ts'
+import type { Io, SecureSocket, Socket, Task, TlsServerOptions } from '../../io/index.ts'
 import { firstCertificate, parseVerifier, ScramServer, serverEndPoint } from '../../security/index.ts'
 import type { SqlDatabase, SqlSession } from '../../sql/session-api.ts'
 import { SaslExchange } from './authentication.ts'
@@ -159,8 +159,17 @@ export class Connection {
   }
 
   #serve(): void {
+    const task = this.#session?.task
+    task?.resume()
     const step = this.#pass()
-    if (step !== END) void this.#drive(step)
+    if (step !== END) void this.#drive(step, task ?? this.#session!.task)
+    else if (task !== undefined) this.#awaitInput(task)
+  }
+
+  /** A request of many messages, such as a COPY, keeps its class between them. */
+  #awaitInput(task: Task): void {
+    if (this.#conversation!.idle) task.finish()
+    else task.suspend()
   }
 
   /** Deals with the messages that are there. END: none left. WAIT, YIELD: something is under way. */
@@ -184,6 +193,7 @@ export class Connection {
           if (step !== END) return step
           if (++handled >= knobs.messagesPerTurn || this.#outbox.blocked) return YIELD
           if (this.#outbox.writer.length >= knobs.outputFlushBytes) this.#outbox.flush()
+          if (handled % 8 === 0 && this.#session!.task.isSpent()) return YIELD
         }
       }
       if (this.#conversation === undefined) this.#outbox.flush()
@@ -205,23 +215,27 @@ export class Connection {
   }
 
   /** Sees to it that what is under way comes to its end, then deals with the input that came meanwhile. */
-  async #drive(step: Step): Promise<void> {
+  async #drive(step: Step, task: Task): Promise<void> {
     const conversation = this.#conversation!
     const outbox = this.#outbox
     this.#busy = true
     while (step !== END) {
       if (conversation.takeFlushDue()) outbox.flush()
       try {
+        task.suspend()
         if (step === WAIT) await conversation.ready()
         else if (outbox.blocked) await outbox.drained()
-        else await this.#context.io.tasks.yield()
+        else await task.yield()
+        task.resume()
         if (this.#phase === 'closed') break
         step = conversation.resume()
       } catch (error) {
+        task.resume()
         step = conversation.interrupted(error)
       }
       if (step === END) step = this.#pass()
     }
+    this.#awaitInput(task)
     this.#busy = false
     if (this.#phase === 'closed') this.#closeSession()
     else if (this.#paused) {

@@ -16,7 +16,17 @@
  *
  * Not here: the socket, startup and authentication (connection.ts), what a statement does (the session).
  */
-import { asDbError, type DbError, END, DbError as Failure, knobs, ROW, type Step, WAIT } from '../../base/index.ts'
+import {
+  asDbError,
+  type DbError,
+  END,
+  DbError as Failure,
+  knobs,
+  ROW,
+  type Step,
+  WAIT,
+  YIELD,
+} from '../../base/index.ts'
 import type { Log } from '../../io/index.ts'
 import {
   type CopyStream,
@@ -55,6 +65,8 @@ const reading = 7
 const repeating = 8
 /** COPY BOTH: the portal's stream sends by itself while the client's messages are handled. */
 const streaming = 9
+/** The request waits for admission; `#afterReading` starts it. */
+const queued = 10
 
 const noBytes = new Uint8Array(0)
 
@@ -76,6 +88,9 @@ const fatal: ReadonlySet<string> = new Set([
   'transaction_timeout',
 ])
 
+const startsWork = (type: number): boolean =>
+  type === frontend.parse || type === frontend.bind || type === frontend.query
+
 export class Conversation implements RowSink, SessionEvents {
   readonly #session: SqlSession
   readonly #outbox: Outbox
@@ -89,7 +104,7 @@ export class Conversation implements RowSink, SessionEvents {
   #extended = false
   #skipping = false
   #text = ''
-  #afterReading: () => Step = () => END
+  #afterReading: (() => Step) | undefined
   #script: Script | undefined
   #statements = 0
   #portal: Portal | undefined
@@ -168,14 +183,18 @@ export class Conversation implements RowSink, SessionEvents {
   /** What WAIT waits for. */
   ready(): Promise<void> {
     const doing = this.#doing
-    return doing === sync || doing === reading || doing === repeating ? this.#session.ready() : this.#portal!.ready()
+    return doing === sync || doing === reading || doing === repeating || doing === queued
+      ? this.#session.ready()
+      : this.#portal!.ready()
   }
 
   /** Deals with the frame's message. END: done. WAIT, YIELD: `resume` until END. */
   handle(frame: FrameReader): Step {
+    const isFirst = this.isReady
     this.isReady = false
     try {
       if (frame.oversized !== undefined) return this.#rejectOversized(frame.type, frame.oversized)
+      if (isFirst && startsWork(frame.type) && this.#session.admit() === WAIT) return this.#queue(frame)
       if (this.#doing === streaming) return this.#duringStream(frame)
       return this.#doing === copying ? this.#duringCopy(frame) : this.#dispatch(frame)
     } catch (error) {
@@ -183,10 +202,19 @@ export class Conversation implements RowSink, SessionEvents {
     }
   }
 
+  #queue(frame: FrameReader): Step {
+    this.#doing = queued
+    this.#extended = frame.type !== frontend.query
+    this.#afterReading = () => this.#dispatch(frame)
+    return WAIT
+  }
+
   /** Goes on with what `handle` left under way. */
   resume(): Step {
     try {
       switch (this.#doing) {
+        case queued:
+          return this.#continue()
         case reading:
           return this.#read()
         case script:
@@ -320,8 +348,14 @@ export class Conversation implements RowSink, SessionEvents {
   #read(): Step {
     const step = this.#session.parse(this.#text)
     if (step !== END) return step
+    return this.#continue()
+  }
+
+  #continue(): Step {
+    const then = this.#afterReading!
+    this.#afterReading = undefined
     this.#doing = idle
-    return this.#afterReading()
+    return this.#ended ? END : then()
   }
 
   /** A simple query does away with the unnamed statement and portal. */
@@ -345,8 +379,10 @@ export class Conversation implements RowSink, SessionEvents {
       }
       const step = this.#portal.run(this, 0)
       if (step === END && this.#portal.stream !== undefined) return this.#beginStream(this.#portal.stream)
-      if (step === END) this.#complete()
-      else if (step !== ROW) return step
+      if (step === ROW) continue
+      if (step !== END) return step
+      this.#complete()
+      if (this.#statements > 1 && this.#session.task.isSpent()) return YIELD
     }
     if (this.#statements === 0) this.#outbox.writer.raw(messages.emptyQueryResponse)
     this.#script = undefined

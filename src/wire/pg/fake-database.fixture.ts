@@ -10,6 +10,7 @@
  */
 import { DbError, END, type ErrorCode, isErrorCode, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
+import { nodeIo } from '../../io/node/index.ts'
 import type {
   ConnectOptions,
   Field,
@@ -151,6 +152,8 @@ interface FakePrepared extends Prepared {
 
 class FakeSession implements SqlSession {
   syncFollows = false
+  readonly task = nodeIo().scheduler.task({ isBackground: false, describe: () => 'fake' })
+  readonly admit = (): Step => END
   readonly processId: number
   readonly secretKey = -294_967_296
   readonly database: FakeDatabase

@@ -119,7 +119,7 @@ export class PgServer {
       get database() {
         return server!.#serving()
       },
-      rounds: new Rounds(options.io.tasks),
+      rounds: new Rounds(options.io.scheduler),
       messageBytes: options.messageBytes ?? defaultMessageBytes,
       authenticationTimeoutMs: options.authenticationTimeoutMs ?? 60_000,
       get tls() {

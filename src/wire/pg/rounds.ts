@@ -10,7 +10,7 @@
  *
  * Not here: output that is too long to wait (outbox.ts), statements that wait (connection.ts).
  */
-import type { Tasks } from '../../io/index.ts'
+import type { Scheduler } from '../../io/index.ts'
 
 interface Asking {
   /** Deals with the input that has come; never throws. */
@@ -22,13 +22,13 @@ interface Output {
 }
 
 export class Rounds {
-  readonly #tasks: Tasks
+  readonly #scheduler: Scheduler
   #asking: Asking[] = []
   #leaving: Output[] = []
   #due = false
 
-  constructor(tasks: Tasks) {
-    this.#tasks = tasks
+  constructor(scheduler: Scheduler) {
+    this.#scheduler = scheduler
   }
 
   /** To be answered before the loop waits for input. */
@@ -46,7 +46,7 @@ export class Rounds {
   #schedule(): void {
     if (this.#due) return
     this.#due = true
-    void this.#tasks.yield().then(this.#round)
+    this.#scheduler.soon(this.#round)
   }
 
   readonly #round = (): void => {

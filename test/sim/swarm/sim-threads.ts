@@ -3,7 +3,7 @@
  * cloned and arrive in order after seeded delays. Threads interleave only between events, never within shared-memory protocols.
  */
 import { thread } from '../../../src/base/index.ts'
-import type { Io, Log, Socket, Tasks, Timer } from '../../../src/io/index.ts'
+import { type Io, type Log, Scheduler, type Socket, type Tasks, type Timer } from '../../../src/io/index.ts'
 import { afterTurn } from '../../../src/io/node/turn.ts'
 import { Problems } from '../../../src/io/problems.ts'
 import type { Port, Thread, Threads } from '../../../src/io/threads.ts'
@@ -134,7 +134,11 @@ class SimThread implements Thread {
       yield: () => new Promise((resolve) => this.#later(1, resolve)),
       cpu: (...job) => node.tasks.cpu(...job).finally(tasks.yield),
     }
-    return replacePorts(node, { tasks, log, problems: new Problems(node.clock, log) }, () => this.#hasEnded)
+    return replacePorts(
+      node,
+      { tasks, log, scheduler: new Scheduler(node.clock, tasks), problems: new Problems(node.clock, log) },
+      () => this.#hasEnded,
+    )
   }
 
   sendSocket(socket: Socket, id: number): boolean {

@@ -1,5 +1,5 @@
 /** The part of a sort that exceeds its memory: runs of serialized rows, merged while they are read. */
-import { knobs, MemoryPool, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { knobs, MemoryAccount, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { ExternalSorter, RunMerge } from '../../../storage/index.ts'
 import type { Value } from '../../types/type.ts'
@@ -21,7 +21,7 @@ export class SortRuns {
 
   constructor({ tx: { store }, session }: Execution, serializer: RowSerializer, order: RowOrder) {
     // The rows have exceeded work_mem, so none stays in memory.
-    const memory = new MemoryPool(0)
+    const memory = new MemoryAccount(0)
     this.#sorter = new ExternalSorter({ io: store.io, spill: session.spill, memory }, knobs.spilledSortBufferBytes)
     this.#serializer = serializer
     this.#order = order

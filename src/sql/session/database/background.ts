@@ -1,6 +1,6 @@
-/** Work of the node's own, in slices with rests between them: clients' statements come first. */
+/** Runs the node's own SQL work in the scheduler's background class. */
 import { knobs, type Step, WAIT } from '../../../base/index.ts'
-import { type Io, sleep } from '../../../io/index.ts'
+import type { Io } from '../../../io/index.ts'
 import type { WorkerContext } from '../contexts.ts'
 import { asOwner } from '../restricted.ts'
 import type { Database } from './database.ts'
@@ -10,38 +10,39 @@ import { within } from './within.ts'
 export interface Background {
   readonly database: Database
   readonly databaseOid: number
-  /** Between slices; 0: others only have their turn. */
-  readonly restMs: number
+  /** For the stall detector. */
+  readonly name: string
   /** True when the work is to be left as it is. */
   readonly stopped: () => boolean
 }
 
 /** Runs the work as a restricted operation of the role, in its own READ COMMITTED transaction. Resolves to undefined if it was stopped. */
 export async function inBackground<T>(
-  { database, databaseOid, restMs, stopped }: Background,
+  { database, databaseOid, name, stopped }: Background,
   role: number,
   work: (session: WorkerContext) => Generator<Step, T, void>,
 ): Promise<T | undefined> {
-  const { tasks } = database.io
   const session = ownSession(database, databaseOid, role)
+  const { task } = session
+  session.latestStatement.text = name
   const steps = asOwner(session, role, () => work(session))
   try {
     Object.assign(session.transaction(), { isolation: 'read committed', readOnly: false })
     session.startStatement()
+    task.resume()
     while (!stopped()) {
       const result = steps.next()
       if (result.done) {
-        while (session.block.commit() === WAIT) await session.ready()
+        while (session.block.commit() === WAIT) await task.wait(session.ready())
         return result.value
       }
-      if (result.value === WAIT) await session.ready()
-      else if (restMs === 0) await tasks.yield()
-      else await sleep(tasks, restMs)
+      await (result.value === WAIT ? task.wait(session.ready()) : task.yield())
     }
     return undefined
   } finally {
     steps.return(undefined as T)
     session.close()
+    task.finish()
   }
 }
 

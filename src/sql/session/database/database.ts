@@ -200,7 +200,7 @@ export class Database implements SqlDatabase {
       options.cluster!.store.leaseholder.hotRows.run = (update, key, row) => programs.update(update, key, row)
     }
     this.jobs = new JobRunner(options.io, options.store, options.cluster)
-    this.parses = new ParseQueue(options.io.tasks)
+    this.parses = new ParseQueue(options.io)
     this.passwords = new PasswordQueue(options.io.tasks)
     this.sequences = new Sequences(options.store, this.#standalone, options.cluster)
     this.services = modules.services.flatMap((create) => create(this, options) ?? [])

@@ -15,6 +15,8 @@ export class CachedSettings {
    * 15's, so they show it later features in forms that it copies (docs/decisions/later-sql.md).
    */
   isDump = false
+  /** 0 for no limit. */
+  admissionMs = 0
   planCache = true
   monitored = true
   slowMicros = Number.POSITIVE_INFINITY
@@ -42,6 +44,9 @@ export class CachedSettings {
     const ceiling = isExempt ? Number.POSITIVE_INFINITY : settings.number(memoryCeiling)
     this.statementMemory = Math.min(settings.number('lattice.statement_memory'), ceiling) * 1024
     this.#workMemory = Math.min(settings.number('work_mem') * 1024, knobs.maxWorkMemory)
+    this.admissionMs = isExempt ? 0 : settings.number('lattice.admission_timeout')
+    const { task } = this.#session
+    if (!task.owner.isBackground) task.weight = settings.number('lattice.cpu_weight')
     this.isReplica = settings.get('session_replication_role') === 'replica'
     timeout.limitMs = settings.number('statement_timeout')
     const wasDump = this.isDump

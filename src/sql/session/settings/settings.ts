@@ -212,6 +212,10 @@ function load(): void {
   }
   const ceiling = 'Sets the ceiling of lattice.statement_memory for roles that are not superusers.'
   ofSuperuser('lattice.max_statement_memory', 'integer', '1048576', ceiling, '1024', '2147483647', 'kB')
+  const weight = "Sets a role's share of a busy thread, relative to other roles."
+  ofSuperuser('lattice.cpu_weight', 'integer', '100', weight, '1', '10000')
+  const admission = 'Sets how long a new transaction may queue on an overloaded node. Superusers have no limit.'
+  ofSuperuser('lattice.admission_timeout', 'integer', '5000', admission, '1', '2147483647', 'ms')
   ofSuperuser('lattice.diagnostics', 'bool', 'on', 'Times statements, and samples metrics for history and alerts.')
   const slow = 'Sets the duration from which a statement enters the slow-query log. -1 turns the log off.'
   ofSuperuser('lattice.slow_query_threshold', 'integer', '100', slow, '-1', '2147483647', 'ms')

@@ -10,7 +10,7 @@
  * Not here: the job (parse/parse-job.ts).
  */
 import { DbError, END, knobs, type Step, WAIT } from '../../../base/index.ts'
-import type { Tasks, Timer } from '../../../io/index.ts'
+import type { Io, Timer } from '../../../io/index.ts'
 import { withEscapes } from '../../parse/backslashes.ts'
 import { parseJob, statementsOf } from '../../parse/parse-job.ts'
 import { parse as parseText, type RawStatement } from '../../parse/parser.ts'
@@ -52,12 +52,12 @@ class Parse {
 
 /** A node's long texts, one after the other. */
 export class ParseQueue {
-  readonly #tasks: Tasks
+  readonly #io: Io
   readonly #waiting: Parse[] = []
   #busy = false
 
-  constructor(tasks: Tasks) {
-    this.#tasks = tasks
+  constructor(io: Io) {
+    this.#io = io
   }
 
   add(parse: Parse): void {
@@ -79,11 +79,11 @@ export class ParseQueue {
   }
 
   async #parse(parse: Parse): Promise<void> {
-    const steps = statementsOf(await this.#tasks.cpu(parseJob, parse.text).catch(tooLarge))
+    const steps = statementsOf(await this.#io.tasks.cpu(parseJob, parse.text).catch(tooLarge))
     while (!parse.over) {
       const step = steps.next()
       if (step.done) parse.done(step.value)
-      else await this.#tasks.yield()
+      else await this.#io.scheduler.pace('parsing')
     }
   }
 }

@@ -97,7 +97,7 @@ export class DeferredChecks {
     if (this.#committing === undefined && this.#done.length === this.#entries.length) return END
     this.#committing ??= this.runImmediate(session)
     const { done, value } = this.#committing.next()
-    if (value === YIELD) session.blocker = { ready: () => session.database.io.tasks.yield() }
+    if (value === YIELD) session.blocker = { ready: () => session.task.yield() }
     return done ? END : WAIT
   }
 }

@@ -42,7 +42,7 @@ export async function importUpload(io: Io, connection: PagedConnection, body: Re
     for (let at = 0; at < content.length; at += chunkBytes) {
       if (connection.status === undefined) throw new DbError('query_canceled', 'the import was canceled')
       yield content.subarray(at, at + chunkBytes)
-      await io.tasks.yield()
+      await io.scheduler.pace('file upload')
     }
   }
   const contents = await inspectFile(

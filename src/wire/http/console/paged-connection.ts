@@ -112,6 +112,7 @@ export class PagedConnection {
   async #exclusive<T>(work: () => Promise<T>): Promise<T> {
     if (this.#ended !== undefined) throw this.#ended
     if (this.busy) throw new DbError('object_in_use', 'the connection is running another statement')
+    this.#session.task.resume()
     const running = work().catch(async (error: unknown) => {
       if (this.#ended !== undefined) throw this.#ended
       this.#notices = []
@@ -125,6 +126,7 @@ export class PagedConnection {
       return await running
     } finally {
       this.#running = undefined
+      this.#session.task.finish()
     }
   }
 
@@ -183,7 +185,8 @@ export class PagedConnection {
   }
 
   async #settle(step: Step, waiter: { ready(): Promise<void> }): Promise<void> {
-    await (step === WAIT ? waiter.ready() : this.#tasks.yield())
+    const { task } = this.#session
+    await (step === WAIT ? task.wait(waiter.ready()) : task.yield())
     if (this.#ended !== undefined) throw this.#ended
   }
 }

@@ -1,0 +1,39 @@
+/** A tree of memory accounts, like CockroachDB's monitors. A charge also counts in every ancestor. Sizes are in bytes. */
+export class MemoryAccount {
+  /** Charging never fails. Above the limit, the account's users evict, spill or fail. */
+  limit: number
+  used = 0
+  #parent: MemoryAccount | undefined
+
+  constructor(limit = Number.POSITIVE_INFINITY, parent?: MemoryAccount) {
+    this.limit = limit
+    this.#parent = parent
+  }
+
+  get isExhausted(): boolean {
+    return this.used > this.limit
+  }
+
+  child(limit?: number): MemoryAccount {
+    return new MemoryAccount(limit, this)
+  }
+
+  charge(bytes: number): void {
+    this.used += bytes
+    this.#parent?.charge(bytes)
+  }
+
+  release(bytes: number): void {
+    this.charge(-bytes)
+  }
+
+  resize(bytes: number): void {
+    this.charge(bytes - this.used)
+  }
+
+  /** Leaves the tree. Later charges, also those of its children, reach no ancestor. */
+  close(): void {
+    this.#parent?.release(this.used)
+    this.#parent = undefined
+  }
+}

@@ -1,0 +1,293 @@
+/**
+ * The cooperative scheduler of a thread (docs/decisions/scheduler.md). One turn of the event loop runs, in this order:
+ *
+ *   protocol work      timers, input and `Tasks.yield`; never queued
+ *   short statements   new input, then those that have yielded, then queued transactions, within the turn's budget
+ *   long work          long statements and background work, which share one slice
+ */
+import { knobs, probe } from '../base/index.ts'
+import { FairQueue, Share } from './fair-queue.ts'
+import type { Clock, Tasks, Timer } from './ports.ts'
+import { Stalls, stallMicros } from './stalls.ts'
+import { defaultWeight, Task, type TaskOwner } from './task.ts'
+
+/** The fraction of a busy thread that long work is guaranteed. */
+const longShare = 0.25
+/** Limits how long its earlier use of an idle thread counts against long work. */
+const maxDebtMicros = 2_000
+/** A thread counts as contended for this long after a short statement. */
+const contentionMicros = 500_000
+const anticipationMs = 1
+/** Tasks that hold more memory overtake a task for at most this long. */
+const maxMemoryWaitMicros = 2_000_000
+const backgroundWeight = defaultWeight / 2
+
+interface Waiter {
+  readonly task: Task
+  readonly share: Share
+  readonly since: number
+  readonly resolve: () => void
+}
+
+export class Scheduler {
+  readonly clock: Clock
+  readonly stalls = new Stalls()
+  /** By role. The node's own work has the key 0. */
+  readonly shares = new Map<number, Share>()
+  /** The running time of all short statements so far. */
+  shortMicros = 0
+  /** Called in each turn that has work. */
+  onTurn: () => void = () => {}
+  readonly #tasks: Pick<Tasks, 'yield' | 'after'>
+  readonly #short = new FairQueue<Waiter>()
+  readonly #long = new FairQueue<Waiter>()
+  readonly #admissions = new FairQueue<Waiter>()
+  readonly #paced = new Map<string, Task>()
+  #callbacks: (() => void)[] = []
+  #isTurnDue = false
+  #anticipating: Timer | undefined
+  #running: Task | undefined
+  #runningSince = 0
+  /** The task that was last taken from a queue, until it suspends. */
+  #dispatched: Task | undefined
+  #dispatchedFrom = this.#short
+  /** In this turn: the running time so far, the short slices still to grant, and whether each queue has been served. */
+  #turnMicros = 0
+  #shortDue = 0
+  #hasRunShort = false
+  #hasAdmitted = false
+  #hasRunLong = false
+  /** When a short statement last ran, its task, and when that of another task last did. */
+  #shortAt = Number.NEGATIVE_INFINITY
+  #shortTask: Task | undefined
+  #otherShortAt = Number.NEGATIVE_INFINITY
+  /** When work outside the scheduler, such as Raft's or an embedding program's, last delayed a turn. */
+  #foreignAt = Number.NEGATIVE_INFINITY
+  #suspendedAt = 0
+  /** A token bucket: the time that long work is owed as of `#creditAt`. */
+  #credit = 0
+  #creditAt = 0
+
+  constructor(clock: Clock, tasks: Pick<Tasks, 'yield' | 'after'>) {
+    this.clock = clock
+    this.#tasks = tasks
+  }
+
+  shareOf(role: number): Share {
+    if (!this.shares.has(role)) this.shares.set(role, new Share())
+    return this.shares.get(role)!
+  }
+
+  task(owner: TaskOwner, role = 0): Task {
+    const task = new Task(this, this.shareOf(role), owner)
+    if (owner.isBackground) task.weight = backgroundWeight
+    return task
+  }
+
+  /**
+   * Await it between the small steps of an asynchronous loop.
+   * @param name a constant, such as 'backup'
+   * @param priority 'urgent' if transactions wait for the work; the same for each call with the name
+   */
+  pace(name: string, priority?: 'urgent'): Promise<void> {
+    let task = this.#paced.get(name)
+    if (task === undefined) {
+      task = this.task({ isBackground: true, describe: () => name, isUrgent: () => priority === 'urgent' })
+      this.#paced.set(name, task)
+    }
+    const now = this.clock.monotonicMicros()
+    // A simulated clock stands still within a turn, so there each step yields.
+    const continues = this.#running === task && now > this.#runningSince && now < task.deadline
+    return continues ? Promise.resolve() : task.yield()
+  }
+
+  /** `pace` for code that knows only how to yield. */
+  paced(name: string): Pick<Tasks, 'yield'> {
+    return { yield: () => this.pace(name) }
+  }
+
+  /** Runs the callback in the next turn, before any queued task. */
+  soon(callback: () => void): void {
+    this.#callbacks.push(callback)
+    this.#requestTurn()
+  }
+
+  /** Whether a new transaction has to wait for `admit`. */
+  get isOverloaded(): boolean {
+    return this.#admissions.size > 0 || this.#turnMicros >= knobs.turnBudgetMicros
+  }
+
+  /** Whether the task competes with other tasks for this thread. */
+  isContended(task: Task): boolean {
+    if (this.clock.monotonicMicros() - this.#shortBeside(task) < contentionMicros) return true
+    for (const { task: other } of this.#long) if (other !== task && !other.owner.isBackground) return true
+    return false
+  }
+
+  /**
+   * Queues a new transaction. Admission waits only for the CPU, never for another transaction's end, so it cannot
+   * deadlock with locks. Returns a function that withdraws it.
+   */
+  admit(task: Task, admitted: () => void): () => void {
+    probe('transactionQueued')
+    const waiter = this.#add(this.#admissions, task, admitted)
+    return () => this.#remove(this.#admissions, waiter)
+  }
+
+  /** The methods below are for `Task`. */
+  enqueue(task: Task): Promise<void> {
+    this.suspend(task)
+    const isLong = task.isLong || (task.owner.scarceBytes?.() ?? 0) > 0
+    const isPromoted = isLong && task.owner.isUrgent?.() === true
+    if (isPromoted) probe('taskPromoted')
+    return new Promise((resolve) => void this.#add(isLong && !isPromoted ? this.#long : this.#short, task, resolve))
+  }
+
+  resume(task: Task): void {
+    if (this.#running === task) return
+    if (this.#running !== undefined) this.suspend(this.#running)
+    this.#running = task
+    this.#runningSince = this.clock.monotonicMicros()
+    task.deadline = this.#runningSince + task.leftMicros
+    // The next turn ends the slice of a task that awaits something without suspending.
+    if (task.owner.isBackground) this.#requestTurn()
+  }
+
+  suspend(task: Task): void {
+    if (this.#running !== task) return
+    const now = (this.#suspendedAt = this.clock.monotonicMicros())
+    const micros = now - this.#runningSince
+    this.#running = undefined
+    if (task.isLong) this.#credit = Math.max(-maxDebtMicros, this.#creditOf(now) - micros)
+    else this.#noteShort(task, now, micros)
+    task.usedMicros += micros
+    task.leftMicros -= micros
+    task.share.cpuMicros += micros
+    this.#turnMicros += micros
+    const { owner } = task
+    if (micros > stallMicros)
+      this.stalls.note(owner.isBackground ? 'background' : 'statement', owner.describe(), micros)
+    // Only a turn resets the budget.
+    if (this.#turnMicros > knobs.shortSliceMicros) this.#requestTurn()
+    const isDispatched = this.#dispatched === task
+    if (!isDispatched && this.#admissions.size === 0) return
+    const weighted = (Math.max(1, micros) * defaultWeight) / task.weight
+    // The later statements of a transaction count against its role's next admission.
+    if (this.#admissions.size > 0) this.#admissions.charge(task.share, weighted)
+    if (!isDispatched) return
+    if (this.#dispatchedFrom !== this.#admissions) this.#dispatchedFrom.charge(task.share, weighted)
+    this.#dispatch()
+  }
+
+  #noteShort(task: Task, now: number, micros: number): void {
+    if (this.#shortTask !== task) this.#otherShortAt = this.#shortAt
+    this.#shortTask = task
+    this.#shortAt = now
+    this.shortMicros += micros
+  }
+
+  #shortBeside(task: Task): number {
+    return this.#shortTask === task ? this.#otherShortAt : this.#shortAt
+  }
+
+  #creditOf(now: number): number {
+    this.#credit = Math.min(knobs.idleSliceMicros, this.#credit + (now - this.#creditAt) * longShare)
+    this.#creditAt = now
+    return this.#credit
+  }
+
+  #add(queue: FairQueue<Waiter>, task: Task, resolve: () => void): Waiter {
+    const waiter = { task, share: task.share, since: this.clock.monotonicMicros(), resolve }
+    queue.add(waiter)
+    this.#requestTurn()
+    return waiter
+  }
+
+  #remove(queue: FairQueue<Waiter>, waiter: Waiter): void {
+    if (queue.delete(waiter)) waiter.share.waitMicros += this.clock.monotonicMicros() - waiter.since
+  }
+
+  #requestTurn(): void {
+    if (this.#isTurnDue) return
+    this.#isTurnDue = true
+    void this.#tasks.yield().then(this.#turn)
+  }
+
+  readonly #turn = (): void => {
+    if (this.#running !== undefined) {
+      this.#hasRunLong = true
+      this.suspend(this.#running)
+    } else if (this.#hasRunLong) {
+      const now = this.clock.monotonicMicros()
+      if (now - this.#suspendedAt > knobs.contendedSliceMicros) this.#foreignAt = now
+    }
+    const callbacks = this.#callbacks
+    this.#callbacks = []
+    this.#isTurnDue = this.#hasRunShort = this.#hasAdmitted = this.#hasRunLong = false
+    this.#dispatched = undefined
+    this.#turnMicros = 0
+    this.#shortDue = this.#short.size
+    this.onTurn()
+    for (const callback of callbacks) callback()
+    this.#dispatch()
+  }
+
+  /** Starts the turn's next task. Every queue is served at least once in a turn, so none starves. */
+  #dispatch(): void {
+    this.#dispatched = undefined
+    if (this.#hasRunLong) return
+    const hasBudget = this.#turnMicros < knobs.turnBudgetMicros
+    if (this.#shortDue > 0 && (hasBudget || !this.#hasRunShort)) {
+      this.#shortDue--
+      this.#hasRunShort = true
+      this.#grant(this.#short, this.#short.next(), knobs.shortSliceMicros)
+    } else if (this.#admissions.size > 0 && (hasBudget || !this.#hasAdmitted)) {
+      this.#hasAdmitted = true
+      this.#grant(this.#admissions, this.#admissions.next(), knobs.shortSliceMicros)
+    } else if (this.#long.size > 0) this.#dispatchLong()
+  }
+
+  #dispatchLong(): void {
+    const now = this.clock.monotonicMicros()
+    const waiter = this.#nextLong(now)
+    const sinceShort = now - this.#shortBeside(waiter.task)
+    const credit = this.#creditOf(now)
+    if (knobs.anticipation && credit < 0 && sinceShort < anticipationMs * 1000) {
+      probe('anticipation')
+      this.#anticipating ??= this.#tasks.after(anticipationMs, () => {
+        this.#anticipating = undefined
+        this.#requestTurn()
+      })
+      return
+    }
+    const isContended = sinceShort < contentionMicros || now - this.#foreignAt < contentionMicros / 20
+    const owed = Math.min(credit, this.#turnMicros)
+    this.#hasRunLong = true
+    this.#grant(this.#long, waiter, isContended ? Math.max(knobs.contendedSliceMicros, owed) : knobs.idleSliceMicros)
+  }
+
+  /** While memory is scarce, its largest holder runs in the place of the other holders, to finish and release it. */
+  #nextLong(now: number): Waiter {
+    const first = this.#long.next()
+    let most = first.task.owner.scarceBytes?.() ?? 0
+    if (most === 0 || now - first.since > maxMemoryWaitMicros) return first
+    let [largest, small]: [Waiter, Waiter?] = [first]
+    for (const waiter of this.#long) {
+      const bytes = waiter.task.owner.scarceBytes?.() ?? 0
+      if (waiter.task.owner.isUrgent?.()) return waiter
+      if (bytes > most) [largest, most] = [waiter, bytes]
+      else if (bytes === 0 && waiter.since < (small?.since ?? Number.POSITIVE_INFINITY)) small = waiter
+    }
+    if (largest !== first) probe('queuedForMemory')
+    return small !== undefined && small.since < largest.since ? small : largest
+  }
+
+  #grant(queue: FairQueue<Waiter>, waiter: Waiter, micros: number): void {
+    this.#remove(queue, waiter)
+    this.#dispatched = waiter.task
+    this.#dispatchedFrom = queue
+    waiter.task.leftMicros = micros
+    waiter.resolve()
+    this.#requestTurn()
+  }
+}

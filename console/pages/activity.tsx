@@ -2,6 +2,7 @@
 import { useQuery, useRun } from '../data/query.ts'
 import { Action } from '../ui/action.tsx'
 import { column, Table } from '../ui/table.tsx'
+import { ViewTable } from './view-table.tsx'
 
 interface Backend {
   readonly node_id: number
@@ -63,6 +64,23 @@ export function ActivityPage() {
             title: 'Blocker',
             render: ({ blocking_pid }) => blocking_pid !== null && endButton(blocking_pid, 'End blocker'),
           },
+        ]}
+      />
+      <ViewTable
+        title="Use by role"
+        sql="select *, coalesce(role, '(background work)') as name from lattice_role_usage order by cpu_ms desc"
+        empty="No role has run a statement."
+        columns={[
+          column('Node', 'node_id', 'id'),
+          column('Role', 'name'),
+          column('Sessions', 'sessions', 'number'),
+          column('CPU weight', 'cpu_weight', 'number'),
+          column('CPU time', 'cpu_ms', 'ms'),
+          column('Time waiting', 'wait_ms', 'ms'),
+          column('Waiting now', 'waiting', 'number'),
+          column('Rejected', 'rejected', 'number'),
+          column('Memory', 'memory_bytes', 'bytes'),
+          column('Memory limit', 'memory_limit_bytes', 'bytes'),
         ]}
       />
       <Table

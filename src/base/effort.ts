@@ -12,8 +12,8 @@ const stepsPerCheck = 100_000
 
 /** The limits of the running statement. */
 export interface CallLimits {
-  /** Bytes that one call may allocate. */
-  memory(): number
+  /** Throws out_of_memory unless one call may allocate so many bytes. */
+  requireMemory(bytes: number): void
   /** Throws if the statement is canceled or past its timeout. */
   checkInterrupt(): void
   /** The time until the statement's timeout, or Infinity. */
@@ -92,13 +92,7 @@ export class Effort {
   /** Throws out_of_memory for a size above the limit. */
   requireFit(bytes: number): void {
     // No limit is below 1 MiB.
-    if (bytes <= 1 << 20 || this.limits === undefined) return
-    const limit = this.limits.memory()
-    if (bytes > limit)
-      throw new DbError('out_of_memory', "function call exceeds the statement's memory limit", {
-        detail: `Limit: ${limit} bytes (lattice.statement_memory, or half of the node's heap).`,
-        hint: 'Use shorter arguments, or raise lattice.statement_memory.',
-      })
+    if (bytes > 1 << 20) this.limits?.requireMemory(bytes)
   }
 }
 

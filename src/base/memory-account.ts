@@ -37,3 +37,12 @@ export class MemoryAccount {
     this.#parent = undefined
   }
 }
+
+/** An account that enforces its limits. */
+export interface Reservations {
+  /** Throws out_of_memory, and then has charged nothing. */
+  reserve(bytes: number): void
+  /** For memory that is already allocated. */
+  charge(bytes: number): void
+  release(bytes: number): void
+}

@@ -18,6 +18,10 @@ export interface MemoryBudget {
   readonly transactions: number
   /** Sorts and hash tables of queries. */
   readonly queries: number
+  /** The most that sessions hold: `queries`, and what they borrow from `cache` and `runtime`. */
+  readonly sessions: number
+  /** The plan cache, within `runtime`. */
+  readonly plans: number
   /** Code, worker threads, sessions and garbage. */
   readonly runtime: number
 }
@@ -37,5 +41,16 @@ export function divideMemory(total: number, isExplicit: boolean, cache?: number)
   const queries = Math.floor(bytes / 16)
   const runtime = Math.floor(256 * mib + bytes / 8)
   const rest = bytes - arenasPerBudget * memtable - transactions - queries - runtime
-  return { total: bytes, isExplicit, cache: cache ?? rest, memtable, transactions, queries, runtime }
+  const sessions = Math.floor(queries + (cache ?? rest) / 2 + 80 * mib)
+  return {
+    total: bytes,
+    sessions,
+    plans: queries,
+    isExplicit,
+    cache: cache ?? rest,
+    memtable,
+    transactions,
+    queries,
+    runtime,
+  }
 }

@@ -25,7 +25,7 @@ program
   .command('start')
   .description('run a node in the foreground')
   .option('--data <directory>', 'data directory')
-  .option('--threads <number|auto>', "threads for the node's statements; auto is one per core (default 1)")
+  .option('--threads <number|auto>', "threads for the node's statements; auto is one per core (default: as needed)")
   .option('--processes <number|auto>', 'run several stores behind the PostgreSQL port; auto is one per core')
   .option('--pg <host:port>', 'PostgreSQL listen address (default 127.0.0.1:7432)')
   .option('--socket <directory>', 'directory for an additional Unix domain socket')

@@ -1,5 +1,7 @@
 /** The process that a node runs in, as diagnostics observe it. */
 
+import type { Io } from './ports.ts'
+
 export interface ProcessUsage {
   /** User and system time of all threads since the process started. */
   readonly cpuMicros: number
@@ -26,6 +28,13 @@ export interface Machine {
   usage(): ProcessUsage
   /** May take milliseconds. */
   memory(): ProcessMemory
+  /** Cheap enough to call every few milliseconds. The sizes are this thread's, with their garbage. */
+  footprint(): { readonly heapBytes: number; readonly bufferBytes: number }
+  residentBytes(): number
+  /** The idle time of all the machine's cores since it started. */
+  idleMicros(): number
+  /** Reports this thread's garbage collections and late timers to the scheduler's `stalls`. Returns a function that stops it. */
+  watchStalls(io: Io): () => void
   /** The newest lines of the log, oldest first. */
   recentLog(): readonly LogLine[]
   /** Samples the main thread while `wait` runs, and returns V8's `.cpuprofile` JSON. Throws object_in_use while another profile runs. */

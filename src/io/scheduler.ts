@@ -34,7 +34,8 @@ export class Scheduler {
   readonly stalls = new Stalls()
   /** By role. The node's own work has the key 0. */
   readonly shares = new Map<number, Share>()
-  /** The running time of all short statements so far. */
+  /** The running time so far of all tasks, and of short statements. */
+  busyMicros = 0
   shortMicros = 0
   /** Called in each turn that has work. */
   onTurn: () => void = () => {}
@@ -117,8 +118,8 @@ export class Scheduler {
     return this.#admissions.size > 0 || this.#turnMicros >= knobs.turnBudgetMicros
   }
 
-  /** Whether the task competes with other tasks for this thread. */
-  isContended(task: Task): boolean {
+  /** Whether the task, or a new one, competes with other tasks for this thread. */
+  isContended(task?: Task): boolean {
     if (this.clock.monotonicMicros() - this.#shortBeside(task) < contentionMicros) return true
     for (const { task: other } of this.#long) if (other !== task && !other.owner.isBackground) return true
     return false
@@ -164,6 +165,7 @@ export class Scheduler {
     task.leftMicros -= micros
     task.share.cpuMicros += micros
     this.#turnMicros += micros
+    this.busyMicros += micros
     const { owner } = task
     if (micros > stallMicros)
       this.stalls.note(owner.isBackground ? 'background' : 'statement', owner.describe(), micros)
@@ -186,7 +188,7 @@ export class Scheduler {
     this.shortMicros += micros
   }
 
-  #shortBeside(task: Task): number {
+  #shortBeside(task: Task | undefined): number {
     return this.#shortTask === task ? this.#otherShortAt : this.#shortAt
   }
 

@@ -48,5 +48,5 @@ export interface Collector {
 export interface Threads extends Collector {
   readonly cores: number
   /** Starts a thread that calls the module's `main(parent, input)`. */
-  start(module: string, input: unknown): Thread
+  start(module: string, input: unknown, priority?: 'low'): Thread
 }

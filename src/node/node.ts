@@ -14,7 +14,10 @@ import { DbError, version } from '../base/index.ts'
 import type { SqlDiagnostics } from '../database/index.ts'
 import type { Io } from '../io/index.ts'
 import { backupServiceOf } from '../operations/backup/backup-service.ts'
+import { Database } from '../sql/session/database/database.ts'
+import type { TransactionStore } from '../transaction/index.ts'
 import { readOnlyStandby } from '../transaction/store.ts'
+import type { StoreState } from '../transaction/store-state.ts'
 import { type DemoControl, type EventPort, PgServer, type SharedPort } from '../wire/index.ts'
 import { founder } from './cluster/cluster.ts'
 import { clusterStatus, unreadyReason } from './cluster/cluster-status.ts'
@@ -35,6 +38,7 @@ import { type OpenedClusterDatabase, type OpenedDatabase, openClusterDatabase, o
 import type { NodeEventDatabases } from './events/event-databases.ts'
 import type { EventOptions } from './events/sql-events.ts'
 import { HttpServer } from './http/http-server.ts'
+import { MemoryGuard } from './memory-guard.ts'
 import { type AlertWebhook, openWebhooks, webhookBody } from './metrics/alert-webhooks.ts'
 import { registerEncryptionMetrics, registerTierMetrics } from './metrics/at-rest-metrics.ts'
 import { registerBackupMetrics } from './metrics/backup-metrics.ts'
@@ -43,9 +47,11 @@ import { clusterSample, registerDiagnosticsMetrics } from './metrics/diagnostics
 import { PrometheusMetrics } from './metrics/metrics.ts'
 import { registerNodeMetrics } from './metrics/node-metrics.ts'
 import { registerQuorumMetrics } from './metrics/quorum-metrics.ts'
+import { registerSchedulerMetrics } from './metrics/scheduler-metrics.ts'
 import { registerStandbyMetrics } from './metrics/standby-metrics.ts'
 import { registerStreamMetrics } from './metrics/stream-metrics.ts'
 import type { StoreOptions } from './store/store.ts'
+import { ElasticThreads } from './threads/elastic-threads.ts'
 
 /** A node's link to the process that supervises the stores of its host. */
 export interface Supervision extends SharedPort {
@@ -100,6 +106,8 @@ class StartingNode {
   #http: HttpServer | undefined
   #pg: PgServer | undefined
   #opened: OpenedDatabase | undefined
+  #threads: ElasticThreads | undefined
+  #unwatchStalls: (() => void) | undefined
   /** The same, on a node of a cluster. */
   #member: OpenedClusterDatabase | undefined
   #decommissioning: Decommissioning | undefined
@@ -142,6 +150,8 @@ class StartingNode {
     const opened = await this.#open()
     this.#opened = opened
     opened.database.maxConnections = config.limits.connections
+    this.#manageResources(opened)
+    registerSchedulerMetrics(metrics, io.scheduler)
     this.#events = await opened.events()
     registerNodeMetrics(metrics, opened.opened, this.#pg)
     if (opened.opened.encryption !== undefined) registerEncryptionMetrics(metrics, opened.opened.encryption)
@@ -205,6 +215,15 @@ class StartingNode {
     })
   }
 
+  #manageResources({ database, opened }: OpenedDatabase): void {
+    const { io, supervision } = this.#options
+    if (!(database instanceof Database) || io.machine === undefined || io.threads === undefined) return
+    this.#unwatchStalls = io.machine.watchStalls(io)
+    io.scheduler.onTurn = new MemoryGuard(database).check
+    if (this.#config.threads !== undefined || supervision !== undefined) return
+    this.#pg!.spreader = this.#threads = ElasticThreads.start(database, opened.store as TransactionStore & StoreState)
+  }
+
   async #connectDiagnostics(metrics: PrometheusMetrics, diagnostics: SqlDiagnostics): Promise<void> {
     this.#webhooks = await openWebhooks(this.#options.io, this.#config.alertWebhooks)
     diagnostics.onAlert = (event) => {
@@ -254,7 +273,7 @@ class StartingNode {
         port: pg.port,
         socket,
         sharedPort: this.#options.supervision,
-        workers: this.#config.threads === 1 ? undefined : () => this.#opened?.workers,
+        workers: (this.#config.threads ?? 1) === 1 ? undefined : () => this.#opened?.workers,
         maxConnections: limits.connections,
         messageBytes: limits.messageBytes,
         authenticationTimeoutMs: limits.authenticationSeconds * 1000,
@@ -315,6 +334,8 @@ class StartingNode {
     await this.#pg?.stop(this.#config.graceSeconds * 1000)
     await this.#http?.endConsoleSessions()
     await this.#options.supervision?.drained()
+    this.#unwatchStalls?.()
+    await this.#threads?.stop()
     await this.#opened?.close()
     await this.#http?.close()
     if (this.#opened !== undefined) io.log.info('stopped')

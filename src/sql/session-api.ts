@@ -10,7 +10,7 @@
  *   an error         session.repeat(error) ? take the answer back, await session.ready(), the same again : session.fail()
  */
 
-import { DbError, type Step } from '../base/index.ts'
+import { DbError, type Reservations, type Step } from '../base/index.ts'
 import type { Task } from '../io/index.ts'
 import type { TlsParameters } from '../io/ports.ts'
 import type { Type, TypeContext, Value } from './types/type.ts'
@@ -89,6 +89,8 @@ export interface SqlSession {
 
   /** The driver resumes it around its calls, yields through it after YIELD, and finishes it with each request. */
   readonly task: Task
+  /** For the driver's large buffers. */
+  readonly memory: Reservations
   /** Call it before a request. After WAIT, await `ready()` and go on without another call. */
   admit(): Step
 

@@ -213,6 +213,8 @@ export interface Engine extends Resealable {
   flush(): Promise<void>
   /** Compacts until nothing is left to do. */
   compact(): Promise<void>
+  /** Has compaction free the storages' versions that are dead at the timestamp, once no reader needs them. */
+  vacuum?(storages: readonly number[], at: Timestamp): Promise<void>
   /** Approximate bytes, as they are stored, and entries of a span, from memtables and table metadata. */
   estimate(span: Span): { bytes: number; entries: number }
   /**
@@ -222,8 +224,13 @@ export interface Engine extends Resealable {
   liveKeys(span: Span): number
   /** Returns up to `parts` - 1 ascending keys that divide a bounded span evenly. Absent in engines without SSTables. */
   splitKeys?(span: Span, parts: number): Uint8Array[]
-  /** Divides the block cache among this thread and so many others. Absent in engines without SSTables. */
-  shareCache?(threads: number): SharedCache
+  /** Keeps the block cache so many bytes below its size, down to a quarter. Absent in engines without SSTables. */
+  lendCache?(bytes: number): void
+  /**
+   * Divides the block cache among this thread and so many others. Absent in engines without SSTables.
+   * @param apart this thread keeps half for itself, and so is spared the garbage collections that sharing forces
+   */
+  shareCache?(threads: number, apart?: boolean): SharedCache
   /** Sends a view now, and the next before any data that it lacks is written. Absent in engines without SSTables. */
   publishViews?(send: (view: EngineView) => void): ViewSubscription
   /** Sets the source of codecs by storage id, which new SSTables use. Absent in engines without SSTables. */

@@ -34,7 +34,8 @@ export abstract class StoreState {
   largeBytes: number = knobs.largeCommitBytes
   spillBytes: number = knobs.spilledWritesBytes
   spill: SpillSpace | undefined
-  readonly memory = new MemoryAccount(256 * 1024 * 1024)
+  readonly accounts = new MemoryAccount()
+  readonly memory = this.accounts.child(256 * 1024 * 1024)
   budget: MemoryBudget | undefined
   commits = 0
   rollbacks = 0

@@ -42,6 +42,8 @@ export interface TransactionStore {
   spill: SpillSpace | undefined
   /** The memory of write sets and external sorts. */
   readonly memory: MemoryAccount
+  /** The root of this thread's memory accounts. */
+  readonly accounts: MemoryAccount
   /** Undefined in memory and in simulations. */
   readonly budget: MemoryBudget | undefined
 

@@ -192,6 +192,11 @@ describe('the web console', { skip: withoutChromium }, () => {
     await tab.visit('Connections and locks')
     const wait = tab.panel('Lock waits').getByRole('row', { name: /n = 1.*n = 0/ })
     await wait.waitFor()
+    await tab
+      .panel('Use by role')
+      .getByRole('row', { name: /background work/ })
+      .first()
+      .waitFor()
     await tab.audit('lock wait')
     await wait.getByRole('button', { name: /^Cancel/ }).click()
     await waiter

@@ -29,7 +29,7 @@ export type TestPortOptions = Partial<Pick<EventPort, 'tokens' | 'origins' | 'ma
 }
 
 export async function openTestPort({ maps = new Map(), ...options }: TestPortOptions = {}): Promise<TestPort> {
-  const { clock, random } = nodeIo({ logLevel: 'silent' })
+  const { clock, random, scheduler } = nodeIo({ logLevel: 'silent' })
   const waiting = new Set<() => void>()
   const tasks = {
     after: (_delayMs: number, callback: () => void) => {
@@ -51,7 +51,7 @@ export async function openTestPort({ maps = new Map(), ...options }: TestPortOpt
     maps.set(space, map)
     return { ...bound(map), close: async () => {} }
   }
-  const databases = await NodeEventDatabases.open({ io: { clock, random, tasks, log: quiet }, web, openMap })
+  const databases = await NodeEventDatabases.open({ io: { clock, random, tasks, scheduler, log: quiet }, web, openMap })
   const app = fastify({ forceCloseConnections: true })
   const routes: string[] = []
   app.addHook('onRoute', ({ method, url }) => {

@@ -11,7 +11,7 @@ const each = (names: string, entry: Entry): [string, Entry][] =>
 
 const entries = new Map<string, Entry>([
   ...each(
-    'alert_rules alerts capacity_forecast estimate_errors latency_histogram logs memory metrics metrics_history problems sstables',
+    'alert_rules alerts capacity_forecast estimate_errors latency_histogram logs memory metrics metrics_history problems role_usage sstables stalls',
     ['denied'],
   ),
   ...each(

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { counted, readLeases, timed } from '../../bench/fast-paths/evidence.ts'
+import { isolationSwitches } from '../../bench/traffic/neighbours.ts'
 import { knobs } from '../../src/base/index.ts'
 import { read } from './rules.ts'
 
@@ -29,5 +30,5 @@ test('planted: a renamed row is reported as missing and as unknown', () => {
 test('the benchmark measures every path of the table that exists for speed', () => {
   const byPath = [counted, ...timed.flatMap(([, byApplication]) => Object.values(byApplication))]
   const measured = byPath.flatMap(Object.keys).map((path) => path.split('=')[0])
-  assert.deepEqual([...measured, 'slowStatementReplan'].sort(), listed(page).sort())
+  assert.deepEqual([...measured, ...isolationSwitches, 'slowStatementReplan'].sort(), listed(page).sort())
 })

@@ -14,6 +14,56 @@ export const resourceKnobs = {
   turnBudgetMicros: threshold(5_000, 0, 500),
   /** Long work that has had its share leaves the thread idle for a moment, expecting a client's next statement. */
   anticipation: fastPath(),
+  /** Sessions with equal roles and settings share bound statements and plans. */
+  sharedPlans: fastPath(),
+  /** Caps a thread's plan cache, whatever the memory budget. */
+  maxPlanCacheBytes: threshold(96 * 1024 * 1024, 64 * 1024, 1024 * 1024),
+  /** Further plans that a statement keeps for concurrent executions. */
+  maxPlanCopies: threshold(256, 0, 1),
+  /** A statement reserves memory in steps of this size, and gets the first without asking. */
+  memoryQuantumBytes: threshold(64 * 1024, 16),
+  /** A longer message or row is charged to its session, and an idle session keeps no copy of it. */
+  largeMessageBytes: threshold(256 * 1024, 64),
+  /** Sessions that keep the rows of system views between statements. */
+  maxSystemRowSessions: threshold(4, 1),
+  /** Combinations of plan settings that a thread recognizes. */
+  maxSettingsVersions: threshold(4096, 4),
+  /** A longer unnamed statement is not cached. */
+  maxCachedPreparedLength: threshold(62_500, 1_000),
+  /** A long query that competes for the main thread moves to a worker thread. */
+  movedQueries: fastPath(),
+  /** The running time after which it moves, unless its last execution took as long. */
+  minMovedMicros: threshold(20_000, 0),
+  /** A move starts the query again, so one that has run for this long stays. */
+  maxMovedMicros: threshold(2_000_000, 50_000),
+  /** Rows that a worker thread returns at once. */
+  movedBatchBytes: threshold(128 * 1024, 64),
+  /** An automatic worker thread ends after this long without work. */
+  idleThreadMs: threshold(300_000, 2_000),
+  /** Sessions spread to worker threads only if so many cores are idle. */
+  minSpreadCores: threshold(2, 0),
+  /** And only if short statements take this fraction of the main thread. */
+  saturatedShare: threshold(0.6, 0),
+  /** A spread session returns if most of so many requests needed the main thread. */
+  relayWindowRequests: threshold(200, 4),
+  /** A round sends the responses so far after this much work, so that clients work beside it. */
+  roundFlushMicros: threshold(250, 0),
+  /** Long queries must have run for this long within a few seconds before a thread starts for them. */
+  threadDemandMicros: threshold(200_000, 0),
 }
 
-export const resourceProbes = ['anticipation', 'taskPromoted', 'transactionQueued', 'queuedForMemory'] as const
+export const resourceProbes = [
+  'rowBatchSplit',
+  'queryMoved',
+  'movedQueryReturned',
+  'sessionSpread',
+  'sessionGathered',
+  'collectionForced',
+  'sharedPlans',
+  'planEvicted',
+  'largestStatementFailed',
+  'anticipation',
+  'taskPromoted',
+  'transactionQueued',
+  'queuedForMemory',
+] as const

@@ -20,14 +20,6 @@ export const sqlKnobs = {
   minTemplateListItems: threshold(16, 2, 3),
   /** A statement that turns out not to fit its template is parsed on the event loop. */
   maxTemplateTextLength: threshold(1024 * 1024, 400),
-  /** Entries of a session's cache of list templates. */
-  maxListTemplates: threshold(200, 2),
-  /** The total length of their texts. */
-  maxListTemplateCharacters: threshold(100_000, 2_000),
-  /** Entries of each statement cache of a session. */
-  maxCachedStatements: threshold(500, 4),
-  /** The total length of their texts. A parse tree and a plan take about 100 bytes per character. */
-  maxCachedStatementCharacters: threshold(250_000, 4_000),
   /** Longer texts are fingerprinted on each run. */
   maxFingerprintCacheLength: threshold(4096, 16),
   /** Texts above this many characters are parsed by a worker. */

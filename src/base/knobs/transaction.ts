@@ -6,7 +6,7 @@ export const transactionKnobs = {
   /** Parts of a large standalone commit that are logged at once. */
   commitPartsInFlight: threshold(6, 1),
   /** Entries of a large write set that are applied in one turn of the event loop. */
-  applySliceEntries: threshold(2048, 3, 64),
+  applySliceEntries: threshold(512, 3, 64),
   /** The same, in bytes. */
   applySliceBytes: threshold(256 * 1024, 512),
   /** A standalone commit with more row locks validates them over several turns. */
@@ -18,7 +18,7 @@ export const transactionKnobs = {
   /** Row locks of a transaction beyond these have no entry in the lock table. */
   explicitRowLocks: threshold(1024, 2, 16),
   /** Keys of a large commit that are encoded in one turn. */
-  sortedWritesSliceKeys: threshold(8192, 5),
+  sortedWritesSliceKeys: threshold(512, 5),
   /** Changes that a subscription sorts as objects, in bytes. */
   feedObjectBytes: threshold(2 * 1024 * 1024, 512),
   /** Versions that one response of the change feed examines. */

@@ -62,7 +62,7 @@ function existingStores(data: string): number[] {
 }
 
 function storeNumbers({ data, processes, threads, standbyOf }: NodeConfig): number[] {
-  if (threads !== 1)
+  if ((threads ?? 1) !== 1)
     throw new DbError('feature_not_supported', 'a store runs its statements on one thread', {
       hint: 'Remove --threads or --processes.',
     })

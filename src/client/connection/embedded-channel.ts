@@ -21,7 +21,7 @@ import type { Type, Value } from '../../sql/types/type.ts'
 import type { FieldInfo, Message } from '../client.ts'
 import { RowMaker } from '../values/rows.ts'
 import { formatValue, parserOf } from '../values/values.ts'
-import { type Channel, isStale, type StatementResult } from './channel.ts'
+import { type Channel, type ChannelCopyIn, type ChannelCursor, isStale, type StatementResult } from './channel.ts'
 
 /** COPY output collected before it is handed out; bytes. */
 const copyBytes = 64 * 1024

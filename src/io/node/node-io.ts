@@ -17,9 +17,9 @@ import { NodeNetwork } from './node-network.ts'
 import { NodeRandom } from './node-random.ts'
 import { NodeTasks } from './node-tasks.ts'
 import { guestThreads, nodeThreads } from './node-threads.ts'
+import { realTimers } from './real-timers.ts'
 import { RetainingLog } from './retaining-log.ts'
 import { S3ObjectStore } from './s3-object-store.ts'
-import { realTimers } from './real-timers.ts'
 
 /** The exit status after a fatal failure: EX_SOFTWARE of sysexits.h. */
 export const fatalStatus = 70

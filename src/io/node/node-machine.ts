@@ -1,9 +1,11 @@
 /** Resource usage and CPU profiles of this process. */
-import { totalmem } from 'node:os'
+import { cpus, totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { DbError } from '../../base/index.ts'
 import type { LogLine, Machine, ProcessMemory, ProcessUsage } from '../machine.ts'
+import { cgroupMemoryLimit } from './cgroup.ts'
 import { traffic } from './node-network.ts'
+import { watchStalls } from './stall-watch.ts'
 
 let profiling = false
 
@@ -22,10 +24,29 @@ export class NodeMachine implements Machine {
   memory(): ProcessMemory {
     return {
       residentBytes: process.memoryUsage.rss(),
-      memoryLimitBytes: Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, totalmem()),
+      memoryLimitBytes: Math.min(
+        process.constrainedMemory() || Number.POSITIVE_INFINITY,
+        cgroupMemoryLimit(),
+        totalmem(),
+      ),
       heapBytes: getHeapStatistics().used_heap_size,
     }
   }
+
+  footprint(): ReturnType<Machine['footprint']> {
+    const { used_heap_size, external_memory } = getHeapStatistics()
+    return { heapBytes: used_heap_size, bufferBytes: external_memory }
+  }
+
+  residentBytes(): number {
+    return process.memoryUsage.rss()
+  }
+
+  idleMicros(): number {
+    return cpus().reduce((sum, { times }) => sum + 1000 * times.idle, 0)
+  }
+
+  readonly watchStalls = watchStalls
 
   recentLog(): readonly LogLine[] {
     return this.#log

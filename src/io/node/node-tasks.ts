@@ -5,12 +5,13 @@
  */
 import { getHeapStatistics } from 'node:v8'
 import type { CpuJob, Tasks, Timer } from '../ports.ts'
+import { cgroupMemoryLimit } from './cgroup.ts'
 import { maxDelayMs, type RealTimer, realTimeout } from './real-timers.ts'
 import { turn } from './turn.ts'
 import { WorkerPool } from './worker-pool.ts'
 
 export class NodeTasks implements Tasks {
-  readonly heapBytes: number = getHeapStatistics().heap_size_limit
+  readonly heapBytes: number = Math.min(getHeapStatistics().heap_size_limit, cgroupMemoryLimit())
   readonly #pool: WorkerPool
   readonly #timers = new Set<NodeTimer>()
   readonly #holdsProcess: boolean

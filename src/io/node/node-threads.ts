@@ -13,6 +13,7 @@ export interface ThreadData {
   readonly module: string
   readonly input: unknown
   readonly knobs: Knobs
+  readonly priority: 'low' | undefined
   readonly calls: MessagePort
   readonly updates: MessagePort
 }
@@ -67,10 +68,10 @@ export const nodeThreads: Threads = {
     return () => reference.deref() === undefined
   },
 
-  start(module: string, input: unknown): Thread {
+  start(module: string, input: unknown, priority?: 'low'): Thread {
     const [calls, updates] = [new MessageChannel(), new MessageChannel()]
     const body = new URL(`./thread-main${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
-    const workerData: ThreadData = { module, input, knobs, calls: calls.port2, updates: updates.port2 }
+    const workerData: ThreadData = { module, input, priority, knobs, calls: calls.port2, updates: updates.port2 }
     // Workers inherit --input-type from a program that was given as text, and then refuse to begin with a file.
     const worker = new Worker(new URL(`data:text/javascript,import ${encodeURIComponent(JSON.stringify(body))}`), {
       workerData,

@@ -1,6 +1,8 @@
 /** The entry point of a thread of node-threads.ts. */
+
 import { once } from 'node:events'
 import type { Socket as NetSocket } from 'node:net'
+import { getPriority, setPriority } from 'node:os'
 import { type MessagePort, workerData } from 'node:worker_threads'
 import { setKnobs } from '../../base/index.ts'
 import type { Socket } from '../ports.ts'
@@ -9,8 +11,10 @@ import { nodeIo } from './node-io.ts'
 import { TcpSocket } from './node-network.ts'
 import { NodePort, type ThreadData } from './node-threads.ts'
 
-const { module, input, knobs, calls, updates }: ThreadData = workerData
+const { module, input, priority, knobs, calls, updates }: ThreadData = workerData
 setKnobs(knobs)
+// Only Linux has a priority for each thread. Elsewhere this would slow the whole process.
+if (priority === 'low' && process.platform === 'linux') setPriority(Math.min(19, getPriority() + 10))
 let onSocket: (socket: Socket, id: number) => void = () => {}
 let onPeer: Parameters<ThreadParent['onPeer']>[0] = () => {}
 

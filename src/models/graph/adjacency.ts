@@ -133,7 +133,7 @@ export class Adjacency {
     const plans = plansBySession.get(session) ?? new Map()
     plansBySession.set(session, plans)
     return lockedPlan(session, () => {
-      const settings = session.statementCache.settingsVersion
+      const settings = session.statementCache.scopes.settingsVersion
       const known = plans.get(key)
       if (known?.settings === settings && canRun(session, known.plan)) return known.plan
       const plan = planBatch(session, this.#reader, build)

@@ -39,6 +39,8 @@ export class LocalRowWriter extends RowWriter {
   readonly #groups: readonly { readonly cell: string; readonly columns: readonly Column[] }[]
   readonly #counted: readonly { readonly cell: string; readonly column: Column; readonly kind: 'counter' | 'set' }[]
   #json: RowJson | undefined
+  /** Identifies the session that `#json` serves. */
+  #jsonTypes: Execution['types'] | undefined
   /** Keys of the running statement that may be taken, and the execution that looks them up. */
   #given: string[] = []
   #checkedBy: Execution | undefined
@@ -154,6 +156,8 @@ export class LocalRowWriter extends RowWriter {
   }
 
   #rows(x: Execution): RowJson {
+    if (this.#jsonTypes !== x.types) this.#json = undefined
+    this.#jsonTypes = x.types
     this.#json ??= new RowJson(this.options.access.descriptor, x.types, this.#key)
     return this.#json
   }

@@ -50,6 +50,8 @@ export class LocalScan extends Operator {
   readonly #columns: number[]
   readonly #merging: boolean
   #json: RowJson | undefined
+  /** Identifies the session that `#json` serves. */
+  #jsonTypes: Execution['types'] | undefined
   #pages: RowPages | undefined
   #page: readonly FoundRow[] = []
   #at = 0
@@ -88,6 +90,8 @@ export class LocalScan extends Operator {
     const { table, store, keys, key } = this.options
     const local = requireLocal(x)
     local.checkReading(x.tx, table.name)
+    if (this.#jsonTypes !== x.types) this.#json = undefined
+    this.#jsonTypes = x.types
     this.#json ??= new RowJson(table, x.types, key?.column)
     const plain = plainContext(x.types)
     const wanted = keys?.values(x).filter((v) => v !== null)

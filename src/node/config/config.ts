@@ -48,14 +48,13 @@ const schema = v.strictObject({
       v.transform((count) => (count === 'auto' ? count : Number(count))),
     ),
   ),
-  /** The number of [threads](../../../docs/operating/running.md#using-every-core) that run the node's statements, or `auto` for one per core. */
+  /** The number of [threads](../../../docs/operating/running.md#using-every-core) that run the node's statements, or `auto` for one per core. By default a node starts threads as it needs them. */
   threads: v.optional(
     v.pipe(
       v.union([v.number(), v.string()]),
       v.check((count) => /^(auto|[1-9]|[1-5]\d|6[0-4])$/.test(`${count}`), 'must be "auto" or a number from 1 to 64'),
       v.transform((count) => (count === 'auto' ? count : Number(count))),
     ),
-    1,
   ),
   /** Listen address for PostgreSQL clients. */
   pg: v.optional(v.string(), '127.0.0.1:7432'),

@@ -6,7 +6,7 @@ import { DbError, probe } from '../../base/index.ts'
 import type { ThreadCalls } from '../../io/index.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
-import type { PreparedStatement } from '../../sql/session/statements/statements.ts'
+import type { PreparedStatement } from '../../sql/session/statements/prepared-statement.ts'
 import { asOfSetting } from '../../sql/session/transaction/as-of.ts'
 import type { Prepared } from '../../sql/session-api.ts'
 import { SessionSlot } from '../../transaction/threads/session-slot.ts'
@@ -56,6 +56,7 @@ export class LentSession {
       session.temporarySchema !== 0 ||
       session.notifications.channels.size > 0 ||
       options.replication ||
+      Number.isFinite(session.cachedSettings.roleMemory) ||
       session.database.inRecovery ||
       !session.reading.conforming ||
       (session.cachedSettings.maxStaleness > 0 && session.database.cluster !== undefined) ||

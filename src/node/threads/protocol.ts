@@ -4,6 +4,7 @@ import type { LogFields, SecureSocket, TlsServerOptions } from '../../io/index.t
 import type { SlowReport } from '../../operations/diagnostics/slow-query-log.ts'
 import type { Change } from '../../sql/catalog/catalog.ts'
 import type { SequenceName } from '../../sql/execute/borrowed-counters.ts'
+import type { MovedRows, QueryImage } from '../../sql/ports/long-work-threads.ts'
 import type { SavedSettings } from '../../sql/session/settings/settings.ts'
 import type { EngineView, SharedCache, Span } from '../../storage/index.ts'
 import type {
@@ -20,6 +21,10 @@ export interface WorkerInput {
   /** From 1. */
   readonly number: number
   readonly count: number
+  /** It serves no sessions, and gives way to the threads that do. */
+  readonly isForLongWork: boolean
+  /** See `NodeMemory.share`. */
+  readonly memoryCounters: Int32Array
   readonly signals: SharedArrayBuffer
   readonly cache: SharedCache
   readonly budget: MemoryBudget | undefined
@@ -94,6 +99,10 @@ export interface OrderingCalls {
   /** The socket has taken so many more bytes. */
   sent(connection: number, bytes: number): void
   closed(connection: number): void
+  /** For a socket that stays on the ordering thread. */
+  output(connection: number, bytes: Uint8Array): void
+  drained(connection: number): Promise<void> | undefined
+  pauseInput(connection: number, isPaused: boolean): void
 
   giveBack(connection: number, session: ReturnedSession): void
   /** A cancellation has crossed the request that it was meant for. */
@@ -124,6 +133,14 @@ export interface PeerCalls {
 
 /** The methods of a worker thread. */
 export interface WorkerCalls extends PeerCalls {
+  /** Returns its first rows. */
+  startQuery(id: string, image: QueryImage, catalogSerial: number): Promise<MovedRows>
+  pullQuery(id: string): Promise<MovedRows>
+  closeQuery(id: string): void
+
+  /** Adds a connection whose socket stays on the ordering thread. */
+  relay(connection: number): void
+  input(connection: number, bytes: Uint8Array): void
   write(connection: number, bytes: Uint8Array): void
   /** The ordering thread has taken so many more bytes. */
   consumed(connection: number, bytes: number): void

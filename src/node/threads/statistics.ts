@@ -1,4 +1,6 @@
 /** Moves a worker thread's counters to the ordering thread, whose views and metrics show them. */
+
+import type { Share, Stall } from '../../io/index.ts'
 import type { EstimateError } from '../../monitoring/estimate-errors.ts'
 import type { HistogramDelta } from '../../monitoring/histogram.ts'
 import { IndexUse } from '../../monitoring/index-use.ts'
@@ -21,6 +23,8 @@ export interface WorkerStatistics {
   readonly fingerprints: readonly StatementCounts[]
   readonly latency: HistogramDelta
   readonly estimates: readonly (readonly [string, EstimateError])[]
+  readonly shares: readonly (readonly [role: number, share: Share])[]
+  readonly stalls: readonly Stall[]
   readonly failures: number
   readonly slowStatements: number
 }
@@ -39,18 +43,30 @@ export function takeStatistics(database: Database, { directReads }: WorkerStore,
     fingerprints: monitor.statistics.take(),
     latency: monitor.statementLatency.take(),
     estimates: [...monitor.estimates.byOperator],
+    shares: Array.from(database.io.scheduler.shares, ([role, share]) => [role, { ...share }]),
+    stalls: database.io.scheduler.stalls.take(),
     failures,
     slowStatements,
   }
   for (const counters of usage.databases.values()) counters.commits = counters.rollbacks = 0
   for (const [oid] of statistics.scans) usage.scansOf(oid).count = 0
   directReads.clear()
+  for (const share of database.io.scheduler.shares.values()) share.cpuMicros = share.waitMicros = share.rejected = 0
   monitor.estimates.byOperator.clear()
   monitor.failures = monitor.slowStatements = 0
   return statistics
 }
 
-export function addStatistics(database: Database, store: StoreState, statistics: WorkerStatistics): void {
+export function addStatistics(
+  database: Database,
+  store: StoreState,
+  statistics: WorkerStatistics,
+  thread: number,
+): void {
+  const { scheduler } = database.io
+  for (const stall of statistics.stalls) scheduler.stalls.merge({ ...stall, thread })
+  for (const [role, share] of statistics.shares)
+    for (const field of ['cpuMicros', 'waitMicros', 'rejected'] as const) scheduler.shareOf(role)[field] += share[field]
   const { monitor } = database
   const usage = database.service(UsageCounters)
   for (const [oid, commits, rollbacks] of statistics.transactions)

@@ -5,20 +5,22 @@
 import { DbError, knobs, probe } from '../../base/index.ts'
 import { Backoff, type Socket, sleep } from '../../io/index.ts'
 import { Catalog } from '../../sql/catalog/catalog.ts'
-import type { FragmentGrant, FragmentWorkers } from '../../sql/ports/cluster.ts'
+import type { FragmentGrant } from '../../sql/ports/cluster.ts'
+import type { LongWorkers, QueryImage, RemoteQuery } from '../../sql/ports/long-work-threads.ts'
 import type { Database } from '../../sql/session/database/database.ts'
-import type { SharedCache } from '../../storage/index.ts'
+import type { SharedCache, Span } from '../../storage/index.ts'
 import { StandaloneStore } from '../../transaction/index.ts'
 import type { StoreState } from '../../transaction/store-state.ts'
 import { WorkerSessions } from '../../transaction/threads/worker-sessions.ts'
 import type { ConnectionWorkers } from '../../wire/index.ts'
+import type { RelayPort, SessionRelay } from '../../wire/pg/session-carrier.ts'
 import { ClusterSignals } from './cluster-signals.ts'
 import { workerStarting } from './protocol.ts'
 import type { RemoteSocket } from './remote-socket.ts'
 import { WorkerHosts } from './worker-hosts.ts'
 import { type WorkerOwner, WorkerThread } from './worker-thread.ts'
 
-export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwner {
+export class ThreadPool implements ConnectionWorkers, LongWorkers, WorkerOwner {
   readonly store: StoreState
   readonly count: number
   readonly sessions: WorkerSessions
@@ -32,9 +34,15 @@ export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwn
   #catalogSerial = 0
   #database: Database | undefined
   #isStopped = false
+  readonly #isElastic: boolean
+  readonly #memoryCounters: Int32Array
+  #lastQuery = 0
 
-  /** Throws feature_not_supported for an engine that threads cannot share. */
-  constructor(store: StoreState, count: number) {
+  /**
+   * Throws feature_not_supported for an engine that threads cannot share.
+   * @param isElastic `count` is a maximum, and only `grow` starts threads
+   */
+  constructor(store: StoreState, count: number, isElastic = false) {
     const { engine, io } = store
     if (engine.shareCache === undefined || io.threads === undefined)
       throw new DbError('feature_not_supported', 'threads need a data directory with the lsm engine', {
@@ -42,7 +50,9 @@ export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwn
       })
     this.store = store
     this.count = count
-    this.#cache = engine.shareCache(count)
+    this.#isElastic = isElastic
+    this.#memoryCounters = new Int32Array(new SharedArrayBuffer(4 * (count + 2)))
+    this.#cache = engine.shareCache(count, isElastic)
     this.sessions = new WorkerSessions(store.tables, store instanceof StandaloneStore ? store.visible : 0)
     store.versionGate.share(this.sessions.signals.clusterVersion)
     if (store instanceof StandaloneStore) store.workers = this.sessions
@@ -67,12 +77,21 @@ export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwn
     }
     const { sync, cluster } = database
     this.cluster = cluster && new ClusterSignals(cluster.store, sync!, this.sessions.signals)
+    database.memory.share(this.#memoryCounters, 0)
+    if (this.#isElastic) return
     for (let number = 1; number <= this.count; number++) this.#startWorker(number)
     await Promise.all(this.workers.map(({ started }) => started))
     for (let number = 1; number <= this.count; number++) void this.#replaceWhenEnded(number)
   }
 
-  #startWorker(number: number): WorkerThread {
+  /** Starts another thread, unless the maximum runs. */
+  grow(isForLongWork: boolean): WorkerThread | undefined {
+    const free = this.workers.findIndex(({ hasEnded }) => hasEnded)
+    const number = 1 + (free < 0 ? this.workers.length : free)
+    return number > this.count || this.#isStopped ? undefined : this.#startWorker(number, isForLongWork)
+  }
+
+  #startWorker(number: number, isForLongWork = false): WorkerThread {
     const { database, store, count } = this
     const { budget } = store
     const catalogs = Array.from(
@@ -82,9 +101,16 @@ export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwn
     const worker = new WorkerThread(this, {
       number,
       count,
+      isForLongWork,
+      memoryCounters: this.#memoryCounters,
       signals: this.sessions.signals.buffer,
       cache: this.#cache,
-      budget: budget && { ...budget, queries: budget.queries / count, transactions: budget.transactions / count },
+      budget: budget && {
+        ...budget,
+        queries: budget.queries / (this.#isElastic ? 2 : count),
+        plans: budget.plans / count,
+        transactions: budget.transactions / count,
+      },
       temporaryDirectory: database.temporaryDirectory,
       encryptsSpill: database.encryptsSpill,
       catalogs: new Map(catalogs),
@@ -95,7 +121,7 @@ export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwn
     const connect = (): void => {
       for (const other of this.workers) if (other !== worker && other.isServing) worker.connect(other)
     }
-    if (database.cluster === undefined) worker.started.then(connect, () => {})
+    if (database.cluster === undefined && !this.#isElastic) worker.started.then(connect, () => {})
     return worker
   }
 
@@ -127,21 +153,46 @@ export class ThreadPool implements ConnectionWorkers, FragmentWorkers, WorkerOwn
   }
 
   assign(fragment: string, grant: FragmentGrant): number | undefined {
-    const worker = this.#idlest(({ grants }) => grants.size)
+    const worker = this.#idlest(({ grants }) => grants.size, this.#isElastic)
     if (worker === undefined) return undefined
     worker.grants.set(fragment, grant)
     // A message would copy the whole buffer behind a view.
     const spans = grant.spans.map(({ start, end }) => ({ start: new Uint8Array(start), end: new Uint8Array(end!) }))
-    worker.post({ fragment, spans })
+    if (this.cluster !== undefined) worker.post({ fragment, spans })
     return this.workers.indexOf(worker) + 1
+  }
+
+  run(image: QueryImage, spans: readonly Span[] = []): RemoteQuery {
+    const id = `query ${++this.#lastQuery}`
+    const read = (): Promise<never> =>
+      Promise.reject(new DbError('feature_not_supported', 'the key is on another node'))
+    const { calls } = this.workers[this.assign(id, { spans, read })! - 1]
+    let isStarted = false
+    return {
+      pull: () => {
+        if (isStarted) return calls.call('pullQuery', id)
+        isStarted = true
+        return calls.call('startQuery', id, image, this.#catalogSerial)
+      },
+      close: () => {
+        calls.tell('closeQuery', id)
+        this.release(id)
+      },
+    }
+  }
+
+  spread(port: RelayPort): SessionRelay | undefined {
+    return this.#idlest(({ sockets }) => sockets.size)?.relay(port)
   }
 
   release(fragment: string): void {
     this.workers.find(({ grants }) => grants.delete(fragment))?.post({ fragment })
   }
 
-  #idlest(loadOf: (worker: WorkerThread) => number): WorkerThread | undefined {
-    return this.workers.filter(({ isServing }) => isServing).sort((a, b) => loadOf(a) - loadOf(b))[0]
+  #idlest(loadOf: (worker: WorkerThread) => number, isForLongWork = false): WorkerThread | undefined {
+    return this.workers
+      .filter((worker) => worker.isServing && worker.isForLongWork === isForLongWork)
+      .sort((a, b) => loadOf(a) - loadOf(b))[0]
   }
 
   adopt(socket: Socket): RemoteSocket | undefined {

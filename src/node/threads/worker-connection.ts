@@ -6,6 +6,7 @@ import { END, type Step, WAIT } from '../../base/index.ts'
 import type { Socket, Timer, TlsServerOptions } from '../../io/index.ts'
 import { BorrowedSession, type Worker } from './borrowed-session.ts'
 import { type SessionOffer, type TlsFacts, windowBytes } from './protocol.ts'
+import { RelayedSocket } from './relayed-socket.ts'
 import { RequestOutput } from './request-output.ts'
 import { maxRequestBytes, type RequestShape, readShape } from './request-shape.ts'
 
@@ -75,6 +76,10 @@ export class WorkerConnection {
     this.#unconsumedBytes += bytes.length
     this.#worker.calls.tell('received', this.#id, new Uint8Array(bytes))
     this.#regulate()
+  }
+
+  input(bytes: Uint8Array): void {
+    ;(this.#socket as RelayedSocket).receive(bytes)
   }
 
   consumed(bytes: number): void {
@@ -197,6 +202,8 @@ export class WorkerConnection {
     const input = this.#input!
     this.#input = undefined
     this.#worker.reportStatistics()
+    // The ordering thread writes its responses to such a socket itself.
+    if (this.#socket instanceof RelayedSocket) this.#output.release()
     this.#worker.calls.tell('giveBack', this.#id, this.#session!.leave(input))
     if (input.length > 0) this.#forward(input)
   }

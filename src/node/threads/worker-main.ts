@@ -16,6 +16,7 @@ import { PinnedReads } from '../../transaction/threads/pinned-reads.ts'
 import { StoreSignals } from '../../transaction/threads/store-signals.ts'
 import { WorkerStore } from '../../transaction/threads/worker-store.ts'
 import { Rounds } from '../../wire/index.ts'
+import { MemoryGuard } from '../memory-guard.ts'
 import type { Worker } from './borrowed-session.ts'
 import {
   type OrderingCalls,
@@ -26,9 +27,11 @@ import {
   workerEnded,
   workerStarting,
 } from './protocol.ts'
+import { RelayedSocket } from './relayed-socket.ts'
 import { takeStatistics } from './statistics.ts'
 import { WorkerConnection } from './worker-connection.ts'
 import { WorkerHosts } from './worker-hosts.ts'
+import { catalogChanged, WorkerQuery } from './worker-query.ts'
 
 const reportMs = 250
 
@@ -58,6 +61,7 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
   // Statements that need more than these leave the thread.
   const database = await openWorkerDatabase(options as unknown as DatabaseOptions)
   database.loadCopy(input.catalogs)
+  database.memory.share(input.memoryCounters, input.number)
   const fences = new Map(input.fences)
   if (isInCluster) database.fenceOf = (table) => fences.get(table) ?? 0
   database.sequences.borrowed = new BorrowedCounters((...counter) => calls.call('lendCounter', ...counter))
@@ -81,6 +85,7 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
   store.refresh()
 
   const connections = new Map<number, WorkerConnection>()
+  const queries = new Map<string, WorkerQuery>()
   let hasFragments = false
   const worker: Worker = {
     io,
@@ -113,6 +118,20 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
   })
   calls.serve<WorkerCalls>({
     exchange,
+    startQuery(id, image, catalogSerial) {
+      store.refresh()
+      hasFragments = true
+      if (store.catalogSerial !== catalogSerial) throw catalogChanged()
+      queries.set(id, new WorkerQuery(database, id, image))
+      return queries.get(id)!.pull()
+    },
+    pullQuery: (id) => queries.get(id)!.pull(),
+    closeQuery(id): void {
+      void queries.get(id)?.close()
+      queries.delete(id)
+    },
+    relay: (id) => connections.set(id, new WorkerConnection(id, new RelayedSocket(id, calls), worker)),
+    input: (id, bytes) => connections.get(id)?.input(bytes),
     write: (id, bytes) => connections.get(id)?.write(bytes),
     consumed: (id, bytes) => connections.get(id)?.consumed(bytes),
     secure(id: number, wanted: TlsServerOptions, begun: Uint8Array | undefined) {
@@ -125,6 +144,10 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
     recall: (id) => connections.get(id)?.recall(),
     cancel: (id, request) => connections.get(id)?.cancel(request),
   })
+  if (io.machine !== undefined) {
+    if (!input.isForLongWork) io.machine.watchStalls(io)
+    io.scheduler.onTurn = new MemoryGuard(database).check
+  }
   calls.tell('started')
 }
 

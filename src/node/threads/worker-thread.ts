@@ -6,11 +6,14 @@ import { Exchange } from '../../sql/execute/distributed/exchange.ts'
 import type { FragmentGrant } from '../../sql/ports/cluster.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
+import { publish } from '../../sql/session/memory/node-memory.ts'
 import type { StoreState } from '../../transaction/store-state.ts'
+import type { RelayPort } from '../../wire/pg/session-carrier.ts'
 import type { ClusterSignals } from './cluster-signals.ts'
 import { type Lender, LentSession } from './lent-session.ts'
 import { type OrderingCalls, type Update, type WorkerCalls, type WorkerInput, workerEnded } from './protocol.ts'
 import { RemoteSocket } from './remote-socket.ts'
+import { SpreadSession } from './spread-session.ts'
 import { addStatistics } from './statistics.ts'
 
 export interface WorkerOwner extends Omit<Lender, 'calls' | 'postedViews'> {
@@ -33,6 +36,9 @@ export class WorkerThread {
   /** Resolves with the reason, once the thread's sessions have ended and the engine has its memory back. */
   readonly ended: Promise<unknown>
   isServing = false
+  hasEnded = false
+  readonly isForLongWork: boolean
+  readonly spread = new Map<number, SpreadSession>()
   readonly #number: number
   readonly #thread: Thread
   readonly #owner: WorkerOwner
@@ -44,7 +50,8 @@ export class WorkerThread {
     const { sockets } = this
     this.#owner = owner
     this.#number = input.number
-    this.#thread = store.io.threads!.start(workerModule, input)
+    this.#thread = store.io.threads!.start(workerModule, input, input.isForLongWork ? 'low' : undefined)
+    this.isForLongWork = input.isForLongWork
     this.calls = new ThreadCalls(this.#thread.calls)
     const views = store.engine.publishViews!((view) => this.post({ view }))
     const started = Promise.withResolvers<void>()
@@ -58,7 +65,7 @@ export class WorkerThread {
       log: (level, event, fields) => store.io.log[level](event, fields),
       report(statistics): void {
         owner.requests += statistics.requests
-        addStatistics(database, store, statistics)
+        addStatistics(database, store, statistics, input.number)
         owner.cluster?.countLoad(statistics)
       },
       reportSlow: (report) => database.service(Diagnostics).slowQueries.receive(report),
@@ -70,6 +77,9 @@ export class WorkerThread {
       received: (id, bytes) => sockets.get(id)?.received(bytes),
       sent: (id, bytes) => sockets.get(id)?.sent(bytes),
       closed: (id) => this.#close(id),
+      output: (id, bytes) => this.spread.get(id)?.port.send(bytes),
+      drained: (id) => this.spread.get(id)?.port.drained(),
+      pauseInput: (id, isPaused) => this.spread.get(id)?.port.pause(isPaused),
       giveBack: (id, session) => sessionOf(id)?.takeBack(session),
       cancel: (id) => sessionOf(id)?.cancel(),
       lockRow: (id, text, mode) => sessionOf(id)?.mirror.lockRow(text, mode) ?? false,
@@ -93,6 +103,8 @@ export class WorkerThread {
     })
     this.ended = this.#thread.ended.then((reason) => {
       this.isServing = false
+      this.hasEnded = true
+      publish(input.memoryCounters, input.number, 0)
       this.calls.close(workerEnded(input.number))
       for (const id of sockets.keys()) this.#close(id)
       views.close()
@@ -102,6 +114,7 @@ export class WorkerThread {
   }
 
   post(update: Update): void {
+    if (this.hasEnded) return
     if ('view' in update) this.#postedViews++
     this.#thread.updates.post(update)
     this.#owner.sessions.signals.noteUpdate()
@@ -116,7 +129,16 @@ export class WorkerThread {
   adopt(socket: Socket): RemoteSocket | undefined {
     const { remoteAddress } = socket
     const id = ++this.#lastId
-    if (!this.#thread.sendSocket(socket, id)) return undefined
+    return this.#thread.sendSocket(socket, id) ? this.#addSocket(id, remoteAddress) : undefined
+  }
+
+  relay(port: RelayPort): SpreadSession {
+    const id = ++this.#lastId
+    this.spread.set(id, new SpreadSession(id, this.calls, this.#addSocket(id, ''), port))
+    return this.spread.get(id)!
+  }
+
+  #addSocket(id: number, remoteAddress: string): RemoteSocket {
     const owner = this.#owner
     const lender: Lender = {
       calls: this.calls,
@@ -137,10 +159,12 @@ export class WorkerThread {
   #close(id: number): void {
     const socket = this.sockets.get(id)
     this.sockets.delete(id)
+    this.spread.delete(id)
     socket?.closed()
   }
 
   terminate(): void {
+    this.isServing = false
     this.#thread.terminate()
   }
 }

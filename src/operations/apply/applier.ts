@@ -19,7 +19,7 @@ import type { Database } from '../../sql/session/database/database.ts'
 import { ownSession } from '../../sql/session/database/internal-sessions.ts'
 import { lockedPlan } from '../../sql/session/portals/plan-locks.ts'
 import { runPlan } from '../../sql/session/portals/run-plan.ts'
-import type { PreparedStatement } from '../../sql/session/statements/statements.ts'
+import type { PreparedStatement } from '../../sql/session/statements/prepared-statement.ts'
 import type { Value } from '../../sql/types/type.ts'
 import { forUpdate } from '../../transaction/index.ts'
 

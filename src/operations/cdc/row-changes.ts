@@ -6,7 +6,15 @@
  * value before it is reused. update-order.ts orders the updates among themselves.
  */
 
-import { DbError, storageIds, storageOfKey, type Timestamp } from '../../base/index.ts'
+import {
+  DbError,
+  knobs,
+  type MemoryAccount,
+  probe,
+  storageIds,
+  storageOfKey,
+  type Timestamp,
+} from '../../base/index.ts'
 import { hasOutOfLine } from '../../encoding/index.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
 import {
@@ -24,7 +32,7 @@ import type { QueryContext } from '../../sql/session/contexts.ts'
 import { plainContext, type Value } from '../../sql/types/type.ts'
 import type { Span } from '../../storage/index.ts'
 import { requireOnHistory } from '../../transaction/downtimes.ts'
-import { type FeedSubscription, type KeyChange, LockOwner, rowsEnd } from '../../transaction/index.ts'
+import { type FeedBatch, type FeedSubscription, type KeyChange, LockOwner, rowsEnd } from '../../transaction/index.ts'
 import { UpdateOrder } from './update-order.ts'
 
 export interface RowChange {
@@ -61,6 +69,8 @@ export interface RowChangeOptions {
   readonly unordered?: boolean
 }
 
+const closed = (): DbError => new DbError('query_canceled', 'the change stream is closed')
+
 function rank({ key, value, previous }: KeyChange): number {
   if (storageOfKey(key) === storageIds.catalog) return 0
   return value === undefined ? 1 : previous === undefined ? 3 : 2
@@ -89,10 +99,15 @@ export class RowChanges {
   #commit: Timestamp = 0
   #pending: Change[] = []
   readonly #copies = new Set<number>()
+  /** The part of a batch that has not been decoded. */
+  #rest: FeedBatch | undefined
+  /** The tuples of the batch that the consumer has. */
+  readonly #account: MemoryAccount
   #closed = false
 
   constructor(options: RowChangeOptions) {
     this.#options = options
+    this.#account = options.session.database.memory.feeds.child()
     this.#order = new UpdateOrder(options.session)
     this.#resolved = options.after
   }
@@ -105,9 +120,20 @@ export class RowChanges {
   /** Waits as `FeedSubscription.next` does, but a batch may be empty sooner. */
   async next(waitMs: number): Promise<RowBatch> {
     const subscription = this.#subscription ?? (await this.#subscribe())
-    const batch = await subscription.next(waitMs)
+    this.#account.resize(0)
+    let batch = this.#rest ?? (await subscription.next(waitMs))
+    if (this.#rest !== undefined) await this.#options.session.database.io.scheduler.pace('change feed')
+    if (this.#closed) throw closed()
+    this.#rest = undefined
     const changes: RowChange[] = []
-    for (const change of batch.changes) {
+    for (const [at, change] of batch.changes.entries()) {
+      // The feed's own limit does not count out-of-line values.
+      if (this.#account.used > 2 * knobs.feedBatchBytes) {
+        probe('rowBatchSplit')
+        this.#rest = { ...batch, changes: batch.changes.slice(at) }
+        batch = { ...batch, resolved: change.timestamp - 1, pending: (batch.pending ?? 0) + this.#rest.changes.length }
+        break
+      }
       const storage = storageOfKey(change.key)
       const isCatalog = storage === storageIds.catalog
       if (change.timestamp > this.#commit) this.#order.flush(changes)
@@ -137,6 +163,7 @@ export class RowChanges {
 
   close(): void {
     this.#closed = true
+    this.#account.close()
     this.#subscription?.close()
   }
 
@@ -167,6 +194,7 @@ export class RowChanges {
     const action = value === undefined ? 'delete' : previous === undefined ? 'insert' : 'update'
     const [row, old] = [value && decodeRow(table, value), previous && decodeRow(table, previous)]
     const bytes = (value?.length ?? 0) + (previous?.length ?? 0)
+    this.#account.charge(bytes)
     const change: RowChange = { timestamp, action, catalog: this.#catalog!, table, key, row, old }
     if (this.#options.unordered) out.push(change)
     else this.#order.add(change, bytes, out)
@@ -256,6 +284,6 @@ export class RowChanges {
     this.#subscription = subscription
     if (!this.#closed) return subscription
     subscription.close()
-    throw new DbError('query_canceled', 'the change stream is closed')
+    throw closed()
   }
 }

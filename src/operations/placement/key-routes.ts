@@ -10,7 +10,6 @@ import { present } from '../../sql/execute/tables.ts'
 import { bare } from '../../sql/plan/paths/key-bounds.ts'
 import type { Expr, Query } from '../../sql/query.ts'
 import type { ClientSession, WorkerContext } from '../../sql/session/contexts.ts'
-import type { PreparedStatement } from '../../sql/session/statements/statements.ts'
 import type { Type, Value } from '../../sql/types/type.ts'
 
 const maxStatementLength = 10_000
@@ -27,7 +26,7 @@ const byteKinds: Readonly<Record<number, string>> = { 25: 'text', 1043: 'text', 
 export function keyRoutes(session: WorkerContext, text: string): string | null {
   const { cluster } = session.database
   if (cluster === undefined || text.length > maxStatementLength) return null
-  const { query } = (session as ClientSession).prepare(text, []) as PreparedStatement
+  const { query } = session.statementCache.resolve((session as ClientSession).prepare(text, []))
   const [first] = query?.entries ?? []
   const oid = query?.modify?.relation ?? (first?.kind === 'relation' ? first.relation : 0)
   const table = session.catalog.relation(oid)

@@ -1,6 +1,6 @@
 /**
  * Automatic ANALYZE: now and then the tables whose size has moved away from their statistics are read again, one at a
- * time and in slices with rests between them, by a session of the node's own. Each round also runs index maintenance.
+ * time, in the background, by a session of the node's own. Each round also runs index maintenance.
  *
  * Not here: what statistics are (commands/analyze.ts).
  */

@@ -64,11 +64,14 @@ export class Catalog {
   /** Grows with every change; equal versions mean equal catalogs. */
   readonly version: number
   readonly databaseOid: number
+  /** Identifies the snapshots that descend from one empty catalog. */
+  readonly lineage: object
   readonly #tables: Readonly<Record<Kind, Layer>>
   readonly #functions = new Map<string, FunctionDescriptor[]>()
   #functionsReady = false
 
-  constructor(databaseOid: number, version: number, tables: Readonly<Record<Kind, Layer>>) {
+  constructor(databaseOid: number, version: number, tables: Readonly<Record<Kind, Layer>>, lineage: object = {}) {
+    this.lineage = lineage
     this.databaseOid = databaseOid
     this.version = version
     this.#tables = tables
@@ -93,7 +96,12 @@ export class Catalog {
     }
     const tables: Record<Kind, Layer> = { ...this.#tables }
     for (const [kind, list] of byKind) tables[kind] = tables[kind].with(list)
-    return new Catalog(this.databaseOid, this.version + 1, tables)
+    return new Catalog(this.databaseOid, this.version + 1, tables, this.lineage)
+  }
+
+  /** Whether keeping this snapshot beside the other costs only their differences. */
+  sharesStorage(other: Catalog): boolean {
+    return kinds.every((kind) => this.#tables[kind].sharesStorage(other.#tables[kind]))
   }
 
   /** What makes this snapshot of an earlier one. */

@@ -50,6 +50,10 @@ export class Layer {
     return d !== undefined || this.#changed.has(id) ? d : this.#base.map.get(id)
   }
 
+  sharesStorage(other: Layer): boolean {
+    return this.#base === other.#base
+  }
+
   /** All descriptors in the order they came, replaced ones in their old place. */
   values(): Iterable<Descriptor> {
     return this.#changed.size === 0 ? this.#base.map.values() : this.#merged()

@@ -78,12 +78,13 @@ export function* analyzeTable(session: DdlContext, relation: RelationDescriptor)
   const sample: Value[][] = []
   for (const row of reservoir) {
     const values = Array.isArray(row) ? row : decode(row, new DataView(row.buffer, row.byteOffset, row.length), 0)
-    if (sample.push(values) % 256 === 0 && session.sliceSpent) yield YIELD
+    if (sample.push(values) % 64 === 0 && session.sliceSpent) yield YIELD
   }
   const columns: Record<number, ColumnStatistics> = {}
   for (const [i, c] of live.entries()) {
     if (session.sliceSpent) yield YIELD
     const values = sample.map((row) => row[i])
+    if (session.sliceSpent) yield YIELD
     columns[c.number] = yield* columnStatistics(session, values, rows, access.types[c.number - 1])
   }
   const joint: JointStatistics[] = []

@@ -5,14 +5,10 @@ import type { ColumnStatistics } from '../catalog/descriptors.ts'
 import { GradualSort } from '../execute/operators/incremental-sort.ts'
 import type { CatalogAccess, Waiting } from '../session/contexts.ts'
 import { abbreviatesIntegers, abbreviatorOf } from '../types/abbreviation.ts'
-import { TextType } from '../types/string/text.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
 
 const buckets = 100
 const mostCommon = 100
-/** A sample of texts up to this length is sorted in one step. */
-const shortText = 256
-const surrogate = /[\ud800-\udfff]/
 
 /** Stands for a wide value, which is not compared with others: it counts as the only one of its kind. */
 export class WideValue {
@@ -61,12 +57,6 @@ function* groupValues(session: Waiting, values: readonly Value[], type: Type): S
     addToGroups(groups, values.slice(from, from + knobs.analyzeSliceValues), type)
   }
   if (!type.ordered) return [...groups.values()]
-  if (type.compare === TextType.prototype.compare && type.key === TextType.prototype.key) {
-    const texts = [...groups.keys()] as string[]
-    // The native sort compares UTF-16 units, which is code point order if there is no surrogate.
-    if (texts.every((text) => text.length <= shortText && !surrogate.test(text)))
-      return texts.sort().map((text) => groups.get(text)!)
-  }
   const abbreviate = abbreviatorOf(type)
   const sort = new GradualSort(
     [...groups.values()],
@@ -110,8 +100,10 @@ export function* columnStatistics(
     correlation: 0,
   }
   if (present.length === 0 || !type.hashable) return empty
+  if (session.sliceSpent) yield YIELD
   const narrow = present.filter((v) => !(v instanceof WideValue))
   const groups = yield* groupValues(session, narrow, type)
+  if (session.sliceSpent) yield YIELD
   const n = present.length
   const wide = n - narrow.length
   const d = groups.length + wide
@@ -125,6 +117,7 @@ export function* columnStatistics(
     .filter(({ count }) => count > 1 && count > (n / d) * 1.25)
     .sort((a, b) => b.count - a.count)
     .slice(0, mostCommon)
+  if (session.sliceSpent) yield YIELD
   const isCommon = new Set(common)
   const widthOf = (v: Value): number => (v instanceof WideValue ? v.bytes : text(v).length)
   const width = present.slice(0, 100).reduce((s: number, v) => s + widthOf(v), 0) / Math.min(100, n)

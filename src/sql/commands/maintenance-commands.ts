@@ -17,6 +17,7 @@ import { optionText } from '../ddl/storage-parameters.ts'
 import { storageReplaced } from '../ddl/table-hooks.ts'
 import { awaited } from '../execute/awaited.ts'
 import type { CallContext, CatalogAccess, DdlContext, Notices } from '../session/contexts.ts'
+import { vacuumEverywhere } from '../session/database/vacuum.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
 import { parseBool } from '../types/bool.ts'
 import { analyzeTable } from './analyze.ts'
@@ -66,6 +67,11 @@ function* vacuum(session: DdlContext, node: any): Command {
     over = true
   }
   if (isVacuum) database.store.collect()
+  const storages = owned
+    .flatMap((r) => [r.oid, ...r.indexes])
+    .flatMap((oid) => session.catalog.relation(oid)?.storage || [])
+  if (isVacuum && isOn(node.options, 'full') && storages.length > 0)
+    yield* awaited(session, vacuumEverywhere(database, storages))
   return { tag: isVacuum ? 'VACUUM' : 'ANALYZE' }
 }
 

@@ -25,8 +25,7 @@ function* prepare(session: Planning & PreparedStatements, node: any, text: strin
   const types = (node.argtypes ?? []).map((n: any) => resolveTypeName(context, n.TypeName).type)
   const body = text.replace(/^[\s\S]*?\bAS\b\s*/i, '').replace(/;\s*$/, '')
   const raw = { node: node.query, start: 0, length: body.length, startByte: 0 }
-  const statement = session.statementCache.prepare(body, raw, types)
-  statement.source = text
+  const statement = session.statementCache.prepareText(body, types, false, () => raw, text)
   session.statements.set(node.name, statement)
   return { tag: 'PREPARE' }
 }
@@ -63,7 +62,7 @@ function* discard(session: WorkerContext, node: any): Command {
       session.settings.resetAll()
       session.settings.commit()
       session.statements.clear()
-      session.statementCache.forget()
+      session.statementCache.forgetPrivate()
       session.advisory.releaseAll()
       session.currvals.values.clear()
       session.notifications.unlisten(undefined)

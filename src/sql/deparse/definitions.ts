@@ -11,6 +11,7 @@ import { relationEntry } from '../bind/from.ts'
 import { emptyQuery } from '../bind/select.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import type { Catalog } from '../catalog/catalog.ts'
+import { CatalogMemo } from '../catalog/catalog-memo.ts'
 import { collationName, defaultCollation, effectiveCollation } from '../catalog/collations.ts'
 import {
   type Column,
@@ -101,7 +102,7 @@ type Found =
   | { readonly check: Expr; readonly validated: boolean }
   | { readonly domain: TypeDescriptor }
 
-const constraintsByOid = new WeakMap<Catalog, ReadonlyMap<number, Found>>()
+const constraintsByOid = new CatalogMemo<ReadonlyMap<number, Found>>()
 
 /** Constraints of tables and domains by object id, for one catalog snapshot. */
 function constraintsOf(catalog: Catalog): ReadonlyMap<number, Found> {

@@ -32,10 +32,16 @@ export class DelegatedFragment implements RunningFragment {
    * Throws as `FragmentRun` does.
    * @param runHere starts it on this thread instead, if a worker would lack rows
    */
-  constructor(database: Database, id: string, fragment: Fragment, runHere: () => RunningFragment) {
+  constructor(
+    database: Database,
+    workers: FragmentWorkers,
+    id: string,
+    fragment: Fragment,
+    runHere: () => RunningFragment,
+  ) {
     const source = queryOf(database, fragment)
     this.#id = id
-    this.#workers = database.hosts!.workers!
+    this.#workers = workers
     this.#exchange = new Exchange(this.#workers.hosts, database.io.tasks)
     this.#tx = database.store.begin(new LockOwner(0), 'repeatable read', true) as ClusterTransaction
     this.#started = this.#start(source, fragment).then((run) => run ?? runHere())

@@ -47,14 +47,16 @@ export class FragmentService extends Exchange implements DatabaseService {
 
   #start(id: string, fragment: Fragment): void {
     if (!this.#serving) throw this.#lost('it is starting or stopping')
-    const { workers } = this.hosts
-    const limit = knobs.maxFragmentsPerThread * (workers?.count ?? 1)
+    const { threads, io } = this.#database
+    const movesAway = knobs.movedQueries && fragment.readsLocally && threads !== undefined && io.scheduler.isContended()
+    const workers = movesAway ? threads.request(knobs.threadDemandMicros / 2) : this.hosts.workers
+    const limit = knobs.maxFragmentsPerThread * (this.hosts.workers?.count ?? 1)
     if (this.running.size >= limit) throw this.#lost(`it runs ${limit} fragments already`)
     probe('fragmentStarted')
     const runHere = (): FragmentRun => new FragmentRun(this.#database, id, fragment)
     const delegates = workers !== undefined && fragment.readsLocally
     if (delegates) probe('fragmentDelegated')
-    const run = delegates ? new DelegatedFragment(this.#database, id, fragment, runHere) : runHere()
+    const run = delegates ? new DelegatedFragment(this.#database, workers, id, fragment, runHere) : runHere()
     this.running.set(id, { run, expiry: this.#expiry(id) })
   }
 

@@ -23,28 +23,53 @@ export type Eval = (x: Execution) => Value
 /** Thrown by expressions whose sub-plan must wait; the driver catches it and calls the plan again. */
 export const suspended = Symbol('suspended')
 
-/** Who pays for what is kept: a statement, or a cursor beyond its own. */
+/** The leaf of the memory accounts: the rows that a statement or a cursor keeps. */
 export class Account {
   readonly session: ExecutionSession
-  #memory = 0
+  #used = 0
+  /** The bytes that the session's account has granted. */
+  #reserved = 0
 
   constructor(session: ExecutionSession) {
     this.session = session
   }
 
-  /** Accounts for kept rows. Raises out_of_memory above the statement's hard limit. */
+  /** Throws out_of_memory above the limit of the statement, its role or the node. */
   grow(bytes: number): void {
-    this.#memory += bytes
-    if (this.#memory > this.session.cachedSettings.statementMemory) {
+    this.#used += bytes
+    if (this.#used > this.#reserved + knobs.memoryQuantumBytes) this.#reserve()
+  }
+
+  #reserve(): void {
+    const { cachedSettings, memory } = this.session
+    if (this.#used > cachedSettings.statementMemory) {
       throw new DbError('out_of_memory', 'statement exceeds its memory limit', {
-        detail: `Limit: ${this.session.cachedSettings.statementMemory} bytes (lattice.statement_memory).`,
+        detail: `Limit: ${cachedSettings.statementMemory} bytes (lattice.statement_memory).`,
         hint: 'Add a condition or an index, or raise lattice.statement_memory.',
       })
     }
+    memory.reserve(this.#used - this.#reserved)
+    this.#reserved = this.#used
+    if (!this.outlivesTransaction) memory.statements.add(this)
   }
 
+  /** Otherwise the transaction's end releases it, if its owner has not. */
+  outlivesTransaction = false
+
   shrink(bytes: number): void {
-    this.#memory -= bytes
+    this.#used -= bytes
+    if (this.#used <= 0) this.release()
+    else if (this.#used < this.#reserved - knobs.memoryQuantumBytes) {
+      this.session.memory.release(this.#reserved - this.#used)
+      this.#reserved = this.#used
+    }
+  }
+
+  release(): void {
+    if (this.#reserved === 0) return
+    this.session.memory.release(this.#reserved)
+    this.session.memory.statements.delete(this)
+    this.#reserved = 0
   }
 }
 

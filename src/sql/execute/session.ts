@@ -1,6 +1,6 @@
 /** What running statements ask of the session that runs them. */
 
-import type { DbError, Step } from '../../base/index.ts'
+import type { DbError, Reservations, Step } from '../../base/index.ts'
 import type { Clock, Task } from '../../io/index.ts'
 import type { LockOwner, OwnedTransaction } from '../../transaction/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
@@ -48,10 +48,22 @@ export interface ValueCasts {
   checking<T>(read: () => T): Writing<T>
 }
 
+export interface StatementMemory extends Reservations {
+  /** The accounts that have a reservation, and end with the transaction. */
+  readonly statements: Set<{ release(): void }>
+  /** While memory is scarce and the session holds much of it: its bytes. Otherwise 0. */
+  readonly scarceBytes: number
+  readonly used: number
+  /** Throws out_of_memory unless a built-in call may allocate so many bytes. */
+  requireForCall(bytes: number): void
+  endTransaction(): void
+}
+
 export interface ExecutionSession extends SystemSession, Participating {
   readonly types: TypeContext
   readonly clock: Clock
   readonly task: Task
+  readonly memory: StatementMemory
   readonly catalog: Catalog
   readonly names: NameScope
   readonly tables: Tables

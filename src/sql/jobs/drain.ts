@@ -16,7 +16,7 @@ type Selector = { readonly writersOf: number } | { readonly snapshotsIn: number 
 /** A transaction changes its id when it leaves a worker thread, so a node with workers names each by its start. */
 function localTransactions(database: Database, selector: Selector): number[] {
   const { store, sessions, hosts, cluster } = database
-  const hasWorkers = hosts !== cluster || cluster?.workers !== undefined
+  const hasWorkers = hosts !== cluster || cluster?.workers !== undefined || database.threads !== undefined
   const nameOf = (tx: Pick<OwnedTransaction, 'id' | 'startMicros'>): number => (hasWorkers ? tx.startMicros : tx.id)
   const onWorkers = [...sessions.values()].flatMap(({ onWorker, databaseOid }) =>
     onWorker !== undefined && isSelected(onWorker.slot, databaseOid, selector) ? onWorker.slot.transactionMicros : [],

@@ -40,9 +40,16 @@ const pseudoTypes: Readonly<Record<number, number>> = {
   [rowKey]: byteaOid,
 }
 
+/** The indirection through which a shared plan reaches the session that runs it. */
+export interface PlanBorrower {
+  session: object
+  readonly source: { readonly tables: Tables }
+}
+
 /** One plan under construction: registers are numbered across all its queries. */
 export class PlanBuilder {
   readonly context: BindContext
+  borrower: PlanBorrower | undefined
   registers = 0
   /** Sub-plans to forget the state of when an execution starts. */
   readonly resets: ((x: Execution) => void)[] = []

@@ -21,6 +21,7 @@ import type { RoutineContext } from '../session/contexts.ts'
 import type { ProcedureResult, Variables } from '../session/modules.ts'
 import { columnNames } from '../session/portals/call-portal.ts'
 import { requirePresent } from '../session/portals/plan-locks.ts'
+import { type CacheEntry, use } from '../session/statements/plan-store.ts'
 import { Effects } from '../session/transaction/statement-undo.ts'
 import { SqlArray } from '../types/container/array.ts'
 import { type CompositeType, SqlRecord } from '../types/container/record.ts'
@@ -62,6 +63,8 @@ const triggerVariables: readonly (readonly [name: string, type: number])[] = [
 ]
 const triggerNames = ['new', 'old', ...triggerVariables.map(([name]) => name)]
 const triggerTypes = triggerVariables.map(([, type]) => type)
+/** Estimate: the heap of a routine with its plans. */
+const codeBytesPerCharacter = 300
 const triggerScope = {}
 const noValues: readonly Value[] = []
 
@@ -72,7 +75,11 @@ function resultOf(f: FunctionDescriptor, values: readonly Value[], frame: Frame)
 
 export class Procedures {
   readonly #session: RoutineContext
-  readonly #codes = new WeakMap<FunctionDescriptor, Map<number, { readonly code: Code; readonly table: number }>>()
+  readonly #codes = new WeakMap<
+    FunctionDescriptor,
+    Map<number, { readonly entry: CacheEntry<Code>; readonly table: number }>
+  >()
+  #parsed = 0
   #depth = 0
   #evaluation: Execution | undefined
   readonly #held = new Set<Call>()
@@ -316,7 +323,7 @@ export class Procedures {
   /** See `ExecutionSession`. `args` may have further items. */
   compute(f: FunctionDescriptor, args: readonly Value[]): Value | undefined {
     // The first call parses the body, and raises its errors.
-    const code = this.#codes.get(f)?.get(0)?.code
+    const code = use(this.#codes.get(f)?.get(0)?.entry)
     if (code === undefined) return undefined
     const session = this.#session
     const { whole } = code
@@ -430,13 +437,21 @@ export class Procedures {
       codes = new Map()
       this.#codes.set(f, codes)
     }
-    let code = codes.get(key)?.code
+    let code = use(codes.get(key)?.entry)
     if (code === undefined) {
       const { catalog } = this.#session
       for (const [oid, kept] of codes) if (catalog.relation(kept.table) === undefined) codes.delete(oid)
       // Earlier releases stored functions without checking their RETURN statements, and those must still run.
       code = new Code(parseBlock(f.body, f.prokind === 'p' ? { kind: 'procedure', set: false } : undefined))
-      codes.set(key, { code, table })
+      const { store, scopes } = this.#session.statementCache
+      const entry = store.set(
+        scopes.privatePrefix,
+        String(this.#parsed++),
+        code,
+        codeBytesPerCharacter * f.body.length,
+        catalog,
+      )
+      codes.set(key, { entry, table })
     }
     return code
   }

@@ -288,7 +288,7 @@ export class Queries {
       plan.role === this.#session.role &&
       place.scope === this.#frame.scope &&
       place.wanted === wanted &&
-      place.settings === this.#session.statementCache.settingsVersion &&
+      place.settings === this.#session.statementCache.scopes.settingsVersion &&
       (place.records.length === 0 || place.records.every(({ at, row }) => sameShape(row, this.#frame.values[at])))
     )
   }
@@ -321,7 +321,7 @@ export class Queries {
     if (known === undefined && isKept(plan)) place.plans.add(plan)
     place.scope = this.#frame.scope
     place.wanted = wanted
-    place.settings = session.statementCache.settingsVersion
+    place.settings = session.statementCache.scopes.settingsVersion
     place.records = records
     place.types = plan.fields?.map((f) => f.type) ?? []
     place.names = plan.fields?.map((f) => f.name) ?? []

@@ -34,7 +34,7 @@ export class Region {
   /** Counts a call or an iteration. Returns true if it is time to `install` code. */
   warm(session: RoutineContext): boolean {
     const { catalog, role } = session
-    const settings = session.statementCache.settingsVersion
+    const settings = session.statementCache.scopes.settingsVersion
     if (catalog !== this.#catalog || role !== this.#role || settings !== this.#settings) {
       this.#catalog = catalog
       this.#role = role

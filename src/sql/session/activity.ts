@@ -10,6 +10,9 @@ export interface Activity {
   readonly micros: number
 }
 
+/** Limit: the characters of an idle session's last statement in pg_stat_activity. */
+const maxIdleLength = 65_536
+
 export class LatestStatement {
   text = ''
   /** When it arrived, on the wall clock. */
@@ -19,6 +22,11 @@ export class LatestStatement {
 
   constructor(session: NodeAccess) {
     this.#session = session
+  }
+
+  /** A substring would keep the whole text alive, so it is copied. */
+  trim(): void {
+    if (this.text.length > maxIdleLength) this.text = Buffer.from(this.text.slice(0, maxIdleLength)).toString()
   }
 
   note(text: string): void {

@@ -95,7 +95,7 @@ export interface NodeAccess extends Shared<'clock' | 'service' | 'sequences'> {
 }
 
 /** Suspending, cancelling and time-slicing the running statement. */
-export interface Waiting extends Shared<'task' | 'running' | 'blocker' | 'ready' | 'cancelled'> {
+export interface Waiting extends Shared<'memory' | 'task' | 'running' | 'blocker' | 'ready' | 'cancelled'> {
   readonly owner: LockOwner
   readonly closed: boolean
   readonly latestStatement: LatestStatement
@@ -141,6 +141,7 @@ export interface ConnectionState extends Shared<'currvals'> {
 /** The steps of a client's statement from its text to its implicit commit. */
 export interface StatementLifecycle extends Pick<SqlSession, 'syncFollows'> {
   readonly reading: Reading
+  readonly seesCommittedCatalog: boolean
   readonly earlyWait: EarlyWait
   readonly timeouts: SessionTimeouts
   readonly timeout: StatementTimeout

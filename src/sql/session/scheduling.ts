@@ -13,6 +13,7 @@ export function taskOf(session: CommandContext): Task {
     {
       isBackground,
       describe: () => fingerprint(session.latestStatement.text).slice(0, maxDescribedLength) || 'internal session',
+      scarceBytes: () => session.memory.scarceBytes,
       isUrgent: () => session.cancelled !== undefined || session.owner.blocksOthers,
     },
     isBackground ? 0 : session.authenticated,

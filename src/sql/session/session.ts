@@ -9,6 +9,7 @@ import {
   END,
   type ErrorCode,
   type ErrorFields,
+  knobs,
   requireOrderingThread,
   type Step,
   WAIT,
@@ -42,6 +43,7 @@ import { Casts } from './casts.ts'
 import type { ClientSession, CommandContext } from './contexts.ts'
 import type { Database } from './database/database.ts'
 import { DiskSpill } from './database/spill-files.ts'
+import { SessionMemory } from './memory/session-memory.ts'
 import type { RoutineRuntime } from './modules.ts'
 import { currentRow } from './portals/current-row.ts'
 import { SessionPortals } from './portals/portals.ts'
@@ -56,11 +58,12 @@ import { reportedSettings, Settings } from './settings/settings.ts'
 import { SessionTimeouts } from './settings/timeouts.ts'
 import { settleTypes } from './settings/type-settings.ts'
 import { EarlyLocks } from './statements/early-locks.ts'
+import { NamedStatements } from './statements/named-statements.ts'
 import { Reading } from './statements/parse-queue.ts'
 import { EarlyWait } from './statements/statement-monitor.ts'
 import { Repetition } from './statements/statement-retry.ts'
 import { StatementTimeout } from './statements/statement-timeout.ts'
-import { type PreparedStatement, StatementCache } from './statements/statements.ts'
+import { StatementCache } from './statements/statements.ts'
 import { SystemRows } from './system-rows.ts'
 import { admission } from './transaction/admission.ts'
 import { SessionAdvisoryLocks } from './transaction/advisory-locks.ts'
@@ -84,7 +87,8 @@ export class Session implements SqlSession, CommandContext {
   readonly settings: Settings
   readonly owner: LockOwner
   readonly task: Task
-  readonly statements = new Map<string, Prepared>()
+  readonly statements: NamedStatements
+  readonly memory: SessionMemory
   readonly portals = new SessionPortals()
   readonly systemRows: SystemRows = new SystemRows(this)
   readonly tables: Tables
@@ -141,6 +145,8 @@ export class Session implements SqlSession, CommandContext {
     this.secretKey = new DataView(random.buffer, random.byteOffset).getInt32(0)
     this.owner = new LockOwner(processId)
     this.task = taskOf(this)
+    this.memory = new SessionMemory(this)
+    this.statements = new NamedStatements(this.memory)
     if (database.sync !== undefined) this.owner.admission = (table, mode) => admission(this, table, mode)
     this.startedMicros = database.io.clock.wallMicros()
     this.settings = new Settings((name, value) => this.#settingChanged(name, value), database.maxConnections)
@@ -154,7 +160,7 @@ export class Session implements SqlSession, CommandContext {
     this.timeouts = new SessionTimeouts(database.io.tasks, (error) => this.events.terminate(error))
     this.deferred = new DeferredChecks()
     this.participants = database.services.flatMap((service) => service.participant?.(this) ?? [])
-    bindSession(this.types, this)
+    bindSession(this.types, { session: this })
     this.cachedSettings.read()
     initializeSettings(this)
   }
@@ -176,6 +182,10 @@ export class Session implements SqlSession, CommandContext {
   get catalog(): Catalog {
     return this.#own.current
   }
+  get seesCommittedCatalog(): boolean {
+    return this.#own.equals(this.database.catalog(this.databaseOid))
+  }
+
   get names(): NameScope {
     const { catalog } = this
     if (this.#names?.catalog !== catalog || this.#names.rights.role.oid !== this.role) {
@@ -322,7 +332,7 @@ export class Session implements SqlSession, CommandContext {
         settleRoles(this)
         break
     }
-    this.statementCache?.settingChanged(name)
+    this.statementCache?.scopes.settingChanged(name)
     if (reportedSettings.includes(name)) this.events.parameter(name, value)
   }
 
@@ -371,7 +381,7 @@ export class Session implements SqlSession, CommandContext {
     this.#called()
     this.block.alone = true
     const { statementCache } = this
-    return statementCache.counted(statementCache.bind(prepared as PreparedStatement, values, false), prepared.text)
+    return statementCache.counted(statementCache.bind(prepared, values, false), prepared.text)
   }
   /** The client asks for something: it is idle no more, and a cancel that came while it was has nothing to cancel. */
   #called(): void {
@@ -389,6 +399,9 @@ export class Session implements SqlSession, CommandContext {
     this.effects.clear()
     if (this.advisory.awaitReleases() === WAIT) return WAIT
     this.notifications.deliver()
+    if (this.running !== undefined && this.latestStatement.text.length > knobs.largeMessageBytes)
+      this.statements.trimUnnamed()
+    this.latestStatement.trim()
     // It has the transaction, with all that it has written.
     this.running = undefined
     this.timeouts.idle(this.block.isExplicit)
@@ -455,6 +468,8 @@ export class Session implements SqlSession, CommandContext {
     this.advisory.end()
     this.notifications.end()
     this.database.sessions.delete(this.processId)
+    this.statementCache.forgetPrivate()
+    this.memory.close()
     this.dropTemporary()
   }
 
@@ -485,7 +500,7 @@ export class Session implements SqlSession, CommandContext {
   noteSnapshotCatalog(catalog: Catalog): void {
     this.#own.noteSnapshot(catalog)
     // Cached plans may use indexes that are newer than this snapshot.
-    if (catalog !== this.catalog) this.statementCache.invalidatePlans()
+    if (catalog !== this.catalog) this.statementCache.scopes.invalidatePlans()
   }
 
   noteEstimate(operator: string, estimated: number, actual: number): void {

@@ -1,15 +1,32 @@
 /** A session's cached rows of system relations, by oid. */
+
+import { knobs } from '../../base/index.ts'
 import type { Value } from '../types/type.ts'
-import type { StatementContext } from './contexts.ts'
+import type { QueryContext } from './contexts.ts'
 
 export class SystemRows extends Map<number, readonly (readonly Value[])[]> {
-  readonly #session: StatementContext
+  readonly #session: QueryContext
   #version = -1
   #role = 0
 
-  constructor(session: StatementContext) {
+  constructor(session: QueryContext) {
     super()
     this.#session = session
+  }
+
+  /** Each session's rows are as large as the catalog, so only the latest readers keep theirs. */
+  override set(oid: number, rows: readonly (readonly Value[])[]): this {
+    const holders = this.#session.database.systemRowHolders
+    holders.delete(this)
+    holders.add(this)
+    for (const holder of holders)
+      if (
+        holders.size > knobs.maxSystemRowSessions &&
+        (holder.#session.running === undefined || holder.#session.closed) &&
+        holders.delete(holder)
+      )
+        holder.clear()
+    return super.set(oid, rows)
   }
 
   /** Drops the rows if the catalog or the role has changed. */

@@ -26,7 +26,7 @@ export function typeContextOf(session: QueryContext & StatementLifecycle): TypeC
     requireFinalized: (feature, version) => session.database.store.versionGate.check(feature, version),
     randomBytes: (n) => session.database.io.random.bytes(n),
     limits: {
-      memory: () => Math.min(session.cachedSettings.statementMemory, session.database.io.tasks.heapBytes / 2),
+      requireMemory: (bytes) => session.memory.requireForCall(bytes),
       checkInterrupt: () => session.timeout.check(),
       remainingMs: () => session.timeout.remainingMs(),
     },

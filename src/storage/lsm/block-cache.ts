@@ -35,6 +35,7 @@ export class BlockCache {
   bytes = 0
   /** The indexes and filters of open tables. */
   pinnedBytes = 0
+  #lentBytes = 0
   hits = 0
   misses = 0
   readonly reads: ReadCounts = { blocksHit: 0, blocksRead: 0, bytesDecoded: 0, versionsSkipped: 0 }
@@ -49,7 +50,16 @@ export class BlockCache {
 
   /** The room for blocks. They keep a quarter of the total, however much is pinned. */
   get budgetBytes(): number {
-    return Math.max(this.#totalBytes / 4, this.#totalBytes - this.pinnedBytes)
+    return Math.max(this.#totalBytes / 4, this.#totalBytes - this.pinnedBytes - this.#lentBytes)
+  }
+
+  resize(bytes: number): void {
+    this.#totalBytes = bytes
+  }
+
+  lend(bytes: number): void {
+    this.#lentBytes = bytes
+    while (this.bytes > this.budgetBytes && this.#ring.length > 1) this.#evict(undefined)
   }
 
   /** Keeps only `ownBytes` for this thread, until `stop`. */
@@ -98,7 +108,7 @@ export class BlockCache {
     this.#dropped = 0
   }
 
-  #evict(kept: Run): void {
+  #evict(kept: Run | undefined): void {
     const ring = this.#ring
     // Only the one that is kept may be left when others were gone.
     while (ring.length > 1) {

@@ -6,7 +6,7 @@
  *
  * Not here: the choice (compaction/strategy.ts), the merge (compaction/merge.ts).
  */
-import type { Timestamp } from '../../base/index.ts'
+import { storageOfKey, type Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { Arenas } from './arenas.ts'
 import { mergeTables, type Piece } from './compaction/merge.ts'
@@ -34,6 +34,8 @@ export class Compactor {
   stopped: () => boolean = () => false
   /** Called when level 0 was compacted in the middle of a longer compaction. */
   drained: () => void = () => {}
+  /** By storage id: VACUUM FULL has asked for the space of the versions that were dead at the timestamp. */
+  readonly vacuumed = new Map<number, Timestamp>()
   compactions = 0
   /** Bytes of the SSTables written. */
   bytesCompacted = 0
@@ -51,11 +53,20 @@ export class Compactor {
   /** Does one compaction, if one is due; tells whether. */
   async once(byHand: boolean): Promise<boolean> {
     const { rules } = this.#settings
-    const applied: PickRules = byHand ? { ...rules, ...everything } : rules
+    const applied: PickRules = byHand ? { ...rules, ...everything } : { ...rules, isVacuumed: this.#isVacuumed }
     const pick = this.#damagedPick() ?? this.#picker.next(this.#levels(), this.#collected(), applied)
-    if (pick === undefined) return false
+    if (pick === undefined) {
+      for (const [storage, at] of this.vacuumed) if (at <= this.#collected()) this.vacuumed.delete(storage)
+      return false
+    }
     await this.#run(pick)
     return !this.stopped()
+  }
+
+  readonly #isVacuumed = ({ start, end, collectable }: TableMeta): boolean => {
+    for (const [storage, at] of this.vacuumed)
+      if (collectable <= at && storageOfKey(start) <= storage && storage <= storageOfKey(end)) return true
+    return false
   }
 
   /** Picks a table with damaged metadata for a rewrite. The tables of level 0 overlap, so they all move down. */

@@ -414,6 +414,12 @@ export class LsmEngine implements Engine {
     if (this.#set.forgetting && !this.#closed) await this.#set.edit(() => ({}))
   }
 
+  async vacuum(storages: readonly number[], at: Timestamp): Promise<void> {
+    await this.flush()
+    for (const storage of storages) this.#compactor.vacuumed.set(storage, at)
+    this.#compacting.runNow()
+  }
+
   async compact(): Promise<void> {
     this.#byHand = true
     this.#compacting.runNow()
@@ -454,11 +460,17 @@ export class LsmEngine implements Engine {
     return splitKeys(this.#memtables, this.#set.version, span, parts)
   }
 
-  shareCache(threads: number): SharedCache {
-    const { cacheBytes } = this.#settings
+  lendCache(bytes: number): void {
+    this.#cache.lend(bytes)
+  }
+
+  shareCache(threads: number, apart = false): SharedCache {
+    const cacheBytes = this.#settings.cacheBytes / (apart ? 4 : 1)
     const blocks = SharedBlocks.allocate((cacheBytes * 3) / 4, threads + 1)
     const shared = { blocks, ownBytes: cacheBytes / 4 / (threads + 1) }
-    this.#cache.share(this.#io, shared, 0)
+    // The remaining quarter pays for the threads' heaps.
+    if (apart) this.#cache.resize(2 * cacheBytes)
+    else this.#cache.share(this.#io, shared, 0)
     return shared
   }
 

@@ -128,7 +128,7 @@ export abstract class MemtableTree implements Slab {
       leaf = this.words[leaf + 2]
       if (leaf === 0) return 0
       slot = 0
-    }
+    } else if (this.words[leaf + wordsAt + slot] !== this.word) return 0
     const header = this.words[leaf + slotsAt + slot]
     const length = this.words[(header >>> 2) + 3] & lengthMask
     if (length !== key.length) return 0

@@ -21,6 +21,9 @@ export interface ExpandableBlock extends ColumnBlock {
   keys(): Run
 }
 
+/** Keeps the compiler from removing reads that only warm the cache. */
+const prefetched = new Float64Array(1)
+
 export class Run implements Slab {
   // What a point read looks at comes first: V8 lays fields out in this order, and a block's run is mostly in no cache.
   view: DataView
@@ -139,6 +142,8 @@ export class Run implements Slab {
     // Neighbouring words differ then, so no other entry can have the key.
     if (!this.isEvenlySpaced) {
       const words = this.words!
+      // The directory is wanted next. Reading it at the guess lets its cache misses overlap those of the search.
+      prefetched[0] = view.getUint8(this.startOf(low)) + this.timestampOf(low) + this.infoOf(low)
       low = this.firstWithWord(key, keyStart, keyLength, low)
       if (low + 1 < count && words[low + 1] === words[low]) {
         if (this.evenKeys !== keyLength) return -1

@@ -7,7 +7,7 @@
  */
 
 import { crc32 } from 'node:zlib'
-import { formats, nodeLocalSpaces, storageIds, storageOfKey, type Timestamp } from '../../base/index.ts'
+import { formats, largeValueMark, nodeLocalSpaces, storageIds, storageOfKey, type Timestamp } from '../../base/index.ts'
 import { copyOf, putSafe } from '../../encoding/index.ts'
 import type { ColumnarShape } from '../engine.ts'
 import { BlockBuilder, blockEntries } from './block.ts'
@@ -61,6 +61,9 @@ interface IndexRow {
   readonly entries: number
 }
 
+/** Estimate: the size of the out-of-line value that a tombstone hides in an older SSTable. */
+const assumedLargeValueBytes = 128 * 1024
+
 export class TableBuilder {
   readonly #file: number
   readonly #format: TableFormat
@@ -80,6 +83,8 @@ export class TableBuilder {
   #entries = 0
   #deletions = 0
   #superseded = 0
+  #supersededBytes = 0
+  #deletedLargeValues = 0
   #oldest = Number.MAX_SAFE_INTEGER
   #newest = 0
   #collectable: Timestamp = Number.MAX_SAFE_INTEGER
@@ -200,7 +205,7 @@ export class TableBuilder {
     const properties: TableProperties = {
       entries: this.#entries,
       deletions: this.#deletions,
-      superseded: this.#superseded,
+      superseded: this.#garbageWeight(),
       oldest: this.#oldest,
       newest: this.#newest,
       collectable: this.#collectable,
@@ -225,6 +230,13 @@ export class TableBuilder {
     return { bytes: this.#out.subarray(0, this.#length), properties }
   }
 
+  /** See `TableProperties.superseded`. */
+  #garbageWeight(): number {
+    if (4 * this.#deletedLargeValues * assumedLargeValueBytes > this.#rawBytes) return this.#entries
+    const byBytes = Math.floor((this.#entries * this.#supersededBytes) / Math.max(1, this.#rawBytes))
+    return byBytes > 2 * this.#superseded ? byBytes : this.#superseded
+  }
+
   #note(view: DataView, start: number, length: number, info: number, timestamp: number): void {
     if (this.#format.overrides !== undefined)
       this.#enter(storageOf(view, start, info & keyLengthMask), info & keyLengthMask)
@@ -234,6 +246,7 @@ export class TableBuilder {
     if (timestamp > this.#newest) this.#newest = timestamp
     if ((info & sameKeyBit) !== 0) {
       this.#superseded++
+      this.#supersededBytes += length
       if (this.#lastTimestamp < this.#collectable) this.#collectable = this.#lastTimestamp
     } else {
       if (this.#keys === this.#hashes.length) this.#reserveHashes(1)
@@ -242,6 +255,8 @@ export class TableBuilder {
     }
     if ((info & deletionBit) !== 0) {
       this.#deletions++
+      if ((info & keyLengthMask) > storageIdBytes && view.getUint8(start + storageIdBytes) === largeValueMark)
+        this.#deletedLargeValues++
       if (timestamp < this.#collectable) this.#collectable = timestamp
     }
     this.#lastTimestamp = timestamp

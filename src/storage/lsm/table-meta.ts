@@ -9,7 +9,10 @@ import type { Timestamp } from '../../base/index.ts'
 export interface TableProperties {
   readonly entries: number
   readonly deletions: number
-  /** Entries that follow a newer version of their key in the table. */
+  /**
+   * Entries that follow a newer version of their key, as a hint for compaction. Large ones count by their share of the bytes. It
+   * equals `entries` if the table's tombstones are likely to hide much more than their number suggests.
+   */
   readonly superseded: number
   readonly oldest: Timestamp
   readonly newest: Timestamp

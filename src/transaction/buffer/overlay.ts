@@ -432,10 +432,12 @@ export class Overlay {
     const bytes = (this.#next / fields) * bytesPerKey
     this.#policy.memory.charge(bytes - this.#keyBytes)
     this.#keyBytes = bytes
-    if (budget?.isExplicit && bytes > budget.total / 3)
+    // Together they may take little more than one alone. A small transaction is never the one that fails.
+    const { used, limit } = this.#policy.memory
+    if (budget?.isExplicit && (bytes > budget.total / 3 || (used > budget.total / 3 + limit / 2 && bytes > limit / 16)))
       throw new DbError('out_of_memory', 'the transaction exceeds the memory budget', {
         detail: `It has written ${this.#next / fields} rows and index entries that must stay in memory.`,
-        hint: 'Split the work into smaller transactions, or raise the memory budget.',
+        hint: 'Split the work into smaller transactions, or raise the memory budget (--memory).',
       })
   }
 

@@ -14,8 +14,10 @@ const keptNameBytes = 64
 /** Names that came before on any connection, by a hash of their bytes. */
 const names: string[] = new Array(64).fill('')
 
+const none = Buffer.alloc(0)
+
 export class BodyReader {
-  buffer: Buffer = Buffer.alloc(0)
+  buffer: Buffer = none
   at = 0
   end = 0
 
@@ -23,6 +25,11 @@ export class BodyReader {
     this.buffer = frame.buffer
     this.at = frame.start
     this.end = frame.end
+  }
+
+  /** Releases the message. */
+  close(): void {
+    this.buffer = none
   }
 
   get left(): number {

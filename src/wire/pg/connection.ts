@@ -22,7 +22,7 @@ import type { SharedPort } from './pg-server.ts'
 import { applicationProtocol, localAddress } from './protocol.ts'
 import type { Rounds } from './rounds.ts'
 import * as messages from './server-messages.ts'
-import type { SessionCarrier } from './session-carrier.ts'
+import type { SessionCarrier, SessionRelay, SessionSpreader } from './session-carrier.ts'
 import { readFirstMessage, type StartupMessage } from './startup.ts'
 
 /** What a connection needs to know of its server. */
@@ -30,6 +30,7 @@ export interface ConnectionContext {
   readonly io: Io
   readonly database: SqlDatabase
   readonly rounds: Rounds
+  readonly spreader: SessionSpreader | undefined
   readonly messageBytes: number
   readonly authenticationTimeoutMs: number
   readonly tls: TlsServerOptions | undefined
@@ -56,6 +57,10 @@ export class Connection {
   readonly #context: ConnectionContext
   readonly #address: string
   readonly #carrier: SessionCarrier | undefined
+  #relay: SessionRelay | undefined
+  #spreadRound = 0
+  #isRelayFull = false
+  #isSocketClosed = false
   #socket: Socket
   #outbox: Outbox
   #frames = new FrameReader()
@@ -99,7 +104,7 @@ export class Connection {
   /** Ends the connection as soon as what runs on it is through. */
   stop(): void {
     this.answer()
-    if (this.#phase === 'closed' || this.#carrier?.recall(() => this.stop())) return
+    if (this.#phase === 'closed' || (this.#relay ?? this.#carrier)?.recall(() => this.stop())) return
     if (this.#conversation === undefined) {
       this.#fatal(new DbError('admin_shutdown', 'terminating connection due to administrator command'))
       return
@@ -119,14 +124,51 @@ export class Connection {
   }
 
   #attach(socket: Socket): void {
-    socket.onData((chunk) => this.#receive(chunk))
+    socket.onData((chunk) => (this.#relay === undefined ? this.#receive(chunk) : this.#relay.input(chunk)))
     socket.onClose(() => {
       if (socket !== this.#socket) return
-      this.answer()
-      this.#gone()
-      this.#timer?.cancel()
-      this.#context.left(this)
+      this.#isSocketClosed = true
+      if (this.#relay === undefined) return this.#socketClosed()
+      // The worker first runs or returns the input that it has.
+      this.#outbox.close()
+      this.#relay.close()
     })
+  }
+
+  #socketClosed(): void {
+    this.answer()
+    this.#gone()
+    this.#timer?.cancel()
+    this.#context.left(this)
+  }
+
+  /** Returns the thread that may run this session's requests, if there is one. */
+  #lender(): Pick<SessionCarrier, 'lend'> | undefined {
+    const { spreader } = this.#context
+    if (!spreader?.round || spreader.round === this.#spreadRound || this.#isSocketClosed)
+      return this.#relay ?? this.#carrier
+    this.#spreadRound = spreader.round
+    const pause = (isPaused: boolean): void => {
+      this.#isRelayFull = isPaused
+      if (isPaused) this.#socket.pause()
+      else if (!this.#paused) this.#socket.resume()
+    }
+    return (this.#relay ??= spreader.spread({
+      receive: (chunk) => this.#receive(chunk),
+      send: (bytes) => {
+        this.#outbox.writer.raw(bytes)
+        this.#outbox.flush()
+      },
+      drained: () => this.#outbox.drained(),
+      pause,
+      ended: (input) => {
+        this.#relay = undefined
+        pause(false)
+        for (const chunk of input ?? []) this.#receive(chunk)
+        if (this.#isSocketClosed) this.#socketClosed()
+        else if (input === undefined && this.#phase !== 'closed') this.#finish()
+      },
+    }))
   }
 
   #receive(chunk: Uint8Array): void {
@@ -196,8 +238,9 @@ export class Connection {
           if (handled % 8 === 0 && this.#session!.task.isSpent()) return YIELD
         }
       }
+      const lender = this.#phase === 'session' ? this.#lender() : undefined
       if (this.#conversation === undefined) this.#outbox.flush()
-      else if (this.#carrier !== undefined) this.#flushToCarrier(this.#carrier, this.#conversation)
+      else if (lender !== undefined) this.#flushToCarrier(lender, this.#conversation)
       else if (this.#conversation.takeFlushDue()) this.#context.rounds.flush(this.#outbox)
     } catch (error) {
       this.#fatal(asDbError(error))
@@ -207,7 +250,7 @@ export class Connection {
     return END
   }
 
-  #flushToCarrier(carrier: SessionCarrier, conversation: Conversation): void {
+  #flushToCarrier(carrier: Pick<SessionCarrier, 'lend'>, conversation: Conversation): void {
     if (conversation.takeFlushDue()) this.#outbox.flush()
     const session = this.#session
     if (conversation.isReady && this.#frames.isEmpty && session?.status === 'I' && this.#phase === 'session')
@@ -240,7 +283,7 @@ export class Connection {
     if (this.#phase === 'closed') this.#closeSession()
     else if (this.#paused) {
       this.#paused = false
-      this.#socket.resume()
+      if (!this.#isRelayFull) this.#socket.resume()
     }
   }
 
@@ -385,6 +428,7 @@ export class Connection {
     this.#timer?.cancel()
     this.#exchange = undefined
     this.#frames.limit = this.#context.messageBytes
+    this.#frames.memory = this.#outbox.memory = session.memory
     const conversation = new Conversation(session, this.#outbox, this.#context.io.log)
     conversation.onIdleOutput = () => this.#idleOutput()
     this.#phase = 'session'
@@ -433,6 +477,7 @@ export class Connection {
   #gone(): void {
     if (this.#phase === 'closed') return
     this.#phase = 'closed'
+    this.#relay?.close()
     this.#timer?.cancel()
     this.#outbox.close()
     if (this.#busy) this.#session?.cancel()

@@ -547,6 +547,7 @@ export class Conversation implements RowSink, SessionEvents {
   #endRequest(): void {
     this.#doing = idle
     this.#outbox.release()
+    this.#body.close()
     this.#text = ''
     this.#binding = undefined
     this.#executed = 0
@@ -712,6 +713,11 @@ export class Conversation implements RowSink, SessionEvents {
     if (this.#maxRows > 0) this.#maxRows--
     this.#rowStart = outbox.writer.length
     this.#shape!.write(registers, outbox.writer, this.#session.types)
+    // A slow client leaves the row in memory.
+    if (outbox.writer.length > knobs.largeMessageBytes) {
+      this.#session.memory.reserve(outbox.writer.length)
+      this.#session.memory.release(outbox.writer.length)
+    }
     this.#rowStart = -1
     return outbox.writer.length < knobs.outputFlushBytes || outbox.flush()
   }

@@ -152,6 +152,7 @@ interface FakePrepared extends Prepared {
 
 class FakeSession implements SqlSession {
   syncFollows = false
+  readonly memory = { reserve(): void {}, charge(): void {}, release(): void {} }
   readonly task = nodeIo().scheduler.task({ isBackground: false, describe: () => 'fake' })
   readonly admit = (): Step => END
   readonly processId: number

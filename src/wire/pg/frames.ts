@@ -9,7 +9,7 @@
  *
  * Not here: what the bytes of a message mean.
  */
-import { DbError, knobs } from '../../base/index.ts'
+import { DbError, knobs, type Reservations } from '../../base/index.ts'
 import { startupMessageBytes } from './protocol.ts'
 
 const none = Buffer.alloc(0)
@@ -27,6 +27,9 @@ export class FrameReader {
 
   /** Longest message taken; bytes, as its length word says. */
   limit = startupMessageBytes
+  /** Pays for large messages. One that does not fit counts as `oversized`. */
+  memory: Reservations | undefined
+  #reserved = 0
   /** Length of what precedes the body: 4 for an untyped first message, 5 after. */
   #header = 4
 
@@ -75,6 +78,8 @@ export class FrameReader {
 
   /** Moves to the next whole message; false when more input is needed. Raises protocol_violation for a bad length. */
   next(): boolean {
+    if (this.#filled === 0 && (this.#reserved > 0 || this.#partial.length > knobs.maxReusedInputBytes))
+      this.#dropGathered()
     while (!this.#nextInInput()) {
       const chunk = this.#queued.shift()
       if (chunk === undefined) return false
@@ -83,6 +88,23 @@ export class FrameReader {
       this.#at = 0
     }
     return true
+  }
+
+  #dropGathered(): void {
+    this.memory?.release(this.#reserved)
+    this.#reserved = 0
+    this.#partial = this.buffer = none
+  }
+
+  /** Reserves the message, and the values that are decoded from it. */
+  #reserve(length: number): void {
+    try {
+      this.memory?.reserve(2 * length)
+      this.#reserved = 2 * length
+    } catch (error) {
+      if (!(error instanceof DbError)) throw error
+      this.oversized = error
+    }
   }
 
   /** When it returns false, `#input` has been consumed. */
@@ -136,7 +158,8 @@ export class FrameReader {
         { hint: "Send smaller messages, or raise limits.messageBytes in the node's configuration." },
       )
       if (length >= implausibleBytes) throw this.oversized
-    }
+    } else if (length > knobs.largeMessageBytes && this.#reserved === 0 && this.memory !== undefined)
+      this.#reserve(length)
     return length
   }
 

@@ -11,7 +11,7 @@
  *
  * Not here: who produces, and how it stops while `blocked`.
  */
-import { knobs } from '../../base/index.ts'
+import { knobs, type Reservations } from '../../base/index.ts'
 import { ByteWriter, copyBytes } from '../../encoding/index.ts'
 import type { Socket } from '../../io/index.ts'
 
@@ -32,6 +32,8 @@ export class Outbox {
   sentBytes = 0
   /** Those that went there since the peer began to read too slowly. */
   unreadBytes = 0
+  /** Pays for `unreadBytes`. */
+  memory: Reservations | undefined
 
   constructor(socket: Pick<Socket, 'write' | 'onDrain'>) {
     this.#socket = socket
@@ -85,11 +87,16 @@ export class Outbox {
       writer.buffer = Buffer.allocUnsafeSlow(Math.max(nextBytes, held.length))
       held.copy(writer.buffer)
     }
+    // An error may have cut a large row off.
+    if (length === end && writer.buffer.length > 16 * nextBytes) writer.buffer = Buffer.allocUnsafeSlow(startBytes)
     writer.length = end - length
     if (this.#held > 0) this.#held = 0
     this.sentBytes += length
     if (!this.#socket.write(bytes)) this.#blocked = true
-    if (this.#blocked) this.unreadBytes += length
+    if (this.#blocked) {
+      this.unreadBytes += length
+      this.memory?.charge(length)
+    }
     return !this.#blocked
   }
 
@@ -107,6 +114,7 @@ export class Outbox {
 
   #unblock(): void {
     this.#blocked = false
+    if (this.unreadBytes > 0) this.memory?.release(this.unreadBytes)
     this.unreadBytes = 0
     const waiting = this.#drained
     if (waiting.length === 0) return

@@ -15,7 +15,7 @@ import type { SqlDatabase } from '../../sql/session-api.ts'
 import { Connection, type ConnectionContext } from './connection.ts'
 import { applicationProtocol, defaultMessageBytes, localAddress } from './protocol.ts'
 import { Rounds } from './rounds.ts'
-import type { ConnectionWorkers } from './session-carrier.ts'
+import type { ConnectionWorkers, SessionSpreader } from './session-carrier.ts'
 
 /** A port on which another process accepts connections for several servers. */
 export interface SharedPort {
@@ -97,6 +97,7 @@ export class PgServer {
   /** Serves a connection that came by another way than the listeners. */
   readonly accept: (socket: Socket) => void
   #database: SqlDatabase | undefined
+  spreader: SessionSpreader | undefined
   #accepted = 0
   #finishedStatements = 0
   #stopping = false
@@ -118,6 +119,9 @@ export class PgServer {
       io: options.io,
       get database() {
         return server!.#serving()
+      },
+      get spreader() {
+        return server!.spreader
       },
       rounds: new Rounds(options.io.scheduler),
       messageBytes: options.messageBytes ?? defaultMessageBytes,
@@ -169,7 +173,7 @@ export class PgServer {
   }
 
   stats(): PgServerStats {
-    let statements = this.#finishedStatements + (this.#options.workers?.()?.requests ?? 0)
+    let statements = this.#finishedStatements + ((this.spreader ?? this.#options.workers?.())?.requests ?? 0)
     for (const connection of this.#connections) statements += connection.statements
     return { connections: this.#connections.size, connectionsAccepted: this.#accepted, statements }
   }

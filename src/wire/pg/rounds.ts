@@ -10,6 +10,8 @@
  *
  * Not here: output that is too long to wait (outbox.ts), statements that wait (connection.ts).
  */
+
+import { knobs } from '../../base/index.ts'
 import type { Scheduler } from '../../io/index.ts'
 
 interface Asking {
@@ -50,11 +52,21 @@ export class Rounds {
   }
 
   readonly #round = (): void => {
-    for (const connection of this.#asking) connection.answer()
-    const leaving = this.#leaving
+    let flushedAt = this.#scheduler.busyMicros
+    for (const connection of this.#asking) {
+      connection.answer()
+      if (this.#scheduler.busyMicros - flushedAt < knobs.roundFlushMicros) continue
+      flushedAt = this.#scheduler.busyMicros
+      this.#flushAll()
+    }
     this.#asking = []
-    this.#leaving = []
     this.#due = false
+    this.#flushAll()
+  }
+
+  #flushAll(): void {
+    const leaving = this.#leaving
+    this.#leaving = []
     for (const outbox of leaving) outbox.flush()
   }
 }

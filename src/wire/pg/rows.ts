@@ -127,11 +127,12 @@ export function writeInteger(value: number | bigint, out: ByteWriter): void {
 const allText: readonly number[] = []
 const allBinary: readonly number[] = [binaryFormat]
 
-/** The shapes of a connection's results, so that a plan's second run finds its description written. */
+const textShapes = new WeakMap<readonly Field[], RowShape>()
+const binaryShapes = new WeakMap<readonly Field[], RowShape>()
+
+/** Finds the shapes of results. They live as long as their plan, and all connections share them. */
 export class RowShapes {
   readonly #types: TypeLookup
-  readonly #text = new WeakMap<readonly Field[], RowShape>()
-  readonly #binary = new WeakMap<readonly Field[], RowShape>()
 
   constructor(types: TypeLookup) {
     this.#types = types
@@ -141,7 +142,7 @@ export class RowShapes {
   of(fields: readonly Field[], formats: readonly number[]): RowShape {
     if (formats.length > 1) return new RowShape(fields, formats, this.#types)
     const inBinary = formats.length === 1 && formats[0] === binaryFormat
-    const known = inBinary ? this.#binary : this.#text
+    const known = inBinary ? binaryShapes : textShapes
     let shape = known.get(fields)
     if (shape === undefined) {
       shape = new RowShape(fields, inBinary ? allBinary : allText, this.#types)

@@ -17,3 +17,27 @@ export interface ConnectionWorkers {
   /** Moves an unread socket to a worker. Returns undefined if it has to stay. */
   adopt(socket: Socket): (Socket & SessionCarrier) | undefined
 }
+
+/** A connection, as the worker that borrows its session uses it. */
+export interface RelayPort {
+  /** Takes input that the worker does not run. */
+  receive(chunk: Uint8Array): void
+  send(bytes: Uint8Array): void
+  drained(): Promise<void>
+  pause(isPaused: boolean): void
+  /** @param input what arrived while the session was returning; undefined if the session has ended with the relay */
+  ended(input: readonly Uint8Array[] | undefined): void
+}
+
+/** A carrier that leaves the socket on this thread. */
+export interface SessionRelay extends Omit<SessionCarrier, 'secure'> {
+  input(chunk: Uint8Array): void
+  /** `RelayPort.ended` follows. */
+  close(): void
+}
+
+export interface SessionSpreader extends Pick<ConnectionWorkers, 'requests'> {
+  /** 0 while sessions stay on this thread. A connection asks for a relay once for each other value. */
+  readonly round: number
+  spread(port: RelayPort): SessionRelay | undefined
+}

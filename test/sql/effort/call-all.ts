@@ -11,6 +11,7 @@ import { builtinCode, builtinMakers, builtinSetMakers } from '../../../src/sql/f
 import type { CallSite } from '../../../src/sql/functions/function.ts'
 import * as functions from '../../../src/sql/functions/index.ts'
 import { meterInput } from '../../../src/sql/functions/metering.ts'
+import { sessionOf } from '../../../src/sql/session/session-lookup.ts'
 import { arrayOf } from '../../../src/sql/types/container/array.ts'
 import type { Type, TypeContext, Value } from '../../../src/sql/types/type.ts'
 import { valueBytes } from '../../../src/sql/types/value-bytes.ts'
@@ -35,12 +36,15 @@ const typeRows = (await db.query<{ oid: number; typname: string }>('select oid::
 const oidOf = new Map(typeRows.map(({ oid, typname }) => [typname, oid]))
 let context!: TypeContext
 functions.registerCode('pg_backend_pid', (_site, types) => {
-  context = types
+  context = sessionOf(types).types
   return () => 0
 })
 await db.query('begin')
 await db.query('select pg_backend_pid()')
-const memory = context.limits!.memory()
+const memory = Math.min(
+  sessionOf(context).cachedSettings.statementMemory,
+  sessionOf(context).database.io.tasks.heapBytes / 2,
+)
 let checks = 0
 
 function countEffort({ limits }: TypeContext): void {

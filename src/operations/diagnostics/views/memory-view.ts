@@ -6,7 +6,7 @@ import type { Cells } from '../../../sql/system/views/relation.ts'
 import { probe } from '../probe.ts'
 import { collect, requireStats } from './cluster-view.ts'
 
-const parts = probe('memory', ({ store, io }) => {
+const parts = probe('memory', ({ store, io, memory: accounts }) => {
   const { budget, memory, engine } = store
   const { blockCacheBytes, indexBytes = 0, memtableBytes } = engine.stats()
   const process = io.machine?.memory()
@@ -14,8 +14,9 @@ const parts = probe('memory', ({ store, io }) => {
     ['cache', budget?.cache, blockCacheBytes + indexBytes],
     ['memtables', budget && arenasPerBudget * budget.memtable, memtableBytes],
     ['transactions', memory.limit, memory.used],
-    ['queries', budget?.queries, undefined],
-    ['runtime', budget?.runtime, undefined],
+    ['queries', budget?.queries, Math.round(accounts.used)],
+    ['plans', budget && accounts.plans.limit, accounts.plans.used],
+    ['runtime', budget && budget.runtime - accounts.plans.limit, undefined],
     ['total', budget?.total, process?.residentBytes],
   ]
   return rows.map(([part, limit, used]) => ({ part, limit_bytes: limit ?? null, used_bytes: used ?? null }))

@@ -12,6 +12,7 @@ import { type Cells, define } from '../../../sql/system/views/relation.ts'
 import { askNode, probe, probeTimeoutMs } from '../probe.ts'
 import { collect, earliestMicros, requireStats, timestampOf } from './cluster-view.ts'
 import { memoryRows } from './memory-view.ts'
+import { roleUsageRows, stallRows } from './scheduler-views.ts'
 import { relationsByStorage } from './stored-relations.ts'
 
 const maxProfileSeconds = 60
@@ -90,6 +91,8 @@ function cancellable<T>({ owner }: Waiting, work: Promise<T>): Promise<T> {
 export function defineNodeViews(): void {
   define('lattice_logs', logRows, 'live', ['node_id', 'at'])
   define('lattice_sstables', sstableRows, 'live', ['node_id'])
+  define('lattice_stalls', stallRows, 'live', ['node_id'])
+  define('lattice_role_usage', roleUsageRows, 'live', ['node_id'])
   define('lattice_memory', memoryRows, 'live', ['node_id'])
   sessionFunction('lattice_cpu_profile', profile)
 }

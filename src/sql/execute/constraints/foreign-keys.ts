@@ -9,6 +9,7 @@ import { DbError, knobs, ROW, sameBytes, WAIT } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { forKeyShare, forNoKeyUpdate, forUpdate, keyText, rowExclusive, rowShare } from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
+import { CatalogMemo } from '../../catalog/catalog-memo.ts'
 import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { ancestorsOf, indexOfPart } from '../../catalog/partitions.ts'
 import { isIdentical } from '../../types/identical.ts'
@@ -37,7 +38,7 @@ export interface Reference {
 const keys = new ByteWriter(64)
 
 const refers = (r: RelationDescriptor) => r.constraints.some((c) => c.type === 'f')
-const referencing = new WeakMap<Catalog, Map<number, Reference[]>>()
+const referencing = new CatalogMemo<Map<number, Reference[]>>()
 
 /** Foreign keys that point at a table. */
 export function referencesTo(catalog: Catalog, table: number): readonly Reference[] {

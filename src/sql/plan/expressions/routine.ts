@@ -183,7 +183,8 @@ function planStatement(
     ;(error as DbError).where = `SQL function "${f.name}" statement ${at + 1}`
     throw error
   }
-  const builder = new PlanBuilder(context, outer.tables, outer.rows)
+  const builder = new PlanBuilder(context, (outer.borrower?.source ?? outer).tables, outer.rows)
+  builder.borrower = outer.borrower
   builder.runsWhole = true
   const planned = planQuery(builder, query, undefined)
   builder.complete(planned.operator, planned.outputs)
@@ -335,6 +336,7 @@ function* run(
       throw x.session.procedures.explain(error, `SQL function "${f.name}" statement ${i + 1}`)
     } finally {
       s.operator.close(inner)
+      inner.release()
       if (isOwnStatement(f, s)) resume()
       if (!isRestarting) {
         effects?.end()

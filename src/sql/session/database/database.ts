@@ -31,6 +31,7 @@ import { Sequences, sequenceKey, sequenceStorage } from '../../execute/sequences
 import { storageSpan } from '../../execute/tables.ts'
 import type { FragmentHosts, SqlCluster } from '../../ports/cluster.ts'
 import type { SqlEvents } from '../../ports/local.ts'
+import type { LongWorkThreads } from '../../ports/long-work-threads.ts'
 import type { ConnectPublisher } from '../../ports/publisher.ts'
 import type { SqlQuorum } from '../../ports/quorum.ts'
 import type { SqlStandby } from '../../ports/standby.ts'
@@ -40,23 +41,28 @@ import { timestamptzOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import { plainContext, type Type, type TypeContext } from '../../types/type.ts'
 import type { ClientSession, NodeAccess, Notices, WorkerContext } from '../contexts.ts'
+import { NodeMemory } from '../memory/node-memory.ts'
 import type { DatabaseService, SqlModules } from '../modules.ts'
 import type { Command } from '../portals/utility-portal.ts'
 import { Session } from '../session.ts'
 import { defaultMaxConnections } from '../settings/settings.ts'
 import { terminated } from '../signals.ts'
 import { ParseQueue } from '../statements/parse-queue.ts'
+import { PlanStore } from '../statements/plan-store.ts'
 import { StatementMonitor } from '../statements/statement-monitor.ts'
 import { StatementStatistics } from '../statements/statement-statistics.ts'
+import type { SystemRows } from '../system-rows.ts'
 import { advisoryLockLost } from '../transaction/advisory-locks.ts'
 import type { Message } from '../transaction/notifications.ts'
 import { CatalogCopy } from './catalog-copy.ts'
 import { CatalogSync } from './catalog-sync.ts'
 import { deadStorages } from './dead-storages.ts'
+import { OwnSessions } from './internal-sessions.ts'
 import { PasswordQueue } from './passwords.ts'
 import { Programs } from './programs.ts'
 import { RemotePrograms } from './remote-programs.ts'
 import { DiskSpill } from './spill-files.ts'
+import { vacuumHere, vacuumTopic } from './vacuum.ts'
 import { within } from './within.ts'
 
 export type DatabaseOptions = NodeOptions &
@@ -130,6 +136,8 @@ export class Database implements SqlDatabase {
   readonly encryption: KeyRotation | undefined
   readonly cluster: SqlCluster | undefined
   readonly hosts: FragmentHosts | undefined
+  /** Set on a server that starts worker threads as it needs them. */
+  threads: LongWorkThreads | undefined
   /** Runs after each `install`. */
   onInstall: (database: number, changes: readonly Change[]) => void = () => {}
   /** Keeps this catalog like those of the cluster's other nodes. */
@@ -138,6 +146,10 @@ export class Database implements SqlDatabase {
   fenceOf: ((table: number) => number) | undefined
   readonly programs: Programs = new Programs(this)
   readonly sequences: Sequences
+  readonly memory: NodeMemory
+  readonly plans: PlanStore
+  readonly ownSessions: OwnSessions = new OwnSessions(this)
+  readonly systemRowHolders = new Set<SystemRows>()
   readonly jobs: JobRunner
   /** By parse node: may take over a statement that is alone in its transaction, and commit it. */
   readonly autocommitCommands = new Map<string, (session: WorkerContext, node: unknown) => Command | undefined>()
@@ -179,6 +191,9 @@ export class Database implements SqlDatabase {
     this.modules = modules
     this.io = options.io
     this.store = options.store
+    this.memory = new NodeMemory(options.store)
+    this.plans = new PlanStore(this.memory.plans)
+    this.memory.onPressure = () => this.plans.shrinkTo(this.memory.plans.limit / 2)
     this.temporaryDirectory = options.temporaryDirectory
     this.encryption = options.encryption
     this.encryptsSpill = options.encryptsSpill || options.encryption !== undefined
@@ -208,6 +223,7 @@ export class Database implements SqlDatabase {
       this.deliver(database, process, messages),
     )
     options.cluster?.onAdvisoryLockLost((process) => this.sessions.get(process)?.events.terminate(advisoryLockLost()))
+    options.cluster?.onBroadcast(vacuumTopic, (storages: number[]) => vacuumHere(this, storages))
     options.cluster?.onBroadcast(usersTopic, (request: UsersRequest) => this.users(request))
     this.startedMicros = options.io.clock.wallMicros()
     this.statistics = new StatementStatistics(this.startedMicros)
@@ -487,6 +503,7 @@ export class Database implements SqlDatabase {
     const after = before.with(own)
     const isDropped = (oid: number): boolean => after.relation(oid) === undefined && before.relation(oid) !== undefined
     this.#catalogs.set(database, withoutHeirs(after, isDropped))
+    if (!before.sharesStorage(after)) this.plans.evictOlderThan(after)
     for (const service of this.services) service.catalogChanged?.(before, database, own)
   }
 
@@ -497,6 +514,7 @@ export class Database implements SqlDatabase {
     const gone = [...catalog.relations()].map((r) => ({ kind: r.kind, oid: r.oid, sub: 0, descriptor: undefined }))
     this.#catalogs.delete(oid)
     this.#closedUntil.delete(oid)
+    this.plans.evictGroups(`${oid} `)
     for (const service of this.services) service.catalogChanged?.(catalog, oid, gone)
     // They have come while it was being committed, or this node was not asked.
     for (const session of this.#sessionsIn(oid)) session.events.terminate(terminated())

@@ -110,6 +110,7 @@ export class Cursor extends PlainPortal {
     this.#slots = fields.map((f) => f.slot)
     this.fields = fields.slice(0, fields.length - this.keyed.length).map((f, i) => ({ ...f, slot: i }))
     this.#account = new Account(session)
+    this.#account.outlivesTransaction = true
     this.#types = fields.map((f) => f.type)
     this.rows = new KeptRows(this.#types)
     this.#plan = plan

@@ -15,11 +15,12 @@ import type { Field, Portal, RowSink } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import type { CallContext, RoutineContext, StatementLifecycle } from '../contexts.ts'
+import type { PreparedStatement } from '../statements/prepared-statement.ts'
 import { StatementTiming } from '../statements/statement-monitor.ts'
-import type { PreparedStatement } from '../statements/statements.ts'
 import { fixSnapshotFor } from '../transaction/admission.ts'
 import { boundStaleness } from '../transaction/staleness.ts'
 import { Effects } from '../transaction/statement-undo.ts'
+import { type MovedQuery, tryMove } from './moved-query.ts'
 import { commitOptimistically, isLoneWrite, needsNormalRun } from './optimistic-run.ts'
 import { relyOnWritten, requirePresentPolicies, requireWritable } from './plan-locks.ts'
 
@@ -82,6 +83,7 @@ export class QueryPortal implements Portal {
   #isPausing = false
   #lock = 0
   #waited = false
+  #isAnalyzed = false
   #optimistic = false
   #effects: Effects | undefined
   /** Gives the transaction this statement's snapshot again. */
@@ -90,6 +92,9 @@ export class QueryPortal implements Portal {
   #timer: { cancel(): void } | undefined
   #timing: StatementTiming | undefined
   #affected = 0
+  #onWorker: MovedQuery | undefined
+  /** The catalog when the execution began. */
+  #catalog: object | undefined
 
   constructor(
     session: StatementLifecycle & CallContext & RoutineContext,
@@ -146,15 +151,26 @@ export class QueryPortal implements Portal {
     }
     const statement = statementCache.renewed(this.#statement, this.#text)
     if (statement !== this.#statement) {
+      if (this.#statement.lifted !== undefined) this.#values = []
       this.#statement = statement
-      this.#values = []
     }
     if (this.#plan !== undefined && (this.#isProvisional || !statementCache.current(this.#plan, statement))) {
       this.#plan.busy = false
       this.#plan = undefined
     }
     this.#claim()
+    // Counting its rows would keep it on a thread that others need.
+    const { task, database } = this.#session
+    if (
+      this.#timing?.analyzes &&
+      database.threads !== undefined &&
+      this.#plan!.onlyReads &&
+      this.#statement.placement !== 'stays' &&
+      task.scheduler.isContended(task)
+    )
+      this.#timing.analyzes = false
     if (this.#timing?.analyzes) {
+      this.#isAnalyzed = true
       this.#plan!.busy = false
       this.#plan = statementCache.planOf(statement, this.#values, true)
     }
@@ -421,6 +437,7 @@ export class QueryPortal implements Portal {
     for (const reset of plan.resets) reset(x)
     this.#x = x
     this.#tx = tx
+    this.#catalog = session.catalog
     this.#rows = 0
     if (tx.isRemote()) {
       if (!plan.builder.hasLockingClause) tx.declare(plan.onlyReads ? 'read only' : 'plain reads')
@@ -448,7 +465,7 @@ export class QueryPortal implements Portal {
       const unseen = this.#rows === 0 || this.#kept !== undefined
       x.tx.run.rerunnable = unseen && x.tx.isolation === 'read committed'
       try {
-        step = operator.next(x)
+        step = this.#onWorker === undefined ? operator.next(x) : this.#onWorker.next(x)
         x.tx.run.rerunnable = false
       } catch (error) {
         x.tx.run.rerunnable = false
@@ -480,10 +497,12 @@ export class QueryPortal implements Portal {
           this.#stream(sink)
           return YIELD
         }
-        if ((this.#rows - started) % (4 * x.pace) === 0 && x.spent) return YIELD
+        if ((this.#rows - started) % x.pace === 0 && x.spent) return YIELD
         continue
       }
       if (step === WAIT) this.#session.blocker = x.blocker
+      else if (step === YIELD && this.#rows === 0 && this.#catalog === this.#session.catalog && !this.#isAnalyzed)
+        this.#onWorker ??= tryMove(this.#session, this.#statement, this.#plan!, x)
       return step
     }
   }
@@ -497,6 +516,9 @@ export class QueryPortal implements Portal {
     this.#checks = undefined
     this.#state = 'running'
     this.#plan!.operator.close(x)
+    x.release()
+    this.#onWorker?.close()
+    this.#onWorker = undefined
     session.procedures.abandon()
     this.#effects!.takeBack()
     if (this.#kept !== undefined) this.#kept = []
@@ -539,12 +561,14 @@ export class QueryPortal implements Portal {
     this.#timer?.cancel()
     this.#timer = undefined
     this.#checks?.return()
+    this.#onWorker?.close()
     this.#dropOverflow()
     this.#effects?.end()
     if (this.#x !== undefined && this.#rows > 0) this.#session.block.noteSeen(this.#x.tx.snapshot)
     const plan = this.#plan
     if (plan !== undefined) {
       if (this.#x !== undefined && this.#state !== 'done' && this.#state !== 'committing') plan.operator.close(this.#x)
+      this.#x?.release()
       plan.busy = false
       plan.builder.running = undefined
     }

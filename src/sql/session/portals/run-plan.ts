@@ -115,6 +115,7 @@ export class PlanRun {
     if (this.#closed) return
     this.#closed = true
     this.#plan.operator.close(this.x)
+    this.x.release()
     this.#plan.busy = false
   }
   #closed = false

@@ -8,6 +8,7 @@ import { memoryCeiling } from './roles.ts'
 export class CachedSettings {
   /** The hard limit of a statement's memory, in bytes. */
   statementMemory = 0
+  roleMemory = Number.POSITIVE_INFINITY
   /** session_replication_role = replica: foreign keys are neither checked nor acted on. */
   isReplica = false
   /**
@@ -33,7 +34,11 @@ export class CachedSettings {
 
   /** work_mem in bytes, or less while other transactions share the node's memory for queries. */
   get workMemory(): number {
-    const { budget, active } = this.#session.database.store
+    const {
+      store: { budget, active },
+      memory,
+    } = this.#session.database
+    if (memory.isScarce) return Math.min(this.#workMemory, memory.sessions.limit / 4 / Math.max(4, active.size))
     if (budget === undefined) return this.#workMemory
     return Math.min(this.#workMemory, Math.max(knobs.minWorkMemory, budget.queries / Math.max(1, active.size)))
   }
@@ -43,7 +48,8 @@ export class CachedSettings {
     const isExempt = database.catalog(databaseOid).role(authenticated)?.superuser === true
     const ceiling = isExempt ? Number.POSITIVE_INFINITY : settings.number(memoryCeiling)
     this.statementMemory = Math.min(settings.number('lattice.statement_memory'), ceiling) * 1024
-    this.#workMemory = Math.min(settings.number('work_mem') * 1024, knobs.maxWorkMemory)
+    this.roleMemory = settings.number('lattice.role_memory') * 1024 || Number.POSITIVE_INFINITY
+    this.#workMemory = Math.min(settings.number('work_mem') * 1024, this.roleMemory / 8, knobs.maxWorkMemory)
     this.admissionMs = isExempt ? 0 : settings.number('lattice.admission_timeout')
     const { task } = this.#session
     if (!task.owner.isBackground) task.weight = settings.number('lattice.cpu_weight')

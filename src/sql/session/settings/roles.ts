@@ -97,7 +97,8 @@ export function actingAs<T>(
   { role, settings, restricted }: Terms,
   step: () => T,
 ): T {
-  const { statementCache: cache, settings: all, restricted: within, epoch } = session
+  const cache = session.statementCache.scopes
+  const { settings: all, restricted: within, epoch } = session
   const before = session.role
   const { settingsVersion } = cache
   const lifts: (() => void)[] = []

@@ -214,6 +214,8 @@ function load(): void {
   ofSuperuser('lattice.max_statement_memory', 'integer', '1048576', ceiling, '1024', '2147483647', 'kB')
   const weight = "Sets a role's share of a busy thread, relative to other roles."
   ofSuperuser('lattice.cpu_weight', 'integer', '100', weight, '1', '10000')
+  const roleMemory = "Sets the memory that a role's sessions may hold together on one node. 0 means no limit."
+  ofSuperuser('lattice.role_memory', 'integer', '0', roleMemory, '0', '2147483647', 'kB')
   const admission = 'Sets how long a new transaction may queue on an overloaded node. Superusers have no limit.'
   ofSuperuser('lattice.admission_timeout', 'integer', '5000', admission, '1', '2147483647', 'ms')
   ofSuperuser('lattice.diagnostics', 'bool', 'on', 'Times statements, and samples metrics for history and alerts.')

@@ -14,7 +14,7 @@ import { PlanScope } from '../../plan/scope.ts'
 import type { Expr } from '../../query.ts'
 import type { Value } from '../../types/type.ts'
 import type { DdlContext, PreparedStatements } from '../contexts.ts'
-import type { PreparedStatement } from './statements.ts'
+import type { PreparedStatement } from './prepared-statement.ts'
 
 /** The value of a bound expression without columns. */
 export function evaluate(session: DdlContext, expr: Expr): Generator<Step, Value, void> {
@@ -41,7 +41,7 @@ export function* executed(
 }
 
 export function preparedNamed(session: PreparedStatements, node: ExecuteStmt): PreparedStatement {
-  const statement = session.statements.get(node.name!) as PreparedStatement | undefined
+  const statement = session.statements.get(node.name!)
   if (statement === undefined)
     throw new DbError('invalid_sql_statement_name', `prepared statement "${node.name}" does not exist`)
   const params: Node[] = node.params ?? []
@@ -50,5 +50,5 @@ export function preparedNamed(session: PreparedStatements, node: ExecuteStmt): P
       detail: `Expected ${statement.parameterTypes.length} parameters but got ${params.length}.`,
     })
   }
-  return statement
+  return session.statementCache.resolve(statement)
 }

@@ -1,36 +1,34 @@
-/** A session's cache of bound templates of statements with long lists (lists.ts), and the values that they run with. */
-import { DbError, knobs, probe, TextCache } from '../../../base/index.ts'
+/** Bound templates of statements with long lists (lists.ts), and the values that they run with. */
+import { DbError, knobs, probe } from '../../../base/index.ts'
 import { contains } from '../../bind/function-call.ts'
 import { parse } from '../../parse/parser.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { isRelativeTime } from '../../types/datetime/datetime-types.ts'
 import type { Type, TypeContext, Value } from '../../types/type.ts'
 import { findLists, type Lists, liftLists } from './lists.ts'
-import { isQuery, type PreparedStatement, type StatementCache } from './statements.ts'
+import type { PreparedStatement } from './prepared-statement.ts'
+import { isQuery, type StatementCache } from './statements.ts'
 
 export class ListTemplates {
   readonly #cache: StatementCache
-  readonly #types: () => TypeContext
-  readonly #templates = new TextCache<PreparedStatement>(knobs.maxListTemplates, knobs.maxListTemplateCharacters)
   /** The template that each statement was prepared with. */
   readonly #used = new WeakMap<Lists, PreparedStatement>()
   /** A text is looked at before it is parsed, and again when it is prepared. */
   #last: { readonly text: string; readonly lists: Lists | undefined } | undefined
 
-  constructor(cache: StatementCache, types: () => TypeContext) {
+  constructor(cache: StatementCache) {
     this.#cache = cache
-    this.#types = types
   }
 
-  clear(): void {
-    this.#templates.clear()
+  #find(key: string): PreparedStatement | undefined {
+    return this.#cache.store.get(this.#cache.scopes.current.templates, key)
   }
 
   /** Whether the text has long lists and a known template. */
   has(text: string): boolean {
     this.#last = { text, lists: this.listsOf(text) }
     const key = this.#last.lists && keyOf(this.#last.lists, [])
-    return key !== undefined && this.#templates.get(key) !== undefined
+    return key !== undefined && this.#find(key) !== undefined
   }
 
   listsOf(text: string): Lists | undefined {
@@ -45,11 +43,10 @@ export class ListTemplates {
     const types = lists.parameters.map((index) => given[index] ?? 0)
     const key = keyOf(lists, types)
     probe('listTemplates')
-    let template = this.#templates.use(key)
+    let template = this.#find(key)
     if (template === undefined || !this.#cache.valid(template)) {
       template = this.#bind(lists, types)
-      if (template === undefined) this.#templates.delete(key)
-      else this.#templates.set(key, template)
+      if (template !== undefined) this.#cache.remember(this.#cache.scopes.current.templates, key, template)
     }
     if (template !== undefined) this.#used.set(lists, template)
     return template
@@ -73,7 +70,7 @@ export class ListTemplates {
       if (more.length > 0 || !isQuery(Object.keys(raw.node)[0])) return undefined
       const template = this.#cache.bindStatement(text, raw.node, text, types, types.length > 0)
       if (types.length === 0 && hasListedIndex(template)) return undefined
-      const lifted = liftLists(template.query!, lists, this.#types().types)
+      const lifted = liftLists(template.query!, lists, this.#cache.types)
       if (lifted === undefined) return undefined
       template.query = lifted.query
       template.listColumns = lifted.columns

@@ -10,7 +10,7 @@
 import { hashCode } from '../../functions/hash.ts'
 import type { Query } from '../../query.ts'
 import { literalKey } from './literals.ts'
-import type { PreparedStatement } from './statements.ts'
+import type { PreparedStatement } from './prepared-statement.ts'
 
 export interface StatementText {
   readonly id: number | bigint

@@ -6,168 +6,71 @@
  * one become parameters of the plan, those of the next are found by a small lexer (literals.ts).
  */
 
-import { DbError, knobs, leaveWorker, probe, requireOrderingThread, TextCache } from '../../../base/index.ts'
+import { DbError, knobs, leaveWorker, probe, requireOrderingThread } from '../../../base/index.ts'
 import { bindCallNode } from '../../bind/call-statement.ts'
-import { type BindContext, ParameterTypes, planWays } from '../../bind/context.ts'
+import { type BindContext, ParameterTypes } from '../../bind/context.ts'
 import { bindModifyNode } from '../../bind/modify.ts'
 import { bindSelectNode } from '../../bind/select.ts'
 import { resolvesAlike } from '../../bind/type-name.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
-import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { Node } from '../../parse/parser.ts'
 import { parse, type RawStatement } from '../../parse/parser.ts'
 import { fieldsOf, isReusable, makePlan, type Plan } from '../../plan/plan.ts'
-import { PlanCache } from '../../plan/plan-cache.ts'
 import type { Query } from '../../query.ts'
-import type { Field, Portal, Prepared, Script } from '../../session-api.ts'
+import { type Field, type Portal, type Prepared, type Script, shortText } from '../../session-api.ts'
 import { isRelativeTime } from '../../types/datetime/datetime-types.ts'
 import { textOid, unknownOid } from '../../types/oids.ts'
-import type { Type, Value } from '../../types/type.ts'
+import type { TypeLookup, Value } from '../../types/type.ts'
 import type { CommandContext } from '../contexts.ts'
 import { BoundCall, callPortal } from '../portals/call-portal.ts'
 import { counted } from '../portals/counted-portal.ts'
 import { QueryPortal } from '../portals/query-portal.ts'
 import { EmptyPortal, PlainPortal } from '../portals/utility-portal.ts'
 import { requireTextCursor } from './binary-cursors.ts'
+import { CacheScopes } from './cache-scope.ts'
 import { clientTypes, givenAlike, ListTemplates, packValues } from './list-templates.ts'
-import type { ListColumn, Lists } from './lists.ts'
+import type { Lists } from './lists.ts'
 import { type Lifted, type Literals, liftLiterals, literalKey } from './literals.ts'
-import type { StatementCounts } from './statement-statistics.ts'
-
-export class PreparedStatement implements Prepared {
-  readonly text: string
-  #node: Node | undefined
-  readonly parameterTypes: readonly Type[]
-  fields: readonly Field[] | undefined
-  query: Query | undefined
-  readonly plans = new PlanCache()
-  catalog: Catalog
-  dependencies: BindContext['dependencies']
-  /** Settings that plans depend on had this version. */
-  settings: number
-  /** Whose rights were asked for. */
-  role: number
-  /** Shared by statements that differ in literals. */
-  lifted: Lifted | undefined
-  /** Set while the statement runs through the template of its long lists, and is not bound itself. */
-  lists: Lists | undefined
-  /** Of such a template: the types of the values in each list. */
-  listColumns: readonly (readonly ListColumn[])[] | undefined
-  /** Of such a template: the byte offsets of the literals in its lists. */
-  listLiterals: readonly number[] | undefined
-  readonly preparedMicros: number
-  /** Where its text begins in that which places of its parts are counted in. Bytes. */
-  startByte = 0
-  /** The PREPARE statement that made it, when one did. */
-  source: string | undefined
-  /** Its entry in the statement monitor. */
-  counts: StatementCounts | undefined
-  /** On a worker thread: its `query`, if that is known to need the ordering thread. */
-  leavesWorker: Query | undefined
-
-  constructor(
-    text: string,
-    node: Node | undefined,
-    parameterTypes: readonly Type[],
-    query: Query | undefined,
-    fields: readonly Field[] | undefined,
-    catalog: Catalog,
-    dependencies: BindContext['dependencies'],
-    settings: number,
-    role: number,
-    now: number,
-  ) {
-    this.text = text
-    this.#node = node
-    this.parameterTypes = parameterTypes
-    this.query = query
-    this.fields = fields
-    this.catalog = catalog
-    this.dependencies = dependencies
-    this.settings = settings
-    this.role = role
-    this.preparedMicros = now
-  }
-
-  get node(): Node | undefined {
-    if (this.lists !== undefined) this.#node ??= parse(this.text)[0].node
-    return this.#node
-  }
-}
-
-const planSettings = new Set([
-  'search_path',
-  'TimeZone',
-  'DateStyle',
-  'IntervalStyle',
-  'extra_float_digits',
-  'bytea_output',
-  'lattice.plan_cache',
-  'lattice.batch_rows',
-  'lattice.compile_threshold',
-  'lattice.distributed_execution',
-  'max_parallel_workers_per_gather',
-  'lattice.adaptive_join_rows',
-  'work_mem',
-  'row_security',
-  'session_replication_role',
-  ...planWays.map((way) => `enable_${way}`),
-])
-
-const hasPeers = ({ streamName }: RelationDescriptor): boolean => streamName !== undefined
+import { PlanContext } from './plan-context.ts'
+import { type PlanStore, use } from './plan-store.ts'
+import { PreparedStatement, parseTreeBytes, StatementHandle } from './prepared-statement.ts'
 
 export class StatementCache {
   readonly #session: CommandContext
-  /** By text of a script: its parse. */
-  readonly #parsed = new TextCache<RawStatement[]>(knobs.maxCachedStatements, knobs.maxCachedStatementCharacters)
-  /** By statement text. */
-  readonly #statements = new TextCache<PreparedStatement>(knobs.maxCachedStatements, knobs.maxCachedStatementCharacters)
-  /** By text with literals cut out. */
-  readonly #normalized = new TextCache<PreparedStatement>(knobs.maxCachedStatements, knobs.maxCachedStatementCharacters)
-  /** Unnamed statements of the extended protocol, by text and the parameter types that the client gave. */
-  readonly #unnamed = new TextCache<PreparedStatement>(knobs.maxCachedStatements, knobs.maxCachedStatementCharacters)
-  readonly #templates = new ListTemplates(this, () => this.#session.types)
-  settingsVersion = 0
-  /** The newest that was given. */
-  #versions = 0
-  readonly #laid = new TextCache<number>(knobs.maxCachedStatements, knobs.maxCachedStatementCharacters)
+  readonly scopes: CacheScopes
+  readonly store: PlanStore
+  readonly #templates = new ListTemplates(this)
 
   constructor(session: CommandContext) {
     this.#session = session
+    this.scopes = new CacheScopes(session)
+    this.store = session.database.plans
   }
 
-  settingChanged(name: string): void {
-    const plansFallback = name === 'lattice.consistency' && this.#session.catalog.relationsWhere(hasPeers).length > 0
-    if (planSettings.has(name) || plansFallback) this.invalidatePlans()
-  }
-
-  invalidatePlans(): void {
-    this.settingsVersion = ++this.#versions
-  }
-
-  /** The version of settings that a function lays over those of another version: the same for the same ones. */
-  versionWith(version: number, settings: readonly string[]): number {
-    const key = `${version} ${settings.join('\n')}`
-    let found = this.#laid.get(key)
-    if (found === undefined) {
-      found = ++this.#versions
-      this.#laid.set(key, found)
-    }
-    return found
-  }
-
+  /** DISCARD PLANS. It also affects the sessions that share them. */
   forget(): void {
-    this.#statements.clear()
-    this.#normalized.clear()
-    this.#unnamed.clear()
-    this.#templates.clear()
+    this.store.evictGroups(this.scopes.current.key)
+    this.forgetPrivate()
+  }
+
+  forgetPrivate(): void {
+    this.store.evictGroups(this.scopes.privatePrefix)
   }
 
   /** Whether the text is likely to run without being parsed. */
   knows(text: string): boolean {
-    return (
-      this.#session.cachedSettings.planCache && (this.#unnamed.get(text) !== undefined || this.#templates.has(text))
-    )
+    if (!this.#session.cachedSettings.planCache) return false
+    return this.store.get(this.scopes.current.prepared, text) !== undefined || this.#templates.has(text)
+  }
+
+  /** For types that a cached statement keeps. */
+  get types(): TypeLookup {
+    const session = this.#session
+    return (this.scopes.current.isShared ? session.database.ownSessions.of(session.databaseOid) : session).types.types
+  }
+
+  remember(group: string, key: string, statement: PreparedStatement): void {
+    statement.entry = this.store.set(group, key, statement, statement.bytes, statement.catalog)
   }
 
   // ---- simple protocol
@@ -186,10 +89,10 @@ export class StatementCache {
         },
       }
     }
-    let raw = this.#parsed.get(text)
+    let raw = this.store.get<RawStatement[]>('parsed', text)
     if (raw === undefined) {
       raw = session.reading.take(text) ?? parse(text)
-      if (text.length < knobs.maxCachedTextLength) this.#parsed.set(text, raw)
+      if (text.length < knobs.maxCachedTextLength) this.store.set('parsed', text, raw, parseTreeBytes(text))
     }
     if (raw.length === 0) {
       let done = false
@@ -219,7 +122,7 @@ export class StatementCache {
     if (text.length > knobs.maxSharedTextLength || !this.#session.cachedSettings.planCache) return undefined
     const literals = literalKey(text)
     if (literals === undefined) return undefined
-    const statement = this.#normalized.get(literals.key)
+    const statement = this.store.get<PreparedStatement>(this.scopes.current.normalized, literals.key)
     if (statement === undefined || !this.valid(statement)) return undefined
     const values = this.#literalValues(statement.lifted!, literals, text)
     return values === undefined ? undefined : (last) => this.#portal(statement, values, last, text)
@@ -271,7 +174,7 @@ export class StatementCache {
     if (kind === 'CallStmt') return callPortal(session, raw.node, whole, last)
     if (!isQuery(kind))
       return session.utilityPortal(raw.node, own, last, raw.start === 0 && own === whole ? whole : own)
-    const cached = this.#statements.get(own)
+    const cached = this.store.get<PreparedStatement>(this.scopes.current.simple, own)
     if (cached !== undefined && this.valid(cached)) return this.#portal(cached, [], last)
     const statement = this.bindStatement(own, raw.node, whole, [], false)
     statement.startByte = own === whole ? 0 : raw.startByte
@@ -283,7 +186,7 @@ export class StatementCache {
         // A literal that its type refuses: bound as it stands, it raises where it is computed.
         return this.#portal(this.bindStatement(own, raw.node, whole, [], false), [], last)
       }
-      if (own.length < knobs.maxCachedTextLength) this.#statements.set(own, statement)
+      if (own.length < knobs.maxCachedTextLength) this.remember(this.scopes.current.simple, own, statement)
     }
     return this.#portal(statement, [], last)
   }
@@ -293,41 +196,74 @@ export class StatementCache {
     if (statement.query === undefined || text.length > knobs.maxSharedTextLength) return false
     const literals = literalKey(text)
     if (literals === undefined) return false
-    const lifted = liftLiterals(statement.query, literals, text, this.#session.types.types)
+    const lifted = liftLiterals(statement.query, literals, text, this.types)
     if (lifted === undefined) return false
     statement.query = lifted.query
     statement.lifted = lifted
     statement.plans.clear()
-    this.#normalized.set(literals.key, statement)
+    this.remember(this.scopes.current.normalized, literals.key, statement)
     return true
   }
 
   // ---- extended protocol
 
   /**
-   * Prepares a client's statement. An unnamed one may be the same object as an earlier one.
+   * Prepares a client's statement.
    * @param read returns the statement's parse tree
+   * @param source the PREPARE command, if there is one
    */
   prepareText(
     text: string,
     given: readonly number[],
     unnamed: boolean,
-    read: () => RawStatement | undefined,
-  ): PreparedStatement {
+    read: () => Pick<RawStatement, 'node'> | undefined,
+    source?: string,
+  ): PreparedStatement | StatementHandle {
     const session = this.#session
-    if (!session.cachedSettings.planCache || session.block.failed) return this.prepare(text, read(), given)
-    const key = given.some((type) => type !== 0) ? `${text}\0${given}` : text
-    const known = unnamed ? this.#unnamed.use(key) : undefined
+    const isCached = session.cachedSettings.planCache && !session.block.failed
+    // A handle may have to parse its text again on this thread.
+    const isShort = text.length <= (unnamed ? knobs.maxCachedPreparedLength : shortText)
+    const key = keyOf(source ?? text, given, source !== undefined)
+    const known = isCached && isShort ? this.store.get<PreparedStatement>(this.scopes.current.prepared, key) : undefined
     if (known !== undefined && known.parameterTypes.length >= given.length && this.valid(known)) {
       session.reading.take(text)
-      return known
+      return new StatementHandle(known, session.latestStatement.micros)
     }
-    const listed = this.#withLists(text, given)
+    const listed = isCached && source === undefined ? this.#withLists(text, given) : undefined
     if (listed !== undefined) return listed
     const statement = this.prepare(text, known === undefined ? read() : { node: known.node! }, given)
+    statement.source = source
     const isExact = key !== text || given.length <= statement.parameterTypes.length
-    if (unnamed && statement.query !== undefined && isExact && text.length < knobs.maxCachedStatementCharacters / 4)
-      this.#unnamed.set(key, statement)
+    if (!isCached || !isShort || !isExact || statement.query === undefined) return statement
+    this.remember(this.scopes.current.prepared, key, statement)
+    return new StatementHandle(statement, statement.preparedMicros)
+  }
+
+  /** Returns the statement behind a handle, bound again if it was evicted or is invalid now. */
+  resolve(prepared: Prepared): PreparedStatement {
+    if (!(prepared instanceof StatementHandle)) return prepared as PreparedStatement
+    const last = use(prepared.entry)
+    if (last !== undefined && this.valid(last)) return last
+    this.#session.block.requireLive()
+    const { text, source } = prepared
+    // The client sends its values as the types that it was told.
+    const types = prepared.parameterTypes.map(({ oid }) => oid)
+    const [group, key] = [this.scopes.current.prepared, keyOf(source ?? text, types, source !== undefined)]
+    let statement = this.store.get<PreparedStatement>(group, key)
+    if (statement === undefined || !this.valid(statement)) {
+      const parsed = last?.node ?? parse(source ?? text)[0].node
+      statement = this.bindStatement(
+        text,
+        'PrepareStmt' in parsed ? parsed.PrepareStmt.query! : parsed,
+        text,
+        types,
+        true,
+      )
+      statement.source = source
+      this.remember(group, key, statement)
+    }
+    requireFields(prepared, statement)
+    prepared.entry = statement.entry
     return statement
   }
 
@@ -339,7 +275,7 @@ export class StatementCache {
     const types = clientTypes(lists!, template)
     if (given.length > types.length || !givenAlike(lists!, given)) return undefined
     session.reading.take(text)
-    const { fields, catalog, settings, role } = template
+    const { fields, catalog, scope } = template
     const statement = new PreparedStatement(
       text,
       undefined,
@@ -348,8 +284,7 @@ export class StatementCache {
       fields,
       catalog,
       [],
-      settings,
-      role,
+      scope,
       session.clock.wallMicros(),
     )
     statement.lists = lists
@@ -401,13 +336,13 @@ export class StatementCache {
       fields,
       session.catalog,
       [],
-      this.settingsVersion,
-      session.role,
+      this.scopes.current.key,
       session.clock.wallMicros(),
     )
   }
 
-  bind(statement: PreparedStatement, values: readonly Value[], last: boolean): Portal {
+  bind(prepared: Prepared, values: readonly Value[], last: boolean): Portal {
+    const statement = this.resolve(prepared)
     const session = this.#session
     const listed = statement.lists && this.#bindLists(statement, statement.lists, values, last)
     if (listed !== undefined) return listed
@@ -420,21 +355,20 @@ export class StatementCache {
       const bound = types.length === 0 ? undefined : { parameters: new ParameterTypes(types), values }
       return session.database.modules.utilityPortal(session, node, text, last, text, bound)
     }
-    if (!this.valid(statement)) this.#rebind(statement)
+    if (statement.entry === undefined && !this.valid(statement)) this.#rebind(statement)
     return this.#portal(statement, values, last)
   }
 
   /**
-   * What is to be run for the statement now: itself, bound again if what it names has changed. One that is shared by texts
-   * with other literals is not: then it is the statement of this `text`, which needs no values.
+   * Returns the statement, or one that is bound again if it has become invalid. A statement with lifted literals is replaced
+   * by that of `text`, which takes no values.
    */
   renewed(statement: PreparedStatement, text: string): PreparedStatement {
     if (this.valid(statement)) return statement
-    if (statement.lifted === undefined) {
-      this.#rebind(statement)
-      return statement
-    }
-    return this.#ofText(text, statement)
+    if (statement.lifted !== undefined) return this.#ofText(text, statement)
+    if (statement.entry !== undefined) return this.#boundAgain(statement)
+    this.#rebind(statement)
+    return statement
   }
 
   /** Whether a plan is what would be made of the statement, which is valid, now. */
@@ -445,18 +379,24 @@ export class StatementCache {
     return plan.builder.reuse !== 'same-catalog' && sameTables(plan, plan.catalog, catalog)
   }
 
-  #rebind(statement: PreparedStatement): void {
-    // Values have come, or will come, as the types that parameters had: those stay.
+  #boundAgain(statement: PreparedStatement): PreparedStatement {
+    // The parameters keep their types, because the client has been told them.
     const types = statement.parameterTypes.map((t) => t.oid)
     const fresh = this.bindStatement(statement.text, statement.node!, statement.text, types, true)
     requireFields(statement, fresh)
+    fresh.source = statement.source
+    fresh.startByte = statement.startByte
+    return fresh
+  }
+
+  #rebind(statement: PreparedStatement): void {
+    const fresh = this.#boundAgain(statement)
     statement.query = fresh.query
     statement.fields = fresh.fields
     statement.plans.clear()
     statement.catalog = fresh.catalog
     statement.dependencies = fresh.dependencies
-    statement.settings = fresh.settings
-    statement.role = fresh.role
+    statement.scope = fresh.scope
   }
 
   // ---- common
@@ -478,14 +418,14 @@ export class StatementCache {
   ): PreparedStatement {
     const session = this.#session
     const types = new ParameterTypes(given, parameters)
-    const context = session.bindContext(whole, types)
+    const context = (this.scopes.current.isShared ? new PlanContext(session) : session).bindContext(whole, types)
     const query = bindQueryNode(context, node)
     const resolved = types.oids.map((oid, i) => {
       if (oid === unknownOid) {
         if (given[i] === undefined || given[i] === 0)
           throw new DbError('indeterminate_datatype', `could not determine data type of parameter $${i + 1}`)
       }
-      return session.types.types.type(oid)
+      return context.types.types.type(oid)
     })
     const fields = fieldsOf(context, query, [])
     return new PreparedStatement(
@@ -496,8 +436,7 @@ export class StatementCache {
       fields,
       session.catalog,
       context.dependencies,
-      this.settingsVersion,
-      session.role,
+      this.scopes.current.key,
       session.clock.wallMicros(),
     )
   }
@@ -505,7 +444,7 @@ export class StatementCache {
   /** Whether all names still mean what they did. */
   valid(statement: PreparedStatement): boolean {
     const session = this.#session
-    if (statement.settings !== this.settingsVersion || statement.role !== session.role) return false
+    if (statement.scope !== this.scopes.current.key) return false
     const { catalog } = session
     if (statement.catalog === catalog) return true
     for (const d of statement.dependencies) {
@@ -544,7 +483,10 @@ export class StatementCache {
   planOf(statement: PreparedStatement, values?: readonly Value[], own = false): Plan {
     const session = this.#session
     if (statement.leavesWorker === statement.query) throw leaveWorker
-    const known = statement.plans.find(values, this.#isUsable)
+    // A portal may be described after its session has left the statement's scope.
+    const { key, isShared } = this.scopes.current
+    const isCached = statement.entry === undefined || (statement.scope === key && statement.catalog === session.catalog)
+    const known = isCached ? statement.plans.find(values, this.#isUsable, session) : undefined
     if (known !== undefined && !known.busy && !own) {
       probe('planReuse')
       return known
@@ -556,9 +498,19 @@ export class StatementCache {
     // Constant folding calls functions, possibly before the portal has started its timer.
     const timer = session.timeout.start()
     try {
-      const context = session.bindContext(statement.text, parameters)
-      const plan = makePlan(context, statement.query!, session.tables, session.tableRows)
-      if (knobs.planReuse && known === undefined && !own && isReusable(plan, session.clock)) statement.plans.add(plan)
+      const shared = isShared && statement.entry !== undefined ? new PlanContext(session) : undefined
+      const context = (shared ?? session).bindContext(statement.text, parameters)
+      const plan = makePlan(
+        context,
+        statement.query!,
+        (shared?.source ?? session).tables,
+        (shared ?? session).tableRows,
+      )
+      plan.builder.borrower = shared
+      if (!knobs.planReuse || own || !isCached || !isReusable(plan, session.clock)) return plan
+      if (shared !== undefined) probe('sharedPlans')
+      statement.plans.add(plan, known !== undefined)
+      if (statement.entry !== undefined) this.store.resize(statement.entry, statement.bytes)
       return plan
     } catch (error) {
       if (error === leaveWorker) statement.leavesWorker = statement.query
@@ -569,6 +521,10 @@ export class StatementCache {
   }
 }
 
+function keyOf(text: string, types: readonly number[], isCommand: boolean): string {
+  return isCommand || types.some((type) => type !== 0) ? `${text}\0${types}\0${isCommand}` : text
+}
+
 /** Whether the tables that a plan locks, those of its foreign keys too, are defined as they were. */
 function sameTables(plan: Plan, before: Catalog, now: Catalog): boolean {
   const isSame = (oid: number): boolean => before.relation(oid) === now.relation(oid) && sameParts(before, now, oid)
@@ -576,7 +532,7 @@ function sameTables(plan: Plan, before: Catalog, now: Catalog): boolean {
 }
 
 /** The client may have been told of the columns already. */
-function requireFields(statement: PreparedStatement, fresh: PreparedStatement): void {
+function requireFields(statement: Prepared, fresh: PreparedStatement): void {
   if (!sameFields(statement.fields, fresh.fields))
     throw new DbError('feature_not_supported', 'cached plan must not change result type')
 }

@@ -45,6 +45,11 @@ export class OwnCatalog {
     return this.#laid
   }
 
+  /** Whether neither its own changes nor an older snapshot set it apart from this catalog. */
+  equals(committed: Catalog): boolean {
+    return this.current === committed && (this.#atSnapshot ?? committed) === committed
+  }
+
   /** What the transaction has changed, oldest first; `clear` leaves the array as it is. */
   get changes(): readonly Change[] {
     return this.#changes

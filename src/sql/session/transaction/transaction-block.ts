@@ -161,6 +161,8 @@ export class TransactionBlock {
       session.notifications.rollbackTo({ listens: 0, sent: 0 })
     }
     session.portals.end(committed)
+    session.memory.endTransaction()
+    session.statementCache.scopes.endTransaction()
     session.advisory.releaseSince(0)
   }
 

@@ -9,7 +9,7 @@
  * Not here: the rows (the other modules of this folder), look-up by name (catalog/system-schema.ts).
  */
 
-import type { Catalog } from '../../catalog/catalog.ts'
+import { CatalogMemo } from '../../catalog/catalog-memo.ts'
 import type { Column, Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { extensionOfFact, type Fact, factsOf, procNamed } from '../../catalog/facts.ts'
 import { informationSchema } from '../../catalog/names.ts'
@@ -274,7 +274,7 @@ function register(fact: Fact, columns: readonly Column[]): void {
   // Catalogs say the same to every session; views may depend on who asks and on the search path.
   const stable = definition === undefined || definition.stable
   const shared = stable && schema === 11 && fact.relkind === 'r'
-  const made = new WeakMap<Catalog, readonly (readonly Value[])[]>()
+  const made = new CatalogMemo<readonly (readonly Value[])[]>()
   const sharedRows = (session: DdlContext) => {
     let rows = made.get(session.catalog)
     if (rows === undefined) {

@@ -117,6 +117,26 @@ export class ByteaType extends BaseType {
   }
 }
 
+/** By character code; 255 for other characters. A table has no branch to mispredict. */
+const hexValues = Uint8Array.from({ length: 128 }, (_, code) =>
+  '0123456789abcdef'.indexOf(String.fromCharCode(code).toLowerCase()),
+)
+
+/** Reads 32 digits, with all four usual hyphens or none. */
+function parseUsualUuid(text: string): string | undefined {
+  const hasHyphens = text.length === 36
+  if (hasHyphens && (text[8] !== '-' || text[13] !== '-' || text[18] !== '-' || text[23] !== '-')) return undefined
+  let changed = hasHyphens ? 0 : 1
+  for (let i = 0; i < 32; i++) {
+    const place = uuidPlaces[i >> 1] + (i & 1)
+    const code = text.charCodeAt(hasHyphens ? place : i)
+    if (code > 127 || hexValues[code] > 15) return undefined
+    uuidText[place] = hexCodes[hexValues[code]]
+    changed |= uuidText[place] ^ code
+  }
+  return changed === 0 ? text : Buffer.prototype.latin1Slice.call(uuidText, 0, 36)
+}
+
 /** uuid: 36 characters, lower case; 16 bytes when stored. */
 export class UuidType extends BaseType {
   constructor(facts: TypeFacts) {
@@ -124,8 +144,11 @@ export class UuidType extends BaseType {
   }
 
   parse(text: string): string {
+    if (text.length === 32 || text.length === 36) {
+      const usual = parseUsualUuid(text)
+      if (usual !== undefined) return usual
+    }
     const lower = text.toLowerCase()
-    if (/^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/.test(lower)) return lower
     const bare = /^\{(.*)\}$/.exec(lower)?.[1] ?? lower
     if (!/^[0-9a-f]{4}(-?[0-9a-f]{4}){7}$/.test(bare)) throw invalidSyntax('uuid', text)
     return formatUuid(bare.replaceAll('-', ''))
@@ -138,10 +161,12 @@ export class UuidType extends BaseType {
   encode(value: string | ValueSlice, out: ByteWriter): void {
     if (typeof value !== 'string') return out.range(value.bytes, value.start, value.end)
     out.reserve(16)
-    for (let i = 0; i < 36; i += 2) {
-      if (value.charCodeAt(i) === 0x2d) i++
-      out.u8((hexDigit(value, i) << 4) | hexDigit(value, i + 1))
+    const { buffer, length } = out
+    for (let i = 0; i < 16; i++) {
+      const at = uuidPlaces[i]
+      buffer[length + i] = (hexValues[value.charCodeAt(at)] << 4) | hexValues[value.charCodeAt(at + 1)]
     }
+    out.length = length + 16
   }
 
   decode(bytes: Uint8Array, start: number, end: number): string {

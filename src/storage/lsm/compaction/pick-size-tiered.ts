@@ -87,7 +87,9 @@ function pickGarbage(levels: Levels, collected: Timestamp, rules: PickRules): Pi
     if (level === 0) return pickNewRun(levels)
     const below = levels.findIndex((others, at) => at > level && overlapping(others, [table]).length > 0)
     // A rewrite in place keeps tombstones that hide older data. These conditions keep it from being chosen again.
-    const mostlyOverwrites = table.deletions === 0 || (table.newest <= collected && table.superseded > table.deletions)
+    const mostlyOverwrites =
+      table.deletions === 0 ||
+      (table.newest <= collected && table.superseded > table.deletions && table.superseded < table.entries)
     if (below < 0 || mostlyOverwrites) return { level, outputLevel: level, upper: [table], lower: [], move: false }
     return { level, outputLevel: below, upper: [table], lower: overlapping(levels[below], [table]), move: false }
   }

@@ -18,6 +18,8 @@ export interface PickRules {
   readonly baseBytes: number
   /** Share of a table's entries that must be collectable candidates before it is rewritten for their sake. */
   readonly garbageShare: number
+  /** Selects tables that are rewritten for any garbage. */
+  readonly isVacuumed?: (table: TableMeta) => boolean
 }
 
 export interface Pick {
@@ -115,7 +117,8 @@ function pickGarbage(levels: Levels, collected: Timestamp, rules: PickRules): Pi
 
 /** Whether enough of a table can be collected to justify a rewrite. */
 export function hasGarbage(table: TableMeta, collected: Timestamp, rules: PickRules): boolean {
-  return table.collectable <= collected && table.superseded + table.deletions >= rules.garbageShare * table.entries
+  if (table.collectable > collected) return false
+  return table.superseded + table.deletions >= rules.garbageShare * table.entries || rules.isVacuumed?.(table) === true
 }
 
 /** The tables of a sorted level that overlap the range of some others. */

@@ -64,7 +64,7 @@ export const executionPlants: readonly Plant[] = [
   {
     name: 'plan-outlives-row-security',
     breaks: 'A cached plan survives a change of row_security.',
-    edits: [{ file: 'sql/session/statements/statements.ts', find: "  'row_security',\n", replace: '' }],
+    edits: [{ file: 'sql/session/statements/cache-scope.ts', find: "  'row_security',\n", replace: '' }],
     wishes: {},
     test: 'test/sql/work-done.test.ts',
     guards: /privileges, policies and settings/,

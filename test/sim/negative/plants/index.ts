@@ -25,6 +25,7 @@ import { quorumPlants } from './quorum.ts'
 import { raftPlants } from './raft.ts'
 import { readLeasePlants } from './read-leases.ts'
 import { repairPlants } from './repair.ts'
+import { resourcePlants } from './resources.ts'
 import { resultPlants } from './results.ts'
 import { scalePlants } from './scale.ts'
 import { sqlPlants } from './sql.ts'
@@ -63,6 +64,7 @@ export const plants: readonly Plant[] = [
   ...resultPlants,
   ...laterSqlPlants,
   ...executionPlants,
+  ...resourcePlants,
   ...importPlants,
   ...threadPlants,
   ...scalePlants,

@@ -1,0 +1,116 @@
+/** The scheduler's policy, on a clock that advances only by the tasks' work. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { knobs } from '../base/index.ts'
+import { Scheduler, type TaskOwner } from './index.ts'
+import { cgroupMemoryLimit } from './node/cgroup.ts'
+import { turn } from './node/turn.ts'
+
+function machine() {
+  let now = 1_000_000
+  let isOver = false
+  const clock = { monotonicMicros: () => now, wallMicros: () => now }
+  const scheduler = new Scheduler(clock, { yield: turn, after: (_, run) => ({ cancel() {}, done: turn().then(run) }) })
+  const taskOf = (role, owner: Partial<TaskOwner> = {}) =>
+    scheduler.task({ isBackground: false, describe: () => `role ${role}`, ...owner }, role)
+  const run = (task, micros) => {
+    task.resume()
+    now += micros
+    task.finish()
+  }
+  /** Starts a long statement that uses each slice up. */
+  const long = (role, owner?, weight = 100) => {
+    const task = Object.assign(taskOf(role, owner), { weight, usedMicros: knobs.longStatementMicros })
+    void (async () => {
+      for (await task.yield(); !isOver; await task.yield()) now = task.deadline
+      task.finish()
+    })()
+    return task
+  }
+  /** Returns the duration of each turn. */
+  const turns = async (count, each = () => {}) => {
+    const lengths: number[] = []
+    for (let i = 0; i < count; i++) {
+      const before = now
+      scheduler.soon(each)
+      await turn()
+      lengths.push(now - before)
+    }
+    return lengths
+  }
+  return { scheduler, taskOf, run, long, turns, [Symbol.dispose]: () => void (isOver = true) }
+}
+
+test('all long work shares one short slice beside short statements, and never starves', async () => {
+  using m = machine()
+  const reports = Array.from({ length: 8 }, () => m.long(1))
+  assert.deepEqual(new Set(await m.turns(8)), new Set([knobs.idleSliceMicros]))
+  const [client, before] = [m.taskOf(2), reports.map(({ usedMicros }) => usedMicros)]
+  assert.equal(Math.max(...(await m.turns(1000, () => m.run(client, 100)))), 100 + knobs.contendedSliceMicros)
+  for (const [i, { usedMicros }] of reports.entries()) assert.ok(usedMicros - before[i] > (0.25 * 1000 * 100) / 8)
+})
+
+test('roles share the thread by weight, whatever their number of statements', async () => {
+  using m = machine()
+  const [heavy, light] = [m.long(1, {}, 300), ...Array.from({ length: 5 }, () => m.long(2))]
+  await m.turns(400)
+  assert.equal(Math.round(heavy.share.cpuMicros / light.share.cpuMicros), 3)
+})
+
+test('a statement that others wait for overtakes long work', async () => {
+  using m = machine()
+  const [holder, other] = [m.long(1, { isUrgent: () => true }), m.long(2)]
+  const client = m.taskOf(3)
+  await m.turns(100, () => m.run(client, 100))
+  assert.ok(holder.share.cpuMicros > 3 * other.share.cpuMicros)
+})
+
+test('while memory is scarce, its largest holder runs first', async () => {
+  using m = machine()
+  const [large, largest, small] = [5, 9, 0].map((bytes, role) => m.long(role, { scarceBytes: () => bytes }))
+  await m.turns(50)
+  assert.deepEqual(
+    [large, largest, small].map(({ share }) => share.cpuMicros > 0),
+    [false, true, true],
+  )
+})
+
+test('overload keeps turns short, and a quiet role overtakes the backlog', async () => {
+  using m = machine()
+  const order: number[] = []
+  const queue = (role) => {
+    const task = m.taskOf(role)
+    return m.scheduler.admit(task, () => void Promise.resolve().then(() => m.run(task, order.push(role) && 1000)))
+  }
+  for (let i = 0; i < 100; i++) queue(1)
+  assert.equal(Math.max(...(await m.turns(4))), knobs.turnBudgetMicros)
+  const before = order.length
+  queue(2)
+  queue(3)()
+  await m.turns(30)
+  assert.deepEqual([order.indexOf(2), order.length, m.scheduler.isOverloaded], [before, 101, false])
+})
+
+test('the detector names a task that holds the thread for over 10 ms', () => {
+  using m = machine()
+  for (const micros of [9_000, 11_000, 30_000]) m.run(m.taskOf(7), micros)
+  assert.deepEqual(m.scheduler.stalls.list(), [
+    { thread: 0, kind: 'statement', cause: 'role 7', count: 2, totalMicros: 41_000, maxMicros: 30_000 },
+  ])
+})
+
+test("a control group's limit is the least among its ancestors", () => {
+  const limit = (own, files) =>
+    cgroupMemoryLimit((path) =>
+      path === '/proc/self/cgroup' ? own : (files[path.slice('/sys/fs/cgroup'.length)] ?? ''),
+    )
+  assert.equal(limit('0::/a/b\n', { '/a/b/memory.max': 'max\n', '/a/memory.max': '4096\n' }), 4096)
+  assert.equal(
+    limit('3:cpu:/x\n2:memory:/a/b\n', {
+      '/memory/a/b/memory.limit_in_bytes': '900',
+      '/memory/memory.limit_in_bytes': '70',
+    }),
+    70,
+  )
+  assert.equal(limit('', {}), Number.POSITIVE_INFINITY)
+})

@@ -1,0 +1,52 @@
+/**
+ * Checks the process's real memory, because accounts see neither garbage nor every allocation. Near the budget it collects
+ * garbage. If live objects are still too many, it fails the statement that most likely holds them.
+ */
+import { probe } from '../base/index.ts'
+import type { Database } from '../sql/session/database/database.ts'
+
+const periodMicros = 10_000
+
+export class MemoryGuard {
+  readonly #database: Database
+  #checkedAt = 0
+  /** The least heap and buffer bytes since the last forced collection. */
+  #baseline = 0
+
+  /** The database's `io` must have a machine and threads. */
+  constructor(database: Database) {
+    this.#database = database
+  }
+
+  readonly check = (): void => {
+    const { io, store } = this.#database
+    const now = io.clock.monotonicMicros()
+    if (now - this.#checkedAt < periodMicros) return
+    this.#checkedAt = now
+    const total = store.budget?.isExplicit ? store.budget.total : Number.POSITIVE_INFINITY
+    const heapLimit = 0.7 * io.tasks.heapBytes
+    const { heapBytes, bufferBytes } = io.machine!.footprint()
+    const growth = heapBytes + bufferBytes - this.#baseline
+    if (growth < 0) this.#baseline += growth
+    if (
+      !(growth > total / 10 && io.machine!.residentBytes() > 0.9 * total) &&
+      !(heapBytes > heapLimit && growth > heapLimit / 10)
+    )
+      return
+    probe('collectionForced')
+    io.threads!.collectGarbage()
+    const live = io.machine!.footprint()
+    this.#baseline = live.heapBytes + live.bufferBytes
+    if (live.heapBytes > Math.min(heapLimit, total / 2)) this.#failLargest(live.heapBytes)
+  }
+
+  #failLargest(heapBytes: number): void {
+    const { sessions, memory, plans } = this.#database
+    plans.shrinkTo(0)
+    const running = [...sessions.values()].filter(({ task }) => task.usedMicros > 0 && task.isLong)
+    const isAccounted = running.some((session) => session.memory.used > heapBytes / 16)
+    const sizeOf = (session: (typeof running)[number]): number =>
+      isAccounted ? session.memory.used : session.task.usedMicros
+    running.sort((a, b) => sizeOf(b) - sizeOf(a))[0]?.cancel(memory.exhausted())
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * The memory accounts of a thread's SQL layer, and its response to pressure:
+ *
+ *   store ─┬─ transactions                            above the queries' share   caches shrink
+ *          ├─ plans                                   above half the limit       operators spill early, and large statements run one by one
+ *          ├─ feeds                                   above the limit            the largest statement fails
+ *          └─ sessions ── role ── session ── statement
+ */
+import { DbError, knobs, type MemoryAccount, probe } from '../../../base/index.ts'
+import type { TransactionStore } from '../../../transaction/index.ts'
+
+/** The part of the heap that sessions may hold. Estimates are low, and results are copied. */
+const heapShare = 0.3
+/** How far the limit may be passed while cancelled statements unwind. */
+const overshoot = 1.25
+
+export interface MemoryHolder {
+  readonly account: MemoryAccount
+  /** Whether it runs a statement that a cancellation would end, or that one is ending. */
+  readonly state: 'idle' | 'running' | 'failing'
+  fail(error: DbError): void
+}
+
+export const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`
+
+export class NodeMemory {
+  readonly sessions: MemoryAccount
+  readonly plans: MemoryAccount
+  readonly feeds: MemoryAccount
+  readonly roles = new Map<number, MemoryAccount>()
+  /** The sessions that hold any. */
+  readonly holders = new Set<MemoryHolder>()
+  /** Called while memory is scarce. */
+  onPressure: () => void = () => {}
+  readonly #store: TransactionStore
+  /** With worker threads: the KiB that each thread's sessions hold, and last their sum. */
+  #counters: Int32Array | undefined
+  #thread = 0
+
+  constructor(store: TransactionStore) {
+    const { budget, accounts, io } = store
+    const ofBudget = budget?.isExplicit ? budget.sessions : Number.POSITIVE_INFINITY
+    this.#store = store
+    this.sessions = accounts.child(Math.floor(Math.min(ofBudget, io.tasks.heapBytes * heapShare)))
+    this.plans = accounts.child(Math.min(knobs.maxPlanCacheBytes, budget?.plans ?? io.tasks.heapBytes / 16))
+    this.feeds = accounts.child()
+  }
+
+  share(counters: Int32Array, thread: number): void {
+    this.#counters = counters
+    this.#thread = thread
+    this.changed()
+  }
+
+  roleAccount(role: number): MemoryAccount {
+    if (!this.roles.has(role)) this.roles.set(role, this.sessions.child())
+    return this.roles.get(role)!
+  }
+
+  /** The bytes that count against the limit, on all threads. */
+  get used(): number {
+    const counters = this.#counters
+    const elsewhere = counters === undefined ? 0 : 1024 * (counters[counters.length - 1] - counters[this.#thread])
+    const { used, limit } = this.#store.memory
+    // Keys of uncommitted writes cannot spill.
+    const unspilled = this.#store.budget?.isExplicit ? Math.min(Math.max(0, used - limit), this.sessions.limit / 2) : 0
+    return this.sessions.used + this.feeds.used + elsewhere + unspilled
+  }
+
+  get isScarce(): boolean {
+    return 2 * this.used > this.sessions.limit
+  }
+
+  /** Call it after a charge or a release. */
+  changed(): void {
+    if (this.#counters !== undefined) publish(this.#counters, this.#thread, this.sessions.used)
+    const { budget, engine } = this.#store
+    if (budget !== undefined) engine.lendCache?.(Math.max(0, this.used - budget.queries))
+    if (this.isScarce) this.onPressure()
+  }
+
+  /** Fails larger statements to make space for so many more bytes. Throws out_of_memory if the requester has to fail instead. */
+  require(requester: MemoryHolder, bytes: number): void {
+    const { limit } = this.sessions
+    const total = this.used + bytes
+    if (total <= limit) return
+    let [largest, most, unwinding, greatest] = [requester, requester.account.used + bytes, 0, 0]
+    for (const holder of this.holders) {
+      const { state, account } = holder
+      if (holder === requester) continue
+      greatest = Math.max(greatest, account.used)
+      if (state === 'failing') unwinding += account.used
+      else if (state === 'running' && account.used > most) [largest, most] = [holder, account.used]
+    }
+    // Without a chosen budget, only lattice.statement_memory limits a statement that has the memory to itself.
+    if (!this.#store.budget?.isExplicit && total - unwinding - Math.max(most, greatest) < limit / 8) return
+    const isSmall = requester.account.used + bytes < limit / 256
+    if (total - unwinding > limit && largest !== requester) {
+      probe('largestStatementFailed')
+      largest.fail(this.exhausted())
+      unwinding += most
+    }
+    if (!isSmall && (total - unwinding > limit || total > limit * overshoot)) throw this.exhausted()
+  }
+
+  exhausted(): DbError {
+    const { budget } = this.#store
+    const source = budget?.isExplicit ? `a memory budget of ${mebibytes(budget.total)}` : "the size of the node's heap"
+    return new DbError('out_of_memory', "statement exceeds the node's memory budget", {
+      detail: `All sessions together may hold ${mebibytes(this.sessions.limit)}, given ${source}.`,
+      hint: 'Retry when fewer large statements run, work on fewer rows at once, or raise --memory (memory.total) and the heap.',
+    })
+  }
+}
+
+/** Sets a thread's counter. */
+export function publish(counters: Int32Array, thread: number, bytes: number): void {
+  const kib = Math.floor(bytes / 1024)
+  Atomics.add(counters, counters.length - 1, kib - Atomics.exchange(counters, thread, kib))
+}

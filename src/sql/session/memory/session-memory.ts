@@ -1,0 +1,85 @@
+/** A session's memory account: its statements, cursors, prepared statements and network buffers. */
+import { DbError, type MemoryAccount } from '../../../base/index.ts'
+import type { StatementMemory } from '../../execute/session.ts'
+import type { CommandContext } from '../contexts.ts'
+import { type MemoryHolder, mebibytes, type NodeMemory } from './node-memory.ts'
+
+export class SessionMemory implements StatementMemory, MemoryHolder {
+  readonly account: MemoryAccount
+  readonly statements = new Set<{ release(): void }>()
+  readonly #session: CommandContext
+  readonly #node: NodeMemory
+  readonly #role: MemoryAccount
+
+  constructor(session: CommandContext) {
+    this.#session = session
+    this.#node = session.database.memory
+    this.#role = this.#node.roleAccount(session.processId === 0 ? 0 : session.authenticated)
+    this.account = this.#role.child()
+  }
+
+  get state(): MemoryHolder['state'] {
+    const { cancelled, task, running } = this.#session
+    if (this.statements.size === 0 || (running === undefined && task.usedMicros === 0)) return 'idle'
+    return cancelled === undefined ? 'running' : 'failing'
+  }
+
+  get used(): number {
+    return this.account.used
+  }
+
+  get scarceBytes(): number {
+    const { used } = this.account
+    return used > this.#node.sessions.limit / 128 && this.#node.isScarce ? used : 0
+  }
+
+  fail(error: DbError): void {
+    this.#session.cancel(error)
+  }
+
+  reserve(bytes: number): void {
+    this.#require(bytes)
+    this.charge(bytes)
+  }
+
+  #require(bytes: number): void {
+    const { roleMemory } = this.#session.cachedSettings
+    if (this.#role.used + bytes > roleMemory)
+      throw new DbError('out_of_memory', `role "${this.#session.options.user}" exceeds its memory limit`, {
+        detail: `Its sessions on this node may hold ${mebibytes(roleMemory)} together (lattice.role_memory).`,
+        hint: 'Run fewer large statements at once. A superuser can raise the limit with ALTER ROLE.',
+      })
+    this.#node.require(this, bytes)
+  }
+
+  requireForCall(bytes: number): void {
+    const { cachedSettings, database } = this.#session
+    const limit = Math.min(cachedSettings.statementMemory, database.io.tasks.heapBytes / 2)
+    if (bytes > limit)
+      throw new DbError('out_of_memory', "function call exceeds the statement's memory limit", {
+        detail: `Limit: ${limit} bytes (lattice.statement_memory, or half of the node's heap).`,
+        hint: 'Use shorter arguments, or raise lattice.statement_memory.',
+      })
+    this.#require(bytes)
+  }
+
+  charge(bytes: number): void {
+    this.account.charge(bytes)
+    if (this.account.used > 0 && !this.#session.closed) this.#node.holders.add(this)
+    else this.#node.holders.delete(this)
+    this.#node.changed()
+  }
+
+  release(bytes: number): void {
+    this.charge(-bytes)
+  }
+
+  endTransaction(): void {
+    if (this.statements.size > 0) for (const statement of this.statements) statement.release()
+  }
+
+  close(): void {
+    this.account.close()
+    this.charge(0)
+  }
+}

@@ -1,0 +1,100 @@
+/** Planted bugs in shared plans, the scheduler, memory accounts and moved queries. */
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: the edits quote template strings
+import type { Plant } from '../plant.ts'
+
+export const resourcePlants: readonly Plant[] = [
+  {
+    name: 'plan-crosses-roles',
+    breaks: 'Roles share bound statements.',
+    edits: [{ file: 'sql/session/statements/cache-scope.ts', find: ' ${role} ', replace: ' ' }],
+    wishes: {},
+    test: 'test/sql/resources/shared-plans.test.ts',
+    guards: /cross roles/,
+  },
+  {
+    name: 'plan-crosses-policies',
+    breaks: 'A plan keeps the policies of a revoked membership.',
+    edits: [
+      {
+        file: 'sql/session/statements/statements.ts',
+        find: 'guarded && !statement.catalog.sameRoles(catalog)',
+        replace: 'false',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/resources/shared-plans.test.ts',
+    guards: /cross policies/,
+  },
+  {
+    name: 'plan-crosses-search-paths',
+    breaks: 'Search paths share plans.',
+    edits: [{ file: 'sql/session/statements/cache-scope.ts', find: "  'search_path',\n", replace: '' }],
+    wishes: {},
+    test: 'test/sql/resources/shared-plans.test.ts',
+    guards: /cross search paths/,
+  },
+  {
+    name: 'plan-crosses-temporary-schemas',
+    breaks: 'Sessions with temporary tables share plans.',
+    edits: [{ file: 'sql/session/statements/cache-scope.ts', find: ' && temporarySchema === 0', replace: '' }],
+    wishes: {},
+    test: 'test/sql/resources/shared-plans.test.ts',
+    guards: /cross temporary/,
+  },
+  {
+    name: 'plan-crosses-snapshots',
+    breaks: 'An old snapshot gets a plan with a newer index.',
+    edits: [{ file: 'sql/session/statements/cache-scope.ts', find: ' && seesCommittedCatalog', replace: '' }],
+    wishes: {},
+    test: 'test/sql/resources/shared-plans.test.ts',
+    guards: /older snapshot/,
+  },
+  {
+    name: 'plan-keeps-first-session',
+    breaks: 'A shared plan reads the session that made it.',
+    edits: [{ file: 'sql/plan/plan-cache.ts', find: 'plan.builder.borrower.session = session!', replace: 'void 0' }],
+    wishes: {},
+    test: 'test/sql/resources/shared-plans.test.ts',
+    guards: /its borrower/,
+  },
+  {
+    name: 'long-work-starves',
+    breaks: 'Long work waits as long as short statements arrive.',
+    edits: [{ file: 'io/scheduler.ts', find: ' && credit < 0', replace: '' }],
+    wishes: {},
+    test: 'src/io/scheduler.test.ts',
+    guards: /never starves/,
+  },
+  {
+    name: 'open-transaction-queues',
+    breaks: 'A transaction that holds locks waits for admission.',
+    edits: [
+      { file: 'sql/session/session.ts', find: ' || this.block.tx !== undefined || this.block.isExplicit', replace: '' },
+    ],
+    wishes: {},
+    test: 'test/sql/resources/admission.test.ts',
+    guards: /never deadlocks/,
+  },
+  {
+    name: 'sessions-not-added-up',
+    breaks: 'The node limits each session by itself.',
+    edits: [
+      {
+        file: 'sql/session/memory/node-memory.ts',
+        find: 'total = this.used + bytes',
+        replace: 'total = requester.account.used + bytes',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/resources/memory.test.ts',
+    guards: /add up/,
+  },
+  {
+    name: 'moved-query-reads-present',
+    breaks: 'A moved query takes a new snapshot.',
+    edits: [{ file: 'node/threads/worker-query.ts', find: 'tx.readAt(image.at, id)', replace: '' }],
+    wishes: {},
+    test: 'test/sql/resources/default-threads.test.ts',
+    guards: /moved query/,
+  },
+]

@@ -25,6 +25,7 @@ import { ChildScan } from '../scan/child-scan.ts'
 import { isDry, requireRealRun } from '../speculation.ts'
 import type { TableAccess } from '../tables.ts'
 import { checkedInput } from '../user-calls.ts'
+import { moveIn, moveOut, routeRow } from './cascade-moves.ts'
 import { queueCheck } from './checks.ts'
 import { hasOrphan, isCovered } from './periods.ts'
 import type { TableTriggers } from './triggers.ts'
@@ -315,9 +316,10 @@ export function checkChildrenLater(
   before: readonly Value[],
   values: readonly Value[] | undefined,
   writerOf: WriterOf,
+  references = referencesToRows(x.session.catalog, parent.descriptor),
 ): void {
   if (parent.descriptor.foreignKeysDisabled || x.session.cachedSettings.isReplica) return
-  for (const ref of referencesToRows(x.session.catalog, parent.descriptor)) {
+  for (const ref of references) {
     if (ref.constraint.notEnforced) continue
     const { columns, onDelete, onUpdate } = ref.constraint.foreign!
     // An equal key satisfies NO ACTION. The other actions also follow a change of spelling.
@@ -343,6 +345,35 @@ export function checkChildrenLater(
       }),
     })
   }
+}
+
+/**
+ * A row has left a partition for another one below `root`. As in PostgreSQL, that is an update for the keys that reference `root`,
+ * and a delete for those that reference the partition. `values` is undefined if a trigger discarded the row on its way.
+ */
+export function checkMovedLater(
+  x: Execution,
+  root: RelationDescriptor,
+  from: TableAccess,
+  before: readonly Value[],
+  values: readonly Value[] | undefined,
+  writerOf: WriterOf,
+): void {
+  const { catalog, tables } = x.session
+  for (const { oid, name } of ancestorsOf(catalog, from.descriptor)) {
+    if (oid === root.oid) break
+    if (referencesTo(catalog, oid).some(({ constraint }) => !constraint.notEnforced))
+      throw new DbError(
+        'feature_not_supported',
+        'cannot move tuple across partitions when a non-root ancestor of the source partition is directly referenced in a foreign key',
+        {
+          detail: `A foreign key points to ancestor "${name}" but not the root ancestor "${root.name}".`,
+          hint: `Consider defining the foreign key on table "${root.name}".`,
+        },
+      )
+  }
+  checkChildrenLater(x, from, before, undefined, writerOf, referencesTo(catalog, from.descriptor.oid))
+  checkChildrenLater(x, tables.access(catalog, root), before, values, writerOf)
 }
 
 /** @param values the parent's new key, or undefined if it was deleted */
@@ -376,14 +407,18 @@ function* parentChanged(
   triggers.finish(x, event)
 }
 
-/** The triggers of the table that the foreign key was declared for: what cascades is a statement on that, not on its partitions. */
 function statementTriggers(x: Execution, ref: Reference, writerOf: WriterOf): TableTriggers | undefined {
+  return cascadeWriter(x, declaringTable(x, ref).oid, writerOf).options.triggers
+}
+
+/** An action is a statement on the table that declares the foreign key, not on its partitions. */
+function declaringTable(x: Execution, ref: Reference): RelationDescriptor {
   let { child, constraint } = ref
   while (constraint.partOf !== undefined) {
     child = x.session.catalog.relationOf(child.partitionOf!.parent)
     constraint = child.constraints.find((c) => c.oid === constraint.partOf)!
   }
-  return cascadeWriter(x, child.oid, writerOf).options.triggers
+  return child
 }
 
 /** Refuses, or changes, the rows that have the key. */
@@ -448,7 +483,14 @@ function keyOrNull(parent: TableAccess, column: number, values: readonly Value[]
 }
 
 function* parentStillThere(x: Execution, parent: TableAccess, c: Constraint, key: readonly Value[]): Writing<boolean> {
-  return yield* lockByIndex(x, parent, c.index!, c.foreign!.columns, key)
+  const { columns } = c.foreign!
+  if (parent.descriptor.partitioning === undefined) return yield* lockByIndex(x, parent, c.index!, columns, key)
+  const { catalog, tables } = x.session
+  const part = partitionWith(x, parent.descriptor, columns, key)
+  return (
+    part !== undefined &&
+    (yield* lockByIndex(x, tables.access(catalog, part), indexOfPart(catalog, part, c.index!), columns, key))
+  )
 }
 
 function* applyAction(
@@ -487,6 +529,21 @@ function* applyAction(
   }
   if (triggers !== undefined) values = yield* triggers.row(x, 'before', 'update', before, values, setColumns)
   if (values === undefined) return
+  const row = values
+  if (constraint.partOf !== undefined && !(yield* patiently(x, () => writer.options.belongs!(x, row)))) {
+    // A dry run locks no table, so it may lack the other partition's writer.
+    if (isDry(x)) return
+    yield* lockRelated(x, declaringTable(x, ref).oid, rowExclusive)
+    const root = declaringTable(x, ref)
+    const to = yield* routeRow(x, root, row, (oid) => cascadeWriter(x, oid, writerOf))
+    x.session.relyOn(to.options.access.descriptor.oid)
+    if (!(yield* moveOut(x, writer, key, before))) return
+    const moved = yield* moveIn(x, to, row)
+    if (moved !== undefined) checkParentsLater(x, to.options.access, moved, undefined)
+    checkMovedLater(x, root, table, before, moved, writerOf)
+    if (keeper?.keeps) yield* keeper.keep(x, 'update', before, moved)
+    return
+  }
   yield* writer.completing(x, values, before, setColumns)
   yield* writer.update(x, key, before, values)
   checkParentsLater(x, table, values, before)

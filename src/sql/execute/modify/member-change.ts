@@ -6,11 +6,11 @@
  *
  * Not here: writing a row (modify.ts).
  */
-import { DbError, storageOfKey } from '../../../base/index.ts'
+import { storageOfKey } from '../../../base/index.ts'
 import { forNoKeyUpdate } from '../../../transaction/index.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { Value } from '../../types/type.ts'
-import { referencesToRows } from '../constraints/foreign-keys.ts'
+import { checkMovedLater } from '../constraints/foreign-keys.ts'
 import type { TriggerEvent } from '../constraints/triggers.ts'
 import { type Eval, type Execution, evaluate, type NodeDescription, patiently } from '../execution.ts'
 import { relationOf } from '../scan/scan.ts'
@@ -102,12 +102,11 @@ export class MemberChange extends MemberModify<MemberChangeOptions> {
     }
     const target = yield* patiently(x, () => moving.router.leafOf(x, values))
     if (target.oid === part.table.oid) return yield* part.update!.write(x, values)
-    if (referencesToRows(x.session.catalog, part.table).length > 0)
-      throw new DbError('feature_not_supported', 'moving a row that foreign keys may refer to is not supported', {
-        detail: `The row would go from partition "${part.table.name}" to "${target.name}".`,
-      })
     if (!(yield* part.leave.write(x))) return false
     show(x, moving.given, values)
-    return yield* moving.inserts.get(target.oid)!.write(x)
+    const isInserted = yield* moving.inserts.get(target.oid)!.write(x)
+    const moved = isInserted ? rowRegisters.map((r) => x.r[r] ?? null) : undefined
+    checkMovedLater(x, this.options.table, writer.options.access, before, moved, part.leave.options.writerOf)
+    return isInserted
   }
 }

@@ -287,7 +287,7 @@ export class Insert extends Write<InsertOptions> {
     if (keeper !== undefined) yield* keeper.keep(x, moves ? 'update' : 'insert', undefined, values)
     if (triggers !== undefined) yield* triggers.after(x, 'insert', undefined, values)
     if (checks !== undefined) yield* this.checkViews(x, values)
-    if (returning !== undefined) this.showWritten(x, values, key)
+    if (returning !== undefined || moves) this.showWritten(x, values, key)
     return true
   }
 
@@ -429,7 +429,7 @@ export class Delete extends Write<ChangeOptions> {
     }
     yield* writer.delete(x, key, before)
     if (moves) markMoved(x, key, 'partition')
-    this.checkForeignKeys(x, before, undefined)
+    else this.checkForeignKeys(x, before, undefined)
     if (keeper !== undefined) yield* keeper.keep(x, moves ? 'update' : 'delete', before, undefined)
     if (triggers !== undefined) yield* triggers.after(x, 'delete', before, undefined)
     return true

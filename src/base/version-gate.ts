@@ -86,6 +86,7 @@ export const since = {
   rowFormat2: 4,
   segments: 4,
   clockRounds: 5,
+  concurrentIndexDrops: 5,
   exclusionDigests: 5,
   postgres18Definitions: 5,
   replacedStorages: 5,

@@ -63,8 +63,10 @@ export interface OwnedTransaction extends Transaction {
    * that lost a conflict, returned no row and called no volatile function: no later statement can depend on them.
    */
   discardReads(): void
-  /** Makes commit fail if a key, such as a schema fence, has changed after the timestamp. */
-  require(key: Uint8Array, at: Timestamp): void
+  /** Makes commit fail if a key, such as a schema fence, has changed after the timestamp. With `instead`, replaces that one. */
+  require(key: Uint8Array, at: Timestamp, instead?: Timestamp): void
+  /** A cluster's commit calls it until it returns END. It may lock tables. */
+  beforeCommit?: (() => Step) | undefined
   /** Declares a storage that this transaction created. Its keys need no locks. */
   makeStorage(storage: number): void
 

@@ -39,11 +39,39 @@ export function raiseFences(tx: Transaction, catalog: Catalog, table: RelationDe
 }
 
 /** Fields that a writer may miss without harm to the stored rows. */
-const unfencedFields = new Set(['acl', 'statisticsObjects'])
+const unfencedFields = new Set([
+  'acl',
+  'statisticsObjects',
+  'statisticsTarget',
+  'clustered',
+  'name',
+  'parts',
+  'heirs',
+  'partitionOf',
+  'partOf',
+])
+
+/** The storage parameters and column options of that kind. */
+export const tuningOption =
+  /^(toast\.)?((log_)?(auto)?vacuum_|fillfactor|toast_tuple_target|parallel_workers|deduplicate_items|n_distinct)/
+
+function seenByWriters(field: string, value: unknown): unknown {
+  if (field === 'options' && Array.isArray(value))
+    return value.filter((option) => !tuningOption.test(option)).join() || undefined
+  return unfencedFields.has(field) ? undefined : value
+}
 
 /** Whether writes that were planned on one descriptor are valid under the other. */
 export function sameForWriters(before: RelationDescriptor, after: RelationDescriptor): boolean {
-  const text = (relation: RelationDescriptor): string =>
-    JSON.stringify(relation, (field, value) => (unfencedFields.has(field) ? undefined : value))
+  const text = (relation: RelationDescriptor): string => JSON.stringify(relation, seenByWriters)
   return text(before) === text(after)
+}
+
+/** Whether a foreign key check that read a table and its indexes under one catalog is valid under a later one. */
+export function sameForChecks(then: Catalog, now: Catalog, oid: number): boolean {
+  const [before, after] = [then.relation(oid), now.relation(oid)]
+  if (before === undefined || after === undefined) return false
+  const isKept = (id: number): boolean =>
+    now.relation(id)?.storage === then.relationOf(id).storage && now.relationOf(id).index!.build !== 'dropping'
+  return before.storage === after.storage && before.indexes.every(isKept)
 }

@@ -15,7 +15,7 @@ import {
 } from '../catalog/descriptors.ts'
 import { extensionOf } from '../catalog/extensions.ts'
 import { findRelation, requireSchema, schemaName, schemaNamed } from '../catalog/names.ts'
-import { ancestorsOf } from '../catalog/partitions.ts'
+import { ancestorsOf, withParts } from '../catalog/partitions.ts'
 import { referencesTo, referencesToRows } from '../execute/constraints/foreign-keys.ts'
 import { relationWords } from '../plan/query-privileges.ts'
 import type { Expr, Query } from '../query.ts'
@@ -52,7 +52,7 @@ import { dropTrigger } from './routine/triggers.ts'
 import { dropColumn, removeConstraint } from './table/alter-table.ts'
 import { saved } from './table/constraints.ts'
 import { leaveParent } from './table/inheritance.ts'
-import { leavePartitioning } from './table/partitions.ts'
+import { leavePartitioning, lockDefaultPartition } from './table/partitions.ts'
 import { dropStatistics, removeStatistics, statisticsWords } from './table/statistics.ts'
 import { typedTables } from './table/typed-tables.ts'
 import { hooksOf } from './table-hooks.ts'
@@ -176,7 +176,13 @@ function* dropRelations(
       )
     }
     requireDroppable(session, relation, relationWords(relation))
-    yield* lockRelation(session, relation.index?.table ?? relation.oid)
+    const { catalog } = session
+    if (relation.partitionOf !== undefined) {
+      yield* lockRelation(session, relation.partitionOf.parent)
+      yield* lockDefaultPartition(session, catalog.relationOf(relation.partitionOf.parent))
+    }
+    for (const { oid } of withParts(catalog, relation.index?.table ?? relation.oid))
+      yield* lockRelation(session, oid, undefined, catalog)
     found.push(session.catalog.relationOf(relation.oid))
   }
   const dropped = new Set(found.map((r) => r.oid))

@@ -5,13 +5,14 @@
  *
  *   written   descriptors that it replaces or drops, names that it takes    row locks, on keys of the catalog
  *   used      objects that its descriptors name                             table locks by their ids, ACCESS SHARE
- *   dropped   objects that others may name, altered sequences               the same, ACCESS EXCLUSIVE
+ *   dropped   objects that others may name                                  the same, ACCESS EXCLUSIVE
+ *   altered   sequences whose parameters change                             the same, SHARE ROW EXCLUSIVE
  *
  * Not here: keeping readers and writers of rows away, which each command does (context.ts); why (docs/decisions/ddl-locking.md).
  */
 
 import { knobs, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { accessExclusive, accessShare, keyText, share, textKey } from '../../transaction/index.ts'
+import { accessExclusive, accessShare, keyText, share, shareRowExclusive, textKey } from '../../transaction/index.ts'
 import { usesOf } from '../bind/dependencies.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import { descriptorKey, nameKey } from '../catalog/catalog-store.ts'
@@ -50,6 +51,9 @@ export function* withClaims(session: DdlContext, run: () => Command): Command {
       for (const key of ours.dropped)
         if (!tx.store.tables.holds(session.owner, key, accessExclusive))
           yield* granted(session, () => tx.lockTable(key, accessExclusive))
+      for (const key of ours.altered)
+        if (tx.store.tables.modesOf(session.owner, key) < 1 << shareRowExclusive)
+          yield* granted(session, () => tx.lockTable(key, shareRowExclusive))
       yield* awaitFencedWriters(session, found)
       if (!ours.overtakenBy(new Claims(found, committed().changesSince(found)))) {
         session.effects.end(effects)
@@ -110,6 +114,7 @@ class Claims {
   /** Keys of table locks. */
   readonly used = new Set<string>()
   readonly dropped = new Set<string>()
+  readonly altered = new Set<string>()
   readonly #changed = new Set<string>()
 
   /** What the catalog does not have is known to one transaction only, and needs no lock but on its name. */
@@ -129,7 +134,7 @@ class Claims {
       }
       // Values that others draw meanwhile would be drawn again after the commit.
       if (lock !== undefined && 'sequence' in descriptor && descriptor.sequence !== catalog.relation(oid)!.sequence)
-        this.dropped.add(lock)
+        this.altered.add(lock)
       const name = uniqueName(descriptor)
       if (name !== undefined && name !== (before && uniqueName(before))) {
         const key = text(nameKey(catalog.databaseOid, kind, name))

@@ -1,6 +1,8 @@
 /** ALTER … RENAME, SET SCHEMA and OWNER TO for all kinds of objects. */
 
 import { DbError, type Step } from '../../base/index.ts'
+import { shareUpdateExclusive } from '../../transaction/index.ts'
+import { lookUpRelation } from '../bind/from.ts'
 import { findType, formatType, nameParts } from '../bind/type-name.ts'
 import {
   type FunctionDescriptor,
@@ -77,7 +79,8 @@ function* rename(session: DdlContext, node: any): Command {
     case 'OBJECT_VIEW':
     case 'OBJECT_MATVIEW': {
       const tag = relationTags[node.renameType]
-      const relation = yield* openRelation(session, node.relation)
+      const isIndex = lookUpRelation(contextOf(session), node.relation).relkind === 'i'
+      const relation = yield* openRelation(session, node.relation, isIndex ? shareUpdateExclusive : undefined)
       requireCreate(session, session.catalog.schema(relation.schema)!)
       requireRenamable(relation)
       renameRelation(session, relation, to)

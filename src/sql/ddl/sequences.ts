@@ -1,5 +1,7 @@
 /** CREATE, ALTER SEQUENCE. A restart gives the sequence new storage, so that it is undone with its transaction. */
+
 import { DbError } from '../../base/index.ts'
+import { shareRowExclusive } from '../../transaction/index.ts'
 import { formatType, resolveTypeName } from '../bind/type-name.ts'
 import type { RelationDescriptor, SequenceInfo } from '../catalog/descriptors.ts'
 import { findRelation } from '../catalog/names.ts'
@@ -168,7 +170,7 @@ function* create(session: DdlContext, node: any): Command {
 
 function* alter(session: DdlContext, node: any): Command {
   if (isSkipped(session, node, node.sequence)) return { tag: 'ALTER SEQUENCE' }
-  const relation = yield* openRelation(session, node.sequence)
+  const relation = yield* openRelation(session, node.sequence, shareRowExclusive)
   alterSequence(session, relation, node.options ?? [])
   return { tag: 'ALTER SEQUENCE' }
 }

@@ -2,6 +2,7 @@
 
 import type { ExecuteStmt } from '@pgsql/types'
 import { DbError, END, knobs, probe, ROW, type Step, YIELD } from '../../base/index.ts'
+import { exclusive } from '../../transaction/index.ts'
 import { commonCollation, typeCollation } from '../bind/collation.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { bindSelectNode } from '../bind/select.ts'
@@ -319,19 +320,23 @@ function* writeRows(
 }
 
 function* refresh(session: DdlContext, node: any, text: string): Command {
-  const view = yield* openRelation(session, node.relation, undefined, 'm')
+  const view = yield* openRelation(session, node.relation, node.concurrent ? exclusive : undefined, 'm')
   if (view.relkind !== 'm') throw new DbError('wrong_object_type', `"${view.name}" is not a materialized view`)
   const method = tableDefiners.of(view)
   if (method.refresh) {
+    yield* lockRelation(session, view.oid)
     yield* method.refresh(session, view, node.skipData === true)
     return { tag: 'REFRESH MATERIALIZED VIEW' }
   }
-  if (!node.concurrent || node.skipData || !(yield* deleteInPlace(session, view))) {
+  const isReplaced = !node.concurrent || node.skipData || !(yield* deleteInPlace(session, view))
+  if (isReplaced) {
     const replacedStorages = replacedStoragesOf(session, view, view)
     emptyTable(session, { ...view, replacedStorages, unpopulated: node.skipData === true }, false)
     yield* storageReplaced(session, [view])
   }
   if (!node.skipData) yield* fill(session, session.catalog.relationOf(view.oid), view.view!, sent(node, text))
+  // Readers use the old storage until here.
+  if (isReplaced && node.concurrent) yield* lockRelation(session, view.oid)
   return { tag: 'REFRESH MATERIALIZED VIEW' }
 }
 

@@ -10,8 +10,8 @@ import type { Database } from '../session/database/database.ts'
 
 const topic = 'drain'
 
-/** The writers of a table, or the transactions in a database that keep one snapshot. */
-type Selector = { readonly writersOf: number } | { readonly snapshotsIn: number }
+/** The writers of a table and perhaps its readers, or the transactions in a database that keep one snapshot. */
+type Selector = { readonly writersOf: number; readonly andReaders?: boolean } | { readonly snapshotsIn: number }
 
 /** A transaction changes its id when it leaves a worker thread, so a node with workers names each by its start. */
 function localTransactions(database: Database, selector: Selector): number[] {
@@ -23,7 +23,7 @@ function localTransactions(database: Database, selector: Selector): number[] {
   )
   if ('writersOf' in selector) {
     const writes = (tx: Pick<OwnedTransaction, 'owner'>): boolean =>
-      (store.tables.modesOf(tx.owner, String(selector.writersOf)) & ~(1 << accessShare)) !== 0
+      (store.tables.modesOf(tx.owner, String(selector.writersOf)) & ~(selector.andReaders ? 0 : 1 << accessShare)) !== 0
     return [...[...store.active].filter(writes).map(nameOf), ...onWorkers]
   }
   const here = [...sessions.values()].flatMap(({ block: { tx }, databaseOid }) =>
@@ -36,7 +36,9 @@ function localTransactions(database: Database, selector: Selector): number[] {
 
 function isSelected(slot: SessionSlot, databaseOid: number, selector: Selector): boolean {
   return 'writersOf' in selector
-    ? slot.locks().some(({ key, mode }) => key === String(selector.writersOf) && mode !== accessShare)
+    ? slot
+        .locks()
+        .some(({ key, mode }) => key === String(selector.writersOf) && (selector.andReaders || mode !== accessShare))
     : databaseOid === selector.snapshotsIn && slot.keepsSnapshot
 }
 

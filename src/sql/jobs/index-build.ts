@@ -9,26 +9,33 @@
  *   filled        table's fence     drain older snapshots
  *   dropping      table's fence     drain older writers            index's fence
  *
+ * DROP INDEX CONCURRENTLY starts at `filled`, which queries do not use, drains the table's users, and goes on to `dropping`.
+ *
  * The two fences alternate, so raising one rejects only writers that are two states behind: those on unreachable nodes.
  * The index has a descriptor from the start, so start-up never reclaims its storage.
  */
-import { DbError } from '../../base/index.ts'
+
+import { DbError, since } from '../../base/index.ts'
 import type { Job, JobKind } from '../../jobs/index.ts'
 import { shareUpdateExclusive } from '../../transaction/index.ts'
 import type { IndexBuildState, RelationDescriptor } from '../catalog/descriptors.ts'
 import { raiseFence } from '../catalog/schema-fence.ts'
+import { supports } from '../catalog/table-traits.ts'
 import { lockRelation } from '../ddl/context.ts'
 import { maintainIndexes } from '../ddl/index/index-definer.ts'
 import { defineIndex, indexDescriptor } from '../ddl/index/indexes.ts'
 import { withClaims } from '../ddl/object-locks.ts'
+import { referencesTo } from '../execute/constraints/foreign-keys.ts'
 import type { DdlContext, WorkerContext } from '../session/contexts.ts'
 import type { Database } from '../session/database/database.ts'
 import type { Command } from '../session/portals/utility-portal.ts'
+import { firstUserOid } from '../types/oids.ts'
 import { type BackfillCheckpoint, backfillBatch, isCheckpointOf } from './backfill.ts'
 import { drainTransactions } from './drain.ts'
 import { jobTransaction, runAsJob } from './job-session.ts'
 
 export const indexBuildKind = 'create index'
+export const indexDropKind = 'drop index'
 const tag = 'CREATE INDEX'
 
 export function* createIndexConcurrently(session: WorkerContext, node: unknown): Command {
@@ -52,6 +59,50 @@ export function* createIndexConcurrently(session: WorkerContext, node: unknown):
     payload: { index: created.oid },
   })
   return { tag }
+}
+
+/** Whether the index can go without its table's strong lock. The plain DROP handles the others, and their errors. */
+export function dropsConcurrently(
+  { catalog, rights, database }: DdlContext,
+  { oid, owner, index }: RelationDescriptor,
+): boolean {
+  if (index === undefined || oid < firstUserOid || (index.build ?? index.partOf ?? index.constraint) !== undefined)
+    return false
+  const table = catalog.relationOf(index.table)
+  return (
+    database.store.versionGate.allows(since.concurrentIndexDrops) &&
+    rights.owns(owner) &&
+    table.persistence !== 't' &&
+    table.partitioning === undefined &&
+    supports(table, 'rewrite') &&
+    !referencesTo(catalog, table.oid).some(({ constraint }) => constraint.index === oid)
+  )
+}
+
+export function* dropIndexConcurrently(
+  session: WorkerContext,
+  { oid, name, index: info }: RelationDescriptor,
+): Command {
+  const result = yield* withClaims(session, function* () {
+    yield* lockRelation(session, info!.table, shareUpdateExclusive)
+    const index = session.catalog.relation(oid)
+    if (index === undefined || !dropsConcurrently(session, index))
+      throw new DbError('serialization_failure', `index "${name}" was changed concurrently`)
+    session.catalogWriter.changeUnfenced(oid, { ...index, index: { ...index.index!, build: 'filled' } })
+    session.catalogWriter.changeUnfenced(info!.table, { ...session.catalog.relationOf(info!.table) })
+    return { tag: 'DROP INDEX' }
+  })
+  const table = session.catalog.relationOf(info!.table)
+  yield* runAsJob(session, table, {
+    kind: indexDropKind,
+    description: `${name} on ${table.name}`,
+    payload: { index: oid },
+  })
+  return result
+}
+
+export function indexDrop(database: Database): JobKind {
+  return { run: (job) => new IndexBuild(database, job).drop(), revert: (job) => new IndexBuild(database, job).keep() }
 }
 
 export function indexBuild(database: Database): JobKind {
@@ -112,6 +163,21 @@ class IndexBuild {
     return undefined
   }
 
+  async drop(): Promise<void> {
+    await this.#database.sync?.refresh()
+    const info = this.#index?.index
+    if (info?.build === 'filled')
+      await drainTransactions(this.#database, this.#job, { writersOf: info.table, andReaders: true })
+    await this.revert()
+  }
+
+  /** A cancelled drop keeps the index if writers still maintain it. */
+  async keep(): Promise<'succeeded' | undefined> {
+    await this.#transition('filled', undefined)
+    await this.revert()
+    return this.#index === undefined ? 'succeeded' : undefined
+  }
+
   async #backfill(tableOid: number): Promise<void> {
     const database = this.#database
     const { record, signal } = this.#job
@@ -149,6 +215,7 @@ class IndexBuild {
         if (to === 'write-only') raiseFence(session.transaction(), table.storage)
         if (to === 'backfill' || to === 'dropped') raiseFence(session.transaction(), index.storage)
       }
+      if (to === 'dropped' && catalog.comment(oid, 0)) session.change('comment', oid, undefined)
       if (to === 'dropped') session.catalogWriter.dropStorage(index.storage)
       session.catalogWriter.changeUnfenced(
         oid,

@@ -77,6 +77,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   #inserts: UnlockedInserts | undefined
   /** The oldest timestamp from which the commit validates a lock or a scan. Later versions must not be collected. */
   #validatedSince: Timestamp = maxTimestamp
+  beforeCommit: (() => Step) | undefined
   readonly #fences = new Map<string, KeyCheck & UnderLock>()
   #relied: ReliedSpan[] = []
 
@@ -214,8 +215,13 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     return overlay.empty && this.run.mode === 'normal' ? current.share(spans) : undefined
   }
 
-  require(key: Uint8Array, at: Timestamp): void {
+  require(key: Uint8Array, at: Timestamp, instead?: Timestamp): void {
     const text = keyText(key, 0, key.length)
+    if (instead !== undefined) {
+      const fence = this.#fences.get(text)
+      if (fence?.at === instead) this.#fences.set(text, { ...fence, at })
+      return
+    }
     // The first definition that the transaction used is the one that must still hold.
     if (!this.#fences.has(text)) this.#fences.set(text, { key, at, mode: undefined, tableLocks: this.tableLockCount })
   }
@@ -406,6 +412,8 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   commit(reliesOnLocks = false, update?: PendingUpdate): Step {
     if (this.run.mode === 'optimistic' && !this.ended) return this.#commitOptimistic(update)
     try {
+      if (!this.ended && this.beforeCommit?.() === WAIT) return WAIT
+      this.beforeCommit = undefined
       const holdsLocks = reliesOnLocks && !this.ended && (this.lockCount > 0 || this.#strongLocks !== undefined)
       if (holdsLocks && this.overlay.empty && !this.pending.get('confirm', () => this.#confirmLocks())) return WAIT
       return this.#commit()

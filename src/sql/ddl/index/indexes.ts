@@ -3,10 +3,10 @@
 import { DbError, ROW, type Step, since, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter, copyOf } from '../../../encoding/index.ts'
 import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
-import { shareRowExclusive } from '../../../transaction/index.ts'
+import { share } from '../../../transaction/index.ts'
 import { foldingCollation } from '../../bind/collation.ts'
 import { bindExpr } from '../../bind/expression.ts'
-import { relationEntry } from '../../bind/from.ts'
+import { lookUpRelation, relationEntry } from '../../bind/from.ts'
 import { figureName } from '../../bind/target.ts'
 import { formatType, nameParts } from '../../bind/type-name.ts'
 import { collationNamed, isNondeterministic } from '../../catalog/collations.ts'
@@ -33,6 +33,7 @@ import { castBetween, defaultOperatorClass, operatorClassByOid, operatorClassNam
 import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
 import { asOwner } from '../../session/restricted.ts'
+import { takeTurns } from '../../session/transaction/table-locks.ts'
 import type { Value } from '../../types/type.ts'
 import { requireCreate } from '../access/privileges.ts'
 import {
@@ -546,12 +547,15 @@ function duplicatedIn(
 
 function* create(session: DdlContext, node: any): Command {
   if (node.concurrent) refuseInBlock(session, 'CREATE INDEX CONCURRENTLY')
-  const definition = yield* defineIndex(session, node, shareRowExclusive)
+  // Two builds would both replace the table's descriptor, and the later one would start over.
+  const named = lookUpRelation(contextOf(session), node.relation)
+  if (session.rights.owns(named.owner)) yield* takeTurns(session, [named.oid], true)
+  const definition = yield* defineIndex(session, node, share)
   if (definition === undefined) return { tag: 'CREATE INDEX' }
   const { table, name, info, options } = definition
   const { index } = yield* createIndex(session, table, name, info)
   if (options.length > 0) saved(session, { ...session.catalog.relationOf(index), options })
-  if (node.relation.inh) yield* alignParts(session, table.oid)
+  if (node.relation.inh) yield* alignParts(session, table.oid, share)
   return { tag: 'CREATE INDEX' }
 }
 

@@ -1,7 +1,7 @@
 /** The tables, schemas, column lists and row filters that a publication command names. */
 import type { Node, PublicationObjSpec, PublicationTable } from '@pgsql/types'
 import { DbError } from '../../../base/index.ts'
-import { accessShare } from '../../../transaction/index.ts'
+import { accessShare, shareUpdateExclusive } from '../../../transaction/index.ts'
 import { usesOf } from '../../bind/dependencies.ts'
 import { forEachChild } from '../../bind/scope.ts'
 import type { PublicationDescriptor, PublishedTable, RelationDescriptor } from '../../catalog/descriptors.ts'
@@ -12,7 +12,15 @@ import type { Writing } from '../../execute/modify/row-writer.ts'
 import type { Expr } from '../../query.ts'
 import { firstUserOid } from '../../types/oids.ts'
 import { requireRelationOwner } from '../access/privileges.ts'
-import { bindCondition, columnNamed, contextOf, type DdlContext, openRelation, requireImmutable } from '../context.ts'
+import {
+  bindCondition,
+  columnNamed,
+  contextOf,
+  type DdlContext,
+  lockRelation,
+  openRelation,
+  requireImmutable,
+} from '../context.ts'
 
 export type Members = Pick<PublicationDescriptor, 'tables' | 'schemas'>
 
@@ -38,6 +46,7 @@ export function* readMembers(session: DdlContext, nodes: readonly Node[], adds: 
     const named = yield* openRelation(session, pubtable.relation, accessShare, '')
     for (const table of pubtable.relation?.inh ? withHeirs(session.catalog, named) : [named]) {
       if (adds) requirePublishable(session, table)
+      if (session.rights.owns(table.owner)) yield* lockRelation(session, table.oid, shareUpdateExclusive)
       const entry = readTable(session, table, pubtable)
       if (tables.has(table.oid) && [entry, tables.get(table.oid)!].some(({ columns, where }) => columns ?? where))
         throw new DbError(

@@ -4,7 +4,9 @@
  *
  * Not here: bodies that are texts: what they call may come and go. Users' types (drop.ts).
  */
+
 import type { Step } from '../../../base/index.ts'
+import { accessExclusive } from '../../../transaction/index.ts'
 import { type Uses, usesOf } from '../../bind/dependencies.ts'
 import {
   type ExtensionDescriptor,
@@ -34,6 +36,7 @@ import {
 } from '../drop.ts'
 import { dropColumn } from '../table/alter-table.ts'
 import { saved } from '../table/constraints.ts'
+import { lockAndRenew } from '../table/lock-levels.ts'
 import { removeRule, ruleWords } from './rules.ts'
 import { removeTrigger } from './triggers.ts'
 
@@ -361,7 +364,9 @@ function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): 
       name,
       needs,
       drop: function* () {
-        if (session.catalog.trigger(t.oid) !== undefined) removeTrigger(session, t)
+        if (session.catalog.trigger(t.oid) === undefined) return
+        yield* lockAndRenew(session, t.table, accessExclusive)
+        removeTrigger(session, t)
       },
     }
   }

@@ -6,8 +6,9 @@
  *
  * Not here: running them (execute/constraints/triggers.ts).
  */
+
 import { DbError, type Step } from '../../../base/index.ts'
-import { accessExclusive } from '../../../transaction/index.ts'
+import { accessExclusive, shareRowExclusive } from '../../../transaction/index.ts'
 import { candidatesNamed } from '../../bind/calls.ts'
 import { coerceBoolean } from '../../bind/coerce.ts'
 import { errorAt, placeOf } from '../../bind/context.ts'
@@ -29,6 +30,7 @@ import { type Command, type CommandTable, columnNamed, contextOf, type DdlContex
 import { writerFor } from '../index/indexes.ts'
 import { stripped, withObjectIds } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
+import { lockAndRenew } from '../table/lock-levels.ts'
 
 export const triggerCommands: CommandTable = {
   CreateTrigStmt: { transactional: 'inside', writes: true, run: create },
@@ -52,7 +54,8 @@ function triggerFunction(session: DdlContext, parts: readonly string[]): number 
 }
 
 function* create(session: DdlContext, node: any, text: string): Command {
-  const table = yield* openRelation(session, node.relation, accessExclusive, 't')
+  const table = yield* openRelation(session, node.relation, shareRowExclusive, 't')
+  if (node.row && table.partitioning) yield* lockAndRenew(session, table.oid)
   const timing = node.timing === 2 ? 'before' : node.timing === 64 ? 'instead' : 'after'
   const perRow = node.row === true
   const events = (Object.keys(bits) as TriggerEvent[]).filter((e) => (node.events & bits[e]) !== 0)
@@ -251,6 +254,7 @@ function triggerNamed(session: DdlContext, table: RelationDescriptor, name: stri
 function* opened(session: DdlContext, object: any): Generator<Step, { table: RelationDescriptor; name: string }, void> {
   const parts = nameParts(object.List.items)
   const table = yield* openRelation(session, { schemaname: parts.at(-3), relname: parts.at(-2) })
+  if (table.partitioning) yield* lockAndRenew(session, table.oid, accessExclusive)
   return { table, name: parts.at(-1)! }
 }
 

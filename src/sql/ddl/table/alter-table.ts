@@ -1,7 +1,7 @@
 /** ALTER TABLE: columns and constraints of tables, in one pass over the written actions. */
 
 import { DbError, type Step } from '../../../base/index.ts'
-import { shareUpdateExclusive } from '../../../transaction/index.ts'
+import { share } from '../../../transaction/index.ts'
 import { groupedByKey } from '../../bind/dependencies.ts'
 import { domainDefault } from '../../bind/modify.ts'
 import { columnsOf } from '../../bind/scope.ts'
@@ -68,6 +68,7 @@ import {
 import { dropExpression, recheckColumn, setExpression } from './generated-columns.ts'
 import { chooseIndex } from './index-marks.ts'
 import { addParent, changeHeirs, dropParent, refuseInherited } from './inheritance.ts'
+import { isTriggerSwitch, lockAndRenew, lockLevelOf } from './lock-levels.ts'
 import {
   alterNotNull,
   copiedNotNull,
@@ -93,7 +94,7 @@ import { addType, refuseTyped, removeType, tablesChangedWith } from './typed-tab
 import { validateRows } from './validate-constraint.ts'
 
 export const alterTableCommands: CommandTable = {
-  AlterTableStmt: { transactional: 'inside', writes: true, run: alter },
+  AlterTableStmt: { transactional: 'inside', writes: true, run: alterRelation },
 }
 
 const tags: Record<string, string> = {
@@ -105,13 +106,12 @@ const tags: Record<string, string> = {
   OBJECT_TYPE: 'ALTER TYPE',
 }
 
-function* alter(session: DdlContext, node: any): Command {
+export function* alterRelation(session: DdlContext, node: any): Command {
   const tag = tags[node.objtype] ?? 'ALTER TABLE'
   if (isSkipped(session, node)) return { tag }
   const cmds = (node.cmds as any[]).map((n) => n.AlterTableCmd)
   yield* queueForForeignKeys(session, node.relation, cmds)
-  const validates = cmds.every((cmd) => cmd.subtype === 'AT_ValidateConstraint')
-  const relation = yield* openRelation(session, node.relation, validates ? shareUpdateExclusive : undefined)
+  const relation = yield* openRelation(session, node.relation, Math.max(...cmds.map(lockLevelOf)))
   const only = node.relation.inh !== true
   const retyped = cmds.filter((cmd) => cmd.subtype === 'AT_AlterColumnType')
   const { catalog } = session
@@ -169,12 +169,17 @@ export function* actionWithOthers(
 function* changeParts(session: DdlContext, before: RelationDescriptor, cmd: any): Generator<Step, void, void> {
   const { columns, partitioning } = session.catalog.relationOf(before.oid)
   if (cmd.subtype === 'AT_AddConstraint' || cmd.subtype === 'AT_AddIndexConstraint')
-    return yield* alignParts(session, before.oid)
+    return yield* alignParts(
+      session,
+      before.oid,
+      cmd.def.Constraint.contype === 'CONSTR_UNIQUE' ? share : lockLevelOf(cmd),
+    )
+  if (isTriggerSwitch(cmd.subtype)) return yield* lockAndRenew(session, before.oid)
   for (const oid of partitioning!.parts) {
     const part = session.catalog.relationOf(oid)
     const own = partCommand(before, part, cmd)
     if (own === undefined) continue
-    yield* lockRelation(session, oid, cmd.subtype === 'AT_ValidateConstraint' ? shareUpdateExclusive : undefined)
+    yield* lockRelation(session, oid, lockLevelOf(cmd))
     if (cmd.subtype === 'AT_AddColumn') {
       if (part.columns.length < columns.length) yield* addColumn(session, part, cmd, columns[columns.length - 1])
     } else yield* action(session, oid, own)
@@ -748,6 +753,7 @@ function* dropConstraint(
       .flatMap((v) => [...withReaders(session, v, what)])
     requireCascade(session, what, [...dependents, ...views], cascade)
     for (const v of views) yield* v.drop()
+    for (const u of users) yield* lockRelation(session, u.child.oid)
     for (const u of users) removeConstraint(session, u.child.oid, u.constraint.oid)
   }
   const now = session.catalog.relationOf(table.oid)

@@ -28,6 +28,7 @@ import { createIndex, indexColumn } from '../index/indexes.ts'
 import { checkDescriptor, hooksOf } from '../table-hooks.ts'
 import { stripped } from './columns.ts'
 import { mergeCheck } from './inheritance.ts'
+import { lockAndRenew } from './lock-levels.ts'
 import { requireKeyColumns } from './partitions.ts'
 import { checkTemporalReference, requireSamePeriod, temporalKey } from './temporal-keys.ts'
 
@@ -367,8 +368,8 @@ function* addForeignKey(
   }
   requireComparable(session, relation, parent, constraint)
   if (node.fk_matchtype === 'p') throw new DbError('feature_not_supported', 'MATCH PARTIAL not yet implemented')
-  // Nor does one of a node that has not heard of the key: the fence of the parents stops it.
-  if (parent !== relation) session.change('relation', parent.oid, parent)
+  // The parent's schema fence rejects deletes that were planned without this key.
+  if (parent !== relation) yield* lockAndRenew(session, parent.oid)
   return saved(session, { ...relation, constraints: [...relation.constraints, constraint] })
 }
 

@@ -9,7 +9,7 @@
  */
 
 import { DbError, type Step } from '../../../base/index.ts'
-import { shareUpdateExclusive } from '../../../transaction/index.ts'
+import { accessShare, shareUpdateExclusive } from '../../../transaction/index.ts'
 import { exprKey } from '../../bind/scope.ts'
 import { formatType } from '../../bind/type-name.ts'
 import { collationName, defaultCollation, sameOrder } from '../../catalog/collations.ts'
@@ -29,6 +29,7 @@ import { refuseRowTransitions } from '../routine/triggers.ts'
 import { refuseDerived } from './alter-constraint.ts'
 import { saved } from './constraints.ts'
 import { requireParentExpressions, requireSameGeneration } from './generated-columns.ts'
+import { lockLevelOf } from './lock-levels.ts'
 import { copiedNotNull } from './not-null.ts'
 import { checkRows } from './table-rewrite.ts'
 
@@ -81,7 +82,7 @@ export function* openParents(
 ): Running<RelationDescriptor[]> {
   const parents: RelationDescriptor[] = []
   for (const { RangeVar } of names) {
-    const parent = yield* openRelation(session, RangeVar)
+    const parent = yield* openRelation(session, RangeVar, shareUpdateExclusive)
     requireInheritable(parent, temporary)
     if (parents.some((p) => p.oid === parent.oid)) throw twice(parent)
     parents.push(parent)
@@ -288,7 +289,7 @@ export function* addParent(session: DdlContext, table: RelationDescriptor, name:
   if (table.partitioning !== undefined) throw refused('cannot change inheritance of partitioned table')
   if (table.partitionOf !== undefined) throw refused('cannot change inheritance of a partition')
   requireCapability(table, 'inheritance', 'INHERIT')
-  const parent = yield* openRelation(session, name)
+  const parent = yield* openRelation(session, name, shareUpdateExclusive)
   requireInheritable(parent, table.persistence === 't')
   if (withHeirs(session.catalog, table).some((t) => t.oid === parent.oid))
     throw new DbError('duplicate_table', 'circular inheritance not allowed', {
@@ -333,7 +334,7 @@ export function* addParent(session: DdlContext, table: RelationDescriptor, name:
 export function* dropParent(session: DdlContext, table: RelationDescriptor, name: any): Running {
   if (table.partitionOf !== undefined)
     throw new DbError('wrong_object_type', 'cannot change inheritance of a partition')
-  const parent = yield* openRelation(session, name)
+  const parent = yield* openRelation(session, name, accessShare)
   if (!table.parents?.includes(parent.oid))
     throw new DbError('undefined_table', `relation "${parent.name}" is not a parent of relation "${table.name}"`)
   leaveParent(session, parent, table.oid)
@@ -474,7 +475,7 @@ function hasColumn(session: DdlContext, oid: number, name: string): boolean {
 
 function* alterAll(session: DdlContext, table: RelationDescriptor, cmd: any, steps: Alterations): Running {
   for (const { oid } of withHeirs(session.catalog, table).slice(1)) {
-    yield* lockRelation(session, oid, cmd.subtype === 'AT_ValidateConstraint' ? shareUpdateExclusive : undefined)
+    yield* lockRelation(session, oid, lockLevelOf(cmd))
     yield* steps.action(session, oid, cmd)
   }
 }

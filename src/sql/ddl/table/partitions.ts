@@ -10,7 +10,7 @@
  */
 
 import { DbError, type Step } from '../../../base/index.ts'
-import { shareRowExclusive } from '../../../transaction/index.ts'
+import { accessExclusive, exclusive, shareRowExclusive, shareUpdateExclusive } from '../../../transaction/index.ts'
 import { commonCollation, declaredCollation } from '../../bind/collation.ts'
 import { errorAt } from '../../bind/context.ts'
 import { relationEntry } from '../../bind/from.ts'
@@ -21,7 +21,7 @@ import type { Column, Constraint, IndexInfo, Partitioning, RelationDescriptor } 
 import { inheritableCheck, renumbered } from '../../catalog/inheritance.ts'
 import { ancestorsOf, leavesOf, withParts } from '../../catalog/partitions.ts'
 import { requireCapability, tableTraits } from '../../catalog/table-traits.ts'
-import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
+import { referencesTo, referencesToRows } from '../../execute/constraints/foreign-keys.ts'
 import { Execution } from '../../execute/execution.ts'
 import { PartitionRouter, partitionTest, readByKey, requireHash } from '../../execute/modify/partition-router.ts'
 import { keyCompiler } from '../../plan/paths/partition-key.ts'
@@ -50,6 +50,7 @@ import { bindDefault, stripped } from './columns.ts'
 import { ConstraintNames, keyLike, saved, type WrittenConstraint } from './constraints.ts'
 import { requireSameGeneration } from './generated-columns.ts'
 import { refuseTwice, requireParentCollation, requireParentNotNull } from './inheritance.ts'
+import { lockAndRenew } from './lock-levels.ts'
 import { copiedNotNull } from './not-null.ts'
 import { boundOf, requireRoom } from './partition-bounds.ts'
 import { checkRows } from './table-rewrite.ts'
@@ -243,6 +244,7 @@ function* join(session: DdlContext, parent: RelationDescriptor, oid: number): Ru
       other,
       `updated partition constraint for default partition "${other.name}" would be violated by some row`,
     )
+  for (const { foreign } of parent.constraints) if (foreign) yield* lockAndRenew(session, foreign.table)
   yield* align(session, session.catalog.relationOf(parent.oid), oid)
 }
 
@@ -250,6 +252,12 @@ function defaultPartition({ catalog }: DdlContext, parent: RelationDescriptor): 
   return parent
     .partitioning!.parts.map((p) => catalog.relationOf(p))
     .find((p) => p.partitionOf!.bound.kind === 'default')
+}
+
+/** Its bounds change with those of its siblings. */
+export function* lockDefaultPartition(session: DdlContext, parent: RelationDescriptor): Running {
+  const other = defaultPartition(session, parent)
+  if (other !== undefined) yield* lockRelation(session, other.oid)
 }
 
 /** Which rows a partition takes depends on the tables above and beside it: plans that write to it must be made anew. */
@@ -363,9 +371,14 @@ function requireColumns(session: DdlContext, parent: RelationDescriptor, part: R
 export function* detachPartition(session: DdlContext, parent: RelationDescriptor, command: any): Running {
   if (command.concurrent) refuseInBlock(session, 'ALTER TABLE ... DETACH CONCURRENTLY')
   requirePartitioned(parent)
-  const part = yield* openRelation(session, command.name)
+  // CONCURRENTLY waits for the partition's users after its commit (jobs/index.ts). Foreign key checks in flight need its parent.
+  const isReferenced = referencesToRows(session.catalog, parent).length > 0
+  const mode = !command.concurrent ? accessExclusive : isReferenced ? exclusive : shareUpdateExclusive
+  const part = yield* openRelation(session, command.name, mode)
   if (part.partitionOf?.parent !== parent.oid)
     throw new DbError('undefined_table', `relation "${part.name}" is not a partition of relation "${parent.name}"`)
+  for (const { oid } of withParts(session.catalog, part.oid)) yield* lockRelation(session, oid, mode)
+  yield* lockDefaultPartition(session, parent)
   yield* requireUnreferenced(session, parent, part)
   leavePartitioning(session, parent, part.oid)
   for (const oid of part.indexes) {
@@ -422,17 +435,17 @@ export function leavePartitioning(session: DdlContext, parent: RelationDescripto
 // ---- what partitions have of the table above them
 
 /** Sees to it that all partitions have the constraints and indexes of the table. */
-export function* alignParts(session: DdlContext, oid: number): Running {
+export function* alignParts(session: DdlContext, oid: number, mode?: number): Running {
   for (const part of session.catalog.relationOf(oid).partitioning?.parts ?? []) {
-    yield* lockRelation(session, part)
-    yield* align(session, session.catalog.relationOf(oid), part)
+    yield* lockRelation(session, part, mode)
+    yield* align(session, session.catalog.relationOf(oid), part, mode)
   }
 }
 
-function* align(session: DdlContext, parent: RelationDescriptor, oid: number): Running {
+function* align(session: DdlContext, parent: RelationDescriptor, oid: number, mode?: number): Running {
   for (const c of parent.constraints) yield* alignConstraint(session, parent, c, oid)
   for (const index of parent.indexes) yield* alignIndex(session, session.catalog.relationOf(index), oid)
-  yield* alignParts(session, oid)
+  yield* alignParts(session, oid, mode)
 }
 
 function* alignConstraint(session: DdlContext, parent: RelationDescriptor, c: Constraint, oid: number): Running {
@@ -538,7 +551,7 @@ export function sparesParts({ catalog }: DdlContext, before: RelationDescriptor,
       return contype !== 'CONSTR_FOREIGN'
     }
   }
-  return cmd.subtype === 'AT_ColumnDefault'
+  return ['AT_ColumnDefault', 'AT_SetStatistics', 'AT_SetStorage'].includes(cmd.subtype)
 }
 
 /** What a change of a table is to one of its partitions; undefined when it is nothing to it. */
@@ -550,6 +563,8 @@ export function partCommand(before: RelationDescriptor, part: RelationDescriptor
     case 'AT_ColumnDefault':
     case 'AT_SetNotNull':
     case 'AT_DropNotNull':
+    case 'AT_SetStatistics':
+    case 'AT_SetStorage':
     case 'AT_SetExpression':
     case 'AT_DropExpression':
       return cmd

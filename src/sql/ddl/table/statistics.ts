@@ -5,7 +5,7 @@
  * Not here: what ANALYZE finds (commands/multicolumn-statistics.ts), what it is good for (plan/cost/multicolumn-estimate.ts).
  */
 import { DbError, type Step } from '../../../base/index.ts'
-import { shareUpdateExclusive } from '../../../transaction/index.ts'
+import { accessShare, shareUpdateExclusive } from '../../../transaction/index.ts'
 import { systemColumn } from '../../bind/scope.ts'
 import { formatType, nameParts } from '../../bind/type-name.ts'
 import type { TableStatistics } from '../../catalog/catalog.ts'
@@ -69,9 +69,13 @@ export function ownStatistics(session: DdlContext, parts: readonly string[]): Ta
   return found
 }
 
-/** The same, with its table locked against other changes of its kind. */
-function* opened(session: DdlContext, parts: readonly string[]): Generator<Step, TableStatistics, void> {
-  yield* lockRelation(session, ownStatistics(session, parts).table.oid, shareUpdateExclusive)
+/** The same, with its table locked. */
+function* opened(
+  session: DdlContext,
+  parts: readonly string[],
+  mode = accessShare,
+): Generator<Step, TableStatistics, void> {
+  yield* lockRelation(session, ownStatistics(session, parts).table.oid, mode)
   return ownStatistics(session, parts)
 }
 
@@ -223,7 +227,7 @@ export function* dropStatistics(session: DdlContext, object: any, missingOk: boo
   if (parts.length > 1) requireSchema(session.names, parts.at(-2)!)
   if (missingOk && findStatistics(session, parts) === undefined)
     return session.notice(`statistics object "${parts.join('.')}" does not exist, skipping`)
-  removeStatistics(session, yield* opened(session, parts))
+  removeStatistics(session, yield* opened(session, parts, shareUpdateExclusive))
 }
 
 /** The table without statistics objects that a column is part of, and without what was found of it. */

@@ -1,7 +1,7 @@
 /** CREATE TYPE (enum, composite), CREATE DOMAIN, and what alters them. */
 
 import { DbError, type Step, since } from '../../../base/index.ts'
-import { shareRowExclusive } from '../../../transaction/index.ts'
+import { share } from '../../../transaction/index.ts'
 import { coerceBoolean, tryCoerce } from '../../bind/coerce.ts'
 import { declaredCollation } from '../../bind/collation.ts'
 import { bindExpr } from '../../bind/expression.ts'
@@ -318,7 +318,7 @@ function* checkValues(
     if (relkind !== 'r' && relkind !== 'm') continue
     const held = columns.filter((c) => !c.dropped && holds(c.type))
     if (held.length === 0) continue
-    yield* lockRelation(session, oid, shareRowExclusive)
+    yield* lockRelation(session, oid, share)
     const table = session.catalog.relation(oid)
     if (table === undefined || !supports(table, 'rewrite')) continue
     const part = held.find((c) => !isDomain(c.type))

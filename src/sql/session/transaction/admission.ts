@@ -4,12 +4,14 @@
  *
  * Not here: the lease (catalog-sync.ts).
  */
+
 import { DbError, ROW, type Step } from '../../../base/index.ts'
 import { accessShare, type OwnedTransaction } from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { supports } from '../../catalog/table-traits.ts'
 import { lockList, type Plan } from '../../plan/plan.ts'
 import type { QueryContext } from '../contexts.ts'
+import { commitLockPrefix } from './fence-renewal.ts'
 
 /** The tables that each transaction has had confirmed without a lease. */
 const confirmed = new WeakMap<object, Set<string>>()
@@ -18,6 +20,7 @@ const confirmed = new WeakMap<object, Set<string>>()
 export function admission(session: QueryContext, table: string, mode: number): Promise<void> | undefined {
   const sync = session.database.sync!
   if (sync.isCurrent(mode === accessShare ? session.cachedSettings.maxStaleness : 0)) return undefined
+  if (table.startsWith(commitLockPrefix)) return undefined
   const { catalog } = session
   const { tx } = session.block
   if (worksOffline(catalog, Number(table)) || (tx && confirmed.get(tx)?.has(table))) return undefined

@@ -1,6 +1,7 @@
 /** Transactional DDL: writes descriptors and schema fences, installs them at commit, and tracks new and dropped storages. */
 
-import { type OwnedTransaction, rowExclusive, share } from '../../../transaction/index.ts'
+import { thread } from '../../../base/index.ts'
+import { type OwnedTransaction, rowExclusive, rowShare, share } from '../../../transaction/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
 import { rewriteMarker } from '../../catalog/catalog-history.ts'
 import { descriptorKey, encodeDescriptor, isShared } from '../../catalog/catalog-store.ts'
@@ -9,6 +10,7 @@ import { newFeatureOf } from '../../catalog/previous-release.ts'
 import { fencedStorage, fenceKey, raiseFences, sameForWriters } from '../../catalog/schema-fence.ts'
 import type { Database } from '../database/database.ts'
 import type { OwnCatalog } from './catalog-overlay.ts'
+import { FenceRenewal } from './fence-renewal.ts'
 import type { TransactionBlock } from './transaction-block.ts'
 
 export interface CatalogMark {
@@ -38,6 +40,7 @@ export class CatalogWriter {
   /** Fences in lost partitions. The commit needs them only for the storages that it does not drop. */
   readonly #lostFences: { readonly storage: number; raise(): void }[] = []
   #hooked = false
+  #renewal: FenceRenewal | undefined
 
   constructor(database: Database, databaseOid: number, overlay: OwnCatalog, block: TransactionBlock) {
     this.#block = block
@@ -131,7 +134,22 @@ export class CatalogWriter {
   /** The transaction's work relies on the table's definition as this node knows it. */
   relyOn(tx: OwnedTransaction, table: number): void {
     const storage = this.#reliedStorage(table)
-    if (storage) tx.require(fenceKey(storage), this.#database.fenceOf!(table))
+    if (!storage) return
+    // A single statement is retried instead.
+    if (this.#block.outlastsCommand && !thread.isWorker) {
+      const onlyChecks = tx.store.tables.modesOf(tx.owner, String(table)) >> rowShare === 1
+      if (onlyChecks) this.#renewalOf(tx).noteCheck(table, this.#own.current)
+      else this.#renewal?.settle(table)
+    }
+    tx.require(fenceKey(storage), this.#database.fenceOf!(table))
+  }
+
+  #renewalOf(tx: OwnedTransaction): FenceRenewal {
+    return (this.#renewal ??= new FenceRenewal(
+      tx,
+      () => this.#database.catalog(this.#databaseOid),
+      this.#database.fenceOf!,
+    ))
   }
 
   #reliedStorage(table: number): number | undefined {
@@ -145,11 +163,12 @@ export class CatalogWriter {
     // GRANT and the like run beside open writers, which the fence would abort.
     const excludesWriters = tx.store.tables.modesOf(tx.owner, String(before?.index?.table ?? oid)) >= 1 << share
     if (!excludesWriters && before?.storage && after && sameForWriters(before, after))
-      return void this.#unfenced.add(oid)
+      return void this.#unfenced.add(before.index?.table ?? oid)
     for (const relation of [before, after]) {
       const table = relation?.index === undefined ? relation : this.#own.current.relation(relation.index.table)
       if (!table?.storage) continue
       if (!excludesWriters && before && table.relkind === 'r') this.fencedWithoutLock.add(table.oid)
+      this.#renewalOf(tx).noteRaised(table.oid)
       const catalog = this.#own.current
       const [relied, at] = [this.#reliedStorage(table.oid), this.#database.sync!.fenceOf(table.oid)]
       if (relied) this.#unlessLost(relied, () => tx.require(fenceKey(relied), at))
@@ -186,6 +205,7 @@ export class CatalogWriter {
     if (this.#elsewhere.size > 0) this.#elsewhere.clear()
     if (this.#rewrites.size > 0) this.#rewrites.clear()
     this.#hooked = false
+    this.#renewal = undefined
     this.#lostFences.length = 0
     if (this.fencedWithoutLock.size > 0) this.fencedWithoutLock.clear()
     if (this.#unfenced.size > 0) this.#unfenced.clear()

@@ -1,6 +1,6 @@
 /** Table locks for commands that run as generators. */
 import { type Step, WAIT } from '../../../base/index.ts'
-import { forUpdate, share } from '../../../transaction/index.ts'
+import { forUpdate, share, shareUpdateExclusive } from '../../../transaction/index.ts'
 import { nameKey } from '../../catalog/catalog-store.ts'
 import { fenceKey } from '../../catalog/schema-fence.ts'
 import { Execution } from '../../execute/execution.ts'
@@ -25,7 +25,7 @@ export function* lockTable(
   wait = true,
 ): Generator<Step, void, void> {
   const tx = session.transaction()
-  if (wait && mode > share) yield* takeTurns(session, [oid])
+  if (wait && (mode > share || mode === shareUpdateExclusive)) yield* takeTurns(session, [oid])
   yield* granted(session, () => tx.lockTable(String(oid), mode, wait))
   // A single command validates what it scans by itself. Later statements rely on the lock alone.
   const relation = mode >= share && session.block.outlastsCommand ? session.catalog.relation(oid) : undefined
@@ -37,9 +37,13 @@ export function* lockTable(
  * Each node takes a strong table lock locally first, so two nodes could deadlock. They queue on one key per table before.
  * A session that has a lock on the table skips the queue, whose head may be waiting for it.
  */
-export function* takeTurns(session: StatementContext, tables: readonly number[]): Generator<Step, void, void> {
+export function* takeTurns(
+  session: StatementContext,
+  tables: readonly number[],
+  evenStandalone = false,
+): Generator<Step, void, void> {
   const tx = session.transaction()
-  if (!tx.isRemote()) return
+  if (!tx.isRemote() && !evenStandalone) return
   const unlocked = tables.map(String).filter((oid) => tx.store.tables.modesOf(session.owner, oid) === 0)
   yield* lockKeys(
     session,

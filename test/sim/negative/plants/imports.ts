@@ -86,6 +86,20 @@ export const importPlants: readonly Plant[] = [
     /any dialect/,
   ),
   planted(
+    'ddl-without-commit-lock',
+    'Online DDL commits between the renewal of a schema fence and its validation.',
+    { file: 'sql/session/transaction/fence-renewal.ts', find: 'if (isChecked)', replace: 'if (false)' },
+    'test/sql/ddl-locks.test.ts',
+    /race with the commit of online DDL.*3 nodes/,
+  ),
+  planted(
+    'foreign-key-spares-partitions',
+    'A new foreign key or trigger does not lock the partitions that it concerns.',
+    { file: 'sql/ddl/table/lock-levels.ts', find: 'withParts(session.catalog, table)', replace: '[{ oid: table }]' },
+    'test/sql/ddl-locks.test.ts',
+    /every form of DDL/,
+  ),
+  planted(
     'cascade-with-stale-writer',
     "A cascade writes by the child's definition from before its table lock.",
     {

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
+import { EmbeddedChannel } from '../../src/client/connection/embedded-channel.ts'
 import { type Client, type LiveOptions, type LiveQuery, open } from '../../src/client/index.ts'
 import { LiveQueries } from '../../src/operations/live/live-queries.ts'
 import type { Database } from '../../src/sql/session/database/database.ts'
@@ -147,4 +148,36 @@ test('an equal query that reads the clock starts at the present time', async () 
     const [second] = await rowsOf(db.live(text, values))
     assert.ok(Number(second) - Number(first) >= 2000, text)
   }
+})
+
+test('on a node of the previous release, each identity gets a session of its own', async (t) => {
+  const { query } = EmbeddedChannel.prototype
+  // With one more argument, the functions that the release lacks do not exist here either.
+  t.mock.method(EmbeddedChannel.prototype, 'query', function (text: string, ...rest) {
+    return query.call(this, text.replace(/lattice_live_sync\(\$1|lattice_subscribe\(\$1, \$2, \$3/, '$&, 0'), ...rest)
+  })
+  await using db = await open(':memory:')
+  await db.script(`${schema}; insert into note values (1, 'u1'), (2, 'u2')`)
+  const [first, second, late] = ['u1', 'u2', 'u1'].map((user) => db.live('select max(id) from note', [], as(user)))
+  assert.deepEqual(await Promise.all([first, second].map(rowsOf)), [[1], [2]])
+  await db.query("insert into note values (3, 'u1')")
+  assert.deepEqual([await rowsOf(late), await rowsOf(first)], [[3], [3]])
+  assert.deepEqual(await db.sql`select count(*) from pg_stat_activity`, [{ count: 3 }])
+})
+
+test("live results count in the node's memory, and only the query that outgrows it ends", async () => {
+  await using cluster = await simCluster({ nodes: 1 })
+  const [db, database] = [cluster.connect(1), cluster.opened(1).database as unknown as Database]
+  const { account } = database.service(LiveQueries)
+  account.limit = 1_000_000
+  await db.script('create table t (n int primary key); insert into t values (500000)')
+  const [large, small] = [db.live("select repeat('x', n) from t"), db.live('select count(*) from t')]
+  await Promise.all([large, small].map(rowsOf))
+  assert.ok(database.memory.used > 500_000)
+  await db.query('insert into t values (600000)')
+  await assert.rejects(large.next(), { sqlstate: '53200', hint: /--memory/ })
+  assert.deepEqual(await rowsOf(small), [2])
+  await small.close()
+  await cluster.advance('1s')
+  assert.equal(account.used, 0)
 })

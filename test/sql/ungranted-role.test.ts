@@ -52,6 +52,7 @@ const entries = new Map<string, Entry>([
   ...each('document_order document_words document_id unsubscribe', ['allowed', "'1'"]),
   ...each('document_require_bson live_results', ['allowed', '']),
   ...each('subscribe', ['denied', "'table secret', '{}'"]),
+  ...each('live_sync', ['allowed', "'{1}'"]),
   ...each('graph_compare', ['allowed', "'1', '=', '1'"]),
   ...each('graph_sort_key', ['allowed', "'1'"]),
 ])

@@ -179,7 +179,7 @@ export class ChangeRouter {
   }
 
   async #follow(feed: RowChanges): Promise<void> {
-    const { clock, tasks } = this.#session.database.io
+    const { clock, scheduler } = this.#session.database.io
     // The number of barriers that are older than the feed's present round. Undefined between rounds.
     let covered: number | undefined
     while (this.#feed === feed) {
@@ -197,7 +197,7 @@ export class ChangeRouter {
       this.pacer.charge(clock.monotonicMicros() - began + roundMicros)
       const { pauseMs } = this.pacer
       // The results are delivered first, and the commits of this turn share the next round.
-      await (pauseMs > 0 ? this.#pause(pauseMs) : tasks.yield())
+      await (pauseMs > 0 ? this.#pause(pauseMs) : scheduler.pace('live queries', 'urgent'))
     }
   }
 

@@ -3,7 +3,7 @@
  *
  *   change feed ─► ChangeRouter (a database) ─► LiveQuery's queue ─► notification ─► client asks ─► view ─► edits
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, type MemoryAccount } from '../../base/index.ts'
 import { registerSetCode } from '../../sql/functions/registry.ts'
 import type { WorkerContext } from '../../sql/session/contexts.ts'
 import { type Database, superuser } from '../../sql/session/database/database.ts'
@@ -21,8 +21,12 @@ import { ChangeRouter } from './change-router.ts'
 import { QueryIdentity } from './query-identity.ts'
 import { type RoleUsage, Subscriber, type SubscriberHost } from './subscriber.ts'
 
+/** The part of the sessions' memory that live queries may keep. The rest stays free for statements. */
+const memoryShare = 0.75
+
 export class LiveQueries implements DatabaseService, SubscriberHost {
   loads = 0
+  readonly account: MemoryAccount
   readonly #database: Database
   /** By database OID, while the database has subscribers. */
   readonly #routers = new Map<number, ChangeRouter>()
@@ -31,6 +35,7 @@ export class LiveQueries implements DatabaseService, SubscriberHost {
 
   constructor(database: Database) {
     this.#database = database
+    this.account = database.memory.feeds.child(memoryShare * database.memory.sessions.limit)
   }
 
   usageOf(role: number): RoleUsage {

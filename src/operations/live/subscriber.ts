@@ -2,12 +2,13 @@
  * The live queries of one session. They are evaluated in that session, each under its own identity, when the client asks for
  * results. A notification tells the idle client when to ask, so a slow client holds back only its own queries.
  */
-import { asDbError, DbError, knobs, type Timestamp } from '../../base/index.ts'
+import { asDbError, DbError, knobs, type MemoryAccount, type Timestamp } from '../../base/index.ts'
 import type { Timer } from '../../io/index.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { Identity, QueryContext } from '../../sql/session/contexts.ts'
+import { mebibytes } from '../../sql/session/memory/node-memory.ts'
 import { Bindings } from './binding.ts'
 import type { ChangeRouter } from './change-router.ts'
 import { LiveQuery, type QueryHost } from './live-query.ts'
@@ -22,6 +23,9 @@ const maxRerunPauseMs = 10_000
 /** The estimated cost of sending a result, which is not measured here. */
 const deliveryMicros = 30
 
+/** Estimate: a binding with its plans. */
+const bindingBytes = 32 * 1024
+
 /** What a role's live queries hold on this node. */
 export interface RoleUsage {
   queries: number
@@ -29,6 +33,8 @@ export interface RoleUsage {
 }
 
 export interface SubscriberHost {
+  /** All live queries of the node. */
+  readonly account: MemoryAccount
   usageOf(role: number): RoleUsage
   /** How often a query of this node has read its whole result. */
   loads: number
@@ -57,6 +63,10 @@ export class Subscriber implements QueryHost {
   readonly #entries = new Map<number, Entry>()
   /** Queries that may have work, longest waiting first. */
   readonly #due = new Set<LiveQuery>()
+  /** The results, the queued changes and the bindings. */
+  readonly #memory: MemoryAccount
+  /** The sum of the entries' bytes. */
+  #entryBytes = 0
   readonly #reruns: Pacer
   #catalog: Catalog | undefined
   /** The session's own settings, on which the identities build, as JSON. */
@@ -72,6 +82,7 @@ export class Subscriber implements QueryHost {
     this.#host = host
     this.session = session
     this.router = router
+    this.#memory = host.account.child()
     this.bindings = new Bindings(session)
     this.#reruns = new Pacer(session.clock, rerunShare, maxRerunPauseMs)
   }
@@ -82,9 +93,12 @@ export class Subscriber implements QueryHost {
     try {
       const usage = this.#host.usageOf(this.session.role)
       if (usage.queries >= maxQueriesPerRole) throw this.#overLimit(`${maxQueriesPerRole} live queries`)
+      this.#requireMemory()
       const query = new LiveQuery(this, ++this.#lastId, text, parameters, identity)
       usage.queries++
-      this.#entries.set(query.id, { query, usage, bytes: 0 })
+      const entry = { query, usage, bytes: 0 }
+      this.#entries.set(query.id, entry)
+      this.#resize(entry, query.bytes)
       this.wake(query)
       return query.id
     } finally {
@@ -103,7 +117,7 @@ export class Subscriber implements QueryHost {
     this.#due.delete(entry.query)
     entry.query.close()
     entry.usage.queries--
-    entry.usage.bytes -= entry.bytes
+    this.#resize(entry, 0)
     return true
   }
 
@@ -111,9 +125,12 @@ export class Subscriber implements QueryHost {
     this.#running?.return([])
     this.#timer?.cancel()
     for (const id of [...this.#entries.keys()]) this.unsubscribe(id)
+    this.#memory.close()
+    this.session.database.memory.changed()
   }
 
   wake(query: LiveQuery): void {
+    this.#charge()
     this.#due.add(query)
     if (this.#running === undefined && !(this.#timer !== undefined && this.#pauseOf(query) > 0)) this.notify()
   }
@@ -169,6 +186,7 @@ export class Subscriber implements QueryHost {
       if (bytes > knobs.liveCallBytes || session.clock.monotonicMicros() > deadline) break
     }
     this.#running = undefined
+    session.database.memory.changed()
     this.#schedule()
     return messages
   }
@@ -201,12 +219,31 @@ export class Subscriber implements QueryHost {
   }
 
   #account(entry: Entry): void {
-    const { usage, query } = entry
-    const growth = query.bytes - entry.bytes
-    usage.bytes += growth
-    entry.bytes += growth
-    if (growth > 0 && usage.bytes > maxBytesPerRole)
-      throw this.#overLimit(`${maxBytesPerRole >> 20} MiB of live results`)
+    if (this.#resize(entry, entry.query.bytes) <= 0) return
+    if (entry.usage.bytes > maxBytesPerRole) throw this.#overLimit(`${maxBytesPerRole >> 20} MiB of live results`)
+    this.#requireMemory()
+  }
+
+  /** Returns the growth. */
+  #resize(entry: Entry, bytes: number): number {
+    const growth = bytes - entry.bytes
+    entry.bytes = bytes
+    entry.usage.bytes += growth
+    this.#entryBytes += growth
+    this.#charge()
+    return growth
+  }
+
+  #charge(): void {
+    this.#memory.resize(this.#entryBytes + this.queuedBytes + this.bindings.size * bindingBytes)
+  }
+
+  #requireMemory(): void {
+    const { isExhausted, limit } = this.#host.account
+    if (isExhausted)
+      throw new DbError('out_of_memory', `the live queries of this node exceed ${mebibytes(limit)}`, {
+        hint: 'Add a condition or a LIMIT, close other live queries, or raise --memory.',
+      })
   }
 
   /** A first result, a change of privileges and an incremental update do not wait for the reruns' budget. */

@@ -86,6 +86,27 @@ describe('the console of an embedded database', { skip: withoutChromium }, () =>
     assert.deepEqual(await db.sql`select item from price_list where id = 1`, [{ item: 'theirs' }])
   })
 
+  test('a row is added with defaults, NULLs and empty strings, and an error keeps the form', async () => {
+    await db.query(`create table stock (id int generated always as identity, "it""em" text not null,
+      amount int default 5, note text default 'none', tag text default 'new')`)
+    await tab.visit('Roles')
+    await tab.visit('Schema')
+    await tab.page.getByRole('link', { name: 'stock' }).click()
+    const form = tab.panel('New row')
+    await tab.button('Add row').click()
+    await tab.audit('add row')
+    await tab.button('Save').click()
+    await form.getByText(/violates not-null constraint/).waitFor()
+    await form.getByRole('textbox').first().fill("'); drop table stock; --")
+    await form.getByLabel('note is NULL').check()
+    await form.getByLabel('tag is DEFAULT').uncheck()
+    await tab.button('Save').click()
+    await tab.panel('Rows').getByRole('cell', { name: 'drop table' }).waitFor()
+    assert.deepEqual(await db.sql`table stock`, [
+      { id: 2, 'it"em': "'); drop table stock; --", amount: 5, note: null, tag: '' },
+    ])
+  })
+
   test('roles are listed with their attributes and memberships', async () => {
     await db.script('create role staff; create role ann login createdb connection limit 3 in role staff')
     await tab.visit('Roles')

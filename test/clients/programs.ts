@@ -14,6 +14,9 @@ const open = async (...args) => (await import('${client}index.ts')).open(...args
 const createPool = async (...args) => (await import('${client}pg.ts')).createPool(...args)
 `
 
+/** A planted bug applies to the programs too. */
+const execArgv = process.env.PLANT ? ['--import', import.meta.resolve('../sim/negative/planted-import.ts')] : []
+
 /** A temporary working directory. Disposal kills its programs and removes it. */
 export class Programs implements AsyncDisposable {
   readonly directory = mkdtempSync(join(tmpdir(), 'lattice-programs-'))
@@ -24,7 +27,7 @@ export class Programs implements AsyncDisposable {
     const file = join(this.directory, `program-${this.#exits.size}.mjs`)
     writeFileSync(file, prelude + source)
     const { NODE_TEST_CONTEXT: _, ...env } = process.env
-    const child = fork(file, { cwd: this.directory, execArgv: [], env, silent: true, timeout: 900_000 })
+    const child = fork(file, { cwd: this.directory, execArgv, env, silent: true, timeout: 900_000 })
     this.#exits.set(child, once(child, 'exit'))
     return child
   }

@@ -96,6 +96,7 @@ test('four processes write while their owners are killed: no write is lost, and 
   const start = (): void => {
     const child = programs.start(writer)
     child.stderr!.on('data', (text) => /Error/.test(text) && errors.push(String(text)))
+    child.on('exit', (status) => child.killed || errors.push(`a writer ended with ${status}`))
     child.on('message', ({ n, token, owns, error }) => {
       if (error !== undefined) return errors.push(error)
       acknowledged.push({ n, token })

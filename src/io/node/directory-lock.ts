@@ -2,7 +2,7 @@
  * Holds a directory for one process. Node has no flock, so the lock is a listening Unix domain socket in the
  * directory, whose name is taken over from dead processes only (unix-socket.ts). Claim files cover other mounts and machines
  * (lock-claims.ts). The holder may also serve the socket, which only the directory's owner can reach.
- * On Windows it is a named pipe, which ends with its process.
+ * On Windows the lock is a file that is open without sharing, and a named pipe takes the socket's place.
  *
  * Not here: locks of rows or tables.
  */
@@ -19,6 +19,8 @@ import { listen, listenAtName, shortWay } from './unix-socket.ts'
 
 const name = 'LOCK'
 const isWindows = process.platform === 'win32'
+/** UV_FS_O_EXLOCK of libuv on Windows. */
+const withoutSharing = 0x10000000
 
 export type HeldLock = DirectoryLock & Pick<Claim, 'isHeld'>
 
@@ -64,7 +66,7 @@ export async function lockDirectory(directory: string, onLost?: () => void): Pro
   try {
     const self = thisProcess(directory)
     const lockSocket = async (): Promise<void> => {
-      if (isWindows) return listenAtPipe(server, directory)
+      if (isWindows) return void (releaseName = await lockOnWindows(server, directory))
       releaseName = await listenAtName(server, directory, name, 0o700, () => taken(directory)).catch((error) => {
         if (self.local || error instanceof DbError) throw error
         // The file system has no sockets or no hard links.
@@ -88,7 +90,7 @@ export async function lockDirectory(directory: string, onLost?: () => void): Pro
       acceptors.delete(path)
       for (const socket of connections) socket.destroy()
       // In a directory that was replaced, the name belongs to the new holder.
-      const ownsName = claim.isHeld()
+      const ownsName = isWindows || claim.isHeld()
       try {
         claim.release()
         if (ownsName) releaseName?.()
@@ -110,8 +112,15 @@ function pipeOf(directory: string): string {
   return `\\\\.\\pipe\\latticedb-${Buffer.from(real).toString('base64url').slice(-200)}`
 }
 
-function listenAtPipe(server: Server, directory: string): Promise<void> {
-  return listen(server, pipeOf(directory)).catch((error: NodeJS.ErrnoException) => {
-    throw error.code === 'EADDRINUSE' ? taken(directory) : error
-  })
+/** Returns the function that closes the file. The pipe alone would exclude neither other machines nor a rival under Wine. */
+async function lockOnWindows(server: Server, directory: string): Promise<() => void> {
+  let fd: number | undefined
+  try {
+    fd = fs.openSync(`${directory}/${name}`, fs.constants.O_CREAT | fs.constants.O_RDWR | withoutSharing)
+    await listen(server, pipeOf(directory))
+    return () => fs.closeSync(fd!)
+  } catch (error) {
+    if (fd !== undefined) fs.closeSync(fd)
+    throw ['EBUSY', 'EADDRINUSE'].includes((error as NodeJS.ErrnoException).code!) ? taken(directory) : error
+  }
 }

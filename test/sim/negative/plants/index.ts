@@ -5,6 +5,7 @@
 import type { Plant } from '../plant.ts'
 import { accessPlants } from './access.ts'
 import { bulkPlants } from './bulk.ts'
+import { embeddingPlants } from './embedding.ts'
 import { executionPlants } from './execution.ts'
 import { feedPlants } from './feed.ts'
 import { handoverPlants } from './handovers.ts'
@@ -52,6 +53,7 @@ export const plants: readonly Plant[] = [
   ...quorumPlants,
   ...feedPlants,
   ...livePlants,
+  ...embeddingPlants,
   ...streamPlants,
   ...operationPlants,
   ...historyPlants,

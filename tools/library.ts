@@ -7,12 +7,23 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { writeCommonJs } from './commonjs.ts'
+import { bundle, unbundled } from './bundle.ts'
 
 export const root = fileURLToPath(new URL('..', import.meta.url))
 const source = join(root, 'src')
-const entries = { client: 'client/index', testing: 'testing/index', events: 'client/events/index', pg: 'client/pg' }
-const testKinds = ['test', 'conformance', 'fixture', 'harness']
+const entries = {
+  client: 'client/index',
+  testing: 'testing/index',
+  events: 'client/events/index',
+  pg: 'client/pg',
+  live: 'client/web/handler',
+}
+const pageEntries = {
+  events: 'client/events/browser',
+  eventHooks: 'client/events/react',
+  live: 'client/web/live-client',
+  liveHooks: 'client/web/react',
+}
 /** The other fields serve development. `workspaces` would bring the pinned runtime along. */
 const publishedFields = [
   'name',
@@ -23,7 +34,6 @@ const publishedFields = [
   'engines',
   'bin',
   'files',
-  'dependencies',
   'peerDependencies',
   'peerDependenciesMeta',
 ]
@@ -33,22 +43,36 @@ export interface Manifest {
   readonly [field: string]: unknown
 }
 
-/** Replaces `out` with ES modules, declarations, data files, the web console and the CommonJS build. */
-export function buildLibrary(out: string): void {
+/** Replaces `out` with the bundles, declarations, data files and the web console. */
+export async function buildLibrary(out: string): Promise<void> {
   rmSync(out, { recursive: true, force: true })
   mkdirSync(out, { recursive: true })
-  compile(out)
+  writeDeclarations(out)
   for (const entry of readdirSync(source, { recursive: true, withFileTypes: true })) {
     const name = relative(source, join(entry.parentPath, entry.name))
     if (!entry.isFile() || name.endsWith('.ts') || name.split(/[\\/]/).includes('golden')) continue
     cpSync(join(source, name), join(out, name))
   }
   execFileSync(process.execPath, [join(root, 'tools/console-bundle.ts'), join(out, 'console')], { stdio: 'inherit' })
-  const modules = Object.values(entries).map((path) => `${path}.ts`)
-  writeCommonJs(root, source, out, modules)
+  await bundle(out, { node: Object.values(entries), browser: Object.values(pageEntries) })
 }
 
-function compile(out: string): void {
+/** Writes the declarations that the entry points refer to, for both module systems. */
+function writeDeclarations(out: string): void {
+  const all = join(out, 'declarations')
+  const names = new Set([entries, pageEntries].flatMap(Object.values).map((name) => join(name)))
+  compile(all, [...names])
+  for (const name of names) {
+    const file = join(all, `${name}.d.ts`)
+    for (const folder of ['', 'cjs']) cpSync(file, join(out, folder, `${name}.d.ts`))
+    for (const [, path] of readFileSync(file, 'utf8').matchAll(/(?:from |import[ (])['"](\.[^'"]+)\.[jt]s['"]/g))
+      names.add(join(name, '..', path))
+  }
+  rmSync(all, { recursive: true })
+}
+
+function compile(out: string, names: readonly string[]): void {
+  mkdirSync(out)
   const config = join(out, 'tsconfig.json')
   const settings = {
     extends: join(root, 'tsconfig.json'),
@@ -58,32 +82,38 @@ function compile(out: string): void {
       rootDir: source,
       typeRoots: [join(root, 'node_modules/@types')],
       declaration: true,
+      emitDeclarationOnly: true,
+      noCheck: true,
       stripInternal: true,
       rewriteRelativeImportExtensions: true,
     },
-    include: [join(source, '**/*.ts')],
-    exclude: testKinds.map((kind) => join(source, `**/*.${kind}.ts`)),
+    include: names.map((name) => join(source, `${name}.ts`)),
   }
   writeFileSync(config, JSON.stringify(settings))
   const compiler = join(root, 'node_modules/typescript/bin/tsc')
   execFileSync(process.execPath, [compiler, '-p', config], { stdio: 'inherit', cwd: root })
-  rmSync(config)
 }
 
 export function publishedManifest(): Manifest {
   const checkout: Manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
   const esm = (path: string) => ({ types: `./lib/${path}.d.ts`, default: `./lib/${path}.js` })
   const dual = (path: string) => ({ require: esm(`cjs/${path}`), default: esm(path) })
+  const page = (path: string) => ({ ...esm(path), default: `./lib/browser/${path}.js` })
+  const dependencies = Object.entries(checkout.dependencies as object).filter(([name]) => unbundled.includes(name))
   return {
     ...Object.fromEntries(publishedFields.map((field) => [field, checkout[field]])),
     files: checkout.files,
+    dependencies: Object.fromEntries(dependencies),
     exports: {
       '.': dual(entries.client),
       './pg': dual(entries.pg),
       './testing': dual(entries.testing),
-      './events': { browser: esm('client/events/browser'), ...dual(entries.events) },
-      // ES module only: every supported Node can require it.
-      './events/react': esm('client/events/react'),
+      './events': { browser: page(pageEntries.events), ...dual(entries.events) },
+      './live': dual(entries.live),
+      // ES modules only: every supported Node can require them.
+      './events/react': page(pageEntries.eventHooks),
+      './live/client': page(pageEntries.live),
+      './live/react': page(pageEntries.liveHooks),
       './package.json': './package.json',
     },
   }

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { buildLibrary, publishedManifest, root } from './library.ts'
 
 const path = join(root, 'package.json')
-buildLibrary(join(root, 'lib'))
+await buildLibrary(join(root, 'lib'))
 const manifest = publishedManifest()
 cpSync(path, process.argv[2])
 writeFileSync(path, `${JSON.stringify(manifest, undefined, 2)}\n`)

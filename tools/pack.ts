@@ -13,7 +13,7 @@ import { buildLibrary, publishedManifest, root } from './library.ts'
 const out = resolve(process.argv[2] ?? join(root, 'dist'))
 rmSync(out, { recursive: true, force: true })
 mkdirSync(out, { recursive: true })
-buildLibrary(join(out, 'lib'))
+await buildLibrary(join(out, 'lib'))
 const manifest = publishedManifest()
 for (const file of manifest.files) if (file !== 'lib') cpSync(join(root, file), join(out, file), { recursive: true })
 writeFileSync(join(out, 'package.json'), `${JSON.stringify(manifest, undefined, 2)}\n`)

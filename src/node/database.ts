@@ -6,40 +6,24 @@
 
 import type { StandbySource } from '../backup/standby/follower.ts'
 import { DbError } from '../base/index.ts'
-import {
-  openDatabase as openSql,
-  type SqlDatabase,
-  type SqlDiagnostics,
-  type SqlStreams,
-  type StreamOptions,
-} from '../database/index.ts'
+import { openDatabase as openSql, type SqlDatabase, type SqlDiagnostics, type SqlStreams } from '../database/index.ts'
 import { type Io, sleep } from '../io/index.ts'
 import type { Database } from '../sql/session/database/database.ts'
 import { serveStoreCommands } from '../sql/session/database/store-commands.ts'
 import type { StandaloneStore } from '../transaction/index.ts'
-import type { StoreState } from '../transaction/store-state.ts'
 import { connectPublisher } from '../wire/pg-client/publisher-client.ts'
 import { type ClusterOptions, type OpenedCluster, openCluster } from './cluster/cluster.ts'
-import { type OpenedQuorum, openQuorum, type QuorumConfig } from './cluster/quorum.ts'
+import { type OpenedQuorum, openQuorum } from './cluster/quorum.ts'
 import { NodeSqlCluster } from './cluster/sql-cluster.ts'
-import { workerCount } from './config/threads.ts'
 import type { NodeEventDatabases } from './events/event-databases.ts'
 import { type EventOptions, NodeSqlEvents } from './events/sql-events.ts'
 import { obeyFences } from './identity/fencing.ts'
+import { type ModeOptions, openStandaloneSql, type ThreadOptions, threadPool } from './standalone-sql.ts'
 import { ClusterStandby } from './standby/cluster-standby.ts'
 import { Standby } from './standby/standby.ts'
 import { prepareJoiningStandby, prepareStandby } from './standby/standby-directory.ts'
 import { type OpenedStore, openStore, type StoreOptions } from './store/store.ts'
 import type { ThreadPool } from './threads/thread-pool.ts'
-
-interface ModeOptions {
-  readonly quorum?: QuorumConfig
-  readonly streams?: StreamOptions | undefined
-}
-
-interface ThreadOptions {
-  readonly threads?: number | 'auto' | undefined
-}
 
 export interface OpenedDatabase<Opened extends OpenedStore = OpenedStore> {
   readonly database: SqlDatabase
@@ -105,52 +89,6 @@ export async function openDatabase(
     await opened.close()
     throw error
   }
-}
-
-/** Starts SQL over a store and event databases that the caller closes afterwards. */
-export async function openStandaloneSql(
-  options: StoreOptions &
-    ModeOptions &
-    ThreadOptions & {
-      readonly opened: OpenedStore<StandaloneStore>
-      readonly events: NodeSqlEvents
-      readonly recovery?: Standby
-      readonly forkOf?: SqlDatabase
-    },
-): Promise<Pick<OpenedDatabase, 'database' | 'diagnostics' | 'streams' | 'quorum' | 'workers' | 'close'>> {
-  const { io, directory, opened, events } = options
-  const temporaryDirectory = directory === undefined ? undefined : `${directory}/temporary`
-  const workers = await threadPool(opened.store, options)
-  const quorum = await openQuorum(io, opened, options.quorum)
-  const database = await openSql({
-    io,
-    store: opened.store,
-    encryption: opened.encryption,
-    directory,
-    temporaryDirectory,
-    events,
-    quorum,
-    streams: options.streams,
-    standby: options.recovery,
-    forkOf: options.forkOf,
-    workers: workers?.hosts,
-    connectPublisher: (connection) => connectPublisher(io, connection),
-  })
-  const close = async () => {
-    await workers?.stop()
-    await database.close()
-    await quorum.close()
-  }
-  await workers?.start(database as SqlDatabase as Database).catch(async (error: unknown) => {
-    await close()
-    throw error
-  })
-  return { database, diagnostics: database.diagnostics, streams: database.streams, quorum, workers, close }
-}
-
-async function threadPool(store: StoreState, { threads }: ThreadOptions): Promise<ThreadPool | undefined> {
-  const count = workerCount(store.io, threads)
-  return count === 0 ? undefined : new (await import('./threads/thread-pool.ts')).ThreadPool(store, count)
 }
 
 const pauseMs = 200

@@ -104,6 +104,15 @@ test('it starts from server-rendered rows, which no other request sees, and reco
   assert.deepEqual(values(notes), ['one', 'three'])
 })
 
+test('a query that is followed again does not go back to its server-rendered rows', async (t) => {
+  const { db, handler, browser } = await application(t)
+  const [{ client }, initial] = [browser('ada'), await handler.load(userOf('ada'), 'notes')]
+  const stop = client.query('notes', undefined, { initial }).subscribe(() => {})
+  await client.visible(db.query('delete from secret_note'))
+  await client.visible(stop())
+  assert.deepEqual(values(client.query('notes', undefined, { initial })), [])
+})
+
 test('bad requests are refused without SQL text, and spare the other queries', async (t) => {
   const { post, browser, errors, logins } = await application(t)
   logins.set('roleless', { id: 'x' } as never)

@@ -8,10 +8,15 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { version } from '../../src/base/index.ts'
+import { browserClientBytes, installedBytes } from '../../tools/package-size.ts'
+import { dependenciesOf } from '../../tools/side-packages.ts'
+import { withoutChromium } from '../browser/chromium.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { releaseTest, sampled, scaled } from '../scale.ts'
 import { startDemo } from './demo.ts'
 import { Project, pinned, root, runtime, tools } from './installed.ts'
+import { nextProject, runExample } from './next-example.ts'
+import { platforms, smokeTest } from './platforms.ts'
 import * as programs from './programs.ts'
 import { below, clone, fromTarball, installFrom, old, scratch, snippets, withoutPeers } from './routes.ts'
 
@@ -26,11 +31,11 @@ function filesOf(project: Project): string[] {
   return files.filter((file) => !file.startsWith('node_modules')).sort()
 }
 
-/** A project below one that also has Drizzle and node-postgres, with the to-do example. */
+/** A project below one that also has Drizzle and node-postgres, with the to-do program. */
 function withTodos(): Project {
   const here = below(fromTarball)
   here.write('package.json', '{"type":"module"}')
-  cpSync(join(root, 'examples/todos'), here.directory, { recursive: true })
+  cpSync(join(import.meta.dirname, 'todos.ts'), join(here.directory, 'todos.ts'))
   return here
 }
 
@@ -69,9 +74,9 @@ describe('the installed package', { concurrency: 2 }, () => {
     const named = [...notice.matchAll(/Licence: (\S+)/g)].map(([, path]) => `lib/${path}`)
     const shipped = filesOf(fromTarball).filter((file) => /licen[cs]e/i.test(file))
     assert.deepEqual(shipped, ['LICENSE', ...named].sort())
-    for (const name of readdirSync(join(fromTarball.package, 'lib/cjs/vendor'))) {
-      assert.ok(named.includes(`lib/cjs/vendor/${name}/LICENSE`), name)
-    }
+    const bundled = readFileSync(join(fromTarball.package, 'lib/vendor/licences.md'), 'utf8')
+    const installed = dependenciesOf(fromTarball.package)
+    for (const name of dependenciesOf(root)) assert.ok(installed.includes(name) || bundled.includes(`# ${name} `), name)
     for (const credit of ['PostgreSQL', 'pgvector', 'Chinook', 'Clarke']) assert.ok(notice.includes(credit), credit)
   })
 
@@ -151,6 +156,40 @@ describe('the installed package', { concurrency: 2 }, () => {
     const here = below(fromTarball)
     here.write('dev.mjs', programs.viteReload)
     assert.equal(await here.run(`node dev.mjs ${tools}/vite/dist/node/index.js`), '1 2 3 3 true\n')
+  })
+
+  test('it stays small', async () => {
+    assert.ok(installedBytes(withoutPeers.directory) < 40e6)
+    assert.ok((await browserClientBytes(withoutPeers.directory)) < 4000)
+  })
+
+  test('its worker threads and bundled libraries load', { skip: floor.skip }, () =>
+    smokeTest(below(withoutPeers), platforms[0], 'browser|threads|libraries'),
+  )
+
+  for (const platform of platforms)
+    releaseTest(`the smoke suite passes on ${platform.name}`, { skip: platform.skip }, () =>
+      smokeTest(below(withoutPeers), platform),
+    )
+
+  releaseTest(
+    'two users of the Next.js example each see their own rows, live',
+    { skip: withoutChromium, concurrency: 1 },
+    async (t) => {
+      const project = await nextProject(join(scratch, 'next'), withoutPeers)
+      for (const mode of ['dev', 'start'] as const)
+        for (const nodes of [0, 3] as const)
+          await t.test(`next ${mode} on ${nodes === 0 ? 'a directory' : 'three nodes, of which one is killed'}`, () =>
+            runExample(project, mode, nodes),
+          )
+    },
+  )
+
+  test("an ORM's row types reach live queries and the hook", async () => {
+    const here = withTodos()
+    here.write('rows.ts', programs.typedRows)
+    const flags = `--noEmit --strict --skipLibCheck --module preserve --types node --typeRoots ${root}/node_modules/@types`
+    assert.equal(await here.run(`${root}/node_modules/.bin/tsc ${flags} rows.ts`), '')
   })
 
   test('an old Node gets one sentence', { skip: old.skip }, async () => {

@@ -58,6 +58,40 @@ export const typed = `import { open } from 'latticedb'
   }
   export const body: () => Promise<void> = sim({ nodes: 3, seeds: 2 }, async (c) => c.heal())`
 
+export const typedRows = `import type { NodePgDatabase } from 'drizzle-orm/node-postgres'
+  import type { Kysely } from 'kysely'
+  import type { Client, LiveQuery } from 'latticedb'
+  import { createLiveHandler, sql, withArgs } from 'latticedb/live'
+  import { createLiveClient, useLiveQuery } from 'latticedb/live/react'
+  import { z } from 'zod'
+  import { todo } from './todos'
+  declare const db: Client, orm: NodePgDatabase<{ todo: typeof todo }>, kysely: Kysely<{ t: { at: Date; n: number } }>
+  type Same<A, B> = 0 extends 1 & A ? false : [A, B] extends [B, A] ? true : false
+  declare function has<Row>(): <Found>(of: LiveQuery<Found> | { rows: readonly Found[] }, same: Same<Found, Row>) => void
+  has<{ name: string }>()(db.live(orm.select({ name: todo.title }).from(todo).limit(1)), true)
+  has<{ id: number }>()(db.live(orm.query.todo.findFirst({ columns: { id: true } })), true)
+  has<{ at: Date }>()(db.live(kysely.selectFrom('t').select('at')), true)
+  const live = createLiveHandler(db, {
+    authenticate: (request) => ({ id: request.url, role: 'member', team: 7 }),
+    queries: {
+      all: () => orm.query.todo.findMany({ columns: { done: true } }),
+      mine: (user) => sql<{ n: number }>\`select \${user.team} as n\`,
+      some: withArgs(z.object({ n: z.number() }), ({ n }, user) => kysely.selectFrom('t').select('at').limit(n + user.team)),
+      first: withArgs((input) => Number(input), (n) => kysely.selectFrom('t').select('n').limit(n)),
+    },
+  })
+  const client = createLiveClient<typeof live>('/live')
+  has<{ done: boolean }>()(useLiveQuery(client, 'all'), true)
+  has<{ n: number }>()(useLiveQuery(client, 'mine'), true)
+  has<{ n: number }>()(useLiveQuery(client, 'first', 3), true)
+  has<{ at: Date }>()(useLiveQuery(client, 'some', { n: 1 }), true)
+  // @ts-expect-error no such query
+  useLiveQuery(client, 'none')
+  // @ts-expect-error no arguments
+  useLiveQuery(client, 'some')
+  // @ts-expect-error not a number
+  useLiveQuery(client, 'first', '3')`
+
 export const browser = `import { EventStore } from 'latticedb/events'
   import { useView } from 'latticedb/events/react'
   EventStore.open('numbers', { at: ':memory:', schema: { type: 'integer' } }).then(async (store) => {
@@ -84,7 +118,7 @@ export const refusedSync = `import { EventStore } from 'latticedb/events'
   const onStatus = ({ state }) => state !== 'offline' || server.listening || server.listen(port, '127.0.0.1')
   await store.sync('http://127.0.0.1:' + port + '/db/numbers', { live: true, onStatus })`
 
-/** Runs examples/todos in four places. On a cluster, the node of its live query dies after the first write. */
+/** Runs todos.ts in four places. On a cluster, the node of its live query dies after the first write. */
 export const everywhere = `import { setTimeout as sleep } from 'node:timers/promises'
   import { open } from 'latticedb'
   import { simCluster } from 'latticedb/testing'

@@ -38,6 +38,6 @@ export const below = (project: Project): Project => new Project(mkdtempSync(join
 export const withoutPeers = new Project(join(scratch, 'without-peers'))
 await withoutPeers.run(`cp -al ${fromTarball.directory}/. .`)
 
-for (const name of ['drizzle-orm', 'pg'])
+for (const name of ['drizzle-orm', 'kysely', 'pg', 'zod'])
   symlinkSync(join(root, 'node_modules', name), join(fromTarball.directory, 'node_modules', name))
 symlinkSync(join(tools, 'vitest'), join(fromTarball.directory, 'node_modules/vitest'))

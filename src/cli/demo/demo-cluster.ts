@@ -115,7 +115,7 @@ export class DemoCluster {
     })
     serveDemoControl(child, (action, target) => this.#control(action, target))
     closeSync(log)
-    child.channel?.unref()
+    child.channel?.unref?.()
     node.child = child
     node.state = 'running'
     node.ended = new Promise((done) => {

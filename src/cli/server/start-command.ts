@@ -84,7 +84,7 @@ export function stopSignal(): Promise<void> {
     process.once('disconnect', stop)
     // The parent may have gone while this process was loading.
     if (process.connected === false) stop()
-    process.channel?.unref()
+    process.channel?.unref?.()
   })
 }
 

@@ -1,7 +1,7 @@
 /** The SQL layer of a database in this process, which all clients of its directory share, and its listeners. */
 import { DbError } from '../../base/index.ts'
-import { openStandaloneSql } from '../../node/database.ts'
 import type { LoopbackListener } from '../../node/loopback-listener.ts'
+import { openStandaloneSql } from '../../node/standalone-sql.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { SqlDatabase } from '../../sql/session-api.ts'
 import type { ListenOptions } from '../client.ts'

@@ -33,42 +33,45 @@ type Validated<Output> =
   | { readonly value: Output; readonly issues?: undefined }
   | { readonly issues: readonly unknown[] }
 
-/** A Standard Schema, as of Zod, Valibot or ArkType, or a function that returns the arguments or throws. */
-export type ArgsSchema<Input, Output> =
-  | {
-      readonly '~standard': {
-        validate(value: unknown): Validated<Output> | Promise<Validated<Output>>
-        readonly types?: { readonly input: Input; readonly output: Output }
-      }
-    }
-  | ((input: unknown) => Input & Output)
-
-export interface QueryWithArgs<Input, User, Query> {
-  /** Rejects if the arguments are invalid. */
-  parse(input: Input): Promise<(user: User) => Query>
+/** The interface that Zod, Valibot and ArkType share. */
+export interface StandardSchema<Input, Output> {
+  readonly '~standard': {
+    validate(value: unknown): Validated<Output> | Promise<Validated<Output>>
+    readonly types?: { readonly input: Input; readonly output: Output }
+  }
 }
 
+/** Rejects if the arguments are invalid. As a function type, it lets TypeScript infer `User` from `authenticate`. */
+export type QueryWithArgs<Input, User, Query> = (user: User, input: Input) => Promise<() => Query>
+
 /**
- * Defines a query that takes arguments from the browser.
+ * Defines a query that takes arguments from the browser. The schema may be a function that returns them or throws.
  *
  *   withArgs(z.object({ list: z.int() }), ({ list }) => orm.select().from(todo).where(eq(todo.list, list)))
  */
 export function withArgs<Input, Output, Query extends Statement, User = LiveUser>(
-  schema: ArgsSchema<Input, Output>,
+  schema: StandardSchema<Input, Output>,
   build: (args: Output, user: User) => Query,
-): QueryWithArgs<Input, User, Query> {
-  return {
-    async parse(input) {
-      const result: Validated<Output> =
-        '~standard' in schema ? await schema['~standard'].validate(input) : { value: schema(input) }
-      if (result.issues !== undefined) throw new TypeError('invalid arguments', { cause: result.issues })
-      return (user) => build(result.value, user)
-    },
+): QueryWithArgs<Input, User, Query>
+export function withArgs<Args, Query extends Statement, User = LiveUser>(
+  schema: (input: unknown) => Args,
+  build: (args: NoInfer<Args>, user: User) => Query,
+): QueryWithArgs<NoInfer<Args>, User, Query>
+export function withArgs(
+  schema: StandardSchema<unknown, unknown> | ((input: unknown) => unknown),
+  build: (args: unknown, user: unknown) => Statement,
+): QueryWithArgs<unknown, unknown, Statement> {
+  const parse: QueryWithArgs<unknown, unknown, Statement> = async (user, input) => {
+    const result: Validated<unknown> =
+      '~standard' in schema ? await schema['~standard'].validate(input) : { value: await schema(input) }
+    if (result.issues !== undefined) throw new TypeError('invalid arguments', { cause: result.issues })
+    return () => build(result.value, user)
   }
+  return Object.assign(parse, { takesArgs: true })
 }
 
-/** A function must not be async: awaiting a builder of Drizzle would run it. */
-export type Definition<User> = ((user: User) => Statement) | QueryWithArgs<never, User, Statement>
+/** A function of the user, or the result of `withArgs`. The first is not async: awaiting Drizzle's builder would run it. */
+export type Definition<User> = (user: User, input: never) => Statement | Promise<() => Statement>
 
 type RowOfStatement<Query> = Query extends OrmQuery ? RowOf<Query> : Query extends SqlQuery<infer Row> ? Row : never
 

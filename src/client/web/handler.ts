@@ -6,7 +6,7 @@ import { repeat } from '../../io/timers.ts'
 import type { Client, LiveQuery } from '../client.ts'
 import { closed } from '../connection/pool.ts'
 import { checkOptions } from '../options.ts'
-import type { Definition, LiveUser, TypesOf } from './definitions.ts'
+import type { Definition, LiveUser, QueryWithArgs, Statement, TypesOf } from './definitions.ts'
 import {
   encode,
   heartbeatMs,
@@ -26,7 +26,7 @@ export type { LiveSnapshot } from './protocol.ts'
 export interface LiveHandlerOptions<User extends LiveUser, Queries> {
   /** Returns the request's user, or nothing for 401. It is called again with the same request while the stream lasts. */
   readonly authenticate: (request: Request) => User | null | undefined | Promise<User | null | undefined>
-  readonly queries: Queries
+  readonly queries: Queries & Record<string, Definition<User>>
   /** The time between those calls. Default 30,000. */
   readonly recheckMs?: number
   /** Over all of a user's streams at this handler. Default 100. */
@@ -170,10 +170,12 @@ class LiveServer<User extends LiveUser> {
     const refuseArgs = (cause?: unknown): never => {
       throw new Refused(400, 'invalid arguments', undefined, cause)
     }
-    if (typeof definition === 'function' && args !== undefined) refuseArgs()
-    const build =
-      typeof definition === 'function' ? definition : await definition.parse(args as never).catch(refuseArgs)
-    const [query, identity] = [build(user), { role: user.role, settings: user.settings }]
+    const parse =
+      'takesArgs' in definition ? (definition as unknown as QueryWithArgs<unknown, User, Statement>) : undefined
+    if (parse === undefined && args !== undefined) refuseArgs()
+    const build = await parse?.(user, args).catch(refuseArgs)
+    const query = build === undefined ? (definition(user, undefined as never) as Statement) : build()
+    const identity = { role: user.role, settings: user.settings }
     return 'text' in query ? this.#db.live(query.text, query.values, identity) : this.#db.live(query, identity)
   }
 

@@ -48,6 +48,7 @@ export type QueryArguments<Types extends QueryTypes[string]> = WithArgs<
 
 interface Entry {
   readonly request: QueryRequest
+  readonly snapshot: LiveSnapshot | undefined
   readonly listeners: Set<() => void>
   state: LiveState<unknown>
   digest: string | undefined
@@ -72,6 +73,8 @@ export class LiveClient<Types extends QueryTypes = QueryTypes> {
   readonly #backoff = new Backoff(200, 10_000, (ms) => ms * (0.5 + randomFraction() / 2))
   /** The callers of `visible`, oldest first. */
   readonly #waiters: (() => void)[] = []
+  /** Snapshots whose query has shown newer rows, to which it must not go back when it is followed again. */
+  readonly #outdated = new WeakSet<LiveSnapshot>()
   #id: string | undefined
   #stream: AbortController | undefined
   #timer: Timer | undefined
@@ -90,7 +93,7 @@ export class LiveClient<Types extends QueryTypes = QueryTypes> {
     ...rest: QueryArguments<Types[Name]>
   ): LiveStore<Types[Name]['row']> {
     const [query, given] = [queryKey(name, rest[0]), rest[1]?.initial]
-    const snapshot = given?.query === query ? given : undefined
+    const snapshot = given?.query === query && !this.#outdated.has(given) ? given : undefined
     const initial: LiveState<unknown> = { rows: snapshot ? decode(snapshot.data) : [], status: 'loading' }
     // A page that is rendered for another user starts another stream.
     const key = query + (given?.user ?? '')
@@ -99,6 +102,7 @@ export class LiveClient<Types extends QueryTypes = QueryTypes> {
       if (!this.#entries.has(key)) {
         this.#entries.set(key, {
           request: decode(query),
+          snapshot,
           listeners: new Set(),
           state: initial,
           digest: snapshot?.digest,
@@ -145,7 +149,9 @@ export class LiveClient<Types extends QueryTypes = QueryTypes> {
   }
 
   async #connect(): Promise<void> {
-    for (const [key, { listeners }] of this.#entries) if (listeners.size === 0) this.#entries.delete(key)
+    for (const [key, { listeners, snapshot, digest }] of this.#entries)
+      if (listeners.size === 0 && this.#entries.delete(key) && snapshot && snapshot.digest !== digest)
+        this.#outdated.add(snapshot)
     const entries = [...this.#entries.values()].filter(({ state }) => !state.error)
     const [previous, stream] = [this.#stream, new AbortController()]
     this.#stream = stream

@@ -15,6 +15,8 @@ export function useLiveQuery<Types extends QueryTypes, Name extends keyof Types 
   name: Name,
   ...rest: QueryArguments<Types[Name]>
 ): LiveState<Types[Name]['row']> {
+  // On a server this package is external, so its React may not be the copy that renders. Next.js brings its own.
+  if (!('window' in globalThis)) return client.query(name, ...rest).initial
   const [query, user] = [queryKey(name, rest[0]), rest[1]?.initial?.user]
   // biome-ignore lint/correctness/useExhaustiveDependencies: arguments are compared by value, and newer initial rows change nothing
   const store = useMemo(() => client.query(name, ...rest), [client, query, user])

@@ -261,10 +261,10 @@ function register(fact: Fact, columns: readonly Column[]): void {
     rowType: Number(fact.reltype),
   }
   const definition = definitions.get(schema === informationSchema ? `information_schema.${name}` : name)
-  const facts = schema === 11 && !madeWhole.has(name) ? factsOf(name) : []
   const make = (session: DdlContext, bounds: readonly ColumnBound[] = []): readonly (readonly Value[])[] => {
     const own =
       definition === undefined ? [] : Array.from(definition.make(session, bounds), (cells) => rowOf(columns, cells))
+    const facts = schema === 11 && !madeWhole.has(name) ? factsOf(name) : []
     if (facts.length === 0) return own
     own.push(...Array.from(ofExtensions(session, name, columns, facts), (cells) => rowOf(columns, cells)))
     const base = builtins(name, columns, facts)

@@ -17,8 +17,7 @@ export async function* shoppingDay(db: Client): AsyncGenerator<string[]> {
   await db.script(`create table if not exists todo (id serial primary key, title text not null, done bool not null default false);
     delete from todo`)
 
-  const { sql, params } = orm.select().from(todo).where(eq(todo.done, false)).orderBy(asc(todo.title)).toSQL()
-  const live = db.live<typeof todo.$inferSelect>(sql, params)
+  const live = db.live(orm.select().from(todo).where(eq(todo.done, false)).orderBy(asc(todo.title)))
   const steps = [
     () => orm.insert(todo).values([{ title: 'milk' }, { title: 'bread' }]),
     () =>

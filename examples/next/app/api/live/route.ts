@@ -1,0 +1,1 @@
+export { live as POST } from '@/lib/live'

@@ -124,6 +124,8 @@ export const samples: Readonly<Record<string, readonly string[]>> = {
     ['txid_snapshot', 'pg_snapshot'].map((name) => [name, ['1:1:', `1:${n + 1}:${list(n, (i) => i + 1)}`]]),
   ),
   vector: ['[1]', `[${list(16_000, (i) => i)}]`],
+  halfvec: ['[1]', `[${list(16_000, (i) => i)}]`],
+  money: ['1', '92233720368547758.07', '-92233720368547758.08'],
   geometry,
   geography: geometry,
   regconfig: ['english'],

@@ -67,3 +67,9 @@ set role searcher; alter text search dictionary stems (stopwords = english)
 drop role searcher
 
 drop owned by searcher; drop role searcher; drop text search configuration app."Fr" cascade; drop schema app cascade; select count(*) from pg_ts_config where oid > 16383
+
+create text search configuration planned (copy = english); create table planned (body text); create index on planned using gin (to_tsvector('planned', body)); insert into planned values ('cats'), ('dogs')
+
+select body from planned where to_tsvector('planned', body) @@ to_tsquery('planned', 'cat')
+
+select case when to_tsvector('planned', 'cats') @@ 'cat' then 1 else 1 / 0 end

@@ -14,9 +14,12 @@ import { Pacer } from './pacer.ts'
 
 /** Under load, incremental updates take about this share of the time, and the pauses coalesce commits. */
 const timeShare = 0.12
-/** Estimate: a node that uses less than `busyShare` of a core for this long has time to spare. */
-const loadSampleMs = 15
-const busyShare = 0.5
+/** Estimate: a pause of this length shares a round's fixed costs. A longer one pays only if it merges a query's results. */
+const batchingMs = 10
+/** Estimate: it does so above this many changes a second for the average query. */
+const coalescingRate = 2
+/** Estimate: the time over which that rate is steady. */
+const rateWindowMicros = 250_000
 /** The estimated cost of one round of the feed, which is not measured here. */
 const roundMicros = 100
 
@@ -98,6 +101,8 @@ export class ChangeRouter {
   /** The tables that `#feed` follows. */
   #followed: ReadonlySet<number> | 'all' = new Set()
   #catalog: Catalog | undefined
+  /** Counts the changes that watchers receive. */
+  #window = { sinceMicros: 0, changes: 0, lastRate: 0 }
   /** The callers of `whenCurrent`, oldest first. */
   readonly #barriers: (() => void)[] = []
 
@@ -179,7 +184,7 @@ export class ChangeRouter {
   }
 
   async #follow(feed: RowChanges): Promise<void> {
-    const { clock, scheduler } = this.#session.database.io
+    const { clock, scheduler, tasks } = this.#session.database.io
     // The number of barriers that are older than the feed's present round. Undefined between rounds.
     let covered: number | undefined
     while (this.#feed === feed) {
@@ -195,22 +200,21 @@ export class ChangeRouter {
       if (hasUnwatched && batch.pending === 0) return this.#restart()
       if (batch.changes.length === 0 || batch.pending > 0) continue
       this.pacer.charge(clock.monotonicMicros() - began + roundMicros)
+      if (this.#rateAt(began) < coalescingRate) this.pacer.limitPause(batchingMs)
       const { pauseMs } = this.pacer
       // The results are delivered first, and the commits of this turn share the next round.
-      await (pauseMs > 0 ? this.#pause(pauseMs) : scheduler.pace('live queries', 'urgent'))
+      await (pauseMs > 0 ? sleep(tasks, pauseMs) : scheduler.pace('live queries', 'urgent'))
     }
   }
 
-  /** Leaves the node's time to the writers, but only while they use it. */
-  async #pause(ms: number): Promise<void> {
-    const { tasks, machine } = this.#session.database.io
-    if (machine === undefined) return sleep(tasks, ms)
-    for (let left = ms; left > 0; left -= loadSampleMs) {
-      const [sampleMs, before] = [Math.min(left, loadSampleMs), machine.usage().cpuMicros]
-      await sleep(tasks, sampleMs)
-      if (sampleMs === loadSampleMs && machine.usage().cpuMicros - before < busyShare * sampleMs * 1000)
-        return this.pacer.reset()
+  /** Returns the changes a second that the average watcher received in the last window. */
+  #rateAt(nowMicros: number): number {
+    const { sinceMicros, changes } = this.#window
+    if (nowMicros - sinceMicros >= rateWindowMicros) {
+      const lastRate = (1e6 * changes) / (nowMicros - sinceMicros) / this.#watchers.size
+      this.#window = { sinceMicros: nowMicros, changes: 0, lastRate }
     }
+    return this.#window.lastRate
   }
 
   /** Returns whether the batch had changes of a table that nobody watches any more. */
@@ -236,6 +240,8 @@ export class ChangeRouter {
 
   readonly #deliver = (change: RowChange, watcher: Watcher): void => {
     watcher.changed(change)
+    // An update is usually selected by both of its rows.
+    this.#window.changes += change.action === 'update' ? 0.5 : 1
     this.#touched.add(watcher)
   }
 

@@ -25,9 +25,9 @@ export class Pacer {
     this.#paidMicros = Math.min(paid, now + this.#maxPauseMicros)
   }
 
-  /** Cancels the pause that earlier work has earned. */
-  reset(): void {
-    this.#paidMicros = Number.NEGATIVE_INFINITY
+  /** Forgives any pause beyond this one. */
+  limitPause(ms: number): void {
+    this.#paidMicros = Math.min(this.#paidMicros, this.#clock.monotonicMicros() + ms * 1000)
   }
 
   /** How long to wait before more work. */

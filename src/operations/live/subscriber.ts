@@ -2,7 +2,7 @@
  * The live queries of one session. They are evaluated in that session, each under its own identity, when the client asks for
  * results. A notification tells the idle client when to ask, so a slow client holds back only its own queries.
  */
-import { asDbError, DbError, knobs, type MemoryAccount, type Timestamp } from '../../base/index.ts'
+import { asDbError, DbError, knobs, type MemoryAccount, type Timestamp, YIELD } from '../../base/index.ts'
 import type { Timer } from '../../io/index.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
@@ -184,6 +184,7 @@ export class Subscriber implements QueryHost {
       if (query.takeSynced()) messages.push({ id: query.id, position: query.position, json: '{"synced":true}' })
       bytes += message?.json.length ?? 0
       if (bytes > knobs.liveCallBytes || session.clock.monotonicMicros() > deadline) break
+      if (session.task.isSpent()) yield YIELD
     }
     this.#running = undefined
     session.database.memory.changed()

@@ -57,6 +57,7 @@ for (const version of [15, 18] as const)
         create table folder (path extensions.ltree, name extensions.citext, files int, primary key (path, name)); insert into folder values ('a.b', 'X', 1);
         create table "system_user" ("system_user" text primary key, "json_table" int); insert into "system_user" values ('a', 1);
         create table line (net int, gross int generated always as (net * 2) stored); alter table line replica identity full; insert into line values (1), (1);
+        create table bare (); alter table bare replica identity full; insert into bare default values;
         create table audit (id serial primary key);
         create function log() returns trigger language plpgsql as $$ begin insert into public.audit default values; return null; end $$;
         create trigger log after update on folder for each row execute function log(); alter table folder enable always trigger log;

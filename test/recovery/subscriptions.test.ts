@@ -103,6 +103,44 @@ describe('moving from PostgreSQL', needsPostgres, () => {
     await until('the removal of the slot', 30_000, async () => (await slots()) === 0)
   })
 
+  test('a copy in pieces honours a row filter through a partitioned table, and LatticeDB can publish it on', async () => {
+    const table =
+      'create table t (n int primary key, s text) partition by hash (n); create table t0 partition of t for values with (modulus 1, remainder 0); create index on t (s)'
+    const { theirs, ours } = await pair(
+      'chain',
+      `${table}; insert into t select i, repeat('x', 300) from generate_series(1, 3000) i;
+      create publication p for table t where (n % 2 = 0) with (publish_via_partition_root)`,
+    )
+    const last = await pair('chain_end', 'select')
+    const has = (side: typeof ours, count: number) =>
+      until(`${count} rows`, 30_000, async () => (await side("select from t where s > ''")).length === count)
+    await ours(
+      `${table}; create publication p for table t0; create subscription chain connection '${source.url('chain')}' publication p`,
+    )
+    await has(ours, 1500)
+    await last.ours(`${table}; create subscription s connection '${urlOf('chain')}' publication p`)
+    await has(last.ours, 1500)
+    await theirs('delete from t where n <= 10')
+    await has(last.ours, 1495)
+    await last.ours('drop subscription s')
+    await ours('drop subscription chain')
+  })
+
+  test('an import that the previous release began can be finished', async () => {
+    const { theirs, ours, lattice } = await pair(
+      'older',
+      'create table t (n int primary key); create table gone (n int primary key)',
+    )
+    assert.match(await lattice(), /status 0/)
+    const [[name]] = await theirs('select pubname from pg_publication')
+    await theirs(
+      `comment on publication ${name} is '{"public.t": "0", "public.gone": "0"}'; insert into t values (1); drop table gone`,
+    )
+    assert.match(await lattice({ verify: true }), /gone: only on the target[\s\S]*status 1/)
+    await ours('drop table gone')
+    assert.match(await lattice({ verify: true, cutOver: true }), /t: 1 rows are equal[\s\S]*is complete/)
+  })
+
   test('obstacles and schema changes name the object and the remedy', async () => {
     const { theirs, ours, lattice, slots } = await pair(
       'obstacles',

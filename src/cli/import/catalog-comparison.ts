@@ -48,7 +48,8 @@ const queries = (hasMaintain: boolean): string[] => [
       'definition', concat_ws(' ', case when a.attnotnull then 'not null' end, 'identity ' || nullif(a.attidentity::text, ''),
         'collate ' || nullif(k.collname, 'default'), pg_get_expr(d.adbin, d.adrelid))`,
     `${relations} join pg_attribute a on a.attrelid = c.oid left join pg_attrdef d on d.adrelid = c.oid and d.adnum = a.attnum
-      left join pg_collation k on k.oid = a.attcollation where c.relkind in ('r', 'p', 'v', 'm', 'c') and a.attnum > 0 and not a.attisdropped`,
+      left join pg_collation k on k.oid = a.attcollation where c.relkind in ('r', 'p', 'v', 'm', 'c') and a.attnum > 0 and not a.attisdropped
+      and ${isUsers('pg_type', 'c.reltype')}`,
   ),
   select(
     `case when i.indisunique then 'unique index ' else 'index ' end || x.relname || ' of ' || ${relationName}`,

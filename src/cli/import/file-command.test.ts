@@ -61,6 +61,7 @@ test('an ambiguous or damaged file is rejected with its line, and imports nothin
     [Buffer.from('a,b\né,1\n', 'latin1'), /line 2: invalid byte sequence/],
     ['PK\x03\x04\0\0', /not a text file/],
     ['', /no rows/],
+    ['{"a": "x"}\n{"a": "\\ud800"}', /line 2: .* half a surrogate/],
     ['[{"a": 1},\n{"a": 2,}]', /line 2: invalid JSON/],
     ['[{"a": 1},\n{"a": 2}', /ends inside a JSON value/],
     ['n,other\n1,2\n', /has no column "other"/, { table: 'kept' }],
@@ -81,7 +82,7 @@ test('an ambiguous or damaged file is rejected with its line, and imports nothin
 test('inference changes no value', async () => {
   const codes = [
     ['192.168.100.101', '10.200.100.254'],
-    ['555 123 456', '600 700 801'],
+    ['555 123 456', '600 700 000'],
     ['101,102,103', '7'],
     ['38,40', '42,44'],
     ['12E3', '1e5'],
@@ -104,6 +105,8 @@ test('inference changes no value', async () => {
     }
   await load('t.csv', 'ip;n\n192.168.100.101;1.234.567\n', { decimal: 'comma' })
   assert.deepEqual(await take('t'), ['ip text, n bigint', '(192.168.100.101,1234567)'])
+  await load('t.csv', 'a;b\n1,250,300;1.250.300\n7;12.345\n')
+  assert.deepEqual(await take('t'), ['a bigint, b bigint', '(1250300,1250300)', '(7,12345)'])
   await load('t.json', '[{"a": "13/1/2026", "b": "2026-01-01"}, {"a": "1 Mar 2026", "b": ""}]')
   assert.deepEqual(await take('t'), ['a text, b text', '(13/1/2026,2026-01-01)', '("1 Mar 2026","")'])
   await db.script('create table t (CustomerID int, "IP-Address" inet, doc jsonb, day date)')
@@ -117,6 +120,7 @@ test('a file with two readings names the option, and the option decides', async 
     ['a;b\n13/01/2026;01/02/2026\n', '--dates', { allText: true, type: [['A', 'date']] }, '(2026-01-13,01/02/2026)'],
     ['a;b\n1,5;1.250\n', '--type', { type: [['b', 'varchar(5)']] }, '(1.5,1.250)'],
     ['name,city,,\nAnn,Oslo,,\nCy,Bern,,call\n', '--skip 0', { skip: 0 }, '(Ann,Oslo,,) (Cy,Bern,,call)'],
+    ['name\n\n;x\n', '--skip', { delimiter: ',', filler: 'keep' }, '() (;x)'],
     ['tags\na;b\nc;d\n', '--skip 1', { delimiter: ',' }, '(a;b) (c;d)'],
     ['a\tb\n1\t"x\n2\ty"\n', '--quote', { quote: 'none' }, '(1,"""x") (2,"y""")'],
     ['a|b\n1|"x"\n', '--quote', { quote: 'double' }, '(1,x)'],

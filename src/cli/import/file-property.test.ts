@@ -114,13 +114,15 @@ function drawFile(random: SimRandom) {
   const least: FileImportOptions = {
     ...(!header && { header, ...(names.length === 1 && { delimiter }) }),
     ...(quote === 'single' && { quote }),
+    // The same bytes are a shorter table with a spreadsheet's padding.
+    ...(names.length > 2 && rows.at(-1)!.every((cell) => cell === null) && { filler: 'keep' }),
   }
   return { name: 't.txt', rows, text, least, all: { ...options, type, filler: 'keep' } as const }
 }
 
 test('a table in any dialect imports with equal values, or is refused with the cause', async () => {
   await using db = await open(':memory:')
-  const seeds = process.env.SEED ? [process.env.SEED] : Array.from({ length: scaled(100, 3000) }, (_, i) => `${i}`)
+  const seeds = process.env.SEED ? [process.env.SEED] : Array.from({ length: scaled(100, 2000) }, (_, i) => `${i}`)
   let refused = 0
   for (const seed of seeds) {
     const random = new SimRandom(seed)

@@ -82,7 +82,8 @@ export class ImportSubscription {
         })
       if (state !== 'copying' && lag <= 0) return Number(status.changes)
       // An error stays until the next progress, and these phases may take long.
-      const isWorking = error === null || (status.job_error === null && /^(building|resuming|copying)/.test(phase))
+      const isWorking =
+        error === null || (!status.sqlstate.startsWith('08') && /^(building|resuming|copying)/.test(phase))
       if (isWorking) healthy = Date.now()
       else if (Date.now() - healthy > outageMs)
         throw new DbError('object_not_in_prerequisite_state', `the import is waiting: ${error}`, {
@@ -99,8 +100,7 @@ export class ImportSubscription {
   }
 
   async #status(): Promise<AnyRow> {
-    const [status] = await this.#servers.target
-      .sql`select s.*, applied_lsn::text as position, j.phase, j.rows_done, j.error as job_error
+    const [status] = await this.#servers.target.sql`select s.*, applied_lsn::text as position, j.phase, j.rows_done
       from lattice_subscriptions s left join lattice_jobs j on j.id = s.job_id where s.name = ${subscription}`
     if (status === undefined) throw new DbError('undefined_object', 'the import was abandoned or cut over')
     return status

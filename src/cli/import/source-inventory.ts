@@ -24,7 +24,7 @@ export interface TableInfo {
   readonly name: string
   /** The same for any server. */
   readonly sqlName: string
-  /** Quoted names. */
+  /** The quoted names of the stored columns. */
   readonly columns: readonly string[]
   /** The names and types of the columns, in name order. */
   readonly signature: string
@@ -63,7 +63,7 @@ export async function listTables(server: Server): Promise<TableInfo[]> {
       oid: Number(oid),
       name: qualified({ schema, name }),
       sqlName: quotedName({ schema, name }),
-      columns: columns.map(([column]) => quoted(column)),
+      columns: columns.filter((column) => column[3] !== 'v').map(([column]) => quoted(column)),
       signature: columns
         .map(([column, type]) => `${column} ${type}`)
         .sort()

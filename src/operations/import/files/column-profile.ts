@@ -29,8 +29,8 @@ export class ColumnProfile {
   readonly #doubts = new Map<Notation, Sample | null>()
   /** The first value with a comma, unless some value is no list of numbers. */
   #list: Sample | null | undefined
-  /** Whether all values look like IP addresses or phone numbers. */
-  #isAddresses = true
+  /** The first value, while all look like IP addresses or phone numbers. */
+  #address: Sample | null | undefined
   readonly #hasDecimal: boolean
 
   constructor(name: string, { decimal, dates }: FileOptions) {
@@ -64,7 +64,8 @@ export class ColumnProfile {
       if (notation.proof?.test(text)) this.#doubts.set(notation, null)
       else if (!this.#doubts.has(notation) && notation.doubt?.test(text)) this.#doubts.set(notation, { line, text })
     }
-    this.#isAddresses &&= /^(\d+(\.[0-2]\d\d){3}|\d{3}( \d{3}){2,})$/.test(text)
+    if (this.#address !== null)
+      this.#address = /^(\d+(\.[0-2]\d\d){3}|\d{3}( \d{3}){2,})$/.test(text) ? (this.#address ?? { line, text }) : null
     if (this.#list !== null && text.includes(','))
       this.#list = /^\d+,[1-9]\d*$/.test(text) ? (this.#list ?? { line, text }) : null
     if (this.values++ === 0 && this.#fitting.length === 0) this.#first = { line, text }
@@ -75,7 +76,8 @@ export class ColumnProfile {
   doubtAbout(notation: Notation, separatesByCommas: boolean): Sample | undefined {
     const doubt = this.#doubts.get(notation) ?? undefined
     if (notation.style === undefined || !isDecimal(notation.style)) return doubt
-    if (this.#hasDecimal) return this.#isAddresses || /e/i.test(doubt?.text ?? '') ? doubt : undefined
+    if (this.#address) return this.#address
+    if (this.#hasDecimal) return /e/i.test(doubt?.text ?? '') ? doubt : undefined
     return doubt ?? (separatesByCommas && notation.style === 'comma' ? (this.#list ?? undefined) : undefined)
   }
 

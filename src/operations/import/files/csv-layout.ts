@@ -90,7 +90,7 @@ function areClearTitles(above: readonly CsvRecord[], header: CsvRecord, below: r
     if (text === undefined || (isSetOff && headsValues)) return true
     const isRagged = row.cells.length !== cells.length
     if ((isRagged && text.startsWith('#')) || text.endsWith(':')) return true
-    if (hasGaps || (filled(row) > 1 && !isRagged)) return false
+    if (hasGaps || below.length === 0 || (filled(row) > 1 && !isRagged)) return false
     return isSetOff || headsValues || (cells.length > 2 && /\p{L}.*\s/u.test(text))
   })
 }

@@ -136,7 +136,7 @@ async function inspectCsv(file: DataFile, options: FileOptions, head: string): P
   if (/^(grand )?totals?:?$/i.test(String(last?.values[0])))
     notes.push(`line ${last!.line} looks like a total, and counts as a row unless you give --skip-lines ${last!.line}`)
   // A spreadsheet pads its table with empty rows. A heading cannot be a value of a typed column.
-  const isPadding = layout.isSpaced || (width > 2 && filler.empty.count > 1 && filler.empty.line > (last?.line ?? 0))
+  const isPadding = filler.empty.line > (last?.line ?? 0) && width > 2 && (layout.isSpaced || filler.empty.count > 1)
   const isHeading = used.some((profile) => profile.values > 0 && profile.fits(/./) && !looksLikeValue(profile.name))
   for (const [{ count, line }, isClear, one, many] of [
     [filler.empty, isPadding, 'is empty', 'empty rows'],
@@ -144,7 +144,7 @@ async function inspectCsv(file: DataFile, options: FileOptions, head: string): P
   ] as const) {
     if (count > 0 && !isClear && options.filler === undefined)
       throw badFile(file, line, `the row ${one}, and may be data or filler`, 'Give --filler keep or --filler skip.')
-    if (count > 0) notes.push(`skipped ${count} ${many}`)
+    if (count > 0) notes.push(`skipped ${count} ${many}, which --filler keep imports`)
   }
   const keepsPoints = delimiter === ',' && !used.some(({ provenStyle }) => provenStyle === 'comma')
   const columns = used.map((profile) => textColumn(file, profile, delimiter === ',', keepsPoints))

@@ -290,7 +290,16 @@ export async function runImport(
   async function* data(): AsyncIterable<Uint8Array> {
     let count = 0
     for await (const rows of contents.rows()) {
-      yield Buffer.from(rows.map((row) => `${columns.map(({ text }) => copyField(text(row))).join('\t')}\n`).join(''))
+      const lines = rows.map((row) => `${columns.map(({ text }) => copyField(text(row))).join('\t')}\n`)
+      const bad = rows[lines.findIndex((line) => line.includes('\0') || !line.isWellFormed())]
+      if (bad !== undefined)
+        throw badFile(
+          contents.file,
+          bad.line,
+          'a string has \\u0000 or half a surrogate pair, which text cannot store',
+          'Remove it.',
+        )
+      yield Buffer.from(lines.join(''))
       count += rows.length
       progress?.(count)
     }

@@ -30,7 +30,9 @@ function decimal(style: 'point' | 'comma'): Notation {
   }
   // 192.168.100.101, 555 123 456, 101,102,103 and 12E3.
   const doubt = new RegExp(`^\\d+(?:(?:[${group} ]\\d{3})+|[eE]\\d+)$`)
-  const proof = new RegExp(`^[-−]|[eE][-+]|[${group} ]000$|,0\\d\\d|\\d[${group} ]\\d{3}${mark}|${mark}\\d+[eE]`)
+  const proof = new RegExp(
+    `^[-−]|^\\d\\d?(?:[${group} ]\\d{3}$|,)|[eE][-+]|[${group} ]000$|,0\\d\\d|\\d[${group} ]\\d{3}${mark}|${mark}\\d+[eE]`,
+  )
   return { type: 'numeric', style, read, doubt, proof }
 }
 

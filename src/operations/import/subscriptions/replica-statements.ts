@@ -77,6 +77,7 @@ export class ReplicaStatements {
   /** COPY FROM in text format. `next` resolves to undefined at the end of the data. */
   copy(table: RelationDescriptor, columns: readonly Column[], next: () => Promise<Uint8Array | undefined>): Writing {
     const { session } = this
+    if (columns.length === 0) return this.#insertEmpty(table, next)
     const node: CopyStmt = { attlist: columns.map(({ name }) => ({ String: { sval: name } })) }
     return this.#asOwnerOf(table, function* () {
       const portal = new CopyIn(session, node, copyOptions([], 'from', ''), false, table.oid)
@@ -94,6 +95,13 @@ export class ReplicaStatements {
         portal.close()
       }
     })
+  }
+
+  /** Each byte is the line ending of a row without columns. */
+  *#insertEmpty(table: RelationDescriptor, next: () => Promise<Uint8Array | undefined>): Writing {
+    const text = `insert into ${qualifiedName(this.session.catalog, table)} default values`
+    for (let chunk: Uint8Array | undefined; (chunk = yield* awaited(this.session, next())) !== undefined; )
+      for (const _ of chunk) yield* this.query(table, text, [], () => [])
   }
 
   /** TRUNCATE ONLY, whatever refers to the table. */

@@ -73,6 +73,7 @@ export class SubscriptionWorker {
         `replication slot "${slot}" is at ${confirmed}, beyond the applied position ${position}`,
         { hint },
       )
+    if (this.local.record.error?.sqlstate.startsWith('08')) await this.local.commit({ error: undefined })
   }
 
   /** Returns whether there were any to copy. */

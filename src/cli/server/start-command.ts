@@ -6,11 +6,13 @@
  *
  * Not here: what a node is (node/).
  */
+import { statSync } from 'node:fs'
 import { nodeIo } from '../../io/node/index.ts'
 import { checkConfig, type RunningNode, readConfigFile } from '../../node/index.ts'
 import { demoControl } from '../demo/demo-control.ts'
 import { refuseStores } from '../supervisor/store-plan.ts'
 import { serveNode } from './serve-node.ts'
+import { restartForBudget, smallBudgetBytes } from './small-budget.ts'
 
 export interface StartOptions {
   readonly data?: string
@@ -64,12 +66,19 @@ export async function runStart(options: StartOptions): Promise<void> {
     { ...settings, ...flags, ...certificates, ...tiers, ...budget },
     path ?? 'the command line',
   )
+  const isSmall = (config.memory.total ?? smallBudgetBytes) < smallBudgetBytes
+  // A pipe cannot be read again.
+  if (isSmall && (path === undefined || statSync(path).isFile())) restartForBudget(config.memory.total!)
   if (config.processes !== undefined) {
     const { supervise } = await import('../supervisor/supervisor.ts')
     return supervise(config, stopSignal())
   }
   refuseStores(config.data)
-  await serveNode(config, { io: nodeIo({ logLevel: config.log }), stop: stopSignal(), demo: demoControl() })
+  await serveNode(config, {
+    io: nodeIo({ logLevel: config.log, workers: isSmall ? 2 : undefined }),
+    stop: stopSignal(),
+    demo: demoControl(),
+  })
 }
 
 /** Resolves at the first signal to stop. The second one ends the process at once. */

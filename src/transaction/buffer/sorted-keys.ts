@@ -5,6 +5,8 @@
  * logarithmic number of times (Bentley and Saxe, "Decomposable Searching Problems", 1980). Full runs are never merged,
  * which bounds the longest sort. Runs are immutable: a walk sees the keys that existed at its start.
  */
+
+import { knobs } from '../../base/index.ts'
 import type { KeyTable } from './key-table.ts'
 
 /** The owner calls `seal` after this many new keys. */
@@ -30,13 +32,47 @@ export class SortedKeys {
     if (ids.length === 0) return
     while (runs.length > 0 && runs.at(-1)!.length < Math.min(fullRun / 2, 2 * ids.length + 1))
       ids = [...runs.pop()!, ...ids]
-    runs.push(new Int32Array(ids.sort((a, b) => keys.compareIds(a, b))))
+    const run = new Int32Array(ids)
+    sortIds(keys, run, 0)
+    runs.push(run)
   }
 
   /** Walks the keys in [start, end). An absent bound is open. */
   walk(start: Uint8Array | undefined, end: Uint8Array | undefined, reverse: boolean): KeyWalk {
     this.seal()
     return new KeyWalk(this.#keys, this.#runs, start, end, reverse)
+  }
+}
+
+/**
+ * Sorts by the four bytes after the keys' common prefix, as numbers, and then each group of ties by the next four.
+ * @param shared the keys are equal up to here, if short ones are padded with zeros
+ */
+function sortIds(keys: KeyTable, ids: Int32Array, shared: number): void {
+  const { bytes } = keys
+  const count = ids.length
+  if (count <= knobs.maxComparedWriteKeys || count > 2 ** 21 || shared > 64)
+    return void ids.sort((a, b) => keys.compareIds(a, b))
+  const first = keys.start(ids[0])
+  let prefix = Math.max(shared, keys.end(ids[0]) - first)
+  for (let i = 1; i < count && prefix > shared; i++) {
+    const start = keys.start(ids[i])
+    const limit = Math.min(prefix, keys.end(ids[i]) - start)
+    for (prefix = shared; prefix < limit && bytes[start + prefix] === bytes[first + prefix]; ) prefix++
+  }
+  const packed = new Float64Array(count)
+  for (let i = 0; i < count; i++) {
+    const [from, end] = [keys.start(ids[i]) + prefix, keys.end(ids[i])]
+    let word = 0
+    for (let at = from; at < from + 4; at++) word = 256 * word + (at < end ? bytes[at] : 0)
+    packed[i] = word * 2 ** 21 + i
+  }
+  packed.sort()
+  const unsorted = ids.slice()
+  for (let from = 0, to = 0; from < count; from = to) {
+    const base = Math.floor(packed[from] / 2 ** 21) * 2 ** 21
+    for (; to < count && packed[to] < base + 2 ** 21; to++) ids[to] = unsorted[packed[to] - base]
+    if (to - from > 1) sortIds(keys, ids.subarray(from, to), prefix + 4)
   }
 }
 

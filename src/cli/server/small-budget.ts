@@ -1,0 +1,17 @@
+/** Restarts the process with settings that trade a little speed for memory. V8 and glibc read them only at its start. */
+
+/** Below this budget, the defaults' garbage and free lists take too large a part. */
+export const smallBudgetBytes = 2 * 1024 ** 3
+
+/** A fixed threshold gives each large buffer a mapping of its own, which returns to the system when it is freed. */
+const allocator = { MALLOC_MMAP_THRESHOLD_: '131072', MALLOC_TRIM_THRESHOLD_: '1048576', MALLOC_ARENA_MAX: '2' }
+
+/** Returns only if it has restarted already, or cannot. */
+export function restartForBudget(bytes: number): void {
+  const { execPath, execArgv, argv, env } = process
+  const flag = `--max-semi-space-size=${bytes < smallBudgetBytes / 2 ? 8 : 32}`
+  // execve would close an IPC channel to the parent.
+  if (execArgv.includes(flag) || process.channel || process.platform === 'win32' || !execArgv.includes('--expose-gc'))
+    return
+  process.execve?.(execPath, [execPath, ...execArgv, flag, ...argv.slice(1)], { ...allocator, ...env })
+}

@@ -18,6 +18,8 @@ export interface System extends AsyncDisposable {
   readonly urls: readonly string[]
   /** Of the largest node. For PostgreSQL: the primary's processes together, with shared memory counted once. */
   peakMiB(): number
+  /** Of all nodes, without transfers. Absent for PostgreSQL. */
+  leasesLost?(): Promise<number>
   /** Starts `peakMiB` again from the memory in use now. */
   resetPeak(): void
   /** Of all nodes. For PostgreSQL: of the primary's running processes. */
@@ -44,7 +46,7 @@ export async function startSystem(name: SystemName, args: readonly string[] = []
   return { name, url: started.urls[0], ...started, [Symbol.asyncDispose]: () => owned.disposeAsync() }
 }
 
-type Started = Pick<System, 'urls' | 'peakMiB' | 'resetPeak' | 'cpuSeconds' | 'mainThreadSeconds'>
+type Started = Pick<System, 'urls' | 'leasesLost' | 'peakMiB' | 'resetPeak' | 'cpuSeconds' | 'mainThreadSeconds'>
 
 /** Returns the CPU seconds that the processes have used. */
 export function cpuSeconds(...pids: number[]): number {
@@ -85,6 +87,12 @@ async function lattice(
     urls: nodes.map(({ url }) => url),
     peakMiB,
     resetPeak,
+    async leasesLost(): Promise<number> {
+      const pages = await Promise.all(
+        nodes.map(async ({ host, httpPort }) => (await fetch(`http://${host}:${httpPort}/metrics`)).text()),
+      )
+      return pages.reduce((sum, page) => sum + Number(/^lattice_leases_lost_total\S* (\d+)/m.exec(page)![1]), 0)
+    },
     cpuSeconds: () => cpuSeconds(...nodes.map(({ pid }) => pid)),
     mainThreadSeconds: () =>
       nodes.reduce(

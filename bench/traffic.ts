@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { tracker, type WebApplication } from './apps/tracker.ts'
 import { Options, Report } from './report.ts'
+import { record } from './results.ts'
 import { percentile, type SystemName, startSystem } from './systems.ts'
 import { invoicing } from './traffic/invoicing.ts'
 import { Load } from './traffic/load.ts'
@@ -70,6 +71,7 @@ async function measure(name: string, kind: SystemName, postgres: Load, rate: num
     }
     return pairs
   })
+  const lostBefore = kind === 'standalone' ? 0 : await system.leasesLost!()
   if (chosen.test('overload'))
     await rounds(title, async () => {
       const peak = await load.saturate(seconds)
@@ -83,6 +85,11 @@ async function measure(name: string, kind: SystemName, postgres: Load, rate: num
         ],
       ]
     })
+  if (kind !== 'standalone' && chosen.test('overload')) {
+    const ours = (await system.leasesLost!()) - lostBefore
+    record({ row: `${title}: leases lost under overload`, ours })
+    report.note(`${ours} leases lost under overload`)
+  }
   const stalls =
     'select node_id, thread, left(cause, 60), stalls, total_ms::int, max_ms::int from lattice_stalls order by total_ms desc limit 25'
   if (options.has('stalls'))

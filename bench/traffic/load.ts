@@ -49,6 +49,14 @@ export class Load {
     )
   }
 
+  /** Waits for the flushes and compactions of earlier work, which would count against the next. */
+  async #settle(): Promise<void> {
+    for (let i = 0, before = Number.NEGATIVE_INFINITY; i < 50 && this.system.cpuSeconds() - before > 0.06; i++) {
+      before = this.system.cpuSeconds()
+      await sleep(200)
+    }
+  }
+
   /** Returns requests a second. */
   async saturate(seconds: number): Promise<number> {
     const pool = await this.#pool(12)
@@ -68,6 +76,7 @@ export class Load {
     const pool = await this.#pool(beside === 'overload' ? 400 : 12)
     const { url } = this.system
     if (neighbour?.prepare !== undefined) await this.admin.query(neighbour.prepare)
+    await this.#settle()
     const others = await Promise.all(
       Array.from({ length: neighbour ? (neighbour.connections ?? 1) : 0 }, () => connect(url)),
     )

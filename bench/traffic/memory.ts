@@ -97,7 +97,13 @@ export async function memoryMix(
       client.query('select a.owner, count(distinct b.note) from event a join event b using (note) group by 1'),
     update: (client) => client.query('update event set owner = owner + 1 where id % 4 = $1', [random.below(4)]),
     rewrite: (client) => client.query('update mail set body = reverse(body) where id % 5 = $1', [random.below(5)]),
-    backup: (client) => client.query('select lattice_backup($1)', [mkdtempSync(join(scratch, 'backup-'))]),
+    async backup(client) {
+      const directory = mkdtempSync(join(scratch, 'backup-'))
+      const restored = { table: random.below(2) === 0 ? 'mail' : 'event', as: `restored${serial++}` }
+      await client.query('select lattice_backup($1)', [directory])
+      await client.query('select lattice_restore($1, $2)', [directory, restored])
+      await client.query(`drop table ${restored.as}`)
+    },
   }
   const names = Object.keys(kinds).filter((name) => only.test(name))
   const outcomes = new Map<string, number>()
@@ -120,6 +126,9 @@ export async function memoryMix(
       .map(([name, count]) => `${count} ${name}`)
       .join(', ')}`,
   )
+  for (const { cause, total_ms } of (await admin.query('select * from lattice_stalls order by total_ms desc limit 8'))
+    .rows)
+    report.note(`stalled ${total_ms.toFixed(0)} ms: ${cause.slice(0, 60)}`)
   report.row({
     bench: 'traffic',
     row: 'Peak resident memory of the mix',

@@ -38,7 +38,17 @@ function machine() {
     }
     return lengths
   }
-  return { scheduler, taskOf, run, long, turns, [Symbol.dispose]: () => void (isOver = true) }
+  return {
+    scheduler,
+    taskOf,
+    run,
+    long,
+    turns,
+    [Symbol.dispose]: () => {
+      isOver = true
+      now += 1e6
+    },
+  }
 }
 
 test('all long work shares one short slice beside short statements, and never starves', async () => {
@@ -48,6 +58,14 @@ test('all long work shares one short slice beside short statements, and never st
   const [client, before] = [m.taskOf(2), reports.map(({ usedMicros }) => usedMicros)]
   assert.equal(Math.max(...(await m.turns(1000, () => m.run(client, 100)))), 100 + knobs.contendedSliceMicros)
   for (const [i, { usedMicros }] of reports.entries()) assert.ok(usedMicros - before[i] > (0.25 * 1000 * 100) / 8)
+})
+
+test('on a crowded machine, long work keeps to an eighth', async () => {
+  using m = machine()
+  m.scheduler.isCrowded = true
+  const [report, client] = [m.long(1), m.taskOf(2)]
+  await m.turns(10_000, () => m.run(client, 100))
+  assert.equal(Math.round(client.share.cpuMicros / report.share.cpuMicros), 7)
 })
 
 test('roles share the thread by weight, whatever their number of statements', async () => {

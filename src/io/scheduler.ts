@@ -11,8 +11,8 @@ import type { Clock, Tasks, Timer } from './ports.ts'
 import { Stalls, stallMicros } from './stalls.ts'
 import { defaultWeight, Task, type TaskOwner } from './task.ts'
 
-/** The fraction of a busy thread that long work is guaranteed. */
-const longShare = 0.25
+/** The fraction of a busy thread that long work is guaranteed, and all that it gets while the machine is crowded. */
+const [longShare, crowdedShare] = [1 / 4, 1 / 8]
 /** Limits how long its earlier use of an idle thread counts against long work. */
 const maxDebtMicros = 2_000
 /** A thread counts as contended for this long after a short statement. */
@@ -37,6 +37,8 @@ export class Scheduler {
   /** The running time so far of all tasks, and of short statements. */
   busyMicros = 0
   shortMicros = 0
+  /** Set while requests wait for a core. Idle time of this thread is then not free: other processes of a request need it. */
+  isCrowded = false
   /** Called in each turn that has work. */
   onTurn: () => void = () => {}
   readonly #tasks: Pick<Tasks, 'yield' | 'after'>
@@ -159,7 +161,8 @@ export class Scheduler {
     const now = (this.#suspendedAt = this.clock.monotonicMicros())
     const micros = now - this.#runningSince
     this.#running = undefined
-    if (task.isLong) this.#credit = Math.max(-maxDebtMicros, this.#creditOf(now) - micros)
+    if (task.isLong)
+      this.#credit = Math.max(this.isCrowded ? -stallMicros : -maxDebtMicros, this.#creditOf(now) - micros)
     else this.#noteShort(task, now, micros)
     task.usedMicros += micros
     task.leftMicros -= micros
@@ -193,7 +196,10 @@ export class Scheduler {
   }
 
   #creditOf(now: number): number {
-    this.#credit = Math.min(knobs.idleSliceMicros, this.#credit + (now - this.#creditAt) * longShare)
+    this.#credit = Math.min(
+      knobs.idleSliceMicros,
+      this.#credit + (now - this.#creditAt) * (this.isCrowded ? crowdedShare : longShare),
+    )
     this.#creditAt = now
     return this.#credit
   }
@@ -242,7 +248,8 @@ export class Scheduler {
     if (this.#shortDue > 0 && (hasBudget || !this.#hasRunShort)) {
       this.#shortDue--
       this.#hasRunShort = true
-      this.#grant(this.#short, this.#short.next(), knobs.shortSliceMicros)
+      const waiter = this.#short.next()
+      this.#grant(this.#short, waiter, waiter.task.isLong ? 2 * knobs.contendedSliceMicros : knobs.shortSliceMicros)
     } else if (this.#admissions.size > 0 && (hasBudget || !this.#hasAdmitted)) {
       this.#hasAdmitted = true
       this.#grant(this.#admissions, this.#admissions.next(), knobs.shortSliceMicros)
@@ -254,7 +261,7 @@ export class Scheduler {
     const waiter = this.#nextLong(now)
     const sinceShort = now - this.#shortBeside(waiter.task)
     const credit = this.#creditOf(now)
-    if (knobs.anticipation && credit < 0 && sinceShort < anticipationMs * 1000) {
+    if (knobs.anticipation && credit < 0 && (this.isCrowded || sinceShort < anticipationMs * 1000)) {
       probe('anticipation')
       this.#anticipating ??= this.#tasks.after(anticipationMs, () => {
         this.#anticipating = undefined

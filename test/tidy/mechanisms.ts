@@ -54,6 +54,12 @@ const rules: readonly Rule[] = [
     find: rearmingTimers,
   },
   {
+    what: "a yield past the scheduler: use the session's task, or Scheduler.pace",
+    owners: [],
+    within: ['src/sql/', 'src/operations/', 'src/models/', 'src/modes/', 'src/backup/'],
+    find: matches(/\btasks\.yield\(/g),
+  },
+  {
     what: 'a hand-written backoff: use Backoff from io/timers.ts',
     owners: ['src/io/timers.ts'],
     find: matches(

@@ -1,5 +1,5 @@
 /** Reads a whole database as batches: the transactional store at one timestamp, and the other stores as they are now. */
-import { END, successor, type Timestamp, WAIT } from '../../base/index.ts'
+import { END, knobs, successor, type Timestamp, WAIT } from '../../base/index.ts'
 import { compareKeys } from '../../storage/index.ts'
 import { LockOwner } from '../../transaction/index.ts'
 import { type Batch, BatchBuilder } from './entries.ts'
@@ -14,7 +14,7 @@ export interface SnapshotOptions {
   readonly positions: Positions
   /** Resumes after a batch's `lastKey`. `positions` must then be those of the interrupted read. */
   readonly after?: Uint8Array
-  /** Awaited after every thousand keys. */
+  /** Awaited after each batch of keys. */
   readonly pace: () => Promise<void>
 }
 
@@ -37,18 +37,16 @@ async function* readKeys({ store, batchBytes }: NodeStores, { at, after, pace }:
       if (span.end !== undefined && compareKeys(start, span.end) >= 0) continue
       const cursor = transaction.cursor({ start, end: span.end })
       try {
-        for (let step = cursor.next(); step !== END; step = cursor.next()) {
+        for (let step = cursor.next(knobs.pacedScanEntries); step !== END; step = cursor.next(knobs.pacedScanEntries)) {
           if (step === WAIT) {
             await cursor.ready()
             continue
           }
-          const full: Batch[] = []
           const { count, slabs, slab, keyStart, keyEnd, timestamps, valueStart, valueEnd } = cursor.batch
           for (let i = 0; i < count; i++) {
             builder.addRange(slabs[slab[i]].bytes, keyStart[i], keyEnd[i], timestamps[i], valueStart[i], valueEnd[i])
-            if (builder.isFull) full.push(...builder.take())
+            if (builder.isFull) yield* builder.take()
           }
-          yield* full
           await pace()
         }
       } finally {

@@ -5,6 +5,7 @@
  */
 import { parentPort, workerData } from 'node:worker_threads'
 import { DbError, setKnobs } from '../../base/index.ts'
+import { lowerThreadPriority } from './thread-priority.ts'
 import type { JobAnswer, JobMessage } from './worker-pool.ts'
 
 /** Below this copying is as cheap as moving. Bytes. */
@@ -12,6 +13,7 @@ const worthMoving = 16 * 1024
 
 const port = parentPort!
 setKnobs(workerData)
+lowerThreadPriority(5)
 
 /** How long a job keeps its core. Milliseconds; the scheduler would leave it there for three. */
 const turnMs = 0.2

@@ -2,6 +2,7 @@
 import { constants, PerformanceObserver, performance } from 'node:perf_hooks'
 import { PeriodicTask } from '../periodic-task.ts'
 import type { Io } from '../ports.ts'
+import { runDelaySampler } from './run-delay.ts'
 
 /** The timer's period while the scheduler has work, and otherwise. */
 const [busyMs, idleMs] = [10, 250]
@@ -24,7 +25,9 @@ export function watchStalls(io: Io): () => void {
     ;[due, busy, explained] = [performance.now() + periodMs, scheduler.busyMicros, stalls.totalMicros]
     return periodMs
   }
+  const sampleRunDelay = runDelaySampler(scheduler)
   const task = new PeriodicTask(io, 'stall detection', arm, () => {
+    sampleRunDelay()
     const worked = scheduler.busyMicros - busy
     stalls.note(
       'other',

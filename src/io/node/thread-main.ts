@@ -2,7 +2,6 @@
 
 import { once } from 'node:events'
 import type { Socket as NetSocket } from 'node:net'
-import { getPriority, setPriority } from 'node:os'
 import { type MessagePort, workerData } from 'node:worker_threads'
 import { setKnobs } from '../../base/index.ts'
 import type { Socket } from '../ports.ts'
@@ -10,11 +9,11 @@ import type { ThreadParent } from '../threads.ts'
 import { nodeIo } from './node-io.ts'
 import { TcpSocket } from './node-network.ts'
 import { NodePort, type ThreadData } from './node-threads.ts'
+import { lowerThreadPriority } from './thread-priority.ts'
 
 const { module, input, priority, knobs, calls, updates }: ThreadData = workerData
 setKnobs(knobs)
-// Only Linux has a priority for each thread. Elsewhere this would slow the whole process.
-if (priority === 'low' && process.platform === 'linux') setPriority(Math.min(19, getPriority() + 10))
+if (priority === 'low') lowerThreadPriority(10)
 let onSocket: (socket: Socket, id: number) => void = () => {}
 let onPeer: Parameters<ThreadParent['onPeer']>[0] = () => {}
 

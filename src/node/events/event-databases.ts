@@ -255,10 +255,10 @@ function readRegistered(value: Uint8Array): Registered {
 async function withSchema(
   { database, links }: Opened,
   schema: object | undefined,
-  { tasks }: Pick<Io, 'tasks'>,
+  { scheduler }: Pick<Io, 'scheduler'>,
 ): Promise<Opened> {
   if (schema === undefined) return { database, links }
-  const check = await compileBatchCheck(schema, tasks)
+  const check = await compileBatchCheck(schema, scheduler.paced('validating events'))
   return { database: { ...database, settings: { schema }, check }, links }
 }
 

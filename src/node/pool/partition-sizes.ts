@@ -1,5 +1,5 @@
 /** Measures the live rows of the partitions that this node leads, and splits those that have grown too large. */
-import { DbError, END, maxTimestamp, storageOfKey, WAIT } from '../../base/index.ts'
+import { DbError, END, knobs, maxTimestamp, storageOfKey, WAIT } from '../../base/index.ts'
 import { type Changes, type Host, type PartitionReplica, spanOf } from '../../replication/index.ts'
 
 /** The result of a scan, with the replica's written bytes at that time. */
@@ -86,7 +86,7 @@ export class PartitionSizes {
     const cumulative: { key: Uint8Array; bytes: number }[] = []
     let seen = 0
     try {
-      for (let step = cursor.next(); step !== END; step = cursor.next()) {
+      for (let step = cursor.next(knobs.pacedScanEntries); step !== END; step = cursor.next(knobs.pacedScanEntries)) {
         if (step === WAIT) {
           await cursor.ready()
           continue

@@ -1,5 +1,6 @@
 /** pg_replication_slots and the SQL functions for slots and publications. */
 import { DbError, type Timestamp } from '../../base/index.ts'
+import { Account } from '../../sql/execute/execution.ts'
 import { registerCode, registerSetCode } from '../../sql/functions/registry.ts'
 import type { CallContext, CatalogAccess, QueryContext } from '../../sql/session/contexts.ts'
 import { sessionOf } from '../../sql/session/session-lookup.ts'
@@ -107,12 +108,14 @@ async function readMessages(
   limit: number,
 ) {
   const rows: SqlRecord[] = []
+  const memory = Account.unlimited(session)
   let [bytes, last, end] = [0, after, upTo]
   const output = new Pgoutput(session, readPgoutputOptions(options), after, (lsn, commit, message) => {
     if (commit > last && (rows.length >= limit || bytes > resultBytes)) end = last
     if (commit > end) return
     last = commit
     bytes += message.length + 200
+    memory.grow(message.length + 200)
     if (bytes > resultBytes + maxCommitBytes)
       throw new DbError('program_limit_exceeded', 'a transaction is too large to return from a function', {
         hint: 'Read the slot over a replication connection.',
@@ -127,6 +130,7 @@ async function readMessages(
     throw explainTooOld(error, lsnAfter(after))
   } finally {
     output.close()
+    memory.release()
   }
 }
 

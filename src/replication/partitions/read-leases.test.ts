@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ByteReader } from '../../encoding/index.ts'
+import { Stalls } from '../../io/index.ts'
 import { firstKey } from './descriptor.ts'
 import { ReadLeases } from './read-leases.ts'
 
@@ -18,7 +19,11 @@ function holder() {
   const partition = { id: 7, generation: 1, start: firstKey }
   const replica = { partition, isSteady: true, leaderNode: leader, raft: { term: 5 } } as never
   const leases = new ReadLeases({
-    io: { tasks: { after: () => ({ cancel() {} }) } },
+    io: {
+      clock: { monotonicMicros: () => 0 },
+      scheduler: { stalls: new Stalls() },
+      tasks: { after: () => ({ cancel() {} }) },
+    },
     now: () => 1,
     transport: { send: (_to: number, _channel: number, bytes: Buffer) => sent.push(bytes.toString('hex')) },
     replicas: new Map([[7, replica]]),

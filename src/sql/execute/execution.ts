@@ -42,7 +42,7 @@ export class Account {
 
   #reserve(): void {
     const { cachedSettings, memory } = this.session
-    if (this.#used > cachedSettings.statementMemory) {
+    if (this.isLimited && this.#used > cachedSettings.statementMemory) {
       throw new DbError('out_of_memory', 'statement exceeds its memory limit', {
         detail: `Limit: ${cachedSettings.statementMemory} bytes (lattice.statement_memory).`,
         hint: 'Add a condition or an index, or raise lattice.statement_memory.',
@@ -55,6 +55,14 @@ export class Account {
 
   /** Otherwise the transaction's end releases it, if its owner has not. */
   outlivesTransaction = false
+  protected isLimited = true
+
+  /** Returns an account that counts for the role and the node, but not against lattice.statement_memory. */
+  static unlimited(session: Account['session']): Account {
+    const account = new Account(session)
+    account.isLimited = false
+    return account
+  }
 
   shrink(bytes: number): void {
     this.#used -= bytes

@@ -10,6 +10,7 @@ import { DbError, YIELD } from '../../base/index.ts'
 import { outputsOf } from '../bind/call-statement.ts'
 import { collationNamed } from '../catalog/collations.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
+import { Account } from '../execute/execution.ts'
 import type { Target } from '../parse/plpgsql/clauses.ts'
 import type { BoundCursor } from '../parse/plpgsql/cursor-clauses.ts'
 import type { Block, Placed, Source, Statement } from '../parse/plpgsql/parser.ts'
@@ -20,6 +21,7 @@ import { SqlArray } from '../types/container/array.ts'
 import { CompositeType, SqlRecord } from '../types/container/record.ts'
 import { boolOid, firstUserOid, int4Oid, recordOid, textOid, voidOid } from '../types/oids.ts'
 import type { Type, Value } from '../types/type.ts'
+import { valueBytes } from '../types/value-bytes.ts'
 import type { Code, DeclaredType } from './code.ts'
 import { Compiler, type CountedLoop } from './compiler.ts'
 import type { Level } from './context.ts'
@@ -500,6 +502,15 @@ export class Interpreter {
     return s.reverse ? from >= to : from <= to
   }
 
+  /** Pays for `rows`. The caller releases it. */
+  memory: Account | undefined
+
+  #returnRow(row: Value): void {
+    this.rows.push(row)
+    this.memory ??= Account.unlimited(this.#session)
+    this.memory.grow(16 + valueBytes(row))
+  }
+
   /** Runs iterations in generated code once the loop is hot, but for those that it hands back. @param at the loop's variable */
   *#iterate(s: CountedLoop, counter: Counter, at = -1): Running {
     const session = this.#session
@@ -624,7 +635,7 @@ export class Interpreter {
     if (f === undefined) return returned
     if (s.next) {
       if (!f.returnsSet) throw new DbError('datatype_mismatch', 'cannot use RETURN NEXT in a non-SETOF function')
-      this.rows.push(s.expr === undefined ? outputs(f, this.#frame) : yield* this.#value(s.expr, f.result))
+      this.#returnRow(s.expr === undefined ? outputs(f, this.#frame) : yield* this.#value(s.expr, f.result))
       return undefined
     }
     if (s.expr !== undefined && f.result !== voidOid) {
@@ -657,7 +668,7 @@ export class Interpreter {
         : yield* this.#session.casts.checking(() =>
             row.map((v, i) => (differs[i] ? this.#frame.converted(v, types[i], wanted[i], -1) : v)),
           )
-      this.rows.push(composite ? new SqlRecord(wanted, values, names) : values[0])
+      this.#returnRow(composite ? new SqlRecord(wanted, values, names) : values[0])
     }
     this.#level.sql = undefined
     this.#rowCount = rows.length

@@ -355,6 +355,7 @@ export class Procedures {
     const frame = this.#frameOf(f, args, code)
     const interpreter = new Interpreter(this.#session, code, frame, f.args.length, f, level)
     const hasReturned = yield* this.#inside(interpreter.run())
+    interpreter.memory?.release()
     if (f.returnsSet) return interpreter.rows
     if (f.args.some((a) => a.mode === 'o' || a.mode === 'b')) return outputs(f, frame)
     if (f.result === voidOid) return ''

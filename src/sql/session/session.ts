@@ -89,7 +89,7 @@ export class Session implements SqlSession, CommandContext {
   readonly task: Task
   readonly statements: NamedStatements
   readonly memory: SessionMemory
-  readonly portals = new SessionPortals()
+  readonly portals: SessionPortals
   readonly systemRows: SystemRows = new SystemRows(this)
   readonly tables: Tables
   readonly statementCache: StatementCache
@@ -146,6 +146,7 @@ export class Session implements SqlSession, CommandContext {
     this.owner = new LockOwner(processId)
     this.task = taskOf(this)
     this.memory = new SessionMemory(this)
+    this.portals = new SessionPortals(this.memory)
     this.statements = new NamedStatements(this.memory)
     if (database.sync !== undefined) this.owner.admission = (table, mode) => admission(this, table, mode)
     this.startedMicros = database.io.clock.wallMicros()
@@ -315,6 +316,7 @@ export class Session implements SqlSession, CommandContext {
   #settingChanged(name: string, value: string): void {
     if (this.settings !== undefined) this.cachedSettings.read()
     if (this.types === undefined) return
+    this.memory.noteSetting(name, value)
     this.epoch.advance()
     settleTypes(this.types, name, value)
     switch (name) {

@@ -43,6 +43,9 @@ export async function serveBatch(
     if (!(error instanceof Misrouted) || locks.length + reads.length + scans.length === 0) throw error
   }
 
+  // A short statement sends few items, and must not queue behind long work.
+  const isLarge = 4 * (request.locks.length + request.reads.length + request.scans.length) > knobs.batchSliceReads
+  const step = isLarge ? Math.ceil(knobs.batchSliceReads / 16) : knobs.batchSliceReads
   const { owner } = request
   const holder = request.locks.length > 0 ? leaseholder.locks.of(owner) : undefined
   let quota = request.quota ?? Number.POSITIVE_INFINITY
@@ -50,8 +53,8 @@ export async function serveBatch(
     if (bytesLeft <= 0 || quota <= 0) break
     const one: LockRequest = { owner, transaction: owner.session, key, mode, policy: 'skip' }
     let answer = leaseholder.locks.lockNow(one, holder!)
-    if (answer === undefined || ++work % knobs.batchSliceReads === 0) {
-      if (answer !== undefined) await io.scheduler.pace('serving a batch', 'urgent')
+    if (answer === undefined || ++work % step === 0) {
+      if (answer !== undefined) await io.scheduler.pace('serving a batch')
       answer ??= await lockAfterCommits(leaseholder, one, request.quota === undefined).catch(unanswered)
       if (leaseholder.locks.of(owner) !== holder) throw new DbError('query_canceled', 'the transaction has ended')
     }
@@ -62,7 +65,7 @@ export async function serveBatch(
 
   for (const { key } of request.reads) {
     if (bytesLeft <= 0) break
-    if (++work % knobs.batchSliceReads === 0) await io.scheduler.pace('serving a batch', 'urgent')
+    if (++work % step === 0) await io.scheduler.pace('serving a batch')
     const one = { key, at, uncertainTo, chosenBy }
     const answer = leaseholder.reads.readNow(one) ?? (await reader.read(one).catch(unanswered))
     reads.push(answer)
@@ -71,15 +74,15 @@ export async function serveBatch(
 
   for (const item of request.scans) {
     if (bytesLeft <= 0) break
-    if (work >= knobs.batchSliceReads) {
+    if (work >= step) {
       work = 0
-      await io.scheduler.pace('serving a batch', 'urgent')
+      await io.scheduler.pace('serving a batch')
     }
     const one = { ...item, at: item.latest ? latestTimestamp : at, uncertainTo, chosenBy, maxBytes: bytesLeft }
     const answer = await reader.scan(one).catch(unanswered)
     scans.push(answer)
     bytesLeft -= answer?.entries.length ?? 0
-    work += item.program === undefined ? scanWork : knobs.batchSliceReads
+    work += item.program === undefined ? scanWork : step
   }
   return { at, node, locks, reads, scans }
 }

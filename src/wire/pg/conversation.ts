@@ -548,6 +548,8 @@ export class Conversation implements RowSink, SessionEvents {
     this.#doing = idle
     this.#outbox.release()
     this.#body.close()
+    // The next request of a pipeline starts as a short one.
+    this.#session.task.usedMicros = 0
     this.#text = ''
     this.#binding = undefined
     this.#executed = 0

@@ -10,6 +10,14 @@ test('a statement that cannot fit fails alone, and names the budget', async () =
   await using s = await server({}, { memory: { total: '64GiB' }, threads: 1 })
   s.database.memory.sessions.limit = 16 << 20
   await assert.rejects(s.admin.query(collect(20)), { code: '53200', detail: /16 MiB.*65536 MiB/, hint: /--memory/ })
+  await s.admin.query(
+    "create function many() returns setof text language plpgsql as $$ begin for n in 1..30000 loop return next repeat('x', 1000); end loop; end $$",
+  )
+  for (const sql of [
+    'select count(*) from many()',
+    "select count(pg_notify('c', repeat('x', 7000) || n)) from generate_series(1, 3000) n",
+  ])
+    assert.equal(await s.admin.one(sql), '53200', sql)
   assert.equal(await s.admin.one('select length($1)', ['x'.repeat(9 << 20)]), '53200')
   assert.equal(await s.admin.one('select length($1)', ['x'.repeat(1 << 20)]), 1 << 20)
   assert.equal(

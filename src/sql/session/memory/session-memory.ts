@@ -1,5 +1,5 @@
 /** A session's memory account: its statements, cursors, prepared statements and network buffers. */
-import { DbError, type MemoryAccount } from '../../../base/index.ts'
+import { DbError, knobs, type MemoryAccount } from '../../../base/index.ts'
 import type { StatementMemory } from '../../execute/session.ts'
 import type { CommandContext } from '../contexts.ts'
 import { type MemoryHolder, mebibytes, type NodeMemory } from './node-memory.ts'
@@ -10,6 +10,7 @@ export class SessionMemory implements StatementMemory, MemoryHolder {
   readonly #session: CommandContext
   readonly #node: NodeMemory
   readonly #role: MemoryAccount
+  #settings: Map<string, number> | undefined
 
   constructor(session: CommandContext) {
     this.#session = session
@@ -72,6 +73,15 @@ export class SessionMemory implements StatementMemory, MemoryHolder {
 
   release(bytes: number): void {
     this.charge(-bytes)
+  }
+
+  /** Charges a long value of a setting. */
+  noteSetting(name: string, value: string): void {
+    const bytes = value.length > knobs.memoryQuantumBytes ? value.length : 0
+    const before = this.#settings?.get(name) ?? 0
+    if (bytes === before) return
+    this.#settings = (this.#settings ?? new Map<string, number>()).set(name, bytes)
+    this.charge(bytes - before)
   }
 
   endTransaction(): void {

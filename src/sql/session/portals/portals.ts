@@ -2,6 +2,8 @@
  * A session's portals by name. The unnamed one, which nearly every statement of a driver comes and goes with, stands
  * apart from the map.
  */
+
+import type { Reservations } from '../../../base/index.ts'
 import type { Portal, Portals } from '../../session-api.ts'
 
 interface Named {
@@ -12,6 +14,9 @@ interface Named {
   kept: boolean
 }
 
+/** Estimate: an open portal with its own plan. */
+const portalBytes = 16_000
+
 export class SessionPortals implements Portals {
   readonly #named = new Map<string, Named>()
   #unnamed: Portal | undefined
@@ -19,6 +24,12 @@ export class SessionPortals implements Portals {
   mark = 0
   /** Inside a restricted operation: portals up to this number belong to its caller. */
   #hidden = 0
+
+  readonly #memory: Reservations
+
+  constructor(memory: Reservations) {
+    this.#memory = memory
+  }
 
   get(name: string): Portal | undefined {
     if (name === '') return this.#unnamed
@@ -40,14 +51,21 @@ export class SessionPortals implements Portals {
     }
   }
 
+  /** Throws out_of_memory, and then closes the portal. */
   set(name: string, portal: Portal): void {
+    try {
+      if (name !== '' && !this.#named.has(name)) this.#memory.reserve(portalBytes)
+    } catch (error) {
+      portal.close()
+      throw error
+    }
     if (name === '') this.#unnamed = portal
     else this.#named.set(name, { portal, number: ++this.mark, kept: false })
   }
 
   delete(name: string): void {
     if (name === '') this.#unnamed = undefined
-    else this.#named.delete(name)
+    else if (this.#named.delete(name)) this.#memory.release(portalBytes)
   }
 
   /** A name that no portal has. */
@@ -97,7 +115,7 @@ export class SessionPortals implements Portals {
     for (const [name, n] of this.#named) {
       if (!which(n)) continue
       n.portal.close()
-      this.#named.delete(name)
+      this.delete(name)
     }
   }
 }

@@ -9,10 +9,11 @@
 import { END, ROW, type Step } from '../../../base/index.ts'
 import { rerunStatement, type Transaction } from '../../../transaction/index.ts'
 import { runChecks } from '../../execute/constraints/checks.ts'
-import { Execution, suspended } from '../../execute/execution.ts'
+import { Account, Execution, suspended } from '../../execute/execution.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { Field } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
+import { valueBytes } from '../../types/value-bytes.ts'
 import type { StatementContext } from '../contexts.ts'
 import { Effects } from '../transaction/statement-undo.ts'
 
@@ -168,6 +169,7 @@ function* rowsOf(
   const { x } = run
   const rows: Value[][] = []
   let count = 0
+  let values: Account | undefined
   for (let step = run.next(); step !== END; step = run.next()) {
     if (step !== ROW) {
       yield step
@@ -176,9 +178,14 @@ function* rowsOf(
     count++
     if (fields.length === 0) continue
     rows.push(fields.map((f) => x.r[f.slot]))
-    if (rows.length > 1) x.grow(48 + 16 * fields.length)
+    if (rows.length > 1) {
+      x.grow(48 + 16 * fields.length)
+      values ??= Account.unlimited(x.session)
+      for (const { slot } of fields) values.grow(valueBytes(x.r[slot]))
+    }
     if (count === most) break
   }
+  values?.release()
   yield* run.finish()
   return { rows, count }
 }

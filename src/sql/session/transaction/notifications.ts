@@ -16,6 +16,10 @@ export interface Message {
   readonly payload: string
 }
 
+/** Estimate: a queued notification. */
+const receivedBytes = 64
+const sentBytes = (name: string): number => 100 + 2 * name.length
+
 export class Notifications {
   readonly #session: CallContext
   readonly channels = new Set<string>()
@@ -46,7 +50,9 @@ export class Notifications {
     if (Buffer.byteLength(channel) > 63) throw new DbError('invalid_parameter_value', 'channel name too long')
     if (Buffer.byteLength(payload) > maxPayload) throw new DbError('invalid_parameter_value', 'payload string too long')
     const name = `${channel}\0${payload}`
-    if (!this.#sent.has(name)) this.#sent.set(name, { channel, payload })
+    if (this.#sent.has(name)) return
+    this.#session.memory.reserve(sentBytes(name))
+    this.#sent.set(name, { channel, payload })
   }
 
   get mark(): { readonly listens: number; readonly sent: number } {
@@ -55,7 +61,11 @@ export class Notifications {
 
   rollbackTo({ listens, sent }: Notifications['mark']): void {
     this.#listens.length = listens
-    if (this.#sent.size > sent) for (const name of [...this.#sent.keys()].slice(sent)) this.#sent.delete(name)
+    if (this.#sent.size <= sent) return
+    for (const name of [...this.#sent.keys()].slice(sent)) {
+      this.#sent.delete(name)
+      this.#session.memory.release(sentBytes(name))
+    }
   }
 
   commit(): void {
@@ -68,7 +78,7 @@ export class Notifications {
     if (this.#listens.length > 0) this.#listens.length = 0
     if (this.#sent.size === 0) return
     const messages = [...this.#sent.values()]
-    this.#sent.clear()
+    this.rollbackTo({ listens: 0, sent: 0 })
     database.cluster?.broadcast(notifyTopic, { database: databaseOid, process: processId, messages })
     database.deliver(databaseOid, processId, messages)
   }
@@ -92,6 +102,8 @@ export class Notifications {
   receive(process: number, message: Message): void {
     this.#received.push({ process, ...message })
     this.#unread += message.channel.length + message.payload.length
+    // Listeners share the payload.
+    this.#session.memory.charge(receivedBytes)
     const { block, events } = this.#session
     const { tx } = this.#session.block
     if (tx === undefined && !block.isExplicit) this.deliver()
@@ -110,6 +122,7 @@ export class Notifications {
   }
 
   #forget(): void {
+    this.#session.memory.release(receivedBytes * this.#received.length)
     this.#received = []
     this.#unread = 0
   }

@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
+import { knobs } from '../../src/base/index.ts'
+import { probeCounts } from '../../src/base/knobs/probes.ts'
 import { EmbeddedChannel } from '../../src/client/connection/embedded-channel.ts'
 import { type Client, type LiveOptions, type LiveQuery, open } from '../../src/client/index.ts'
 import { LiveQueries } from '../../src/operations/live/live-queries.ts'
@@ -75,9 +77,11 @@ test('600 users share one connection', async () => {
   await using host = await open(':memory:')
   await host.script(`${schema}; insert into note select i, i from generate_series(0, 599) i`)
   await using db = await open((await host.listen()).url, { applicationName: 'web' })
+  probeCounts.delete('sharedLiveBinding')
   const users = Array.from({ length: 600 }, (_, i) => i)
   const lives = users.map((user) => db.live('select id from note', [], as(String(user))))
   assert.deepEqual((await Promise.all(lives.map(rowsOf))).flat(), users)
+  assert.equal(probeCounts.get('sharedLiveBinding') ?? 0, 600 - Math.ceil(600 / knobs.maxLiveBindingUsers))
   assert.deepEqual(await host.sql`select count(*) from pg_stat_activity where application_name = 'web'`, [{ count: 2 }])
 })
 

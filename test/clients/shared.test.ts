@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { open } from '../../src/client/index.ts'
 import { createPool } from '../../src/client/pg.ts'
 import { SimRandom } from '../../src/testing/sim-random.ts'
-import { scaled } from '../scale.ts'
+import { releaseTest } from '../scale.ts'
 import { until } from '../wait.ts'
 import { Programs } from './programs.ts'
 
@@ -71,7 +71,11 @@ test('workers of node:cluster exclude each other, also on a long path', async ()
   assert.equal(output, 'held\nlock_file_exists')
 })
 
-test('four processes write while their owners are killed: no write is lost, and there is one owner', async () => {
+test('four processes write while their owners are killed: no write is lost, and there is one owner', () =>
+  killOwners(2))
+releaseTest('the same with 50 kills', () => killOwners(50))
+
+async function killOwners(times: number): Promise<void> {
   const seed = process.env.SEED ?? '1'
   const random = new SimRandom(seed)
   await using programs = new Programs()
@@ -105,7 +109,7 @@ test('four processes write while their owners are killed: no write is lost, and 
     })
   }
   for (let i = 0; i < 3; i++) start()
-  for (let kills = scaled(2, 50); kills > 0; kills--) {
+  for (let kills = times; kills > 0; kills--) {
     start()
     const wanted = acknowledged.length + random.below(100)
     await until('four writers', 120_000, () => errors[0] ?? (writing.size === 4 && acknowledged.length > wanted))
@@ -122,4 +126,4 @@ test('four processes write while their owners are killed: no write is lost, and 
   // Two owners would hand out one number twice.
   const lost = acknowledged.filter(({ n, token }) => stored.get(n) !== token)
   assert.deepEqual([lost, errors, await db.sql`table counter`], [[], [], [{ n: stored.size }]], `SEED=${seed}`)
-})
+}

@@ -23,5 +23,7 @@ export function conflictingFeature(table: RelationDescriptor): string | undefine
 }
 
 export function isReferenced(catalog: Catalog, table: RelationDescriptor): boolean {
-  return [...catalog.relations()].some(({ constraints }) => constraints.some((c) => c.foreign?.table === table.oid))
+  return catalog
+    .mentioning('relation', table.oid)
+    .some(({ constraints }) => constraints.some((c) => c.foreign?.table === table.oid))
 }

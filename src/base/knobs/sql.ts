@@ -30,8 +30,14 @@ export const sqlKnobs = {
   parsePieceLength: threshold(64 * 1024, 64),
   /** Operators that lean to the left this deep are bound, and kept, as a list. */
   minOperatorChain: threshold(500, 3),
-  /** Changes that a catalog map keeps apart before it copies its base. */
-  maxCatalogLayerChanges: threshold(128, 2),
+  /** Changes to one kind of descriptor after which the plans that hold older catalogs are evicted. */
+  catalogEpochChanges: threshold(512, 2),
+  /** Children of a node in the catalog's trees. */
+  catalogTreeFanout: threshold(32, 4),
+  /** Equalities on system relations use the catalog's indexes. */
+  catalogSearch: fastPath(),
+  /** Keys of one such search, and searches that a session caches for a relation of an empty database. */
+  maxCatalogSearches: threshold(1000, 2),
   /** Letters whose folded form a collation caches. */
   maxFoldedLetters: threshold(50_000, 2),
   /** Locales that have such a cache. */
@@ -110,4 +116,5 @@ export const sqlProbes = [
   'copyCellParsers',
   'listTemplates',
   'planReuse',
+  'catalogSearch',
 ] as const

@@ -25,9 +25,9 @@ export function sourceOf(catalog: Catalog, view: RelationDescriptor): RelationDe
 }
 
 export function viewsOf(catalog: Catalog, table: RelationDescriptor): RelationDescriptor[] {
-  return [...catalog.relations()].filter(
-    (view) => isContinuousAggregate(view) && sourceOf(catalog, view).oid === table.oid,
-  )
+  return catalog
+    .mentioning('relation', table.oid)
+    .filter((view) => isContinuousAggregate(view) && sourceOf(catalog, view).oid === table.oid)
 }
 
 export function bucketOf(view: RelationDescriptor): Func {

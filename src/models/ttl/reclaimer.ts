@@ -138,7 +138,10 @@ export class Reclaimer {
     const { io, jobs } = database
     const began = io.clock.monotonicMicros()
     const tables = [...database.databases()].flatMap(({ oid }) =>
-      [...database.catalog(oid).relations()].filter(expiryColumn).map((table) => ({ oid, table })),
+      database
+        .catalog(oid)
+        .relationsWhere(expires)
+        .map((table) => ({ oid, table })),
     )
     for (const { oid, table } of tables) {
       if (this.#rounds.stopped || !this.#leads(table) || !jobs.window(io.clock.wallMicros())) continue
@@ -178,4 +181,8 @@ export class Reclaimer {
       await job.pause(1)
     } while (checkpoint !== undefined)
   }
+}
+
+function expires(table: RelationDescriptor): boolean {
+  return expiryColumn(table) !== undefined
 }

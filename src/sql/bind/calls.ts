@@ -87,8 +87,7 @@ export function candidatesNamed(context: BindContext, parts: readonly string[], 
   const { catalog } = context.names
   for (const schema of schemasOf(context, parts)) {
     for (const space of factSpaces(catalog, schema)) out.push(...functionsByName(name, space))
-    for (const f of catalog.functionsNamed(name))
-      if (f.schema === schema) out.push(userFunctionRow(context, f.oid, called)!)
+    for (const f of catalog.functionsNamed(name, schema)) out.push(userFunctionRow(context, f.oid, called)!)
   }
   return out
 }

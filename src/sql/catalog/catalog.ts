@@ -12,6 +12,8 @@
 
 import { DbError } from '../../base/index.ts'
 import { firstUserOid } from '../types/oids.ts'
+import { byMention, byName, byQualifiedName, bySchema, type Index } from './descriptor-indexes.ts'
+import { DescriptorMap, type Identity, type Test } from './descriptor-map.ts'
 import type {
   CollationDescriptor,
   CommentDescriptor,
@@ -35,7 +37,6 @@ import type {
   TypeDescriptor,
 } from './descriptors.ts'
 import { kinds } from './descriptors.ts'
-import { type Identity, Layer, type Test } from './layer.ts'
 
 export interface Change {
   readonly kind: Kind
@@ -57,8 +58,19 @@ function identity(kind: Kind, oid: number, sub: number): Identity {
 }
 
 const isSystem: Test = (d) => d.oid < firstUserOid
-const isEnum: Test = (d) => d.kind === 'type' && d.form === 'enum'
 const isNondeterministic: Test = (d) => d.kind === 'collation' && d.nondeterministic === true
+
+/** Row and array types come and go with tables, and matter only to the statements that name the table. */
+const isValueType: Test = (d) => d.kind === 'type' && d.form !== 'composite' && d.form !== 'array'
+const isLastingSchema: Test = (d) => d.kind === 'schema' && !d.name.startsWith('pg_temp_')
+const hasStatisticsObjects = (r: RelationDescriptor): boolean => r.statisticsObjects !== undefined
+
+export type DescriptorOf<K extends Kind> = Extract<Descriptor, { kind: K }>
+
+/** Omits the copies of system relations (`systemGrants`). */
+function listed<K extends Kind>(kind: K, found: Descriptor[]): DescriptorOf<K>[] {
+  return (kind === 'relation' ? found.filter((d) => !isSystem(d)) : found) as DescriptorOf<K>[]
+}
 
 export class Catalog {
   /** Grows with every change; equal versions mean equal catalogs. */
@@ -66,19 +78,26 @@ export class Catalog {
   readonly databaseOid: number
   /** Identifies the snapshots that descend from one empty catalog. */
   readonly lineage: object
-  readonly #tables: Readonly<Record<Kind, Layer>>
-  readonly #functions = new Map<string, FunctionDescriptor[]>()
-  #functionsReady = false
+  /** A new object after each definition or change of an enum. */
+  readonly enumVersion: object | undefined
+  readonly #tables: Readonly<Record<Kind, DescriptorMap>>
 
-  constructor(databaseOid: number, version: number, tables: Readonly<Record<Kind, Layer>>, lineage: object = {}) {
+  constructor(
+    databaseOid: number,
+    version: number,
+    tables: Readonly<Record<Kind, DescriptorMap>>,
+    lineage: object = {},
+    enumVersion?: object,
+  ) {
     this.lineage = lineage
+    this.enumVersion = enumVersion
     this.databaseOid = databaseOid
     this.version = version
     this.#tables = tables
   }
 
   static empty(databaseOid: number): Catalog {
-    const tables = Object.fromEntries(kinds.map((kind) => [kind, Layer.empty])) as Record<Kind, Layer>
+    const tables = Object.fromEntries(kinds.map((kind) => [kind, DescriptorMap.empty])) as Record<Kind, DescriptorMap>
     return new Catalog(databaseOid, 1, tables)
   }
 
@@ -94,12 +113,13 @@ export class Catalog {
       if (list === undefined) byKind.set(change.kind, [entry])
       else list.push(entry)
     }
-    const tables: Record<Kind, Layer> = { ...this.#tables }
+    const tables: Record<Kind, DescriptorMap> = { ...this.#tables }
     for (const [kind, list] of byKind) tables[kind] = tables[kind].with(list)
-    return new Catalog(this.databaseOid, this.version + 1, tables, this.lineage)
+    const hasEnum = byKind.get('type')?.some(([, d]) => d?.kind === 'type' && d.form === 'enum')
+    return new Catalog(this.databaseOid, this.version + 1, tables, this.lineage, hasEnum ? {} : this.enumVersion)
   }
 
-  /** Whether keeping this snapshot beside the other costs only their differences. */
+  /** Whether keeping this snapshot beside the other takes a bounded amount of memory. */
   sharesStorage(other: Catalog): boolean {
     return kinds.every((kind) => this.#tables[kind].sharesStorage(other.#tables[kind]))
   }
@@ -122,7 +142,7 @@ export class Catalog {
       this.#tables.collation === other.#tables.collation &&
       this.#tables.searchConfiguration === other.#tables.searchConfiguration &&
       this.#tables.searchDictionary === other.#tables.searchDictionary &&
-      this.#valueTypes() === other.#valueTypes() &&
+      this.#sameValueTypes(other) &&
       !this.#hasRenamed('schema', other) &&
       // The search path may contain "$user".
       !this.#hasRenamed('role', other)
@@ -142,29 +162,34 @@ export class Catalog {
     if (role !== other.#tables.role || this.builtinAcls() !== other.builtinAcls()) return false
     const [grants, otherGrants] = [this.systemGrants(), other.systemGrants()]
     if (grants.length !== otherGrants.length || grants.some((r, i) => r !== otherGrants[i])) return false
-    if (schema === other.#tables.schema) return true
-    const [own, others] = [this.#lastingSchemas(), other.#lastingSchemas()]
-    return own.length === others.length && own.every((s, i) => s === others[i])
+    return schema.differences(other.#tables.schema, isLastingSchema).length === 0
   }
 
-  #schemas: readonly SchemaDescriptor[] | undefined
-
-  /** Those of temporary tables come and go with sessions. */
-  #lastingSchemas(): readonly SchemaDescriptor[] {
-    this.#schemas ??= [...this.schemas()].filter((s) => !s.name.startsWith('pg_temp_'))
-    return this.#schemas
+  #sameValueTypes(other: Catalog): boolean {
+    const [own, theirs] = [this.#tables.type, other.#tables.type]
+    return own
+      .differences(theirs, isValueType)
+      .every((id) => JSON.stringify(own.get(id)) === JSON.stringify(theirs.get(id)))
   }
 
-  #valueTypesText: string | undefined
-
-  /** Row and array types come and go with tables; they matter to those that name the table only. */
-  #valueTypes(): string {
-    if (this.#valueTypesText === undefined) {
-      const parts: string[] = []
-      for (const t of this.types()) if (t.form !== 'composite' && t.form !== 'array') parts.push(JSON.stringify(t))
-      this.#valueTypesText = parts.join('\n')
-    }
-    return this.#valueTypesText
+  count(kind: Kind): number {
+    return this.#tables[kind].size
+  }
+  /** A full scan. Work on single objects uses `find`, `inSchema` or `mentioning`. */
+  all<K extends Kind>(kind: K): DescriptorOf<K>[] {
+    return listed(kind, this.#tables[kind].values())
+  }
+  /** Returns the objects that have any of the keys in an index, in creation order. */
+  find<K extends Kind>(kind: K, index: Index, keys: Iterable<string | number>): DescriptorOf<K>[] {
+    return listed(kind, this.#tables[kind].find(index, keys))
+  }
+  inSchema<K extends Kind>(kind: K, ...schemas: number[]): DescriptorOf<K>[] {
+    return this.find(kind, bySchema, schemas)
+  }
+  /** Returns a superset of the objects that have, contain or refer to any of the OIDs. A built-in OID takes a full scan. */
+  mentioning<K extends Kind>(kind: K, oids: number | Iterable<number>): DescriptorOf<K>[] {
+    const keys = typeof oids === 'number' ? [oids] : [...oids]
+    return keys.some((oid) => oid !== 0 && oid < firstUserOid) ? this.all(kind) : this.find(kind, byMention, keys)
   }
 
   databases(): Iterable<DatabaseDescriptor> {
@@ -183,8 +208,7 @@ export class Catalog {
     return this.#tables.schema.values() as Iterable<SchemaDescriptor>
   }
   relations(): Iterable<RelationDescriptor> {
-    const all = this.#tables.relation.values() as Iterable<RelationDescriptor>
-    return this.systemGrants().length === 0 ? all : [...all].filter((r) => !isSystem(r))
+    return this.all('relation')
   }
   /** Copies of system relations, stored for the access lists that GRANT and REVOKE gave them. Not among `relations`. */
   systemGrants(): readonly RelationDescriptor[] {
@@ -197,15 +221,12 @@ export class Catalog {
   withGrants(relation: RelationDescriptor): RelationDescriptor {
     return isSystem(relation) ? (this.relation(relation.oid) ?? relation) : relation
   }
-  /** The few that a test holds for, always the same function: a change to a catalog of many objects asks few again. */
+  /** The test becomes a partial index, so it must be a constant of its module. */
   relationsWhere(test: (r: RelationDescriptor) => boolean): readonly RelationDescriptor[] {
     return this.#tables.relation.where(test as Test) as readonly RelationDescriptor[]
   }
   types(): Iterable<TypeDescriptor> {
     return this.#tables.type.values() as Iterable<TypeDescriptor>
-  }
-  enums(): readonly TypeDescriptor[] {
-    return this.#tables.type.where(isEnum) as readonly TypeDescriptor[]
   }
   functions(): Iterable<FunctionDescriptor> {
     return this.#tables.function.values() as Iterable<FunctionDescriptor>
@@ -299,7 +320,8 @@ export class Catalog {
   }
 
   *statisticsObjects(): Iterable<TableStatistics> {
-    for (const table of this.relations()) for (const object of table.statisticsObjects ?? []) yield { table, object }
+    for (const table of this.relationsWhere(hasStatisticsObjects))
+      for (const object of table.statisticsObjects ?? []) yield { table, object }
   }
 
   relationNamed(schema: number, name: string): RelationDescriptor | undefined {
@@ -320,16 +342,9 @@ export class Catalog {
   extensionNamed(name: string): ExtensionDescriptor | undefined {
     return this.#tables.extension.named(name) as ExtensionDescriptor | undefined
   }
-  functionsNamed(name: string): readonly FunctionDescriptor[] {
-    if (!this.#functionsReady) {
-      for (const f of this.functions()) {
-        const list = this.#functions.get(f.name)
-        if (list === undefined) this.#functions.set(f.name, [f])
-        else list.push(f)
-      }
-      this.#functionsReady = true
-    }
-    return this.#functions.get(name) ?? []
+  functionsNamed(name: string, schema?: number): readonly FunctionDescriptor[] {
+    if (schema === undefined) return this.find('function', byName, [name])
+    return this.find('function', byQualifiedName, [`${schema}.${name}`])
   }
   /** By name, as they fire. */
   triggersOf(table: number): TriggerDescriptor[] {

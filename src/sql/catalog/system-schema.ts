@@ -7,8 +7,36 @@
 import type { Value } from '../types/type.ts'
 import type { RelationDescriptor } from './descriptors.ts'
 
+export type Rows = readonly (readonly Value[])[]
+
+/** Returns a superset of the rows within the bounds, in parts. Scans index a part by its identity. */
+export type RowReader = (bounds: readonly ColumnBound[]) => readonly Rows[]
+
+/** The ways in which a column identifies the descriptor that its row comes from, with their selectivity. */
+export const keyClasses = {
+  oid: 'oid',
+  /** The OID of a constraint or policy in the descriptor. */
+  part: 'oid',
+  /** The OID of a table, for its own rows and those of its indexes and triggers. */
+  table: 'oid',
+  /** An OID that the descriptor mentions. */
+  reference: 'oid',
+  /** A name that is unique in the database. */
+  uniqueName: 'oid',
+  name: 'name',
+  /** The name of a relation or constraint. */
+  relationName: 'name',
+  /** Like `table`. */
+  tableName: 'name',
+  schema: 'schema',
+  schemaName: 'schema',
+} as const
+export type SearchKey = keyof typeof keyClasses
+/** By column name. */
+export type SearchKeys = Readonly<Record<string, SearchKey>>
+
 /** Makes the rows of a virtual relation for a session: arrays of values in column order. */
-export type RowSource = (session: SystemSession, bounds?: readonly ColumnBound[]) => readonly (readonly Value[])[]
+export type RowSource = (session: SystemSession, bounds?: readonly ColumnBound[]) => Rows
 
 /** A condition of the query, which a source may use to make fewer rows. The scan still tests every row. */
 export interface ColumnBound {
@@ -22,15 +50,17 @@ export interface ColumnBound {
 /** What row sources may look at; the session layer extends it (execute/session.ts narrows it). */
 export interface SystemSession {
   /** Rows made for this catalog version, by relation oid; cleared when the catalog changes. */
-  readonly systemRows: Map<number, readonly (readonly Value[])[]>
+  readonly systemRows: Map<number, RowReader>
 }
 
 export interface SystemRelation {
   readonly descriptor: RelationDescriptor
   /** Undefined for views, which are ordinary bound queries. */
   readonly rows: RowSource | undefined
-  /** Whether rows depend on the catalog alone and may be kept until it changes. */
-  readonly stable: boolean
+  /** Set if rows depend on the catalog alone. The reader may be kept until that changes. */
+  readonly reader?: (session: SystemSession) => RowReader
+  /** The columns whose equalities the reader wants. */
+  readonly keys?: SearchKeys
   /** The columns whose bounds the source wants. */
   readonly searchable?: readonly string[]
 }

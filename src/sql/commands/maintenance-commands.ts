@@ -124,7 +124,7 @@ function* reindex(session: DdlContext, node: any): Command {
     const index = catalog.relationOf(oid)
     const table = catalog.relationOf(index.index!.table)
     if (table.partitioning !== undefined) {
-      for (const part of catalog.relations()) if (part.index?.partOf === oid) oids.add(part.oid)
+      for (const part of catalog.mentioning('relation', oid)) if (part.index?.partOf === oid) oids.add(part.oid)
       continue
     }
     // A primary key is the table's own storage, and the replicas of a quorum table repair their indexes themselves.

@@ -19,7 +19,7 @@ export function endTemporaryTables(session: DdlContext): Step | undefined {
   if (own.length === 0) return undefined
   for (const table of own) if (table.onCommit === 'delete') forgetRows(session, table)
   // Whatever hangs on a temporary table is temporary, and goes without a word.
-  const going = new Set([...catalog.relations()].filter((r) => r.schema === session.temporarySchema).map((r) => r.oid))
+  const going = new Set(catalog.inSchema('relation', session.temporarySchema).map((r) => r.oid))
   for (const { oid, onCommit } of own) {
     const table = session.catalog.relation(oid)
     if (onCommit !== 'drop' || table === undefined) continue

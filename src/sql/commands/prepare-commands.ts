@@ -83,7 +83,7 @@ function* discard(session: WorkerContext, node: any): Command {
 
 /** They are gone when the command answers, or with the transaction block. */
 function* dropTemporaryTables(session: WorkerContext): Generator<Step, void, void> {
-  const own = [...session.catalog.relations()].filter((r) => r.schema === session.temporarySchema && r.relkind !== 'i')
+  const own = session.catalog.inSchema('relation', session.temporarySchema).filter((r) => r.relkind !== 'i')
   const going = new Set(own.map((r) => r.oid))
   for (const { oid } of own) {
     const table = session.catalog.relation(oid)

@@ -237,13 +237,16 @@ function* setConstraints(session: DdlContext, node: any): Command {
 /** Those of the first schema that has any. Raises undefined_object. */
 function constraintsNamed({ catalog, names }: CatalogAccess, schema: string | undefined, name: string): Deferrable[] {
   for (const oid of schema === undefined ? effectivePath(names) : [requireSchema(names, schema)]) {
-    const tables = [...catalog.relations()].filter((r) => r.schema === oid)
+    const tables = catalog.inSchema('relation', oid)
     const all = tables.flatMap((r) => withParts(catalog, r.oid))
     const constraints = [...new Set(all)].flatMap((r) => r.constraints)
     const found: Deferrable[] = constraints.filter((c) => c.name === name)
     // Keys of partitions have names of their own.
     for (const above of found) found.push(...constraints.filter((c) => c.partOf === above.oid && c.name !== name))
-    for (const t of catalog.triggers())
+    for (const t of catalog.mentioning(
+      'trigger',
+      all.map((r) => r.oid),
+    ))
       if (t.name === name && t.deferral !== undefined && all.some((r) => r.oid === t.table))
         found.push({ oid: t.oid, ...t.deferral })
     if (found.length > 0) return found

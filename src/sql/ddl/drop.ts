@@ -226,7 +226,9 @@ export function usesRelation(expr: Expr | undefined, relation: number): boolean 
 
 /** Views that read a relation. */
 export function viewsOver(session: DdlContext, relation: number): RelationDescriptor[] {
-  return [...session.catalog.relations()].filter((r) => r.view !== undefined && relationsOf(r.view).has(relation))
+  return session.catalog
+    .mentioning('relation', relation)
+    .filter((r) => r.view !== undefined && relationsOf(r.view).has(relation))
 }
 
 /** Those that read one of its columns. */
@@ -320,7 +322,7 @@ export function* dropRelation(
   const what = describeRelation(session, relation)
   const seen = new Set(going)
   const bodies = [relation, ...views].flatMap((r) => [
-    ...bodiesUsing(session, (uses) => uses.relations.has(r.oid), describeRelation(session, r), seen),
+    ...bodiesUsing(session, [r.oid], (uses) => uses.relations.has(r.oid), describeRelation(session, r), seen),
   ])
   const rows = new Set([relation.rowType, catalog.type(relation.rowType)?.array ?? 0].filter((t) => t !== 0))
   const callers = [...functionsOf(session, rows, `type ${relation.name}`, seen)]
@@ -393,7 +395,7 @@ function forget(session: DdlContext, relation: RelationDescriptor): void {
 function forgetType(session: DdlContext, type: TypeDescriptor | undefined): void {
   if (type === undefined) return
   if (type.form === 'range' || type.form === 'multirange')
-    for (const f of session.catalog.functions())
+    for (const f of session.catalog.mentioning('function', type.oid))
       if (isConstructor(f) && f.result === type.oid) session.change('function', f.oid, undefined)
   if (type.multirange !== undefined) forgetType(session, session.catalog.type(type.multirange))
   if (type.array !== 0) session.change('type', type.array, undefined)
@@ -401,12 +403,12 @@ function forgetType(session: DdlContext, type: TypeDescriptor | undefined): void
 }
 
 export function sequencesOf({ catalog }: DdlContext, table: number): RelationDescriptor[] {
-  return [...catalog.relations()].filter((r) => r.sequence?.ownedTable === table)
+  return catalog.mentioning('relation', table).filter((r) => r.sequence?.ownedTable === table)
 }
 
 function requireNoIdentity({ catalog }: DdlContext, { oid, name, sequence }: RelationDescriptor): void {
   if (!sequence?.identity) return
-  for (const table of catalog.relations()) {
+  for (const table of catalog.mentioning('relation', oid)) {
     const c = table.columns.find((c) => c.identitySequence === oid)
     if (c !== undefined)
       throw new DbError(
@@ -424,7 +426,7 @@ export function* usersOfSequences(
   goes: (table: RelationDescriptor, column?: Column) => boolean,
 ): Iterable<User> {
   for (const sequence of sequences)
-    for (const table of session.catalog.relations())
+    for (const table of session.catalog.mentioning('relation', sequence.oid))
       for (const c of table.columns) {
         if (!usesRelation(c.default, sequence.oid) || goes(table, c)) continue
         yield {
@@ -523,11 +525,11 @@ function* dropSchema(
   }
   requireSchemaOwner(session, schema)
   const { catalog } = session
-  const relations = [...catalog.relations()].filter((r) => r.schema === schema.oid && r.relkind !== 'i')
-  const types = [...catalog.types()].filter(
-    (t) => t.schema === schema.oid && (t.form === 'enum' || t.form === 'domain' || t.form === 'range'),
-  )
-  const functions = [...catalog.functions()].filter((f) => f.schema === schema.oid && !isConstructor(f))
+  const relations = catalog.inSchema('relation', schema.oid).filter((r) => r.relkind !== 'i')
+  const types = catalog
+    .inSchema('type', schema.oid)
+    .filter((t) => t.form === 'enum' || t.form === 'domain' || t.form === 'range')
+  const functions = catalog.inSchema('function', schema.oid).filter((f) => !isConstructor(f))
   const extensions = [...catalog.extensions()].filter((e) => e.schema === schema.oid)
   const collations = [...catalog.collations()].filter((c) => c.schema === schema.oid)
   const searchObjects = catalog.searchObjects().filter((o) => o.schema === schema.oid)
@@ -550,7 +552,7 @@ function* dropSchema(
   const users = [
     ...functions.flatMap((f) => [...usersOfFunction(session, f)]),
     ...relations.flatMap((r) => [
-      ...bodiesUsing(session, (uses) => uses.relations.has(r.oid), describeRelation(session, r)),
+      ...bodiesUsing(session, [r.oid], (uses) => uses.relations.has(r.oid), describeRelation(session, r)),
     ]),
   ]
   const outside = users.filter((u, i) => !inside.includes(u.name) && users.findIndex((o) => o.name === u.name) === i)
@@ -631,9 +633,11 @@ export function* dropTypeWithUsers(
   const type = descriptor.oid
   const several = descriptor.multirange === undefined ? undefined : session.catalog.type(descriptor.multirange)
   const going = new Set([type, descriptor.array, several?.oid ?? type, several?.array ?? type])
-  const users = [...session.catalog.relations()].flatMap((r) =>
-    r.relkind === 'i' ? [] : r.columns.filter((c) => !c.dropped && going.has(c.type)).map((c) => ({ r, c })),
-  )
+  const users = session.catalog
+    .mentioning('relation', going)
+    .flatMap((r) =>
+      r.relkind === 'i' ? [] : r.columns.filter((c) => !c.dropped && going.has(c.type)).map((c) => ({ r, c })),
+    )
   const columns = users
     .filter(({ r }) => r.view === undefined)
     .sort((a, b) => Number(a.c.type === type) - Number(b.c.type === type))
@@ -643,9 +647,9 @@ export function* dropTypeWithUsers(
   const seen = new Set<number>()
   const bodies = [
     ...functionsOf(session, going, what, seen),
-    ...bodiesUsing(session, (uses) => [...uses.types].some((t) => going.has(t)), what, seen),
+    ...bodiesUsing(session, [...going], (uses) => [...uses.types].some((t) => going.has(t)), what, seen),
   ]
-  const domains = [...session.catalog.types()].filter((t) => t.form === 'domain' && going.has(t.base!))
+  const domains = session.catalog.mentioning('type', going).filter((t) => t.form === 'domain' && going.has(t.base!))
   const tables = typedTables(session, type)
   const composite = (r: RelationDescriptor) => (r.relkind === 'c' ? 'composite ' : '')
   const dependents = [

@@ -16,9 +16,9 @@ import { accessExclusive, accessShare, keyText, share, shareRowExclusive, textKe
 import { usesOf } from '../bind/dependencies.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import { descriptorKey, nameKey } from '../catalog/catalog-store.ts'
+import { nameOf } from '../catalog/descriptor-indexes.ts'
 import { type Descriptor, inputsOf } from '../catalog/descriptors.ts'
 import { extensionOf } from '../catalog/extensions.ts'
-import { nameOf } from '../catalog/layer.ts'
 import { parseAcl } from '../catalog/privileges.ts'
 import { searchPartsOf } from '../catalog/search-objects.ts'
 import { awaited } from '../execute/awaited.ts'
@@ -191,7 +191,7 @@ function* namedBy(catalog: Catalog, d: Descriptor): Iterable<number | undefined>
   yield 'owner' in d ? d.owner : d.oid
   if ('schema' in d) yield d.schema
   if ('acl' in d) for (const { grantee } of parseAcl(catalog, d.acl ?? [])) yield grantee
-  if ([...catalog.collations()].length > 0) yield* collationsIn(d).filter((oid) => oid >= firstUserOid)
+  if (catalog.count('collation') > 0) yield* collationsIn(d).filter((oid) => oid >= firstUserOid)
   if (d.kind === 'role') yield* d.memberOf
   if (d.kind === 'type') yield* [d.base, d.subtype]
   if (d.kind === 'function') yield* [d.result, d.aggregate?.step, d.aggregate?.final, d.aggregate?.state]

@@ -146,7 +146,7 @@ function* rename(session: DdlContext, node: any): Command {
       if (session.catalog.schemaNamed(to) !== undefined)
         throw new DbError('duplicate_schema', `schema "${to}" already exists`)
       // The schema's name is part of the names of event databases.
-      for (const r of session.catalog.relations()) if (r.schema === schema.oid) requireRenamable(r)
+      for (const r of session.catalog.inSchema('relation', schema.oid)) requireRenamable(r)
       session.change('schema', schema.oid, { ...schema, name: to })
       return { tag: 'ALTER SCHEMA' }
     }
@@ -272,7 +272,7 @@ function placeFunction(session: DdlContext, f: FunctionDescriptor, schema: numbe
     inputsOf(x)
       .map((a) => formatType(contextOf(session), a.type, -1))
       .join(', ')
-  if (session.catalog.functionsNamed(name).some((o) => o.oid !== f.oid && o.schema === schema && types(o) === types(f)))
+  if (session.catalog.functionsNamed(name, schema).some((o) => o.oid !== f.oid && types(o) === types(f)))
     throw new DbError(
       'duplicate_function',
       `function ${name}(${types(f)}) already exists in schema "${session.catalog.schema(schema)!.name}"`,
@@ -389,7 +389,8 @@ function moveRelation(session: DdlContext, relation: RelationDescriptor, schema:
   }
   move(relation)
   for (const oid of relation.indexes) move(session.catalog.relationOf(oid))
-  for (const r of session.catalog.relations()) if (r.sequence?.ownedTable === relation.oid) move(r)
+  for (const r of session.catalog.mentioning('relation', relation.oid))
+    if (r.sequence?.ownedTable === relation.oid) move(r)
 }
 
 function* setOwner(session: DdlContext, node: any): Command {

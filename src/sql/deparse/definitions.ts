@@ -11,8 +11,8 @@ import { relationEntry } from '../bind/from.ts'
 import { emptyQuery } from '../bind/select.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import type { Catalog } from '../catalog/catalog.ts'
-import { CatalogMemo } from '../catalog/catalog-memo.ts'
 import { collationName, defaultCollation, effectiveCollation } from '../catalog/collations.ts'
+import { byMention } from '../catalog/descriptor-indexes.ts'
 import {
   type Column,
   type Constraint,
@@ -102,29 +102,21 @@ type Found =
   | { readonly check: Expr; readonly validated: boolean }
   | { readonly domain: TypeDescriptor }
 
-const constraintsByOid = new CatalogMemo<ReadonlyMap<number, Found>>()
-
-/** Constraints of tables and domains by object id, for one catalog snapshot. */
-function constraintsOf(catalog: Catalog): ReadonlyMap<number, Found> {
-  let found = constraintsByOid.get(catalog)
-  if (found === undefined) {
-    const all = new Map<number, Found>()
-    for (const relation of catalog.relations())
-      for (const constraint of relation.constraints) all.set(constraint.oid, { relation, constraint })
-    for (const { columns } of catalog.relations())
-      for (const column of columns) if (column.notNullConstraint) all.set(column.notNullConstraint.oid, { column })
-    for (const t of catalog.types()) for (const c of t.checks ?? []) all.set(c.oid, c)
-    for (const domain of catalog.types())
-      if (domain.notNullConstraint) all.set(domain.notNullConstraint.oid, { domain })
-    found = all
-    constraintsByOid.set(catalog, found)
+function findConstraint(catalog: Catalog, oid: number): Found | undefined {
+  for (const relation of catalog.find('relation', byMention, [oid])) {
+    for (const constraint of relation.constraints) if (constraint.oid === oid) return { relation, constraint }
+    for (const column of relation.columns) if (column.notNullConstraint?.oid === oid) return { column }
   }
-  return found
+  for (const domain of catalog.find('type', byMention, [oid])) {
+    for (const check of domain.checks ?? []) if (check.oid === oid) return check
+    if (domain.notNullConstraint?.oid === oid) return { domain }
+  }
+  return undefined
 }
 
 /** pg_get_constraintdef. Undefined for an object id that is no constraint's. */
 export function constraintDefinition(s: DeparseContext, oid: number, pretty: boolean): string | undefined {
-  const found = constraintsOf(s.catalog).get(oid)
+  const found = findConstraint(s.catalog, oid)
   if (found === undefined) {
     const deferral = s.catalog.trigger(oid)?.deferral
     return deferral === undefined ? undefined : `TRIGGER${deferralText(deferral)}`

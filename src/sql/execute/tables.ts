@@ -229,8 +229,8 @@ export function keyColumn(column: IndexColumn, lookup: TypeLookup): KeyColumn {
 /** Table accesses of one catalog snapshot and its successors, by descriptor identity. */
 export class Tables {
   #made = new WeakMap<RelationDescriptor, TableAccess>()
-  /** What was made knows the labels that these have. */
-  #enums: readonly unknown[] = []
+  /** The cached accesses hold the labels of enums. */
+  #enumVersion: object | undefined
   readonly #lookup: () => TypeLookup
   readonly #parse: (type: Type, text: string) => Value
 
@@ -240,9 +240,8 @@ export class Tables {
   }
 
   access(catalog: Catalog, descriptor: RelationDescriptor): TableAccess {
-    const enums = catalog.enums()
-    if (enums !== this.#enums && enums.some((e, i) => e !== this.#enums[i])) this.#made = new WeakMap()
-    this.#enums = enums
+    if (catalog.enumVersion !== this.#enumVersion) this.#made = new WeakMap()
+    this.#enumVersion = catalog.enumVersion
     const made = this.#made.get(descriptor)
     if (made !== undefined && sameIndexes(catalog, made)) return made
     const access = new TableAccess(catalog, descriptor, this.#lookup(), { parse: this.#parse })

@@ -167,6 +167,8 @@ export interface StatementContext
   readonly deferred: DeferredChecks
   readonly cachedSettings: CachedSettings
   readonly systemRows: SystemRows
+  /** Runs synchronous, read-only work on an earlier catalog. */
+  withCatalog<T>(catalog: Catalog, work: () => T): T
   readonly portals: SessionPortals
   readonly catalogWriter: CatalogWriter
   cancelled: DbError | undefined

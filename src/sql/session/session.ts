@@ -183,6 +183,9 @@ export class Session implements SqlSession, CommandContext {
   get catalog(): Catalog {
     return this.#own.current
   }
+  withCatalog<T>(catalog: Catalog, work: () => T): T {
+    return this.#own.using(catalog, work)
+  }
   get seesCommittedCatalog(): boolean {
     return this.#own.equals(this.database.catalog(this.databaseOid))
   }

@@ -1,10 +1,10 @@
 /** A session's cached rows of system relations, by oid. */
 
 import { knobs } from '../../base/index.ts'
-import type { Value } from '../types/type.ts'
+import type { RowReader } from '../catalog/system-schema.ts'
 import type { QueryContext } from './contexts.ts'
 
-export class SystemRows extends Map<number, readonly (readonly Value[])[]> {
+export class SystemRows extends Map<number, RowReader> {
   readonly #session: QueryContext
   #version = -1
   #role = 0
@@ -15,7 +15,7 @@ export class SystemRows extends Map<number, readonly (readonly Value[])[]> {
   }
 
   /** Each session's rows are as large as the catalog, so only the latest readers keep theirs. */
-  override set(oid: number, rows: readonly (readonly Value[])[]): this {
+  override set(oid: number, rows: RowReader): this {
     const holders = this.#session.database.systemRowHolders
     holders.delete(this)
     holders.add(this)

@@ -92,7 +92,7 @@ test('the cache stays within its bytes, and an evicted statement is bound again'
 })
 
 test('cached plans let go of an old catalog', async () => {
-  await using s = await server({ maxCatalogLayerChanges: 4 })
+  await using s = await server({ catalogEpochChanges: 4 })
   await s.admin.query('create table t (n int)')
   const catalog = new WeakRef(s.database.catalog(6))
   await everyWay(s.admin, 'select count(*) from t, pg_attribute')

@@ -229,7 +229,7 @@ function* grant(session: DdlContext, node: any): Command {
     case 'OBJECT_ROUTINE': {
       const isMeant = (kind: string): boolean =>
         node.objtype !== (kind === 'p' ? 'OBJECT_FUNCTION' : 'OBJECT_PROCEDURE')
-      const found = all ? [...catalog.functions()].filter((f) => schemas.has(f.schema) && isMeant(f.prokind)) : []
+      const found = all ? catalog.inSchema('function', ...schemas).filter((f) => isMeant(f.prokind)) : []
       for (const { ObjectWithArgs: object } of all ? [] : objects) {
         const builtin = builtinNamed(session, object)
         if (builtin === undefined) found.push(routineOf(session, object, node.objtype))
@@ -246,7 +246,7 @@ function* grant(session: DdlContext, node: any): Command {
     case 'OBJECT_SEQUENCE': {
       const kinds = node.objtype === 'OBJECT_SEQUENCE' ? 'S' : 'rvm'
       const relations = all
-        ? [...catalog.relations()].filter((r) => schemas.has(r.schema) && kinds.includes(r.relkind))
+        ? catalog.inSchema('relation', ...schemas).filter((r) => kinds.includes(r.relkind))
         : objects.map((o) => lookUpRelation(contextOf(session), o.RangeVar))
       for (const r of relations) grantOnRelation(session, catalog.withGrants(r), change, node)
       return { tag }

@@ -54,7 +54,8 @@ function* reassign(session: DdlContext, node: any): Command {
 export function giveRelation(session: DdlContext, relation: RelationDescriptor, owner: number): void {
   const { catalog } = session
   const parts = relation.indexes.map((oid) => catalog.relationOf(oid))
-  for (const r of catalog.relations()) if (r.sequence?.ownedTable === relation.oid) parts.push(r)
+  for (const r of catalog.mentioning('relation', relation.oid))
+    if (r.sequence?.ownedTable === relation.oid) parts.push(r)
   for (const r of [relation, ...parts]) session.change('relation', r.oid, ownedBy(session, r, owner))
   for (const hooks of hooksOf(relation)) hooks.ownerChanged?.(session, relation, owner)
   const row = catalog.type(relation.rowType)

@@ -167,7 +167,7 @@ export interface Dependent {
 /** Policies that read a relation, or one of its columns; a table's own count for columns only. */
 export function policiesReading(session: DdlContext, relation: number, column?: number): Dependent[] {
   const out: Dependent[] = []
-  for (const table of session.catalog.relations())
+  for (const table of session.catalog.mentioning('relation', relation))
     for (const policy of table.policies ?? []) {
       const read = usesOf([policy.using, policy.check], table.oid).relations.get(relation)
       if (column === undefined ? read !== undefined && table.oid !== relation : read?.has(column))

@@ -18,6 +18,7 @@ import {
   type TypeDescriptor,
 } from '../../catalog/descriptors.ts'
 import { extensionOf } from '../../catalog/extensions.ts'
+import { pgCatalog } from '../../catalog/names.ts'
 import { type SearchObject, searchKindNames, searchPartsOf } from '../../catalog/search-objects.ts'
 import { operatorClassByOid } from '../../functions/registry.ts'
 import { isTrueArray } from '../../types/container/array.ts'
@@ -48,6 +49,8 @@ export interface User extends Dependent {
 
 /** What goes, as errors call it; undefined: none of it is used. */
 interface Going {
+  /** Every dependent mentions one of these (`Catalog.mentioning`). */
+  readonly oids: readonly number[]
   /** Objects that go anyway. */
   readonly along?: ReadonlySet<number>
   /** Whether columns of a type go, and with them what is made of them. */
@@ -77,6 +80,7 @@ export function* dropFunctions(
 export function usersOfFunction(session: DdlContext, f: FunctionDescriptor, seen = new Set([f.oid])): Iterable<User> {
   const words = functionWords(session, f)
   const going: Going = {
+    oids: [f.oid],
     column: () => false,
     func: (oid) => (oid === f.oid ? words : undefined),
     in: (tree) => (usesOf(tree, undefined).functions.has(f.oid) ? words : undefined),
@@ -91,7 +95,7 @@ export function* functionsOf(
   needs: string,
   seen: Set<number>,
 ): Iterable<User> {
-  for (const f of session.catalog.functions()) {
+  for (const f of session.catalog.mentioning('function', types)) {
     if (isConstructor(f) || seen.has(f.oid)) continue
     if (!types.has(f.result) && !f.args.some((a) => types.has(a.type))) continue
     seen.add(f.oid)
@@ -109,15 +113,21 @@ export function* functionsOf(
 /** Functions whose bodies use something, and what uses those. */
 export function bodiesUsing(
   session: DdlContext,
+  oids: readonly number[],
   has: (uses: Uses) => boolean,
   needs: string,
   seen = new Set<number>(),
 ): Iterable<User> {
-  return bodiesWith(session, (tree) => (has(usesOf(tree, undefined)) ? needs : undefined), seen)
+  return bodiesWith(session, oids, (tree) => (has(usesOf(tree, undefined)) ? needs : undefined), seen)
 }
 
-function* bodiesWith(session: DdlContext, needsOf: Going['in'], seen: Set<number>): Iterable<User> {
-  for (const f of session.catalog.functions()) {
+function* bodiesWith(
+  session: DdlContext,
+  oids: readonly number[],
+  needsOf: Going['in'],
+  seen: Set<number>,
+): Iterable<User> {
+  for (const f of session.catalog.mentioning('function', oids)) {
     const needs = f.sqlBody === undefined || seen.has(f.oid) ? undefined : needsOf(f.sqlBody.statements)
     if (needs === undefined) continue
     seen.add(f.oid)
@@ -138,6 +148,8 @@ export function* dropExtensionUsers(session: DdlContext, { name }: ExtensionDesc
   const isPart = (oid: number) => extensionOf(oid) === name
   const typeWords = (oid: number) => `type ${names.display('regtype', oid)}`
   const going: Going = {
+    // A built-in OID selects all objects.
+    oids: [pgCatalog],
     column: isPart,
     func: (oid) => (isPart(oid) ? `function ${names.display('regprocedure', oid)}` : undefined),
     operatorClass: (oid) => (isPart(oid) ? `operator class ${operatorClassByOid(oid)!.name}` : undefined),
@@ -181,6 +193,7 @@ export function* dropTypeUsers(
   const isPart = (oid: number) => oid === type.oid || oid === type.array
   const words = (oid: number) => `type ${session.types.names.display('regtype', oid)}`
   const going: Going = {
+    oids: [type.oid, type.array],
     along,
     column: isPart,
     func: () => undefined,
@@ -219,6 +232,7 @@ function* searchObjectsUsing(session: DdlContext, isDropped: (oid: number) => bo
 
 function usersOfSearchObject(session: DdlContext, object: SearchDescriptor): User[] {
   const going: Going = {
+    oids: [object.oid],
     column: () => false,
     func: () => undefined,
     in: (tree) => (usesOf(tree, undefined).searchObjects.has(object.oid) ? searchWords(session, object) : undefined),
@@ -242,7 +256,8 @@ function* dropUsers(session: DdlContext, what: string, found: readonly User[], c
 function* usersOfTypes(session: DdlContext, going: Going, typeWords: (type: number) => string): Iterable<User> {
   const { catalog } = session
   const isPart = going.column
-  const columns = [...catalog.relations()]
+  const columns = catalog
+    .mentioning('relation', going.oids)
     .filter((r) => r.relkind !== 'i' && r.view === undefined && !going.along?.has(r.oid))
     .flatMap((r) => r.columns.filter((c) => !c.dropped && isPart(c.type)).map((c) => ({ r, c })))
   const isArray = (type: number) => Number(isTrueArray(session.types.types.type(type)))
@@ -257,7 +272,7 @@ function* usersOfTypes(session: DdlContext, going: Going, typeWords: (type: numb
     for (const v of viewsReading(session, r.oid, c.number))
       if (going.in(v.view) === name) yield* withReaders(session, v, name, going)
   }
-  for (const f of catalog.functions()) {
+  for (const f of catalog.mentioning('function', going.oids)) {
     if (isConstructor(f) || going.along?.has(f.oid)) continue
     const type = [...f.args.map((a) => a.type), f.result].find(isPart)
     const drop = function* (): Dropping {
@@ -266,7 +281,7 @@ function* usersOfTypes(session: DdlContext, going: Going, typeWords: (type: numb
     }
     if (type !== undefined) yield { name: functionWords(session, f), needs: typeWords(type), drop }
   }
-  for (const t of catalog.types()) {
+  for (const t of catalog.mentioning('type', going.oids)) {
     const inner = t.base ?? t.subtype
     if (inner !== undefined && isPart(inner) && !going.along?.has(t.oid))
       yield { name: typeWords(t.oid), needs: typeWords(inner), drop: () => dropTypeWithUsers(session, t, true) }
@@ -275,7 +290,7 @@ function* usersOfTypes(session: DdlContext, going: Going, typeWords: (type: numb
 
 function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): Iterable<User> {
   const { catalog } = session
-  for (const r of catalog.relations()) {
+  for (const r of catalog.mentioning('relation', going.oids)) {
     const name = describeRelation(session, r)
     const read = going.in(r.view)
     if (read !== undefined) yield* withReaders(session, r, read, going)
@@ -338,7 +353,7 @@ function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): 
       yield { name: `constraint ${c.name} on ${name}`, needs, drop }
     }
   }
-  for (const t of catalog.types()) {
+  for (const t of catalog.mentioning('type', going.oids)) {
     if (t.form !== 'domain' || going.along?.has(t.oid) || going.column(t.base!)) continue
     const byDefault = going.in(t.default)
     if (byDefault !== undefined) {
@@ -356,7 +371,7 @@ function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): 
       yield { name: `constraint ${c.name}`, needs, drop }
     }
   }
-  for (const t of catalog.triggers()) {
+  for (const t of catalog.mentioning('trigger', going.oids)) {
     const needs = going.func(t.func) ?? (going.along?.has(t.table) ? undefined : going.in(t.when))
     if (needs === undefined) continue
     const name = `trigger ${t.name} on ${describeRelation(session, catalog.relationOf(t.table))}`
@@ -370,7 +385,7 @@ function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): 
       },
     }
   }
-  for (const a of catalog.functions()) {
+  for (const a of catalog.mentioning('function', going.oids)) {
     const needs = a.aggregate && (going.func(a.aggregate.step) ?? going.func(a.aggregate.final))
     if (needs !== undefined)
       yield {
@@ -381,7 +396,7 @@ function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): 
         },
       }
   }
-  yield* bodiesWith(session, going.in, seen)
+  yield* bodiesWith(session, going.oids, going.in, seen)
 }
 
 /** What an index needs; undefined also when a column goes that it is made of: it goes with that. */

@@ -134,7 +134,7 @@ function replaced(
 ): FunctionDescriptor | undefined {
   const { schema, name } = f
   const typesOf = (of: typeof f) => String(inputsOf(of).map((a) => a.type))
-  const before = session.catalog.functionsNamed(name).find((b) => b.schema === schema && typesOf(b) === typesOf(f))
+  const before = session.catalog.functionsNamed(name, schema).find((b) => typesOf(b) === typesOf(f))
   const isPart = factSpaces(session.catalog, schema).some(
     (space) => space !== pgCatalog && functionsByName(name, space).some((b) => String(b.args) === typesOf(f)),
   )

@@ -93,7 +93,7 @@ export function findRoutine(session: DdlContext, node: any, kind: RoutineKind): 
   const parts = nameParts(node.objname)
   const name = parts[parts.length - 1]
   const path = parts.length > 1 ? [requireSchema(session.names, parts[parts.length - 2])] : effectivePath(session.names)
-  const named = path.flatMap((schema) => session.catalog.functionsNamed(name).filter((f) => f.schema === schema))
+  const named = path.flatMap((schema) => session.catalog.functionsNamed(name, schema))
   if (node.args_unspecified) {
     const found = named.filter((f) => mayBe(f, kind))
     if (found.length > 1)

@@ -200,7 +200,7 @@ export interface Dependent {
 
 /** Rules that use a relation, or one of its columns; a relation's own count for columns only. */
 export function rulesUsing(session: DdlContext, relation: number, column?: number): Dependent[] {
-  const found = [...session.catalog.relations()].flatMap((r) =>
+  const found = session.catalog.mentioning('relation', relation).flatMap((r) =>
     (r.rules ?? []).flatMap((rule) => {
       const used = usesOf(rule.query, undefined).relations.get(relation)
       const depends = column === undefined ? used !== undefined && r.oid !== relation : used?.has(column)

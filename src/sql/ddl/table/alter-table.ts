@@ -445,8 +445,8 @@ function* addColumn(
   if (column.virtual) {
     saved(session, next)
     yield* recheckColumn(session, table.oid, column.number)
-  } else if (value !== undefined && (!empty || (table.relkind === 'r' && isConstant(session, value)))) {
-    const constant = isConstant(session, value) ? yield* missingValue(session, value, empty) : undefined
+  } else if (value !== undefined && (!empty || (table.relkind === 'r' && isConstant(session, table, value)))) {
+    const constant = isConstant(session, table, value) ? yield* missingValue(session, value, empty) : undefined
     if (constant !== undefined) {
       if (constant === null && column.notNull && !empty) throw containsNull(table, column.name)
       // Rows that are there get the value when they are read: nothing is rewritten.
@@ -474,10 +474,10 @@ function* addColumn(
 }
 
 /** Whether every row gets the same value: no columns, nothing volatile. now() counts, as in PostgreSQL. */
-function isConstant(session: DdlContext, expr: Expr): boolean {
+function isConstant(session: DdlContext, table: RelationDescriptor, expr: Expr): boolean {
   if (columnsOf(expr).length > 0 || expr.kind === 'nextval') return false
   const builder = session.planBuilder(contextOf(session))
-  const { scope } = standaloneWriter(builder, { ...[...session.catalog.relations()][0], constraints: [], indexes: [] })
+  const { scope } = standaloneWriter(builder, { ...table, constraints: [], indexes: [] })
   return !scope.isVolatile(expr)
 }
 
@@ -532,7 +532,9 @@ export function* dropColumn(
   )
   const excluding = table.constraints.filter((c) => c.type === 'x' && computesWith(session, c, column.number))
   const what = `column ${name} of ${describeRelation(session, table)}`
-  const bodies = [...bodiesUsing(session, (uses) => uses.relations.get(table.oid)?.has(column.number) === true, what)]
+  const bodies = [
+    ...bodiesUsing(session, [table.oid], (uses) => uses.relations.get(table.oid)?.has(column.number) === true, what),
+  ]
   const sequences = sequencesOf(session, table.oid).filter((r) => r.sequence!.ownedColumn === column.number)
   const goes = (r: RelationDescriptor, c?: Column) =>
     views.includes(r) || (c?.name === name && (r.oid === table.oid || inheritsFrom(session.catalog, r.oid, table.oid)))

@@ -236,7 +236,7 @@ function refuseUsers(session: DdlContext, table: RelationDescriptor, column: Col
     refuse('by a view or rule', `rule _RETURN on ${describeRelation(session, view)} depends on column "${name}"`)
   const [rule] = rulesUsing(session, table.oid, number)
   if (rule !== undefined) refuse('by a view or rule', `${ruleWords(session, rule)} depends on column "${name}"`)
-  const [body] = bodiesUsing(session, (uses) => uses.relations.get(table.oid)?.has(number) === true, '')
+  const [body] = bodiesUsing(session, [table.oid], (uses) => uses.relations.get(table.oid)?.has(number) === true, '')
   if (body !== undefined) refuse('by a function or procedure', `${body.name} depends on column "${name}"`)
   const generated = table.columns.find((c) => !c.dropped && c.generated && columnsOf(c.generated).includes(number))
   if (generated !== undefined && generated.number !== number)

@@ -14,7 +14,14 @@ import type { Expr } from '../../query.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import { type DdlContext, lockRelation } from '../context.ts'
 import { describeRelation } from '../drop.ts'
-import { type Conversion, convertDefinitions, convertedText, converting, holding } from '../type/stored-values.ts'
+import {
+  type Conversion,
+  convertDefinitions,
+  convertedText,
+  converting,
+  holding,
+  typesHolding,
+} from '../type/stored-values.ts'
 import { saved } from './constraints.ts'
 import { rewriteWith } from './table-rewrite.ts'
 
@@ -22,9 +29,11 @@ import { rewriteWith } from './table-rewrite.ts'
 export function holdersOf(session: DdlContext, table: RelationDescriptor): RelationDescriptor[] {
   if (table.rowType === 0) return []
   const holds = holding(session, table.rowType)
-  return [...session.catalog.relations()].filter(
-    (r) => r.oid !== table.oid && 'rm'.includes(r.relkind) && r.columns.some((c) => !c.dropped && holds(c.type)),
-  )
+  return session.catalog
+    .mentioning('relation', typesHolding(session, table.rowType))
+    .filter(
+      (r) => r.oid !== table.oid && 'rm'.includes(r.relkind) && r.columns.some((c) => !c.dropped && holds(c.type)),
+    )
 }
 
 /** Raises feature_not_supported where others hold rows of a table, or values of a composite type, that is to change. */
@@ -50,7 +59,9 @@ export function refuseSelfHolding(session: DdlContext, table: RelationDescriptor
 /** Views that read one column of a table's rows as a field of a value. */
 export function viewsOfField(session: DdlContext, table: RelationDescriptor, column: Column): RelationDescriptor[] {
   const field = placeOf(table, column)
-  return [...session.catalog.relations()].filter((r) => r.view !== undefined && reads(r.view, table.rowType, field))
+  return session.catalog
+    .mentioning('relation', [table.oid, table.rowType])
+    .filter((r) => r.view !== undefined && reads(r.view, table.rowType, field))
 }
 
 const placeOf = (table: RelationDescriptor, column: Column): number =>

@@ -285,7 +285,10 @@ function* truncate(session: DdlContext, node: any): Command {
     }
   }
   if (node.restart_seqs)
-    for (const r of session.catalog.relations())
+    for (const r of session.catalog.mentioning(
+      'relation',
+      tables.map((t) => t.oid),
+    ))
       if (tables.some((t) => t.oid === r.sequence?.ownedTable)) requireRelationOwner(session, r)
   const triggered = tables.filter((t) => t.triggers !== undefined)
   for (const table of triggered) yield* runStatementTriggers(session, table, 'before')
@@ -323,7 +326,7 @@ export function emptyTable(session: DdlContext, table: RelationDescriptor, resta
   }
   saved(session, adapted({ ...table, storage }, 'emptied'))
   if (!restart) return
-  for (const r of session.catalog.relations()) {
+  for (const r of session.catalog.mentioning('relation', table.oid)) {
     if (r.sequence?.ownedTable === table.oid) saved(session, restarted(session, r, r.sequence.start))
   }
 }

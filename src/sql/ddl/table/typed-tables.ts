@@ -44,7 +44,7 @@ export function typedDefinition(session: DdlContext, node: any): { ofType: numbe
 }
 
 export function typedTables({ catalog }: DdlContext, type: number): RelationDescriptor[] {
-  return [...catalog.relations()].filter((r) => r.ofType === type)
+  return catalog.mentioning('relation', type).filter((r) => r.ofType === type)
 }
 
 const refusals: Readonly<Record<string, string>> = {

@@ -18,7 +18,7 @@ import { type DdlContext, lockRelation } from '../context.ts'
 import { saved } from '../table/constraints.ts'
 import { forgetStatisticsOf } from '../table/statistics.ts'
 import { rewriteWith } from '../table/table-rewrite.ts'
-import { convertDefinitions, convertedText, converting, holding } from './stored-values.ts'
+import { convertDefinitions, convertedText, converting, holding, typesHolding } from './stored-values.ts'
 
 export function* renameLabel(
   session: DdlContext,
@@ -32,7 +32,9 @@ export function* renameLabel(
   if (labels.some((l) => l.label === to)) throw new DbError('duplicate_object', `enum label "${to}" already exists`)
   const holds = holding(session, type.oid)
   const held = (r: RelationDescriptor) => r.columns.filter((c) => !c.dropped && holds(c.type))
-  const tables = [...session.catalog.relations()].filter((r) => 'rm'.includes(r.relkind) && held(r).length > 0)
+  const tables = session.catalog
+    .mentioning('relation', typesHolding(session, type.oid))
+    .filter((r) => 'rm'.includes(r.relkind) && held(r).length > 0)
   const { catalog } = session
   for (const table of tables) {
     requireCapability(table, 'rewrite', 'renaming a label of its enum')
@@ -45,7 +47,7 @@ export function* renameLabel(
   convertDefinitions(session, type.oid, convert, (node) =>
     typeof node?.missing === 'string' ? { ...node, missing: text(node.type, node.missing) } : node,
   )
-  for (const r of [...session.catalog.relations()])
+  for (const r of session.catalog.mentioning('relation', typesHolding(session, type.oid)))
     if (r.partitioning !== undefined && partitionKeyOf(r).some((k) => holds(k.expr.type)))
       convertBounds(session, r, text)
   for (const { oid } of tables) {

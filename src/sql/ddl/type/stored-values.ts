@@ -33,6 +33,18 @@ export function holding(session: DdlContext, held: number): (type: number) => bo
   return holds
 }
 
+/** Lists the types for which `holding` is true. */
+export function typesHolding(session: DdlContext, held: number): number[] {
+  const holds = holding(session, held)
+  const found = new Set([held])
+  for (const type of found) {
+    for (const { oid } of session.catalog.mentioning('type', type)) if (holds(oid)) found.add(oid)
+    for (const { rowType } of session.catalog.mentioning('relation', type))
+      if (rowType !== 0 && holds(rowType)) found.add(rowType)
+  }
+  return [...found]
+}
+
 export type Conversion = (type: number, value: Value) => Value
 
 /** Changes the values of the `held` type within those of any type. */
@@ -78,9 +90,11 @@ export function convertDefinitions(
 ): void {
   const { catalog } = session
   const holds = holding(session, held)
-  const types = [...catalog.types()].flatMap((t) => (holds(t.oid) ? t.oid : []))
+  const types = typesHolding(session, held)
   const mention = new RegExp(`"type":(${types.join('|')})\\b`)
-  for (const d of [...catalog.relations(), ...catalog.functions(), ...catalog.triggers(), ...catalog.types()]) {
+  for (const d of (['relation', 'function', 'trigger', 'type'] as const).flatMap((kind) =>
+    catalog.mentioning(kind, types),
+  )) {
     const text = JSON.stringify(d)
     if (!mention.test(text)) continue
     const next = JSON.parse(text, (_key, node) =>

@@ -33,7 +33,7 @@ import { rowExpression } from '../table/table-rewrite.ts'
 import { nameNotNull, namesNotNull } from './domain-not-null.ts'
 import { renameLabel } from './enum-labels.ts'
 import { createRange } from './range-types.ts'
-import { holding } from './stored-values.ts'
+import { holding, typesHolding } from './stored-values.ts'
 
 export const typeCommands: CommandTable = {
   CreateEnumStmt: { transactional: 'inside', writes: true, run: createEnum },
@@ -314,7 +314,7 @@ function* checkValues(
     const t = session.catalog.type(type)
     return t !== undefined && (t.oid === domain.oid || (t.form === 'domain' && isDomain(t.base!)))
   }
-  for (const { oid, relkind, columns } of [...session.catalog.relations()]) {
+  for (const { oid, relkind, columns } of session.catalog.mentioning('relation', typesHolding(session, domain.oid))) {
     if (relkind !== 'r' && relkind !== 'm') continue
     const held = columns.filter((c) => !c.dropped && holds(c.type))
     if (held.length === 0) continue

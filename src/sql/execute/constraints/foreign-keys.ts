@@ -10,6 +10,7 @@ import { ByteWriter } from '../../../encoding/index.ts'
 import { forKeyShare, forNoKeyUpdate, forUpdate, keyText, rowExclusive, rowShare } from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { CatalogMemo } from '../../catalog/catalog-memo.ts'
+import { byReferencedTable } from '../../catalog/descriptor-indexes.ts'
 import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { ancestorsOf, indexOfPart } from '../../catalog/partitions.ts'
 import { isIdentical } from '../../types/identical.ts'
@@ -38,25 +39,22 @@ export interface Reference {
 /** Where keys are put together, each within one step. */
 const keys = new ByteWriter(64)
 
-const refers = (r: RelationDescriptor) => r.constraints.some((c) => c.type === 'f')
 const referencing = new CatalogMemo<Map<number, Reference[]>>()
 
 /** Foreign keys that point at a table. */
 export function referencesTo(catalog: Catalog, table: number): readonly Reference[] {
   let map = referencing.get(catalog)
-  if (map === undefined) {
-    map = new Map()
-    for (const child of catalog.relationsWhere(refers)) {
-      for (const constraint of child.constraints) {
-        if (constraint.type !== 'f') continue
-        const list = map.get(constraint.foreign!.table)
-        if (list === undefined) map.set(constraint.foreign!.table, [{ child, constraint }])
-        else list.push({ child, constraint })
-      }
-    }
-    referencing.set(catalog, map)
+  if (map === undefined) referencing.set(catalog, (map = new Map()))
+  let found = map.get(table)
+  if (found === undefined) {
+    found = catalog
+      .find('relation', byReferencedTable, [table])
+      .flatMap((child) =>
+        child.constraints.filter((c) => c.foreign?.table === table).map((constraint) => ({ child, constraint })),
+      )
+    map.set(table, found)
   }
-  return map.get(table) ?? []
+  return found
 }
 
 /** Foreign keys that rows of a table are looked up by: those that point at what it is a partition of, too. */

@@ -1,6 +1,6 @@
 /** Rows from elsewhere than tables: functions in FROM, system relations, set operations. */
 import { DbError, END, ROW, type Step, YIELD } from '../../../base/index.ts'
-import { type ColumnBound, systemRelation } from '../../catalog/system-schema.ts'
+import { type ColumnBound, type Rows, systemRelation } from '../../catalog/system-schema.ts'
 import { requireShape, type SqlRecord } from '../../types/container/record.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
@@ -129,8 +129,11 @@ export class SystemScan extends Operator {
   #find(x: Execution): readonly (readonly Value[])[] {
     const { lookup } = this
     const bounds = this.bounds.map((bound) => ({ ...bound, value: bound.value(x) }))
-    const all = systemRows(x, this.relation, bounds)
-    return lookup === undefined ? all : indexed(all, lookup.column, lookup.type, lookup.value(x))
+    const value = lookup?.value(x)
+    const parts = systemRows(x, this.relation, bounds).map((rows) =>
+      lookup === undefined ? rows : indexed(rows, lookup.column, lookup.type, value),
+    )
+    return parts.length === 1 ? parts[0] : parts[0].concat(...parts.slice(1))
   }
   next(x: Execution): Step {
     this.#rows ??= this.#find(x)
@@ -164,19 +167,20 @@ export class SystemScan extends Operator {
   }
 }
 
-function systemRows(x: Execution, oid: number, bounds: readonly ColumnBound[]): readonly (readonly Value[])[] {
+function systemRows(x: Execution, oid: number, bounds: readonly ColumnBound[]): readonly Rows[] {
   const cached = x.session.systemRows.get(oid)
-  if (cached !== undefined) return cached
+  if (cached !== undefined) return cached(bounds)
   const relation = systemRelation(oid)
   const sequence = relation === undefined ? x.session.catalog.relation(oid) : undefined
   if (sequence?.sequence !== undefined) {
     const { last, called } = x.session.sequences.reached(x, sequence)
-    return [[last, 0, called]]
+    return [[[last, 0, called]]]
   }
   if (relation?.rows === undefined) throw new DbError('undefined_table', `relation with OID ${oid} does not exist`)
-  const rows = relation.rows(x.session, bounds)
-  if (relation.stable) x.session.systemRows.set(oid, rows)
-  return rows
+  const reader = relation.reader?.(x.session)
+  if (reader === undefined) return [relation.rows(x.session, bounds)]
+  x.session.systemRows.set(oid, reader)
+  return reader(bounds)
 }
 
 const indexes = new WeakMap<readonly (readonly Value[])[], Map<number, Map<any, Value[][]>>>()

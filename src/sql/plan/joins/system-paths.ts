@@ -1,16 +1,18 @@
 /** Access paths of system catalogs and views. */
 
-import { requireOrderingThread } from '../../../base/index.ts'
-import { systemRelation } from '../../catalog/system-schema.ts'
+import { knobs, requireOrderingThread } from '../../../base/index.ts'
+import { keyClasses, type SearchKey, systemRelation } from '../../catalog/system-schema.ts'
 import { LateRegisters } from '../../execute/operators/rename.ts'
 import { SystemScan } from '../../execute/scan/sources.ts'
 import { operatorByOid } from '../../functions/registry.ts'
 import type { Entry, Expr } from '../../query.ts'
+import { nameOid, oidOid, textOid } from '../../types/oids.ts'
 import { relationRows, selectivity } from '../cost/estimate.ts'
 import { foldingOf } from '../expressions/collation.ts'
 import { compile, typeOf } from '../expressions/compile.ts'
+import { constantOf } from '../expressions/constant-folding.ts'
 import { compileAll, rowCost } from '../paths/access-path.ts'
-import { boundsOf, compileBound, isColumn } from '../paths/key-bounds.ts'
+import { boundsOf, compileBound, equal, isColumn } from '../paths/key-bounds.ts'
 import type { PlanScope } from '../scope.ts'
 import type { Item } from './join-order.ts'
 import { type Condition, type Rel, readsAround, relsOf, subset } from './rel.ts'
@@ -30,6 +32,53 @@ function systemBounds(rel: Rel, oid: number, conditions: readonly Condition[]): 
     )
 }
 
+interface KeyTerm {
+  readonly column: string
+  readonly key: SearchKey
+  readonly scope: PlanScope
+  readonly value: Expr
+}
+
+/** The operator `name ~ text`. */
+const nameMatches = 639
+const keyTypes = new Set([oidOid, nameOid, textOid])
+
+/** Returns the pairs of a column and a value, or an array of values, that a condition may equate. */
+function equated({ expr: e, scope }: Condition): Expr[][] {
+  if ((e.kind !== 'func' && (e.kind !== 'anyall' || !e.any)) || e.operator === undefined) return []
+  const sides = e.kind === 'func' ? [...e.args] : [e.left, e.right]
+  if (foldingOf(scope, sides)) return []
+  if (e.kind === 'func' && e.operator === nameMatches) {
+    // psql writes a name as the pattern ^(name)$.
+    const pattern = sides[1].kind === 'collate' ? sides[1].arg : sides[1]
+    const text = /^\^\((\w+)\)\$$/.exec(constantOf(scope, pattern) ?? '')?.[1]
+    return text === undefined ? [] : [[sides[0], { kind: 'const', text, type: textOid, typmod: -1 }]]
+  }
+  const operator = operatorByOid(e.operator)
+  if (operator?.name !== '=' || !keyTypes.has(operator.left) || !keyTypes.has(operator.right)) return []
+  return e.kind === 'func' ? [sides, sides.toReversed()] : [sides]
+}
+
+/** Returns the equalities that the catalog's indexes serve. */
+function keyTerms(rel: Rel, oid: number, conditions: readonly Condition[]): KeyTerm[] {
+  const { keys, descriptor } = systemRelation(oid) ?? {}
+  if (keys === undefined || !knobs.catalogSearch) return []
+  const columns = descriptor!.columns.filter(({ name }) => name in keys)
+  return conditions.flatMap((condition) =>
+    (condition.volatile ? [] : equated(condition)).flatMap(([side, value]) => {
+      const { scope } = condition
+      const column = columns.find(({ number }) => isColumn(rel, scope, side, number))?.name
+      return column === undefined || relsOf(scope, value).has(rel) ? [] : { column, key: keys[column], scope, value }
+    }),
+  )
+}
+
+/** Estimates the rows that a search makes. A bare name may occur in every schema. */
+function searchedRows(terms: readonly KeyTerm[]): number {
+  const { oid, name, schema } = Object.groupBy(terms, ({ key }) => keyClasses[key])
+  return oid || (name && schema) ? 2 : name ? 20 : 40
+}
+
 export function systemPaths(rel: Rel): Item['paths'] {
   requireOrderingThread()
   return (available, conditions) => {
@@ -38,16 +87,18 @@ export function systemPaths(rel: Rel): Item['paths'] {
     const rows = relationRows(scope, entry.relation)
     const usable = conditions.filter((c) => subset(c.rels, new Set([...available, rel])))
     const lookup = systemLookup(rel, usable)
+    const terms = keyTerms(rel, entry.relation, usable)
+    const isKeyed = knobs.catalogSearch && systemRelation(entry.relation)?.keys !== undefined
+    // A lookup by another column has to make all rows first.
+    const read = terms.length > 0 ? searchedRows(terms) : lookup === undefined ? rows : isKeyed ? rows / 4 : 2
+    const filtered = Math.max(
+      1e-6,
+      usable.reduce((n, c) => n * selectivity(c), rows),
+    )
     return [
       {
-        rows:
-          lookup === undefined
-            ? Math.max(
-                1e-6,
-                usable.reduce((n, c) => n * selectivity(c), rows),
-              )
-            : 2,
-        cost: lookup === undefined ? rows * rowCost : 2 * rowCost,
+        rows: terms.length > 0 || lookup !== undefined ? 2 : filtered,
+        cost: read * rowCost,
         startup: 0,
         ordered: false,
         build: () => {
@@ -59,7 +110,13 @@ export function systemPaths(rel: Rel): Item['paths'] {
             lookup === undefined
               ? undefined
               : { column: lookup.column, value: value!.eval, type: typeOf(scope, lookup.type) }
-          const bounds = systemBounds(rel, entry.relation, usable)
+          const bounds = systemBounds(rel, entry.relation, usable).concat(
+            terms.map((term) => ({
+              column: term.column,
+              strategy: equal,
+              value: compile(term.scope, term.value).eval,
+            })),
+          )
           return new LateRegisters(
             (registers) => new SystemScan(entry.relation, entry.alias, registers, filter, by, bounds),
             byColumn,

@@ -7,6 +7,7 @@ import { relationEntry } from '../../bind/from.ts'
 import { defaultOf } from '../../bind/modify.ts'
 import { conjuncts, rowKey, rowPresence } from '../../bind/scope.ts'
 import { emptyQuery } from '../../bind/select.ts'
+import { byReferencedTable } from '../../catalog/descriptor-indexes.ts'
 import type { IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { isNotNull, rejectsNull } from '../../catalog/not-null.ts'
 import { indexOfPart } from '../../catalog/partitions.ts'
@@ -179,7 +180,7 @@ export function prepareCascades(scope: PlanScope, of: (table: number) => RowWrit
   const { catalog } = scope.builder.context.names
   const seen = new Set<number>([])
   const visit = (oid: number): void => {
-    for (const child of catalog.relations()) {
+    for (const child of catalog.find('relation', byReferencedTable, [oid])) {
       if (seen.has(child.oid)) continue
       if (child.constraints.some((c) => c.type === 'f' && c.foreign!.table === oid)) {
         seen.add(child.oid)

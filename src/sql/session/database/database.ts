@@ -22,6 +22,7 @@ import {
   readCatalogVersions,
   type StoredChange,
 } from '../../catalog/catalog-store.ts'
+import { byOid } from '../../catalog/descriptor-indexes.ts'
 import type { DatabaseDescriptor, Descriptor, RoleDescriptor, SchemaDescriptor } from '../../catalog/descriptors.ts'
 import { storagesOf } from '../../catalog/descriptors.ts'
 import { withoutHeirs } from '../../catalog/inheritance.ts'
@@ -400,13 +401,11 @@ export class Database implements SqlDatabase {
     // A session may outlast the node's stop by its commit.
     if (this.#closed) return
     const catalog = this.#catalogs.get(database) ?? Catalog.empty(database)
-    const inside = [...catalog.relations(), ...catalog.types(), ...catalog.functions()].filter(
-      (d) => d.schema === schema,
-    )
+    const inside = (['relation', 'type', 'function'] as const).flatMap((kind) => catalog.inSchema(kind, schema))
     const relations = inside.filter((d) => d.kind === 'relation')
     const parts = relations.flatMap((r) => [...catalog.triggersOf(r.oid), catalog.statistics(r.oid) ?? []].flat())
     const oids = new Set([...inside, ...parts].map((d) => d.oid))
-    const comments = [...catalog.comments()].filter((c) => oids.has(c.oid))
+    const comments = catalog.find('comment', byOid, oids)
     const changes = [...inside, ...parts, ...comments, { kind: 'schema', oid: schema } as const].map(
       (d): Change => ({ kind: d.kind, oid: d.oid, sub: 'sub' in d ? d.sub : 0, descriptor: undefined }),
     )
@@ -589,7 +588,7 @@ export class Database implements SqlDatabase {
     if (this.#closed || this.io.dead) return
     const replaced = new Set(
       [...this.#catalogs.values()].flatMap((catalog) =>
-        [...catalog.relations()].flatMap((r) => r.replacedStorages ?? []),
+        catalog.mentioning('relation', this.#dead.keys()).flatMap((r) => r.replacedStorages ?? []),
       ),
     )
     // Replayed DDL takes no table locks, so a standby's readers may still use a dropped table.

@@ -36,6 +36,7 @@ function installChanges(database: Database, changes: readonly StoredChange[]): v
     for (const storage of storagesOf(relation)) dropped.delete(storage)
   }
   if (dropped.size === 0) return
-  for (const owner of byDatabase.keys()) for (const relation of database.catalog(owner).relations()) keep(relation)
+  for (const owner of byDatabase.keys())
+    for (const relation of database.catalog(owner).mentioning('relation', dropped)) keep(relation)
   database.reclaim([...dropped].filter((storage) => storage !== 0))
 }

@@ -26,6 +26,7 @@ export class OwnCatalog {
   #atSnapshot: Catalog | undefined
   /** On a standby, the catalog of a lasting snapshot: no table lock holds back replayed DDL. */
   #pinned: Catalog | undefined
+  #override: Catalog | undefined
   readonly #privileges = new PresentPrivileges()
   readonly #epoch: SessionEpoch
 
@@ -34,7 +35,19 @@ export class OwnCatalog {
     this.#everybodys = everybodys
   }
 
+  /** Runs synchronous, read-only work with another catalog as the current one. */
+  using<T>(catalog: Catalog, work: () => T): T {
+    const outer = this.#override
+    this.#override = catalog
+    try {
+      return work()
+    } finally {
+      this.#override = outer
+    }
+  }
+
   get current(): Catalog {
+    if (this.#override !== undefined) return this.#override
     const present = this.#everybodys()
     const now = this.#pinned === undefined ? present : this.#privileges.over(this.#pinned, present)
     if (this.#changes.length === 0) return now

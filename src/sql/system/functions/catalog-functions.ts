@@ -445,7 +445,7 @@ function sequences(): void {
     const c = r.columns.find((x) => x.name === column && !x.dropped)
     if (c === undefined)
       throw new DbError('undefined_column', `column "${column}" of relation "${r.name}" does not exist`)
-    for (const q of s.catalog.relations()) {
+    for (const q of s.catalog.mentioning('relation', [r.oid, c.identitySequence ?? 0])) {
       const owned = q.sequence !== undefined && q.sequence.ownedTable === r.oid && q.sequence.ownedColumn === c.number
       if (owned || c.identitySequence === q.oid)
         return `${quoteIdentifier(schemaName(s.names, q.schema))}.${quoteIdentifier(q.name)}`
@@ -611,7 +611,7 @@ function identify(s: DdlContext, classOid: number, oid: number, sub: number): Id
     case catalogs.opfamily:
       return ofMethod(s, 'operator family', oid, 'pg_opfamily', 'opf')
     case catalogs.constraint:
-      for (const r of s.catalog.relations()) {
+      for (const r of s.catalog.mentioning('relation', oid)) {
         const c = r.constraints.find((x) => x.oid === oid)
         if (c === undefined) continue
         const on = relationVisible(s.names, r) ? quoteIdentifier(r.name) : qualified(r.schema, r.name)

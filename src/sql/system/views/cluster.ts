@@ -24,8 +24,9 @@ import { customSrids } from '../../ddl/database/postgis-objects.ts'
 import type { CatalogAccess, DdlContext } from '../../session/contexts.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { builtinType } from '../../types/registry.ts'
-import { aclArray, type Cells, define, textArray } from './relation.ts'
+import { aclArray, type Cells, define, defineIndexed, textArray } from './relation.ts'
 import { derivedOid } from './relations.ts'
+import { everything, type Selection } from './search.ts'
 
 /** The classes whose comments go to pg_shdescription: databases, tablespaces, roles. */
 const sharedClasses = new Set([1262, 1213, 1260])
@@ -96,16 +97,16 @@ function* users(s: CatalogAccess): Iterable<Cells> {
   }
 }
 
-function* namespaces(s: DdlContext): Iterable<Cells> {
+function* namespaces(s: DdlContext, from: Selection): Iterable<Cells> {
   const everybody = aclArray(s, ['10=UC/10', '=U/10'])
-  yield { oid: 99, nspname: 'pg_toast', nspowner: 10 }
-  yield { oid: 11, nspname: 'pg_catalog', nspowner: 10, nspacl: everybody }
-  for (const n of s.catalog.schemas()) {
+  if (from.builtins) yield { oid: 99, nspname: 'pg_toast', nspowner: 10 }
+  if (from.builtins) yield { oid: 11, nspname: 'pg_catalog', nspowner: 10, nspacl: everybody }
+  for (const n of from.of('schema')) {
     const subject = schemaSubject(n)
     const acl = n.acl ?? (n.oid === 2200 ? formatAcl(grantsOn(s.catalog, subject)) : undefined)
     yield { oid: n.oid, nspname: n.name, nspowner: subject.owner, nspacl: aclArray(s, acl) }
   }
-  yield { oid: 13207, nspname: 'information_schema', nspowner: 10, nspacl: everybody }
+  if (from.builtins) yield { oid: 13207, nspname: 'information_schema', nspowner: 10, nspacl: everybody }
 }
 
 /** Comments on objects that are there from the start. */
@@ -124,12 +125,12 @@ export function commentOn(
   return s.catalog.comment(oid, sub) ?? (sub === 0 ? builtinComments.find((c) => c.oid === oid) : undefined)
 }
 
-function* descriptions(s: CatalogAccess, shared: boolean): Iterable<Cells> {
-  for (const c of shared ? [] : builtinComments) {
+function* descriptions(s: CatalogAccess, shared: boolean, from = everything(s.catalog)): Iterable<Cells> {
+  for (const c of shared || !from.builtins ? [] : builtinComments) {
     if (s.catalog.comment(c.oid) === undefined)
       yield { objoid: c.oid, classoid: c.classOid, objsubid: 0, description: c.text }
   }
-  for (const c of s.catalog.comments()) {
+  for (const c of from.of('comment')) {
     if (sharedClasses.has(c.classOid) !== shared) continue
     yield { objoid: c.oid, classoid: c.classOid, objsubid: c.sub, description: c.text }
   }
@@ -161,7 +162,7 @@ export function defineCluster(): void {
           set_option: membershipOption(r, group, 'set'),
         }
   })
-  define('pg_namespace', namespaces)
+  defineIndexed('pg_namespace', namespaces)
   define('pg_collation', (s) =>
     Array.from(s.catalog.collations(), ({ oid, name, schema, owner, provider, locale, nondeterministic }) => ({
       oid,
@@ -264,6 +265,6 @@ export function defineCluster(): void {
       initprivs: aclArray(s, [`${databaseOwner}=UC/${databaseOwner}`, `=U/${databaseOwner}`]),
     }
   })
-  define('pg_description', (s) => descriptions(s, false))
+  defineIndexed('pg_description', (s, from) => descriptions(s, false, from))
   define('pg_shdescription', (s) => descriptions(s, true))
 }

@@ -15,8 +15,9 @@ import { systemRelations } from '../../catalog/system-schema.ts'
 import type { DdlContext } from '../../ddl/context.ts'
 import type { Planning } from '../../session/contexts.ts'
 import { arrayOf } from '../../types/container/array.ts'
-import { type Cells, define, firstKey } from './relation.ts'
+import { type Cells, defineIndexed } from './relation.ts'
 import { nodeTree } from './relations.ts'
+import { firstKey } from './search.ts'
 
 /** Equality of the referenced and the referencing column, per column; 0 where there is none. */
 function equalities(s: Planning, left: readonly number[], right: readonly number[]): number[] {
@@ -104,12 +105,12 @@ export function systemKeyDefinition(oid: number): string | undefined {
 }
 
 export function defineConstraints(): void {
-  define('pg_constraint', function* (s) {
-    for (const { descriptor } of systemRelations())
+  defineIndexed('pg_constraint', function* (s, from) {
+    for (const { descriptor } of from.builtins ? systemRelations() : [])
       for (const c of descriptor.constraints) yield constraintRow(s, descriptor, c)
-    for (const r of s.catalog.relations()) for (const c of r.constraints) yield constraintRow(s, r, c)
-    for (const r of s.catalog.relations()) for (const c of r.columns) if (c.notNullConstraint) yield notNullRow(s, r, c)
-    for (const t of s.catalog.triggers()) {
+    for (const r of from.of('relation')) for (const c of r.constraints) yield constraintRow(s, r, c)
+    for (const r of from.of('relation')) for (const c of r.columns) if (c.notNullConstraint) yield notNullRow(s, r, c)
+    for (const t of from.of('trigger')) {
       if (t.deferral === undefined) continue
       const table = s.catalog.relationOf(t.table)
       const { deferrable, deferred } = t.deferral
@@ -124,7 +125,7 @@ export function defineConstraints(): void {
       }
       yield { ...constraintRow(s, table, c), conkey: null }
     }
-    for (const t of s.catalog.types()) {
+    for (const t of from.of('type')) {
       const notNull = t.notNullConstraint ? [{ ...t.notNullConstraint, validated: true, check: undefined }] : []
       for (const c of [...(t.checks ?? []), ...notNull]) {
         yield {

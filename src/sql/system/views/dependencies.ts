@@ -17,7 +17,7 @@ import { searchClasses, searchPartsOf } from '../../catalog/search-objects.ts'
 import { readByKey } from '../../execute/modify/partition-router.ts'
 import type { CatalogAccess } from '../../session/contexts.ts'
 import { firstUserOid, isCoreOid } from '../../types/oids.ts'
-import { type Cells, define } from './relation.ts'
+import { type Cells, defineIndexed } from './relation.ts'
 import { derivedOid } from './relations.ts'
 
 const classes = {
@@ -186,10 +186,10 @@ function* ofExtensions(s: CatalogAccess): Iterable<Cells> {
 }
 
 export function defineDependencies(): void {
-  define('pg_depend', function* (s) {
-    for (const r of s.catalog.relations()) yield* ofRelation(s, r)
-    for (const t of s.catalog.types()) yield* ofType(s, t)
-    for (const f of s.catalog.functions()) {
+  defineIndexed('pg_depend', function* (s, from) {
+    for (const r of from.of('relation')) yield* ofRelation(s, r)
+    for (const t of from.of('type')) yield* ofType(s, t)
+    for (const f of from.of('function')) {
       yield row(['proc', f.oid], ['namespace', f.schema], 'n')
       if (isConstructor(f)) yield row(['proc', f.oid], ['type', f.result], 'i')
       for (const type of new Set([f.result, ...f.args.map((a) => a.type)]))
@@ -205,10 +205,11 @@ export function defineDependencies(): void {
         if (!isCoreOid(part)) yield row(['proc', f.oid], ['proc', part], 'n')
       if (f.sqlBody !== undefined) yield* ofTree(s, ['proc', f.oid], f.sqlBody.statements, undefined, 'n')
     }
-    for (const t of s.catalog.triggers()) {
+    for (const t of from.of('trigger')) {
       yield row(['trigger', t.oid], ['relation', t.table], 'a')
       if (t.func >= firstUserOid) yield row(['trigger', t.oid], ['proc', t.func], 'n')
     }
+    if (!from.builtins) return
     for (const o of s.catalog.searchObjects()) {
       yield row([o.kind, o.oid], ['namespace', o.schema], 'n')
       for (const part of searchPartsOf(o))

@@ -18,14 +18,19 @@ import { systemRelations } from '../../catalog/system-schema.ts'
 import { constraintText, deparserOver, viewDefinition } from '../../deparse/definitions.ts'
 import { deparse } from '../../deparse/expression.ts'
 import type { CatalogAccess, Planning } from '../../session/contexts.ts'
-import { type Cells, define } from './relation.ts'
+import { type Cells, define, defineIndexed } from './relation.ts'
+import { everything, type Selection } from './search.ts'
 import { collationCells, dataType, typedCells, typeMeasures, typeSchema } from './standard-types.ts'
 
 /** Relations that rows are about, the system's included: tables, views and what looks like them. */
-export function* visibleRelations(s: CatalogAccess, kinds = 'rv'): Iterable<RelationDescriptor> {
-  for (const { descriptor } of systemRelations())
+export function* visibleRelations(
+  s: CatalogAccess,
+  kinds = 'rv',
+  from = everything(s.catalog),
+): Iterable<RelationDescriptor> {
+  for (const { descriptor } of from.builtins ? systemRelations() : [])
     if (kinds.includes(descriptor.relkind) && schemaOfFact(s.catalog, descriptor.oid) !== undefined) yield descriptor
-  for (const r of s.catalog.relations()) {
+  for (const r of from.of('relation')) {
     const foreignTemporary = r.persistence === 't' && r.schema !== s.temporarySchema
     if (kinds.includes(r.relkind) && r.schema !== pgToast && !foreignTemporary && s.rights.touches(r)) yield r
   }
@@ -72,8 +77,11 @@ function columnRow(s: Planning, r: RelationDescriptor, c: Column, number: number
 type StandardConstraint = Constraint & { readonly type: keyof typeof types }
 
 /** All but exclusion constraints, which the standard does not know. */
-function* constraints(s: CatalogAccess): Iterable<{ r: RelationDescriptor; c: StandardConstraint; own: Cells }> {
-  for (const r of visibleRelations(s, 'r')) {
+function* constraints(
+  s: CatalogAccess,
+  from: Selection,
+): Iterable<{ r: RelationDescriptor; c: StandardConstraint; own: Cells }> {
+  for (const r of visibleRelations(s, 'r', from)) {
     const schema = schemaName(s.names, r.schema)
     for (const c of r.constraints
       .map((x) => ({ ...x, type: declaredType(s.catalog, x) }))
@@ -83,8 +91,8 @@ function* constraints(s: CatalogAccess): Iterable<{ r: RelationDescriptor; c: St
 }
 
 /** A NOT NULL column has a check in the standard's eyes, named by object ids. */
-function* notNulls(s: CatalogAccess): Iterable<{ r: RelationDescriptor; column: Column; own: Cells }> {
-  for (const r of visibleRelations(s, 'r')) {
+function* notNulls(s: CatalogAccess, from: Selection): Iterable<{ r: RelationDescriptor; column: Column; own: Cells }> {
+  for (const r of visibleRelations(s, 'r', from)) {
     for (const column of r.columns) {
       if (!rejectsNull(column) || column.dropped) continue
       yield {
@@ -102,8 +110,8 @@ function* notNulls(s: CatalogAccess): Iterable<{ r: RelationDescriptor; column: 
 
 const types = { p: 'PRIMARY KEY', u: 'UNIQUE', c: 'CHECK', f: 'FOREIGN KEY' }
 
-function* tableConstraints(s: CatalogAccess): Iterable<Cells> {
-  for (const { r, c, own } of constraints(s)) {
+function* tableConstraints(s: CatalogAccess, from: Selection): Iterable<Cells> {
+  for (const { r, c, own } of constraints(s, from)) {
     const nulls = c.type === 'u' ? yes(s.catalog.relation(c.index ?? 0)?.index?.nullsNotDistinct !== true) : null
     yield {
       ...own,
@@ -115,7 +123,7 @@ function* tableConstraints(s: CatalogAccess): Iterable<Cells> {
       nulls_distinct: nulls,
     }
   }
-  for (const { r, own } of notNulls(s))
+  for (const { r, own } of notNulls(s, from))
     yield {
       ...own,
       ...named(s, r),
@@ -126,8 +134,8 @@ function* tableConstraints(s: CatalogAccess): Iterable<Cells> {
     }
 }
 
-function* keyColumns(s: CatalogAccess): Iterable<Cells> {
-  for (const { r, c, own } of constraints(s)) {
+function* keyColumns(s: CatalogAccess, from: Selection): Iterable<Cells> {
+  for (const { r, c, own } of constraints(s, from)) {
     if (c.type === 'c') continue
     const unique =
       c.foreign === undefined ? undefined : s.catalog.relation(c.index ?? 0)?.index?.columns.map((x) => x.column)
@@ -154,8 +162,8 @@ function checkColumns(c: Constraint): number[] {
   return [...out].sort((a, b) => a - b)
 }
 
-function* constraintColumns(s: CatalogAccess): Iterable<Cells> {
-  for (const { r, c, own } of constraints(s)) {
+function* constraintColumns(s: CatalogAccess, from: Selection): Iterable<Cells> {
+  for (const { r, c, own } of constraints(s, from)) {
     const table = c.foreign === undefined ? r : s.catalog.relationOf(c.foreign.table)
     const columns = c.foreign?.columns ?? (c.type === 'c' ? checkColumns(c) : c.columns)
     for (const n of columns) yield { ...named(s, table), column_name: table.columns[n - 1].name, ...own }
@@ -164,8 +172,8 @@ function* constraintColumns(s: CatalogAccess): Iterable<Cells> {
 
 const rules = { a: 'NO ACTION', r: 'RESTRICT', c: 'CASCADE', n: 'SET NULL', d: 'SET DEFAULT' }
 
-function* references(s: CatalogAccess): Iterable<Cells> {
-  for (const { c, own } of constraints(s)) {
+function* references(s: CatalogAccess, from: Selection): Iterable<Cells> {
+  for (const { c, own } of constraints(s, from)) {
     if (c.foreign === undefined) continue
     const target = s.catalog.relationOf(c.foreign.table)
     const unique = target.constraints.find((x) => x.type !== 'f' && x.index === c.index && c.index !== undefined)
@@ -182,7 +190,8 @@ function* references(s: CatalogAccess): Iterable<Cells> {
 }
 
 function* checks(s: Planning): Iterable<Cells> {
-  for (const { r, c, own } of constraints(s))
+  const from = everything(s.catalog)
+  for (const { r, c, own } of constraints(s, from))
     if (c.type === 'c')
       yield { ...own, check_clause: /^CHECK \(([\s\S]*?)\)(?: NOT VALID)?$/.exec(constraintText(s, r, c, false))![1] }
   for (const t of s.catalog.types()) {
@@ -195,7 +204,7 @@ function* checks(s: Planning): Iterable<Cells> {
       }
     }
   }
-  for (const { column, own } of notNulls(s))
+  for (const { column, own } of notNulls(s, from))
     yield { ...own, check_clause: `${quoteIdentifier(column.name)} IS NOT NULL` }
 }
 
@@ -272,16 +281,16 @@ function defineColumnUses(): void {
 
 function defineNames(): void {
   define('information_schema.information_schema_catalog_name', (s) => [{ catalog_name: s.databaseName }])
-  define('information_schema.schemata', function* (s) {
+  defineIndexed('information_schema.schemata', function* (s, from) {
     const owner = (oid: number) => roleName(s.catalog, oid)
-    for (const name of ['pg_toast', 'pg_catalog', 'information_schema'])
+    for (const name of from.builtins ? ['pg_toast', 'pg_catalog', 'information_schema'] : [])
       yield { catalog_name: s.databaseName, schema_name: name, schema_owner: owner(10) }
-    for (const n of s.catalog.schemas())
+    for (const n of from.of('schema'))
       if (s.rights.touches(n))
         yield { catalog_name: s.databaseName, schema_name: n.name, schema_owner: owner(schemaSubject(n).owner) }
   })
-  define('information_schema.sequences', function* (s) {
-    for (const r of visibleRelations(s, 'S')) {
+  defineIndexed('information_schema.sequences', function* (s, from) {
+    for (const r of visibleRelations(s, 'S', from)) {
       const q = r.sequence!
       if (q.identity === true) continue
       const m = typeMeasures(s, q.type, -1)
@@ -302,8 +311,8 @@ function defineNames(): void {
 }
 
 export function defineInformationSchema(): void {
-  define('information_schema.tables', function* (s) {
-    for (const r of visibleRelations(s)) {
+  defineIndexed('information_schema.tables', function* (s, from) {
+    for (const r of visibleRelations(s, 'rv', from)) {
       const temporary = r.persistence === 't'
       const type = r.ofType === undefined ? undefined : s.catalog.type(r.ofType)
       yield {
@@ -318,11 +327,12 @@ export function defineInformationSchema(): void {
       }
     }
   })
-  define('information_schema.columns', function* (s) {
-    for (const r of visibleRelations(s)) for (const c of r.columns) if (!c.dropped) yield columnRow(s, r, c, c.number)
+  defineIndexed('information_schema.columns', function* (s, from) {
+    for (const r of visibleRelations(s, 'rv', from))
+      for (const c of r.columns) if (!c.dropped) yield columnRow(s, r, c, c.number)
   })
-  define('information_schema.views', function* (s) {
-    for (const r of visibleRelations(s, 'v')) {
+  defineIndexed('information_schema.views', function* (s, from) {
+    for (const r of visibleRelations(s, 'v', from)) {
       yield {
         ...named(s, r),
         view_definition: viewDefinition(s, r.oid, false) ?? null,
@@ -335,15 +345,15 @@ export function defineInformationSchema(): void {
       }
     }
   })
-  define('information_schema.table_constraints', tableConstraints)
-  define('information_schema.key_column_usage', keyColumns)
-  define('information_schema.constraint_column_usage', constraintColumns)
-  define('information_schema.constraint_table_usage', function* (s) {
-    for (const { r, c, own } of constraints(s))
+  defineIndexed('information_schema.table_constraints', tableConstraints)
+  defineIndexed('information_schema.key_column_usage', keyColumns)
+  defineIndexed('information_schema.constraint_column_usage', constraintColumns)
+  defineIndexed('information_schema.constraint_table_usage', function* (s, from) {
+    for (const { r, c, own } of constraints(s, from))
       if (c.type !== 'c')
         yield { ...named(s, c.foreign === undefined ? r : s.catalog.relationOf(c.foreign.table)), ...own }
   })
-  define('information_schema.referential_constraints', references)
+  defineIndexed('information_schema.referential_constraints', references)
   define('information_schema.check_constraints', checks)
   define('information_schema.column_udt_usage', function* (s) {
     for (const r of s.catalog.relations()) {

@@ -17,22 +17,27 @@ import { shownAcl } from '../../catalog/privileges.ts'
 import {
   type ColumnBound,
   laterColumns,
+  type Rows,
   registerSystemRelation,
-  type SystemSession,
+  type SearchKeys,
 } from '../../catalog/system-schema.ts'
 import type { DdlContext } from '../../session/contexts.ts'
 import { arrayOf, SqlArray } from '../../types/container/array.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { Value } from '../../types/type.ts'
+import { everything, firstKey, type Selection, searchingReader } from './search.ts'
+import { searchKeys } from './search-keys.ts'
 
 /** A row by column name. */
 export type Cells = Readonly<Record<string, Value>>
 export type Maker = (session: DdlContext, bounds: readonly ColumnBound[]) => Iterable<Cells>
+type SelectiveMaker = (session: DdlContext, from: Selection) => Iterable<Cells>
 
 interface Definition {
-  readonly make: Maker
+  readonly make: (session: DdlContext, bounds: readonly ColumnBound[], from: Selection) => Iterable<Cells>
+  readonly keys?: SearchKeys
   readonly stable: boolean
-  readonly searchable: readonly string[] | undefined
+  readonly searchable?: readonly string[]
 }
 
 const definitions = new Map<string, Definition>()
@@ -44,7 +49,12 @@ export function define(
   live: 'stable' | 'live' = 'stable',
   searchable?: readonly string[],
 ): void {
-  definitions.set(name, { make, stable: live === 'stable', searchable })
+  definitions.set(name, { make: (s, bounds) => make(s, bounds), stable: live === 'stable', searchable })
+}
+
+/** Defines a relation that has `searchKeys`. */
+export function defineIndexed(name: string, make: SelectiveMaker): void {
+  definitions.set(name, { make: (s, _bounds, from) => make(s, from), stable: true, keys: searchKeys[name] })
 }
 
 /** int2vector and oidvector. */
@@ -215,9 +225,6 @@ export function registerDefined(): void {
     )
 }
 
-/** Ids of the keys of the catalogs: their index's, moved to where no other object is. */
-export const firstKey = 0x7000_0000
-
 let keys: Map<string, Constraint[]> | undefined
 
 /** The primary key and the unique ones of a catalog. */
@@ -261,10 +268,12 @@ function register(fact: Fact, columns: readonly Column[]): void {
     rowType: Number(fact.reltype),
   }
   const definition = definitions.get(schema === informationSchema ? `information_schema.${name}` : name)
-  const make = (session: DdlContext, bounds: readonly ColumnBound[] = []): readonly (readonly Value[])[] => {
+  const make = (session: DdlContext, bounds: readonly ColumnBound[] = [], from = everything(session.catalog)): Rows => {
     const own =
-      definition === undefined ? [] : Array.from(definition.make(session, bounds), (cells) => rowOf(columns, cells))
-    const facts = schema === 11 && !madeWhole.has(name) ? factsOf(name) : []
+      definition === undefined
+        ? []
+        : Array.from(definition.make(session, bounds, from), (cells) => rowOf(columns, cells))
+    const facts = from.builtins && schema === 11 && !madeWhole.has(name) ? factsOf(name) : []
     if (facts.length === 0) return own
     own.push(...Array.from(ofExtensions(session, name, columns, facts), (cells) => rowOf(columns, cells)))
     const base = builtins(name, columns, facts)
@@ -283,13 +292,15 @@ function register(fact: Fact, columns: readonly Column[]): void {
     }
     return rows
   }
+  const rows = (s: DdlContext, bounds?: readonly ColumnBound[]): Rows =>
+    shared && !s.cachedSettings.isDump ? sharedRows(s) : make(s, bounds)
+  const reader = (s: DdlContext) =>
+    searchingReader(s, definition?.keys ?? {}, (from) => (from ? make(s, [], from) : rows(s)))
   registerSystemRelation({
     descriptor,
-    stable,
     searchable: definition?.searchable,
-    rows: (session: SystemSession, bounds) =>
-      shared && !(session as DdlContext).cachedSettings.isDump
-        ? sharedRows(session as DdlContext)
-        : make(session as DdlContext, bounds),
+    keys: definition?.keys,
+    rows: (session, bounds) => rows(session as DdlContext, bounds),
+    reader: stable ? (session) => reader(session as DdlContext) : undefined,
   })
 }

@@ -18,11 +18,13 @@ import { isValidIndex, partitionKeyOf } from '../../catalog/partitions.ts'
 import { systemAcl } from '../../catalog/privileges.ts'
 import { findAccessMethod } from '../../ddl/index/index-definer.ts'
 import { relationOptions } from '../../ddl/table-hooks.ts'
+import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
 import { defaultOperatorClass } from '../../functions/registry.ts'
 import type { Expr, Query } from '../../query.ts'
 import type { CatalogAccess, DdlContext, Planning } from '../../session/contexts.ts'
 import { arrayOf } from '../../types/container/array.ts'
-import { aclArray, type Cells, define, textArray, vector } from './relation.ts'
+import { aclArray, type Cells, defineIndexed, textArray, vector } from './relation.ts'
+import type { Selection } from './search.ts'
 
 const heap = 2
 const storageCodes: Record<string, string> = { plain: 'p', external: 'e', extended: 'x', main: 'm' }
@@ -76,10 +78,17 @@ export function layoutOf(s: CatalogAccess, type: number): TypeLayout {
   }
 }
 
-function classRow(s: DdlContext, r: RelationDescriptor, referenced: ReadonlySet<number>): Cells {
+/** Foreign keys count as triggers on both of their tables. */
+export function hasTriggers({ catalog }: CatalogAccess, r: RelationDescriptor): boolean {
+  return (
+    catalog.triggersOf(r.oid).length > 0 ||
+    r.constraints.some((c) => c.type === 'f') ||
+    referencesTo(catalog, r.oid).length > 0
+  )
+}
+
+function classRow(s: DdlContext, r: RelationDescriptor): Cells {
   const table = r.relkind === 'r' || r.relkind === 'm'
-  const triggers =
-    s.catalog.triggersOf(r.oid).length > 0 || referenced.has(r.oid) || r.constraints.some((c) => c.type === 'f')
   const statistics = s.catalog.statistics(r.oid)
   return {
     oid: r.oid,
@@ -104,7 +113,7 @@ function classRow(s: DdlContext, r: RelationDescriptor, referenced: ReadonlySet<
       (s.cachedSettings.isDump ? r.columns.filter((c) => c.notNullConstraint).length : 0),
     relhasrules: r.view !== undefined || r.rules !== undefined,
     relhassubclass: r.heirs !== undefined || (r.partitioning?.parts.length ?? 0) > 0,
-    relhastriggers: triggers,
+    relhastriggers: hasTriggers(s, r),
     relrowsecurity: r.rowSecurity === true,
     relforcerowsecurity: r.forceRowSecurity === true,
     relispopulated: r.unpopulated !== true,
@@ -120,7 +129,7 @@ function isPartitionedIndex(s: CatalogAccess, { index }: RelationDescriptor): bo
   return index !== undefined && s.catalog.relation(index.table)?.partitioning !== undefined
 }
 
-function* classes(s: DdlContext): Iterable<Cells> {
+function* builtinClasses(s: DdlContext): Iterable<Cells> {
   const indexed = new Set(factsOf('pg_index').map((f) => f.indrelid))
   for (const f of factsOf('pg_class')) {
     const schema = schemaOfFact(s.catalog, Number(f.oid), Number(f.relnamespace))
@@ -163,10 +172,11 @@ function* classes(s: DdlContext): Iterable<Cells> {
       relreplident: 'n',
     }
   }
-  const referenced = new Set<number>()
-  for (const r of s.catalog.relations())
-    for (const c of r.constraints) if (c.foreign !== undefined) referenced.add(c.foreign.table)
-  for (const r of s.catalog.relations()) yield classRow(s, r, referenced)
+}
+
+function* classes(s: DdlContext, from: Selection): Iterable<Cells> {
+  if (from.builtins) yield* builtinClasses(s)
+  for (const r of from.of('relation')) yield classRow(s, r)
 }
 
 const systemColumns: readonly [string, number, number, number][] = [
@@ -285,8 +295,8 @@ export function indexColumnNames(s: Planning, index: IndexInfo): string[] {
   })
 }
 
-function* userAttributes(s: DdlContext): Iterable<Cells> {
-  for (const r of s.catalog.relations()) {
+function* userAttributes(s: DdlContext, from: Selection): Iterable<Cells> {
+  for (const r of from.of('relation')) {
     if (r.relkind === 'r' || r.relkind === 'm' || r.relkind === 'S') yield* systemAttributes(r.oid)
     if (r.relkind === 'S') for (const c of sequenceColumns) yield attribute(s, r.oid, c, c.name)
     else if (r.relkind === 'i') {
@@ -362,17 +372,17 @@ function systemCatalogAttributes(): readonly Cells[] {
   return out
 }
 
-function* attributes(s: DdlContext): Iterable<Cells> {
-  for (const row of systemCatalogAttributes()) {
+function* attributes(s: DdlContext, from: Selection): Iterable<Cells> {
+  for (const row of from.builtins ? systemCatalogAttributes() : []) {
     if (schemaOfFact(s.catalog, row.attrelid) === undefined) continue
     const acl = s.catalog.relation(row.attrelid)?.columns[row.attnum - 1]?.acl
     yield acl === undefined ? row : { ...row, attacl: aclArray(s, acl) }
   }
-  yield* userAttributes(s)
+  yield* userAttributes(s, from)
 }
 
-function* indexes(s: CatalogAccess): Iterable<Cells> {
-  for (const f of factsOf('pg_index')) {
+function* indexes(s: CatalogAccess, from: Selection): Iterable<Cells> {
+  for (const f of from.builtins ? factsOf('pg_index') : []) {
     const keys = f.indkey!.split(' ').map(Number)
     yield {
       indexrelid: Number(f.indexrelid),
@@ -394,7 +404,7 @@ function* indexes(s: CatalogAccess): Iterable<Cells> {
       ),
     }
   }
-  for (const r of s.catalog.relations()) {
+  for (const r of from.of('relation')) {
     const { index } = r
     if (index === undefined) continue
     const table = s.catalog.relationOf(index.table)
@@ -434,8 +444,8 @@ function* indexes(s: CatalogAccess): Iterable<Cells> {
   }
 }
 
-function* defaults(s: CatalogAccess): Iterable<Cells> {
-  for (const r of s.catalog.relations()) {
+function* defaults(_s: CatalogAccess, from: Selection): Iterable<Cells> {
+  for (const r of from.of('relation')) {
     if (r.relkind === 'i') continue
     for (const c of r.columns) {
       const expr = c.dropped ? undefined : (c.generated ?? c.default)
@@ -455,8 +465,8 @@ export function triggerType(t: TriggerDescriptor): number {
   )
 }
 
-function* triggers(s: CatalogAccess): Iterable<Cells> {
-  for (const t of s.catalog.triggers()) {
+function* triggers(_s: CatalogAccess, from: Selection): Iterable<Cells> {
+  for (const t of from.of('trigger')) {
     yield {
       oid: t.oid,
       tgrelid: t.table,
@@ -480,13 +490,13 @@ function* triggers(s: CatalogAccess): Iterable<Cells> {
 }
 
 export function defineRelations(): void {
-  define('pg_class', classes)
-  define('pg_attribute', attributes)
-  define('pg_index', indexes)
-  define('pg_attrdef', defaults)
-  define('pg_trigger', triggers)
-  define('pg_rewrite', function* (s) {
-    for (const r of s.catalog.relations()) {
+  defineIndexed('pg_class', classes)
+  defineIndexed('pg_attribute', attributes)
+  defineIndexed('pg_index', indexes)
+  defineIndexed('pg_attrdef', defaults)
+  defineIndexed('pg_trigger', triggers)
+  defineIndexed('pg_rewrite', function* (_s, from) {
+    for (const r of from.of('relation')) {
       for (const rule of r.rules ?? [])
         yield {
           oid: rule.oid,
@@ -511,8 +521,8 @@ export function defineRelations(): void {
       }
     }
   })
-  define('pg_policy', function* (s) {
-    for (const r of s.catalog.relations())
+  defineIndexed('pg_policy', function* (_s, from) {
+    for (const r of from.of('relation'))
       for (const p of r.policies ?? [])
         yield {
           oid: p.oid,
@@ -525,16 +535,16 @@ export function defineRelations(): void {
           polwithcheck: p.check === undefined ? null : nodeTree(p.check),
         }
   })
-  define('pg_inherits', function* (s) {
-    for (const r of s.catalog.relations()) {
+  defineIndexed('pg_inherits', function* (_s, from) {
+    for (const r of from.of('relation')) {
       const parent = r.partitionOf?.parent ?? r.index?.partOf
       const parents = parent === undefined ? (r.parents ?? []) : [parent]
       for (const [i, inhparent] of parents.entries())
         yield { inhrelid: r.oid, inhparent, inhseqno: i + 1, inhdetachpending: false }
     }
   })
-  define('pg_partitioned_table', function* (s) {
-    for (const r of s.catalog.relations()) {
+  defineIndexed('pg_partitioned_table', function* (s, from) {
+    for (const r of from.of('relation')) {
       if (r.partitioning === undefined) continue
       const { strategy, columns, exprs, parts } = r.partitioning
       const keys = partitionKeyOf(r)
@@ -559,8 +569,8 @@ export function defineRelations(): void {
       }
     }
   })
-  define('pg_sequence', function* (s) {
-    for (const r of s.catalog.relations()) {
+  defineIndexed('pg_sequence', function* (_s, from) {
+    for (const r of from.of('relation')) {
       const q = r.sequence
       if (q === undefined) continue
       const n = (text: string) => (Number.isSafeInteger(Number(text)) ? Number(text) : BigInt(text))
@@ -576,8 +586,8 @@ export function defineRelations(): void {
       }
     }
   })
-  define('pg_statistic', function* (s) {
-    for (const r of s.catalog.relations()) {
+  defineIndexed('pg_statistic', function* (s, from) {
+    for (const r of from.of('relation')) {
       const statistics = s.catalog.statistics(r.oid)
       if (statistics === undefined) continue
       for (const [number, c] of Object.entries(statistics.columns)) {

@@ -11,7 +11,7 @@ import { deparseAlone } from '../../deparse/definitions.ts'
 import { defaultOperatorClass } from '../../functions/registry.ts'
 import type { DdlContext } from '../../session/contexts.ts'
 import { arrayOf } from '../../types/container/array.ts'
-import { aclArray, type Cells, define, textArray, vector } from './relation.ts'
+import { aclArray, type Cells, define, defineIndexed, textArray, vector } from './relation.ts'
 import { layoutOf, nodeTree } from './relations.ts'
 
 const inputs: Record<TypeDescriptor['form'], readonly [string, string, string, string]> = {
@@ -122,26 +122,26 @@ function procRow(s: DdlContext, f: FunctionDescriptor): Cells {
 }
 
 export function defineTypes(): void {
-  define('pg_type', function* (s) {
-    for (const t of s.catalog.types()) yield typeRow(s, t)
+  defineIndexed('pg_type', function* (s, from) {
+    for (const t of from.of('type')) yield typeRow(s, t)
   })
-  define('pg_enum', function* (s) {
-    for (const t of s.catalog.types()) {
+  defineIndexed('pg_enum', function* (_s, from) {
+    for (const t of from.of('type')) {
       for (const l of t.labels ?? []) yield { oid: l.oid, enumtypid: t.oid, enumsortorder: l.order, enumlabel: l.label }
     }
   })
-  define('pg_range', function* (s) {
-    for (const { oid, subtype, multirange } of s.catalog.types()) {
+  defineIndexed('pg_range', function* (s, from) {
+    for (const { oid, subtype, multirange } of from.of('type')) {
       if (subtype === undefined) continue
       const rngsubopc = defaultOperatorClass(403, classInput(s.types.types.type(subtype)))?.oid ?? 0
       yield { rngtypid: oid, rngsubtype: subtype, rngmultitypid: multirange!, rngsubopc }
     }
   })
-  define('pg_proc', function* (s) {
-    for (const f of s.catalog.functions()) yield procRow(s, f)
+  defineIndexed('pg_proc', function* (s, from) {
+    for (const f of from.of('function')) yield procRow(s, f)
   })
-  define('pg_aggregate', function* (s) {
-    for (const f of s.catalog.functions()) {
+  defineIndexed('pg_aggregate', function* (_s, from) {
+    for (const f of from.of('function')) {
       if (f.aggregate === undefined) continue
       yield {
         aggfnoid: f.oid,

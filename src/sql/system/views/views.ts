@@ -17,22 +17,25 @@ import { arrayOf } from '../../types/container/array.ts'
 import { Interval } from '../../types/datetime/interval.ts'
 import { findZone, zoneNames } from '../../types/datetime/time-zone.ts'
 import { builtinType } from '../../types/registry.ts'
-import { type Cells, define } from './relation.ts'
+import { type Cells, define, defineIndexed } from './relation.ts'
+import { hasTriggers } from './relations.ts'
+import { everything, type Selection } from './search.ts'
 
 /** Users' relations of some kinds with their schema's and owner's names. */
 export function* relationsOf(
   s: CatalogAccess,
   kinds: string,
+  from = everything(s.catalog),
 ): Iterable<{ r: RelationDescriptor; schema: string; owner: string }> {
-  for (const r of s.catalog.relations()) {
+  for (const r of from.of('relation')) {
     if (kinds.includes(r.relkind))
       yield { r, schema: schemaName(s.names, r.schema), owner: s.catalog.role(r.owner)?.name ?? '' }
   }
 }
 
-function* tables(s: CatalogAccess): Iterable<Cells> {
+function* tables(s: CatalogAccess, from: Selection): Iterable<Cells> {
   const indexed = new Set(factsOf('pg_index').map((f) => f.indrelid))
-  for (const f of factsOf('pg_class')) {
+  for (const f of from.builtins ? factsOf('pg_class') : []) {
     if (f.relkind !== 'r') continue
     yield {
       schemaname: schemaName(s.names, Number(f.relnamespace)),
@@ -45,25 +48,22 @@ function* tables(s: CatalogAccess): Iterable<Cells> {
       rowsecurity: false,
     }
   }
-  const referenced = new Set<number>()
-  for (const r of s.catalog.relations())
-    for (const c of r.constraints) if (c.foreign !== undefined) referenced.add(c.foreign.table).add(r.oid)
-  for (const { r, schema, owner } of relationsOf(s, 'r')) {
+  for (const { r, schema, owner } of relationsOf(s, 'r', from)) {
     yield {
       schemaname: schema,
       tablename: r.name,
       tableowner: owner,
       hasindexes: r.indexes.length > 0,
       hasrules: false,
-      hastriggers: referenced.has(r.oid) || s.catalog.triggersOf(r.oid).length > 0,
+      hastriggers: hasTriggers(s, r),
       rowsecurity: r.rowSecurity === true,
     }
   }
 }
 
-function* indexes(s: Planning): Iterable<Cells> {
+function* indexes(s: Planning, from: Selection): Iterable<Cells> {
   const names = new Map(factsOf('pg_class').map((f) => [f.oid, f.relname]))
-  for (const f of factsOf('pg_index')) {
+  for (const f of from.builtins ? factsOf('pg_index') : []) {
     const table = names.get(f.indrelid)
     const columns = factsOf('pg_attribute').filter((a) => a.attrelid === f.indrelid)
     const keys = f.indkey!.split(' ').map((k) => columns.find((a) => a.attnum === k)?.attname ?? '')
@@ -74,7 +74,7 @@ function* indexes(s: Planning): Iterable<Cells> {
       indexdef: `CREATE ${f.indisunique === 't' ? 'UNIQUE ' : ''}INDEX ${f.relname} ON pg_catalog.${table} USING btree (${keys.join(', ')})`,
     }
   }
-  for (const { r, schema } of relationsOf(s, 'i')) {
+  for (const { r, schema } of relationsOf(s, 'i', from)) {
     const table = s.catalog.relationOf(r.index!.table)
     yield {
       schemaname: schema,
@@ -107,8 +107,8 @@ function* sequences(s: CatalogAccess & NodeAccess): Iterable<Cells> {
   }
 }
 
-function* statistics(s: CatalogAccess): Iterable<Cells> {
-  for (const { r, schema } of relationsOf(s, 'rm')) {
+function* statistics(s: CatalogAccess, from: Selection): Iterable<Cells> {
+  for (const { r, schema } of relationsOf(s, 'rm', from)) {
     if (isSecured(s.rights, r)) continue
     const found = s.catalog.statistics(r.oid)
     for (const [number, c] of Object.entries(found?.columns ?? {})) {
@@ -183,18 +183,18 @@ function* timeZones(s: NodeAccess): Iterable<Cells> {
 }
 
 export function defineViews(): void {
-  define('pg_tables', tables)
-  define('pg_indexes', indexes)
+  defineIndexed('pg_tables', tables)
+  defineIndexed('pg_indexes', indexes)
   define('pg_sequences', sequences, 'live')
-  define('pg_stats', statistics)
+  defineIndexed('pg_stats', statistics)
   define('pg_settings', settings, 'live')
-  define('pg_views', function* (s) {
-    for (const { r, schema, owner } of relationsOf(s, 'v'))
+  defineIndexed('pg_views', function* (s, from) {
+    for (const { r, schema, owner } of relationsOf(s, 'v', from))
       yield { schemaname: schema, viewname: r.name, viewowner: owner, definition: viewDefinition(s, r.oid, false) }
   })
-  define('pg_policies', function* (s) {
+  defineIndexed('pg_policies', function* (s, from) {
     const commands = { '*': 'ALL', r: 'SELECT', a: 'INSERT', w: 'UPDATE', d: 'DELETE' }
-    for (const { r, schema } of relationsOf(s, 'r'))
+    for (const { r, schema } of relationsOf(s, 'r', from))
       for (const p of r.policies ?? []) {
         const text = (e: Expr | undefined) => (e === undefined ? null : deparse(deparserOver(s, r, false), e))
         yield {
@@ -209,8 +209,8 @@ export function defineViews(): void {
         }
       }
   })
-  define('pg_matviews', function* (s) {
-    for (const { r, schema, owner } of relationsOf(s, 'm')) {
+  defineIndexed('pg_matviews', function* (s, from) {
+    for (const { r, schema, owner } of relationsOf(s, 'm', from)) {
       yield {
         schemaname: schema,
         matviewname: r.name,
@@ -221,8 +221,8 @@ export function defineViews(): void {
       }
     }
   })
-  define('pg_rules', function* (s) {
-    for (const { r, schema } of relationsOf(s, 'rvm')) {
+  defineIndexed('pg_rules', function* (s, from) {
+    for (const { r, schema } of relationsOf(s, 'rvm', from)) {
       const common = { schemaname: schema, tablename: r.name }
       if (r.relkind === 'm') yield { ...common, rulename: '_RETURN', definition: ruleDefinition(s, r, false) }
       for (const rule of r.rules ?? [])

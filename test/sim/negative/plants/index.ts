@@ -5,6 +5,7 @@
 import type { Plant } from '../plant.ts'
 import { accessPlants } from './access.ts'
 import { bulkPlants } from './bulk.ts'
+import { catalogPlants } from './catalog.ts'
 import { embeddingPlants } from './embedding.ts'
 import { executionPlants } from './execution.ts'
 import { feedPlants } from './feed.ts'
@@ -65,6 +66,7 @@ export const plants: readonly Plant[] = [
   ...knobPlants,
   ...resultPlants,
   ...laterSqlPlants,
+  ...catalogPlants,
   ...executionPlants,
   ...resourcePlants,
   ...importPlants,

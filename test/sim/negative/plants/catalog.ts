@@ -1,0 +1,33 @@
+/** Planted bugs in the catalog's indexes. */
+import type { Plant } from '../plant.ts'
+
+const test = 'test/sql/resources/catalog-scale.test.ts'
+
+export const catalogPlants: readonly Plant[] = [
+  {
+    name: 'catalog-index-not-maintained',
+    breaks: 'Each catalog snapshot builds its indexes from all descriptors.',
+    edits: [{ file: 'sql/catalog/descriptor-map.ts', find: 'this.#used?.add(index)', replace: '' }],
+    wishes: {},
+    test,
+    guards: /other tenants/,
+  },
+  {
+    name: 'catalog-search-misses-builtins',
+    breaks: 'A search by name omits the system relations.',
+    edits: [{ file: 'sql/system/views/search.ts', find: 'builtinNames.has(name)', replace: 'false' }],
+    wishes: {},
+    test,
+    guards: /any key/,
+  },
+  {
+    name: 'catalog-search-sees-later-ddl',
+    breaks: 'A search makes the rows of old descriptors with the present catalog.',
+    edits: [
+      { file: 'sql/system/views/search.ts', find: 'withCatalog(catalog,', replace: 'withCatalog(session.catalog,' },
+    ],
+    wishes: {},
+    test,
+    guards: /later DDL/,
+  },
+]

@@ -174,7 +174,9 @@ function typeOid(context: ReturnType<Planning['bindContext']>, text: string): nu
 
 /** Resolves a type name with its modifier, such as `numeric(5, 2)`. */
 export function typeWritten(context: BindContext, text: string): { type: number; typmod: number } {
+  // Both forms parse only if the text is a type name alone: a stray parenthesis fails the first, an alias or a list the second.
   const [raw] = parse(`SELECT NULL::${text}`)
+  parse(`SELECT CAST(NULL AS ${text}\n)`)
   const cast = (raw.node as any).SelectStmt?.targetList?.[0].ResTarget.val.TypeCast
   if (cast === undefined) throw new DbError('syntax_error', `invalid type name "${text}"`)
   try {

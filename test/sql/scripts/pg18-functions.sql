@@ -84,3 +84,8 @@ create table wide (a halfvec(4000), b halfvec(4001)); create index on wide using
 create index on wide using hnsw (b halfvec_l2_ops)
 
 create index on wide using hnsw (a vector_l2_ops)
+
+create function type_error(name text) returns text language plpgsql as
+  $$ begin return pg_input_is_valid('1', name); exception when others then return sqlstate; end $$
+
+select name, type_error(name) from unnest(array['int, b int', 'int b', 'int; select 1', 'int from t', 'int::text', 'int), (1', 'numeric(3, 1) -- c']) name

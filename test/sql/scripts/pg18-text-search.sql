@@ -73,3 +73,8 @@ create text search configuration planned (copy = english); create table planned 
 select body from planned where to_tsvector('planned', body) @@ to_tsquery('planned', 'cat')
 
 select case when to_tsvector('planned', 'cats') @@ 'cat' then 1 else 1 / 0 end
+
+create text search configuration stored_words (copy = simple);
+create table stored_text (body text, words tsvector generated always as (to_tsvector('stored_words', body)) stored)
+
+drop text search configuration stored_words

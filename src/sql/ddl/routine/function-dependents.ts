@@ -341,7 +341,7 @@ function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): 
               removeDefault(session, r.oid, c.number)
             }
           : () => dropColumn(session, session.catalog.relationOf(r.oid), c.name, true)
-      yield { name: `default value for column ${c.name} of ${name}`, needs, drop }
+      yield { name: `${c.generated ? '' : 'default value for '}column ${c.name} of ${name}`, needs, drop }
     }
     for (const c of r.constraints) {
       const needs = going.in(c.check)

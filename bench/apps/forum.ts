@@ -213,4 +213,8 @@ export const forum: Case[] = [
       insert into tally select n, n from generate_series(0, 29999) n`,
   },
   { name: 'one of 300 partitions', sql: (i) => ['select * from tally where day = $1', [(i * 89) % 30_000]] },
+  {
+    name: 'columns after DDL',
+    sql: "comment on table tally_0 is 'first'; select attname from pg_attribute where attrelid = 'tally_0'::regclass",
+  },
 ]

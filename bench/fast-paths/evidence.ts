@@ -21,6 +21,7 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
         compiledRoutines: 'PL/pgSQL arithmetic',
         jsonItemAccess: 'path into a 90 KB jsonb',
         carriedColumns: 'update beside a 90 KB jsonb',
+        catalogSearch: 'columns after DDL',
         partitionPruning: 'one of 300 partitions',
         'minRadixSortRows=1e9': 'window',
       },

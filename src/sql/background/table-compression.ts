@@ -6,6 +6,7 @@ import type { Database } from '../session/database/database.ts'
 import type { DatabaseService } from '../session/modules.ts'
 
 const prefix = 'compression='
+const hasCodec = ({ options = [] }: RelationDescriptor): boolean => options.some((option) => option.startsWith(prefix))
 
 export function tableCompression(database: Database): DatabaseService {
   let cached: Map<number, Codec> | undefined
@@ -24,7 +25,12 @@ function codecsByStorage(database: Database): Map<number, Codec> {
   const found = new Map<number, Codec>()
   for (const { oid } of database.catalog(database.anyDatabase()).databases()) {
     const catalog = database.catalog(oid)
-    for (const relation of catalog.relations()) {
+    const affected = new Set(catalog.relationsWhere(hasCodec))
+    for (const relation of affected) {
+      for (const id of [...relation.indexes, ...(relation.partitioning?.parts ?? [])]) {
+        const part = catalog.relation(id)
+        if (part !== undefined) affected.add(part)
+      }
       const codec = codecOf(catalog, relation)
       if (codec !== undefined) found.set(relation.storage, codec)
     }

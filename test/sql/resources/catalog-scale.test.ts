@@ -1,7 +1,9 @@
 /** Work on one tenant's objects visits no descriptors of the others, and an index scan of a system relation equals a full scan. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { descriptorVisits } from '../../../src/sql/catalog/descriptor-map.ts'
+import { Execution } from '../../../src/sql/execute/execution.ts'
 import { searchKeys } from '../../../src/sql/system/views/search-keys.ts'
 import { scaled } from '../../scale.ts'
 import { reached, server } from './server.ts'
@@ -104,4 +106,13 @@ test('a cursor over system relations does not see later DDL', async () => {
   assert.equal(await s.admin.one('fetch c'), 't')
   await s.admin.query('drop table b.u')
   assert.equal(await s.admin.one('fetch c'), 'u')
+})
+
+test('a join tests only the rows of its key, also when the search falls back to all rows', async (t) => {
+  await using s = await server({ maxCatalogSearches: 2 })
+  await s.admin.query(tenant('a'))
+  const ticks = t.mock.method(Execution.prototype, 'tick').mock
+  await s.admin.query(`select (select count(*) from pg_depend where classid = 1259 and objid = c.oid offset 0)
+    from pg_class c`)
+  assert.ok(ticks.callCount() < 4 * (await s.admin.one('select count(*) from pg_class')))
 })

@@ -1,6 +1,8 @@
 /** Rows from elsewhere than tables: functions in FROM, system relations, set operations. */
+
 import { DbError, END, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { type ColumnBound, type Rows, systemRelation } from '../../catalog/system-schema.ts'
+import { SqlArray } from '../../types/container/array.ts'
 import { requireShape, type SqlRecord } from '../../types/container/record.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
@@ -97,7 +99,11 @@ export class SystemScan extends Operator {
   #at = 0
   #held = false
   readonly lookup: { readonly column: number; readonly value: (x: Execution) => Value; readonly type: Type } | undefined
-  readonly bounds: readonly (Omit<ColumnBound, 'value'> & { readonly value: (x: Execution) => Value })[]
+  readonly bounds: readonly (Omit<ColumnBound, 'value'> & {
+    readonly value: (x: Execution) => Value
+    /** Set for an equality on a key column. */
+    readonly key?: { readonly number: number; readonly type: Type }
+  })[]
 
   constructor(
     relation: number,
@@ -130,9 +136,17 @@ export class SystemScan extends Operator {
     const { lookup } = this
     const bounds = this.bounds.map((bound) => ({ ...bound, value: bound.value(x) }))
     const value = lookup?.value(x)
-    const parts = systemRows(x, this.relation, bounds).map((rows) =>
-      lookup === undefined ? rows : indexed(rows, lookup.column, lookup.type, value),
-    )
+    const parts = systemRows(x, this.relation, bounds).map((rows) => {
+      let fewest = lookup === undefined ? rows : indexed(rows, lookup.column, lookup.type, value)
+      // The reader may return all rows, and a nested loop must not test them all each time.
+      for (const { key, value: wanted } of bounds) {
+        if (key === undefined || fewest.length <= 1) continue
+        const find = (one: Value): Rows => indexed(rows, key.number, key.type, one)
+        const found = wanted instanceof SqlArray ? [...new Set(wanted.items)].flatMap(find) : find(wanted)
+        if (found.length < fewest.length) fewest = found
+      }
+      return fewest
+    })
     return parts.length === 1 ? parts[0] : parts[0].concat(...parts.slice(1))
   }
   next(x: Execution): Step {

@@ -1,6 +1,7 @@
 /** Access paths of system catalogs and views. */
 
 import { knobs, requireOrderingThread } from '../../../base/index.ts'
+import type { Column } from '../../catalog/descriptors.ts'
 import { keyClasses, type SearchKey, systemRelation } from '../../catalog/system-schema.ts'
 import { LateRegisters } from '../../execute/operators/rename.ts'
 import { SystemScan } from '../../execute/scan/sources.ts'
@@ -33,7 +34,7 @@ function systemBounds(rel: Rel, oid: number, conditions: readonly Condition[]): 
 }
 
 interface KeyTerm {
-  readonly column: string
+  readonly column: Column
   readonly key: SearchKey
   readonly scope: PlanScope
   readonly value: Expr
@@ -67,8 +68,10 @@ function keyTerms(rel: Rel, oid: number, conditions: readonly Condition[]): KeyT
   return conditions.flatMap((condition) =>
     (condition.volatile ? [] : equated(condition)).flatMap(([side, value]) => {
       const { scope } = condition
-      const column = columns.find(({ number }) => isColumn(rel, scope, side, number))?.name
-      return column === undefined || relsOf(scope, value).has(rel) ? [] : { column, key: keys[column], scope, value }
+      const column = columns.find(({ number }) => isColumn(rel, scope, side, number))
+      return column === undefined || relsOf(scope, value).has(rel)
+        ? []
+        : { column, key: keys[column.name], scope, value }
     }),
   )
 }
@@ -112,7 +115,8 @@ export function systemPaths(rel: Rel): Item['paths'] {
               : { column: lookup.column, value: value!.eval, type: typeOf(scope, lookup.type) }
           const bounds = systemBounds(rel, entry.relation, usable).concat(
             terms.map((term) => ({
-              column: term.column,
+              column: term.column.name,
+              key: { number: term.column.number, type: typeOf(scope, term.column.type) },
               strategy: equal,
               value: compile(term.scope, term.value).eval,
             })),

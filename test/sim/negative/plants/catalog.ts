@@ -30,4 +30,12 @@ export const catalogPlants: readonly Plant[] = [
     test,
     guards: /later DDL/,
   },
+  {
+    name: 'catalog-join-is-quadratic',
+    breaks: 'A join of system relations ignores its key when the reader returns all rows.',
+    edits: [{ file: 'sql/execute/scan/sources.ts', find: 'found.length < fewest.length', replace: 'false' }],
+    wishes: {},
+    test,
+    guards: /a join tests/,
+  },
 ]

@@ -4,17 +4,16 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { SimRandom } from '../../src/testing/sim-random.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
-import { scaled } from '../scale.ts'
+import { releaseTest } from '../scale.ts'
 import { until } from '../wait.ts'
 import { importOutput, onPath } from './import-pairs.ts'
 import { Workload } from './import-workload.ts'
 import { needsPostgres, needsPostgres18, rowsAt, startSource } from './postgres-source.ts'
 
 type Source = Awaited<ReturnType<typeof startSource>>
-const seeds = process.env.SEED?.split(',').map(Number) ?? Array.from({ length: scaled(2, 24) }, (_, i) => i + 1)
 const knobs =
   'wholeCopyBytes=2000,copyPieceRows=60,publisherSliceBytes=2000,copyRepairBytes=8000,subscriptionPollMs=100,subscriptionStatusMs=100'
 
@@ -69,9 +68,7 @@ async function run(seed: number, source: Source, cluster: ProcessCluster): Promi
   assert.deepEqual(await normalDump(source, url), await normalDump(source, from))
 }
 
-test('an import under random writes and DDL ends equal, or stops with the cause', {
-  skip: needsPostgres.skip || needsPostgres18.skip,
-}, async (t) => {
+async function runSeeds(t: TestContext, seeds: readonly number[]): Promise<void> {
   using old = await startSource(15)
   using current = await startSource(18)
   const cluster = new ProcessCluster(mkdtempSync(join(tmpdir(), 'lattice-import-')))
@@ -79,4 +76,12 @@ test('an import under random writes and DDL ends equal, or stops with the cause'
   await cluster.form(3, () => ({ under: ['env', `LATTICE_KNOBS=${knobs}`] }))
   for (const source of [old, current]) await rowsAt(source.url(), 'create role reader; create role writer')
   for (const seed of seeds) await t.test(`SEED=${seed}`, () => run(seed, seed % 2 === 0 ? current : old, cluster))
-})
+}
+
+const needsBoth = { skip: needsPostgres.skip || needsPostgres18.skip }
+
+test('an import under random writes and DDL ends equal, or stops with the cause', needsBoth, (t) =>
+  runSeeds(t, process.env.SEED?.split(',').map(Number) ?? [1, 2]),
+)
+
+releaseTest('the same with ten more seeds', needsBoth, (t) => runSeeds(t, [3, 4, 5, 6, 7, 8, 9, 10, 11, 12]))

@@ -1,7 +1,7 @@
 /** Any table, written in any supported dialect, imports with equal values or is refused with the cause. SEED replays one. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { scaled } from '../../../test/scale.ts'
+import { releaseTest } from '../../../test/scale.ts'
 import { DbError, open } from '../../client/index.ts'
 import { SimRandom } from '../../testing/sim-random.ts'
 import { type FileImportOptions, importFile } from './file-command.ts'
@@ -120,9 +120,9 @@ function drawFile(random: SimRandom) {
   return { name: 't.txt', rows, text, least, all: { ...options, type, filler: 'keep' } as const }
 }
 
-test('a table in any dialect imports with equal values, or is refused with the cause', async () => {
+async function checkFiles(count: number): Promise<void> {
   await using db = await open(':memory:')
-  const seeds = process.env.SEED ? [process.env.SEED] : Array.from({ length: scaled(100, 2000) }, (_, i) => `${i}`)
+  const seeds = process.env.SEED ? [process.env.SEED] : Array.from({ length: count }, (_, i) => `${i}`)
   let refused = 0
   for (const seed of seeds) {
     const random = new SimRandom(seed)
@@ -157,4 +157,8 @@ test('a table in any dialect imports with equal values, or is refused with the c
     }
   }
   assert.ok(refused <= Math.ceil(seeds.length / 2), `${refused} files were refused`)
-})
+}
+
+test('a table in any dialect imports with equal values, or is refused with the cause', () => checkFiles(100))
+
+releaseTest('the same with more files', () => checkFiles(2000))

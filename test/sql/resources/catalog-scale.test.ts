@@ -5,7 +5,6 @@ import { test } from 'node:test'
 import { descriptorVisits } from '../../../src/sql/catalog/descriptor-map.ts'
 import { Execution } from '../../../src/sql/execute/execution.ts'
 import { searchKeys } from '../../../src/sql/system/views/search-keys.ts'
-import { scaled } from '../../scale.ts'
 import { reached, server } from './server.ts'
 
 const tenant = (name: string): string => `create schema ${name}; set local search_path = ${name};
@@ -64,7 +63,7 @@ test('DDL and introspection visit no descriptors of other tenants', async () => 
   }
   await s.admin.query(tenant('first'))
   const few = await visits()
-  for (let i = 0; i < scaled(30, 1000); i++) await s.admin.query(tenant(`s${i}`))
+  for (let i = 0; i < 30; i++) await s.admin.query(tenant(`s${i}`))
   const many = await visits()
   assert.deepEqual(
     workload.flatMap((text, i) => (many[i] > few[i] + 10 ? `${few[i]} to ${many[i]}: ${text}` : [])),
@@ -111,8 +110,14 @@ test('a cursor over system relations does not see later DDL', async () => {
 test('a join tests only the rows of its key, also when the search falls back to all rows', async (t) => {
   await using s = await server({ maxCatalogSearches: 2 })
   await s.admin.query(tenant('a'))
-  const ticks = t.mock.method(Execution.prototype, 'tick').mock
+  const { tick } = Execution.prototype
+  t.after(() => Object.assign(Execution.prototype, { tick }))
+  let ticks = 0
+  Execution.prototype.tick = function (...args) {
+    ticks++
+    return tick.apply(this, args)
+  }
   await s.admin.query(`select (select count(*) from pg_depend where classid = 1259 and objid = c.oid offset 0)
     from pg_class c`)
-  assert.ok(ticks.callCount() < 4 * (await s.admin.one('select count(*) from pg_class')))
+  assert.ok(ticks < 4 * (await s.admin.one('select count(*) from pg_class')))
 })

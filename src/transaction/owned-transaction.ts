@@ -1,9 +1,11 @@
 /** A transaction's life cycle, for the session or background task that began it: its snapshot, savepoints and end. */
+
 import type { Step, Timestamp } from '../base/index.ts'
 import type { Span } from '../storage/index.ts'
 import type { PendingUpdate } from './batched-access.ts'
 import type { LockOwner } from './lock-table.ts'
 import type { Isolation, Transaction } from './transaction.ts'
+import type { CheckedTable } from './transaction-image.ts'
 
 export interface Savepoint {
   readonly overlay: number
@@ -65,8 +67,12 @@ export interface OwnedTransaction extends Transaction {
   discardReads(): void
   /** Makes commit fail if a key, such as a schema fence, has changed after the timestamp. With `instead`, replaces that one. */
   require(key: Uint8Array, at: Timestamp, instead?: Timestamp): void
+  /** The modes in which it has locked a table, as a bit set. */
+  modesOn(table: number): number
   /** A cluster's commit calls it until it returns END. It may lock tables. */
   beforeCommit?: (() => Step) | undefined
+  /** By OID. A worker thread hands them over with the transaction. */
+  checkedTables?: ReadonlyMap<number, CheckedTable> | undefined
   /** Declares a storage that this transaction created. Its keys need no locks. */
   makeStorage(storage: number): void
 

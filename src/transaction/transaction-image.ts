@@ -3,6 +3,14 @@ import type { Timestamp } from '../base/index.ts'
 import type { Span } from '../storage/index.ts'
 import type { Isolation } from './transaction.ts'
 
+/** A table that a transaction has read only to check foreign keys, as of the first check. */
+export interface CheckedTable {
+  readonly fencedStorage: number
+  readonly fenceAt: Timestamp
+  /** Of the table and its indexes. */
+  readonly storages: readonly (readonly [oid: number, storage: number])[]
+}
+
 export interface TransactionImage {
   readonly isolation: Isolation
   readonly readOnly: boolean
@@ -15,4 +23,5 @@ export interface TransactionImage {
   readonly reads: readonly Span[]
   /** In a cluster: the schema fences that it relies on. */
   readonly fences?: readonly (readonly [key: string, at: Timestamp])[]
+  readonly checkedTables?: ReadonlyMap<number, CheckedTable> | undefined
 }

@@ -376,6 +376,10 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     while (this.#tableLocks.length > kept) this.releaseTable(this.#tableLocks.pop()!, this.#tableModes.pop()!)
   }
 
+  modesOn(table: number): number {
+    return this.store.tables.modesOf(this.owner, String(table))
+  }
+
   protected get tableLockCount(): number {
     return this.#tableLocks.length
   }

@@ -46,6 +46,7 @@ export class Mirror {
     if (this.#server?.tx === tx) this.#server.close()
     this.#server = undefined
     tx.adopt(image)
+    this.#session.catalogWriter.adoptChecks(tx, image.checkedTables)
     this.#host.sessions.handOver(tx)
   }
 

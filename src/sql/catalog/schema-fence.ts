@@ -1,6 +1,6 @@
 /** Schema fences: keys that DDL writes and that every write relies on, so a write planned on an old descriptor fails. */
 import { ByteWriter } from '../../encoding/index.ts'
-import type { Transaction } from '../../transaction/index.ts'
+import type { CheckedTable, Transaction } from '../../transaction/index.ts'
 import type { Catalog } from './catalog.ts'
 import type { RelationDescriptor } from './descriptors.ts'
 
@@ -67,11 +67,10 @@ export function sameForWriters(before: RelationDescriptor, after: RelationDescri
   return text(before) === text(after)
 }
 
-/** Whether a foreign key check that read a table and its indexes under one catalog is valid under a later one. */
-export function sameForChecks(then: Catalog, now: Catalog, oid: number): boolean {
-  const [before, after] = [then.relation(oid), now.relation(oid)]
-  if (before === undefined || after === undefined) return false
-  const isKept = (id: number): boolean =>
-    now.relation(id)?.storage === then.relationOf(id).storage && now.relationOf(id).index!.build !== 'dropping'
-  return before.storage === after.storage && before.indexes.every(isKept)
+/** Whether a foreign key check is still valid under a later catalog. */
+export function sameForChecks(checked: CheckedTable, now: Catalog): boolean {
+  return checked.storages.every(([oid, storage]) => {
+    const relation = now.relation(oid)
+    return relation?.storage === storage && relation.index?.build !== 'dropping'
+  })
 }

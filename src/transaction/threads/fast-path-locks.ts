@@ -33,6 +33,13 @@ export class FastPathLocks {
     if (store.catalogSerial !== catalogSerial) throw leaveWorkerNow
   }
 
+  modesOn(table: number): number {
+    let modes = 0
+    for (let mode = 0; mode <= rowExclusive; mode++)
+      if (this.#link.slot.holds(this.#count, table, mode)) modes |= 1 << mode
+    return modes
+  }
+
   /** Releases the newest lock. */
   release(table: string, mode: number): void {
     if (!this.isHandedOver && this.#link.slot.unlock(--this.#count)) this.#link.unlockTable(table, mode)

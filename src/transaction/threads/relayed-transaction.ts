@@ -48,6 +48,7 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
   readonly #link: SessionLink
   readonly #relay: Relay
   readonly #tableLocks: FastPathLocks
+  checkedTables: TransactionImage['checkedTables']
   readonly #fences = new Map<string, Timestamp>()
   /** The row that was locked last, with its newest version. */
   #locked: (Version & { readonly text: string }) | undefined
@@ -150,9 +151,9 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     return false
   }
 
-  require(key: Uint8Array, at: Timestamp): void {
+  require(key: Uint8Array, at: Timestamp, instead?: Timestamp): void {
     const text = keyText(key, 0, key.length)
-    if (!this.#fences.has(text)) this.#fences.set(text, at)
+    if (this.#fences.get(text) === instead) this.#fences.set(text, at)
   }
 
   noteDraw(counter: Counter, value: number): void {
@@ -258,6 +259,10 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     return ROW
   }
 
+  override modesOn(table: number): number {
+    return this.#tableLocks.modesOn(table)
+  }
+
   protected override releaseTable(table: string, mode: number): void {
     this.#tableLocks.release(table, mode)
   }
@@ -284,7 +289,7 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
 
   #image(): TransactionImage {
     const reads = this.isolation === 'read committed' ? undefined : this.#relay.snapshot.takeReads()
-    return { ...this.image(this.snapshot, reads ?? []), fences: [...this.#fences] }
+    return { ...this.image(this.snapshot, reads ?? []), fences: [...this.#fences], checkedTables: this.checkedTables }
   }
 
   commit(_?: boolean, update?: PendingUpdate): Step {

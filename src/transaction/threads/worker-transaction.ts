@@ -186,6 +186,10 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
     return ROW
   }
 
+  override modesOn(table: number): number {
+    return this.#tableLocks!.modesOn(table)
+  }
+
   protected override releaseTable(table: string, mode: number): void {
     this.#tableLocks!.release(table, mode)
   }

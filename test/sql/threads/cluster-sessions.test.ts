@@ -179,6 +179,22 @@ test('the schema fence stops a worker whose table lock DDL has missed', async (t
   await assert.rejects(a.value('commit'), { code: '40001' })
 })
 
+for (const next of ['select 1', 'update % set balance = 7 where id = 2', 'create temp table leaves ()'])
+  test(`a worker's foreign key check outlives an index on the other table: ${next}`, async (t) => {
+    const [a, b] = [await connect(t), await connectToLeader(t)]
+    const table = await accounts(a)
+    await a.value(`create table ${table}_notes (id int primary key, account int references ${table})`)
+    await a.value(`table ${table}_notes`)
+    await a.onWorkers()
+    await a.value('begin')
+    await a.value(`insert into ${table}_notes values (1, 1)`)
+    assert.ok(pool.database.sessions.get(a.pid)!.onWorker)
+    await b.value(`create index on ${table} (balance)`)
+    await a.value(next.replace('%', table))
+    await a.value('commit')
+    assert.equal(await b.value(`select account from ${table}_notes`), 1)
+  })
+
 test('a worker uses no table without the catalog lease', async (t) => {
   const a = await connect(t)
   const table = await accounts(a)

@@ -1,6 +1,5 @@
 /** Transactional DDL: writes descriptors and schema fences, installs them at commit, and tracks new and dropped storages. */
 
-import { thread } from '../../../base/index.ts'
 import { type OwnedTransaction, rowExclusive, rowShare, share } from '../../../transaction/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
 import { rewriteMarker } from '../../catalog/catalog-history.ts'
@@ -136,12 +135,17 @@ export class CatalogWriter {
     const storage = this.#reliedStorage(table)
     if (!storage) return
     // A single statement is retried instead.
-    if (this.#block.outlastsCommand && !thread.isWorker) {
-      const onlyChecks = tx.store.tables.modesOf(tx.owner, String(table)) >> rowShare === 1
+    if (this.#block.outlastsCommand) {
+      const onlyChecks = tx.modesOn(table) >> rowShare === 1
       if (onlyChecks) this.#renewalOf(tx).noteCheck(table, this.#own.current)
       else this.#renewal?.settle(table)
     }
     tx.require(fenceKey(storage), this.#database.fenceOf!(table))
+  }
+
+  /** Continues the foreign key checks of a transaction that began on a worker thread. */
+  adoptChecks(tx: OwnedTransaction, checks: OwnedTransaction['checkedTables']): void {
+    for (const [table, checked] of checks ?? []) this.#renewalOf(tx).add(table, checked)
   }
 
   #renewalOf(tx: OwnedTransaction): FenceRenewal {

@@ -5,7 +5,13 @@
  * Both commits take the table's commit lock last, so the DDL cannot commit between the renewal and its validation.
  */
 import { END, type Step, type Timestamp, WAIT } from '../../../base/index.ts'
-import { accessExclusive, accessShare, exclusive, type OwnedTransaction } from '../../../transaction/index.ts'
+import {
+  accessExclusive,
+  accessShare,
+  type CheckedTable,
+  exclusive,
+  type OwnedTransaction,
+} from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { fencedStorage, fenceKey, sameForChecks } from '../../catalog/schema-fence.ts'
 import { referencesToRows } from '../../execute/constraints/foreign-keys.ts'
@@ -17,8 +23,7 @@ export class FenceRenewal {
   readonly #tx: OwnedTransaction
   readonly #committed: () => Catalog
   readonly #fenceOf: (table: number) => Timestamp
-  /** The tables that were checked but not written, as of the first check. */
-  readonly #checked = new Map<number, { readonly catalog: Catalog; readonly at: Timestamp }>()
+  readonly #checked = new Map<number, CheckedTable>()
   /** The modes of the commit locks that are still to be taken. */
   readonly #locks = new Map<number, number>()
 
@@ -27,11 +32,20 @@ export class FenceRenewal {
     this.#committed = committed
     this.#fenceOf = fenceOf
     tx.beforeCommit = () => this.#beforeCommit()
+    tx.checkedTables = this.#checked
   }
 
   noteCheck(table: number, catalog: Catalog): void {
     if (this.#checked.has(table)) return
-    this.#checked.set(table, { catalog, at: this.#fenceOf(table) })
+    this.add(table, {
+      fencedStorage: fencedStorage(catalog, table)!,
+      fenceAt: this.#fenceOf(table),
+      storages: [table, ...catalog.relationOf(table).indexes].map((oid) => [oid, catalog.relationOf(oid).storage]),
+    })
+  }
+
+  add(table: number, checked: CheckedTable): void {
+    this.#checked.set(table, checked)
     if (!this.#locks.has(table)) this.#locks.set(table, accessShare)
   }
 
@@ -39,13 +53,9 @@ export class FenceRenewal {
   settle(table: number): void {
     const first = this.#checked.get(table)
     this.#checked.delete(table)
-    if (
-      first === undefined ||
-      first.at === this.#fenceOf(table) ||
-      !sameForChecks(first.catalog, this.#committed(), table)
-    )
+    if (first === undefined || first.fenceAt === this.#fenceOf(table) || !sameForChecks(first, this.#committed()))
       return
-    this.#tx.require(fenceKey(fencedStorage(first.catalog, table)!), this.#fenceOf(table), first.at)
+    this.#tx.require(fenceKey(first.fencedStorage), this.#fenceOf(table), first.fenceAt)
   }
 
   noteRaised(oid: number): void {

@@ -441,10 +441,14 @@ export class Procedures {
     let code = use(codes.get(key)?.entry)
     if (code === undefined) {
       const { catalog } = this.#session
-      for (const [oid, kept] of codes) if (catalog.relation(kept.table) === undefined) codes.delete(oid)
+      const { store, scopes } = this.#session.statementCache
+      for (const [oid, kept] of codes) {
+        if (catalog.relation(kept.table) !== undefined) continue
+        codes.delete(oid)
+        store.evict(kept.entry)
+      }
       // Earlier releases stored functions without checking their RETURN statements, and those must still run.
       code = new Code(parseBlock(f.body, f.prokind === 'p' ? { kind: 'procedure', set: false } : undefined))
-      const { store, scopes } = this.#session.statementCache
       const entry = store.set(
         scopes.privatePrefix,
         String(this.#parsed++),

@@ -31,7 +31,7 @@ export class PlanStore {
 
   set<T>(group: string, key: string, value: T, bytes: number, catalog?: Catalog): CacheEntry<T> {
     const replaced = this.#groups.get(group)?.get(key)
-    if (replaced !== undefined) this.#evict(replaced)
+    if (replaced !== undefined) this.evict(replaced)
     const entry: CacheEntry<T> = { group, key, catalog, value, bytes: 0, isUsed: false }
     this.#groups.set(group, (this.#groups.get(group) ?? new Map<string, CacheEntry<unknown>>()).set(key, entry))
     this.#entries.add(entry)
@@ -57,27 +57,26 @@ export class PlanStore {
         entry.isUsed = false
         this.#entries.delete(entry)
         this.#entries.add(entry)
-      } else this.#evict(entry)
+      } else this.evict(entry)
     }
   }
 
   evictGroups(prefix: string): void {
     for (const [group, entries] of this.#groups)
-      if (group.startsWith(prefix)) for (const entry of entries.values()) this.#evict(entry)
+      if (group.startsWith(prefix)) for (const entry of entries.values()) this.evict(entry)
   }
 
   /** Evicts the entries that would keep a copy of a database's catalog alive. */
   evictOlderThan(present: Catalog): void {
     for (const entry of this.#entries)
-      if (entry.catalog?.databaseOid === present.databaseOid && !entry.catalog.sharesStorage(present))
-        this.#evict(entry)
+      if (entry.catalog?.databaseOid === present.databaseOid && !entry.catalog.sharesStorage(present)) this.evict(entry)
   }
 
-  #evict(entry: CacheEntry<unknown>): void {
+  evict(entry: CacheEntry<unknown>): void {
+    if (!this.#entries.delete(entry)) return
     const entries = this.#groups.get(entry.group)!
     entries.delete(entry.key)
     if (entries.size === 0) this.#groups.delete(entry.group)
-    this.#entries.delete(entry)
     this.account.release(entry.bytes)
     Object.assign(entry, { value: undefined, catalog: undefined })
   }

@@ -1,7 +1,8 @@
 /** The scheduler's policy, on a clock that advances only by the tasks' work. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { knobs } from '../base/index.ts'
+import { withKnobs } from '../../test/knobs/configurations.ts'
+import { knobs, probeCounts } from '../base/index.ts'
 import { Scheduler, type TaskOwner } from './index.ts'
 import { cgroupMemoryLimit } from './node/cgroup.ts'
 import { turn } from './node/turn.ts'
@@ -59,6 +60,17 @@ test('all long work shares one short slice beside short statements, and never st
   assert.equal(Math.max(...(await m.turns(1000, () => m.run(client, 100)))), 100 + knobs.contendedSliceMicros)
   for (const [i, { usedMicros }] of reports.entries()) assert.ok(usedMicros - before[i] > (0.25 * 1000 * 100) / 8)
 })
+
+for (const anticipation of [true, false])
+  test(`long work waits for the next short statement: ${anticipation}`, () =>
+    withKnobs({ ...knobs, anticipation }, async () => {
+      using m = machine()
+      const client = m.taskOf(2)
+      m.long(1)
+      probeCounts.clear()
+      await m.turns(100, () => m.run(client, 100))
+      assert.equal(probeCounts.has('anticipation'), anticipation)
+    }))
 
 test('on a crowded machine, long work keeps to an eighth', async () => {
   using m = machine()

@@ -10,10 +10,13 @@ import { WorkerPool } from '../../src/io/node/worker-pool.ts'
 import { configuration, defaultKnobs, drawKnobs, formatKnobs, tinyKnobs, withKnobs } from './configurations.ts'
 import { script } from './suites.ts'
 
+/** These need competing work. scheduler.test.ts and default-threads.test.ts switch them on and off. */
+const contended = ['anticipation', 'movedQueries']
 /** The swarm reaches the fast paths of transactions and replication. */
 const switches = Object.entries(defaultKnobs)
   .filter(([name, value]) => value === true && !(name in transactionKnobs || name in replicationKnobs))
   .map(([name]) => name as Probe)
+  .filter((name) => !contended.includes(name))
 
 async function takenPaths(values: Knobs): Promise<Probe[]> {
   probeCounts.clear()

@@ -56,7 +56,7 @@ export const resourceKnobs = {
 
 export const resourceProbes = [
   'rowBatchSplit',
-  'queryMoved',
+  'movedQueries',
   'movedQueryReturned',
   'sessionSpread',
   'sessionGathered',

@@ -139,9 +139,9 @@ test('when committed rows cannot be appended, nothing counts on without them', a
     const { append } = store
     store.append = () => Promise.reject(new Error('planted'))
     await one.client.script(`begin; insert into account values (1); update tally set n = n + 1; commit`)
-    store.append = append
     assert.deepEqual(await one.rows('select id from account'), [{ id: 1 }])
     assert.equal((await one.refusal('update tally set n = n + 1')).state, '55000')
+    store.append = append
   } finally {
     await one.close()
   }

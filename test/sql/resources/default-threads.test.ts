@@ -1,7 +1,9 @@
 /** The threads that a server starts by itself change no result. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { knobs } from '../../../src/base/index.ts'
 import { Scheduler, Task } from '../../../src/io/index.ts'
+import { withKnobs } from '../../knobs/configurations.ts'
 import { until } from '../../wait.ts'
 import { reached, server } from './server.ts'
 
@@ -24,7 +26,7 @@ test('a moved query has its session, its snapshot and its errors', async (t) => 
     return this.usedMicros === 0 ? 0 : sliceEnd.call(this, now)
   })
   await app.query("begin isolation level repeatable read; set local app.tenant = 1; set local timezone = 'Asia/Tokyo'")
-  await until('a thread', 120_000, () => reached('queryMoved', () => app.query('select sum(n) from t')))
+  await until('a thread', 120_000, () => reached('movedQueries', () => app.query('select sum(n) from t')))
   await s.admin.query('delete from t where n > 2000')
   const compare = async (text, values?) => {
     const run = () =>
@@ -38,7 +40,7 @@ test('a moved query has its session, its snapshot and its errors', async (t) => 
     let moved = 0
     const returned = await reached(
       'movedQueryReturned',
-      async () => (moved = await reached('queryMoved', async () => assert.deepEqual(await run(), expected))),
+      async () => (moved = await reached('movedQueries', async () => assert.deepEqual(await run(), expected))),
     )
     return ['stayed', 'moved', 'returned'][moved + returned]
   }
@@ -53,6 +55,7 @@ test('a moved query has its session, its snapshot and its errors', async (t) => 
   )
   assert.equal(await compare('select sum(1 / (n - 2997)) from t'), 'returned')
   assert.equal(await compare('select sum(same(n)) from t'), 'returned')
+  assert.equal(await withKnobs({ ...knobs, movedQueries: false }, () => compare('select sum(n) from t')), 'stayed')
   await app.query('insert into t values (0, 1)')
   assert.equal(await compare('select count(n), min(n) from t'), 'stayed')
   await app.query('rollback; set app.tenant = 1')

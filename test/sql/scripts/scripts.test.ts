@@ -20,6 +20,7 @@ import { requirePostgres } from '../oracle.ts'
 import { answersTo, scripts } from './run-script.ts'
 
 const recording = process.env.UPDATE !== undefined
+if (recording && !process.env.PGURL) await requirePostgres(undefined)
 
 async function check(name: string, url: string): Promise<void> {
   if (recording) await requirePostgres(process.env.PGURL, name.startsWith('pg18-') ? 18 : 15)

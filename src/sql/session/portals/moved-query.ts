@@ -69,7 +69,7 @@ export function tryMove(
     roles: [session.authenticated, session.sessionRole, session.role],
     settings: session.settings.save(),
   }
-  probe('queryMoved')
+  probe('movedQueries')
   return new MovedQuery(workers.run(image, held), statement, plan)
 }
 

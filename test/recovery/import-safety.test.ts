@@ -274,6 +274,24 @@ for (const version of [15, 18] as const)
       ])
     })
 
+    on15('a table that loses its key leaves the publication by itself, and is copied again', async () => {
+      const { theirs, ours, lattice } = await servers.pair(
+        'unkeyed',
+        'create table "Item" (id int primary key, n int); insert into "Item" values (1, 0); create table kept (id int primary key)',
+      )
+      assert.match(await lattice(), running)
+      await theirs('alter table "Item" drop constraint "Item_pkey"')
+      await until(
+        'the check',
+        30_000,
+        async () => `${await theirs('select tablename from pg_publication_tables')}` === 'kept',
+      )
+      await theirs('update "Item" set n = 1; alter table "Item" add primary key (id)')
+      assert.match(await lattice(finish), /--recopy public."Item"/)
+      assert.match(await lattice({ ...finish, recopy: ['"Item"'] }), /The import is complete/)
+      assert.deepEqual(await ours('table "Item"'), [[1, 1]])
+    })
+
     on15("libpq's variables reach the nodes, and a refused login stops the import", async (t) => {
       const { theirs, lattice } = await servers.pair(
         'secure',

@@ -136,8 +136,8 @@ export async function serverObstacles(source: PublisherConnection): Promise<Obst
       `it has ${slots} free replication slots, and the import needs 2`,
       'Raise max_replication_slots, or drop unused slots.',
     )
-  if (Number(senders) < 3)
-    add('the source', `it has ${senders} free WAL senders, and the import needs 3`, 'Raise max_wal_senders.')
+  if (Number(senders) < 4)
+    add('the source', `it has ${senders} free WAL senders, and the import needs 4`, 'Raise max_wal_senders.')
   if (largeObjects !== '0')
     add(`${largeObjects} large objects`, 'they are not supported', 'Move their contents into a bytea column.', true)
   if (mayCreate === 'f') add(`role ${role}`, 'it may not create a publication', grant(`CREATE ON DATABASE ${database}`))

@@ -56,7 +56,11 @@ export async function trackTables(running: RunningImport, recopy: readonly strin
     const digest = digestOf(table.signature)
     const isLinked = published.has(table.oid) && known?.target === copy?.oid
     if (obstacle !== undefined) {
-      if (published.delete(table.oid)) await source.query(`alter publication ${name} drop table only ${table.sqlName}`)
+      if (published.delete(table.oid))
+        await source.query(`alter publication ${name} drop table only ${table.sqlName}`).catch((error: DbError) => {
+          // The target may have been first (source-guard.ts).
+          if (error.code !== 'undefined_object') throw error
+        })
       problem(`is not replicated: ${obstacle.cause}`, `${obstacle.remedy} Then run the command again.`)
     } else if (
       copy === undefined ||

@@ -9,6 +9,7 @@ import type { DatabaseService } from '../../../sql/session/modules.ts'
 import { transact } from '../../../transaction/index.ts'
 import { LocalProgress } from './local-progress.ts'
 import { dropSlot, dropSlotHint, isTransient } from './publisher-queries.ts'
+import { SourceGuard } from './source-guard.ts'
 import {
   deleteSubscription,
   lockRecord,
@@ -27,7 +28,13 @@ export function isHeld({ position, applyUntil }: Subscription): boolean {
 export class SubscriptionService implements DatabaseService {
   readonly jobKinds: JobKinds = {
     subscription: {
-      run: (job) => this.#run(job).finally(this.#database.io.guest?.hold()),
+      run: (job) => {
+        const { io } = this.#database
+        const guard = new SourceGuard(io, (connection) => this.connect(connection))
+        return this.#run(job, guard)
+          .finally(() => guard.stop())
+          .finally(io.guest?.hold())
+      },
       revert: (job) => this.#abandon(job),
     },
   }
@@ -73,12 +80,13 @@ export class SubscriptionService implements DatabaseService {
     return (await readSubscriptions(this.#database.store, job.record.id))[0]
   }
 
-  async #run(job: Job): Promise<void> {
+  async #run(job: Job, guard: SourceGuard): Promise<void> {
     let stoppedBy: Subscription['error']
     for (let isWaiting = false; ; ) {
       const subscription = await this.#read(job)
       stoppedBy = subscription?.enabled ? undefined : subscription?.error
       if (subscription === undefined) return
+      guard.watch(subscription)
       const database = this.#database
       while (database.sync?.isCurrent() === false) await database.sync.renew()
       if (!database.knows(subscription.database)) throw new DbError('invalid_catalog_name', 'the database was dropped')

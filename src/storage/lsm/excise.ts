@@ -24,10 +24,12 @@ export interface Excision {
 export function excise(levels: readonly (readonly TableMeta[])[], spans: readonly Span[]): Excision {
   const removed: TableChange[] = []
   const added: TableChange[] = []
+  const sorted = spans.toSorted((a, b) => compareKeys(a.start, b.start))
   const left = levels.map((tables, level) => {
     return tables.flatMap((meta) => {
-      let parts = [meta]
-      for (const span of spans) parts = parts.flatMap((part) => without(part, span))
+      const parts = [meta]
+      // Earlier parts end at or before the start of every later span.
+      for (const span of sorted) if (parts.length > 0) parts.push(...without(parts.pop()!, span))
       if (parts.length === 1 && parts[0] === meta) return parts
       removed.push({ level, meta })
       for (const part of parts) added.push({ level, meta: part })

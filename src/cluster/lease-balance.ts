@@ -1,5 +1,6 @@
 /** Decides where leases go and which hot partitions split. Pure, like placement.ts. */
 import { CommitAffinity, type CommittingPartition } from './commit-affinity.ts'
+import { cpuWeights } from './cpu-weights.ts'
 import type { Move, PlacedPartition, Placement, PlacementNode } from './placement.ts'
 import type { NodeId } from './transport.ts'
 
@@ -54,6 +55,7 @@ export class LeaseBalance {
   readonly #partitions: readonly LedPartition[]
   readonly #nodes: readonly PlacementNode[]
   readonly #loads = new Map<NodeId, number>()
+  readonly #weights: ReadonlyMap<NodeId, number>
   readonly #counts = new Map<NodeId, number>()
   readonly #taken = new Set<number>()
   readonly #affinity: CommitAffinity
@@ -62,6 +64,7 @@ export class LeaseBalance {
   constructor(placement: Placement, nodes: readonly PlacementNode[], partitions: readonly LedPartition[]) {
     this.#placement = placement
     this.#nodes = nodes
+    this.#weights = cpuWeights(nodes.filter(takesLeases))
     this.#affinity = new CommitAffinity(partitions)
     const ids = new Set(nodes.map(({ nodeId }) => nodeId))
     this.#partitions = partitions.filter(({ leader }) => ids.has(leader))
@@ -119,7 +122,7 @@ export class LeaseBalance {
         gain(to) > 0 &&
         rules.allows(from, to) &&
         this.#staysNearClients(partition, from, to) &&
-        (!this.#canSpreadWrites(partition) || this.#load(to.nodeId) + partition.load <= mean * overload),
+        (!this.#canSpreadWrites(partition) || this.#load(to.nodeId, partition.load) <= mean * overload),
     )
     const to = least(targets, (node) => -gain(node))
     return to && this.#transfer(partition, to, 'commits')
@@ -164,9 +167,9 @@ export class LeaseBalance {
       rules.allows(from, to) &&
       this.#staysNearClients(partition, from, to) &&
       (this.#canSpreadWrites(partition) || this.#affinity.gain(partition, to.nodeId) >= 0) &&
-      this.#load(to.nodeId) + partition.load < this.#load(from.nodeId) - mean / 10
+      this.#load(to.nodeId, partition.load) < this.#load(from.nodeId) - mean / 10
     const follower = least(this.#followers(partition).filter(helps), ({ nodeId }) => this.#load(nodeId))
-    const isLight = ({ nodeId }: PlacementNode): boolean => this.#load(nodeId) + partition.load <= mean * overload
+    const isLight = ({ nodeId }: PlacementNode): boolean => this.#load(nodeId, partition.load) <= mean * overload
     if (follower !== undefined && isLight(follower)) return this.#transfer(partition, follower, 'load')
     const others = rules.movesReplicas ? this.#nodes.filter((node) => helps(node) && isLight(node)) : []
     return this.#makeWay(partition, others) ?? (follower && this.#transfer(partition, follower, 'load'))
@@ -224,12 +227,13 @@ export class LeaseBalance {
   }
 
   #account(node: NodeId, { load }: LedPartition, sign: 1 | -1): void {
-    this.#loads.set(node, this.#load(node) + sign * load)
+    this.#loads.set(node, (this.#loads.get(node) ?? 0) + sign * load)
     this.#counts.set(node, this.#count(node) + sign)
   }
 
-  #load(node: NodeId): number {
-    return this.#loads.get(node) ?? 0
+  /** The load that would keep an average node as busy. */
+  #load(node: NodeId, added = 0): number {
+    return ((this.#loads.get(node) ?? 0) + added) / (this.#weights.get(node) ?? 1)
   }
 
   #count(node: NodeId): number {

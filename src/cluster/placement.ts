@@ -24,6 +24,8 @@ export interface PlacementNode {
   readonly replicas: number
   /** How busy it is, 0 to 1. */
   readonly load: number
+  /** The speed of one core. Without it, or with 0, it counts as average. */
+  readonly cpuRating?: number
   /** How often it has failed lately, 0 to 1. */
   readonly unreliability?: number
   /** True when its disk is too full for more. */

@@ -164,6 +164,7 @@ export class PoolMap {
         ...held?.get(nodeId),
         capacity: last && capacityOf(last),
         load: (last?.load ?? 0) / busiest,
+        cpuRating: last?.cpuRating,
         unreliability: health.score,
         full: this.#isFull(member),
         unsettled: status ? isUnplaced || ['proposal', 'inactive'].includes(status.state) : protocol >= statusProtocol,

@@ -28,6 +28,7 @@ export const keyFileRule: OptionRule = ['an absolute path', (value) => /^(\/|[A-
 export const backupRules: Readonly<Record<keyof BackupOptions, OptionRule>> = {
   keyFile: keyFileRule,
   compression: ['"zstd" or "none"', (value) => value === 'zstd' || value === 'none'],
+  compressionLevel: ['an integer from 1 to 19', (value) => atLeast(1)[1](value) && (value as number) <= 19],
   full: booleanRule,
   fullEvery: atLeast(1),
   keep: atLeast(1),

@@ -109,6 +109,27 @@ test('encryption hides a marker that an uncompressed backup shows', async () => 
   await assert.rejects(db.backup(plain, { keyFile }), /is not encrypted/)
 })
 
+test('a higher compression level gives a smaller backup of prose', async () => {
+  await using db = await open(':memory:')
+  await db.script('create table t (n serial, v text)')
+  await db.query('insert into t (v) values ($1)', [
+    readFileSync(new URL('../../ARCHITECTURE.md', import.meta.url), 'utf8'),
+  ])
+  const bytes = (to: string) =>
+    readdirSync(to, { withFileTypes: true }).reduce(
+      (sum, f) => sum + (f.isFile() ? readFileSync(join(to, f.name)).length : 0),
+      0,
+    )
+  const [fast, small] = [newPath(), newPath()]
+  await db.backup(fast)
+  await db.backup(small, { compressionLevel: 19 })
+  assert.ok(bytes(small) < 0.95 * bytes(fast), `${bytes(small)} and ${bytes(fast)}`)
+  await using copy = await restored(small)
+  assert.deepEqual(await column(copy, 'select v from t order by n'), await column(db, 'select v from t order by n'))
+  for (const compressionLevel of [0, 1.5, 20])
+    await assert.rejects(db.backup(small, { compressionLevel }), /from 1 to 19/)
+})
+
 test('bad input fails with its cause', async () => {
   await using db = await open(':memory:')
   const [from, directory] = [newPath(), newPath()]

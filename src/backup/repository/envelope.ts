@@ -22,7 +22,8 @@ interface Content {
 }
 
 export interface WrapInput extends Content {
-  readonly compress: boolean
+  /** Of zstd. 0 stores the bytes as they are. */
+  readonly level: number
   readonly nonce: Uint8Array
 }
 
@@ -33,10 +34,10 @@ export function checksumOf(object: Uint8Array): number {
   return new DataView(object.buffer, object.byteOffset).getUint32(object.length - 4)
 }
 
-export function wrap({ name, bytes, key, compress, nonce }: WrapInput): Uint8Array {
-  const flags = (compress ? zstdFlag : 0) | (key ? encryptedFlag : 0)
-  const params = { [constants.ZSTD_c_compressionLevel]: 1 }
-  const packed = compress ? zlib.zstdCompressSync(bytes, { chunkSize, params }) : bytes
+export function wrap({ name, bytes, key, level, nonce }: WrapInput): Uint8Array {
+  const flags = (level > 0 ? zstdFlag : 0) | (key ? encryptedFlag : 0)
+  const params = { [constants.ZSTD_c_compressionLevel]: level }
+  const packed = level > 0 ? zlib.zstdCompressSync(bytes, { chunkSize, params }) : bytes
   const body = key ? encrypt(key, nonce, packed, contextOf(flags, name)) : packed
   const object = new Uint8Array(headerBytes + body.length + 4)
   const view = new DataView(object.buffer)

@@ -10,6 +10,8 @@ import { collect } from './pipeline.ts'
 export interface RepositoryOptions {
   readonly keyFile?: string
   readonly compression?: 'zstd' | 'none'
+  /** From 1, the default and the fastest, to 19. */
+  readonly compressionLevel?: number
 }
 
 interface Header {
@@ -31,15 +33,15 @@ export class Repository {
   readonly source: string
   readonly #io: Io
   readonly #key: Uint8Array | undefined
-  readonly #compress: boolean
+  readonly #level: number
 
-  private constructor(io: Io, objects: ObjectStore, header: Header, key: Uint8Array | undefined, compress: boolean) {
+  private constructor(io: Io, objects: ObjectStore, header: Header, key: Uint8Array | undefined, level: number) {
     this.#io = io
     this.objects = objects
     this.id = header.id
     this.source = header.source
     this.#key = key && deriveKey(key, `backup objects ${header.id}`)
-    this.#compress = compress
+    this.#level = level
   }
 
   /** @param source the id of the cluster that wants to write; the repository is created if it is missing */
@@ -60,7 +62,13 @@ export class Repository {
       throw new DbError('object_in_use', `${objects.location} holds the backups of another cluster`, {
         hint: 'Choose an empty destination. A restored database counts as another cluster.',
       })
-    return new Repository(io, objects, header, key, options.compression !== 'none')
+    return new Repository(
+      io,
+      objects,
+      header,
+      key,
+      options.compression === 'none' ? 0 : (options.compressionLevel ?? 1),
+    )
   }
 
   get location(): string {
@@ -135,7 +143,7 @@ export class Repository {
   #wrap(name: string, bytes: Uint8Array): Promise<Uint8Array> {
     const { tasks, random } = this.#io
     const nonce = new Uint8Array(random.bytes(nonceBytes))
-    return tasks.cpu(wrapJob, { name, bytes, key: this.#key, compress: this.#compress, nonce }, [bytes.buffer])
+    return tasks.cpu(wrapJob, { name, bytes, key: this.#key, level: this.#level, nonce }, [bytes.buffer])
   }
 
   async #unwrap(name: string, bytes: Uint8Array): Promise<Uint8Array> {

@@ -14,6 +14,7 @@ export function addBackupCommands(program: Command): void {
     .requiredOption('--to <destination>', 'directory on the server, or s3://bucket/prefix; repeatable', append)
     .option('--key-file <file>', `${keyHelp}, on the server`)
     .addOption(new Option('--compression <name>', 'default zstd').choices(['zstd', 'none']))
+    .option('--compression-level <level>', 'of zstd, from 1 (default) to 19', Number)
     .option('--full', 'do not take an incremental backup')
     .option('--full-every <count>', 'backups per chain of one full backup and its incrementals (default 14)', Number)
     .option('--keep <count>', 'delete all but this many backups and what they need', Number)

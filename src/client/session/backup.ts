@@ -8,6 +8,8 @@ export interface BackupOptions {
   /** A file of 32 random bytes on the server, which encrypts the destination. */
   readonly keyFile?: string
   readonly compression?: 'zstd' | 'none'
+  /** From 1, the default and the fastest, to 19. */
+  readonly compressionLevel?: number
   /** Takes a full backup even if an incremental one is possible. */
   readonly full?: boolean
   /** Takes a full backup when the last one and its incrementals number this many. Default 14. */

@@ -1,6 +1,7 @@
 /** What a transaction writes to local tables: seen by itself, undone with it, and atomic with what it writes elsewhere. */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
+import { DbError } from '../../../src/base/index.ts'
 import { LocalTables } from '../../../src/modes/local/local-tables.ts'
 import { Outbox } from '../../../src/modes/local/outbox.ts'
 import { SimWorld } from '../../../src/testing/index.ts'
@@ -137,7 +138,7 @@ test('when committed rows cannot be appended, nothing counts on without them', a
       create table tally (id text primary key, n int) with (replication = local, "merge.n" = 'counter'); insert into tally values ('c', 0)`)
     const { store } = await one.store('tally')
     const { append } = store
-    store.append = () => Promise.reject(new Error('planted'))
+    store.append = () => Promise.reject(new DbError('disk_full', 'planted'))
     await one.client.script(`begin; insert into account values (1); update tally set n = n + 1; commit`)
     assert.deepEqual(await one.rows('select id from account'), [{ id: 1 }])
     assert.equal((await one.refusal('update tally set n = n + 1')).state, '55000')

@@ -41,3 +41,15 @@ test('a node changes its region only after three seconds elsewhere', () => {
   )
   assert.deepEqual(seen, [5, 5, 5, 5, 5, 6, 6])
 })
+
+test('a node just beyond the limit leaves its region later than a distant one', () => {
+  const leavesAfter = (ms: number) => {
+    const settled = new SettledRegions()
+    for (let second = 0; second < 60; second++) {
+      const points = new Map([0, second && ms].map((x, i) => [i + 1, { x, y: 0, z: 0, height: 0.01, error: 1 }]))
+      if (settled.update(inferRegions(points), second * 1e6, points).get(2) === 2) return second
+    }
+    return undefined
+  }
+  assert.deepEqual([19, 21, 70].map(leavesAfter), [undefined, 12, 3])
+})

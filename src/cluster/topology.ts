@@ -33,6 +33,8 @@ export function inferRegions(coordinates: ReadonlyMap<NodeId, Coordinate>): Map<
 
 /** Coordinates jitter, and one move made on a wrong region can put a majority of replicas into one. */
 const settleMicros = 3_000_000
+/** One published coordinate can outlast that time, so a node just beyond the limit waits for several. */
+const [marginalMs, marginalSettleMicros] = [1.5 * regionMs, 12_000_000]
 
 /** Keeps each node in its region until it has been inferred to be elsewhere for a while. */
 export class SettledRegions {
@@ -41,13 +43,20 @@ export class SettledRegions {
   #known = new Map<NodeId, { readonly region: NodeId; readonly confirmedMicros: number }>()
 
   /** @param now monotonic microseconds */
-  update(inferred: ReadonlyMap<NodeId, NodeId>, now: number): Map<NodeId, NodeId> {
+  update(
+    inferred: ReadonlyMap<NodeId, NodeId>,
+    now: number,
+    coordinates?: ReadonlyMap<NodeId, Coordinate>,
+  ): Map<NodeId, NodeId> {
     this.hasSeenSeveral ||= new Set(inferred.values()).size > 1
     const before = this.#known
     this.#known = new Map()
     for (const [node, region] of inferred) {
       const last = before.get(node)
-      const stays = last !== undefined && last.region !== region && now - last.confirmedMicros < settleMicros
+      const [here, first] = [coordinates?.get(node), last && coordinates?.get(last.region)]
+      const isMarginal = here && first && region > last!.region && predictedMs(here, first) < marginalMs
+      const delay = isMarginal ? marginalSettleMicros : settleMicros
+      const stays = last !== undefined && last.region !== region && now - last.confirmedMicros < delay
       this.#known.set(node, stays ? last : { region, confirmedMicros: now })
     }
     return new Map(Array.from(this.#known, ([node, { region }]) => [node, region]))

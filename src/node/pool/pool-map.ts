@@ -273,7 +273,7 @@ export class PoolMap {
     const coordinates = new Map<NodeId, Coordinate>(
       undeclared.flatMap(({ nodeId }) => entry(nodeId, membership.status(nodeId)?.coordinate)),
     )
-    const regions = this.#settled.update(inferRegions(coordinates), host.now())
+    const regions = this.#settled.update(inferRegions(coordinates), host.now(), coordinates)
     // Replicas would leave their copysets to spread over the names of a single region.
     const isOneRegion = members.length >= 2 * copysetSize && !this.#settled.hasSeenSeveral
     if (isOneRegion || new Set(regions.values()).size < 2) return ({ locality }) => locality

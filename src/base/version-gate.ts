@@ -91,6 +91,7 @@ export const since = {
   postgres18Definitions: 5,
   replacedStorages: 5,
   resumableCopies: 5,
+  retakenLocks: 5,
 } as const
 
 /** Returns the newest disk formats that a node writes at a cluster version. */

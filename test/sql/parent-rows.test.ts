@@ -86,7 +86,8 @@ test('a row that goes after its lock was lost takes nobody along who refers to i
     const [here, there] = cluster.nodes.filter((n) => n !== leader)
     const tx = await cluster.connect(here).begin()
     await tx.query(`insert into ${table} (${column}) values (${parent.split(' = ')[1]})`)
-    await cluster.crash(leader)
+    // The leaseholder takes a silent gateway for dead, and releases its locks.
+    cluster.pause(here)
     const deleted = await cluster
       .connect(there)
       .query('delete from customer where id = 1')
@@ -94,6 +95,7 @@ test('a row that goes after its lock was lost takes nobody along who refers to i
         () => 'deleted',
         () => 'kept',
       )
+    cluster.resume(here)
     const added = await tx.commit().then(
       () => 'added',
       () => 'refused',
@@ -113,8 +115,9 @@ test('a stronger lock does not hide that the one before was lost', async () => {
   const [here, there] = cluster.nodes.filter((n) => n !== leader)
   const tx = await cluster.connect(here).begin()
   await tx.query('insert into note (code) values (10)')
-  await cluster.crash(leader)
+  cluster.pause(here)
   await cluster.connect(there).query('update customer set code = 99 where id = 1')
+  cluster.resume(here)
   await assert.rejects(async () => {
     await tx.query('update customer set orders = orders + 1 where id = 1')
     await tx.commit()

@@ -53,10 +53,12 @@ export const transactionKnobs = {
   hotRowWaitMs: threshold(100, 1),
   /** Keys of a large commit that a leaseholder validates in one turn. */
   largeCommitSliceKeys: threshold(512, 3),
-  /** How long a new leaseholder accepts the row locks of a lapsed lease. */
+  /** How long a new leaseholder accepts the row locks of its predecessor. */
   lockHandoverMicros: threshold(3_000_000, 1_000),
   /** It also stops after granting so many locks. */
   lockHandoverGrants: threshold(100_000, 2),
+  /** The longest that it waits for gateways to retake their locks before it grants others. */
+  lockRecallMs: threshold(200, 1),
   /** A larger log entry is applied over several turns, and is not installed early. */
   slicedEntryBytes: threshold(128 * 1024, 200, 4096),
   /** Uncommitted chunks that a node keeps in memory besides storing them. */
@@ -148,6 +150,7 @@ export const transactionKnobs = {
 }
 
 export const transactionProbes = [
+  'abandonedLocksFenced',
   'barrierWaitsForPrepare',
   'cachedFenceRevoked',
   'clockRound',
@@ -176,6 +179,7 @@ export const transactionProbes = [
   'readLeasesBoundSnapshot',
   'releaseRepeated',
   'rowLockLost',
+  'rowLockRetaken',
   'snapshotMoved',
   'snapshotStaysUncertain',
   'stagedCommitAborted',

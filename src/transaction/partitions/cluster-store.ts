@@ -12,7 +12,7 @@ import { serviceEnded } from '../../cluster/index.ts'
 import { encode, i64 } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
-import type { Host, Route } from '../../replication/index.ts'
+import { encodeRoute, type Host, type Route } from '../../replication/index.ts'
 import { type Engine, type Span, visitAll } from '../../storage/index.ts'
 import type { NodeHistory } from '../feed/node-history.ts'
 import { LockOwner } from '../lock-table.ts'
@@ -29,7 +29,7 @@ import { Leaseholder } from './leaseholder.ts'
 import type { TransactionMachine } from './machine.ts'
 import { Regroup } from './misrouted.ts'
 import type { Prepared } from './partition-state.ts'
-import { latestTimestamp, type ReadAnswer, type SpanCheck, undecided } from './requests.ts'
+import { type LeaseId, latestTimestamp, type ReadAnswer, type SpanCheck, undecided } from './requests.ts'
 import { Resolution } from './resolution.ts'
 import {
   type Caller,
@@ -38,6 +38,7 @@ import {
   outcomeOperation,
   Routing,
   readOperation,
+  recallOperation,
   validateOperation,
 } from './routing.ts'
 import { firstScannedKey, scanEdge } from './scan-part.ts'
@@ -112,6 +113,12 @@ export class ClusterStore extends StoreState implements TransactionStore {
     this.leaseholder.handover.send = (key, request) => {
       if (this.versionGate.allows(since.lockHandover) && !this.host.lifecycle.stopped)
         this.resolution.background(this.routing.ask(handoverOperation, key, request))
+    }
+    this.leaseholder.locks.namesLeases = () => this.versionGate.allows(since.retakenLocks)
+    this.leaseholder.handover.recall = (route) => this.#recallLocks(route)
+    this.leaseholder.handover.onRecall = (route) => {
+      this.host.lifecycle.learn(route)
+      return this.#retakeLocks((lease) => lease.partition === route.partition.id && lease.term < route.term)
     }
     this.leaseholder.commits.fences.read = async (key) => (await this.readLatest(key)).timestamp
     this.tableLocks = new ClusterTableLocks(options.host, this.tables)
@@ -306,12 +313,43 @@ export class ClusterStore extends StoreState implements TransactionStore {
   /** A node is gone: what its sessions held here is free. */
   forgetNode(node: number): void {
     this.leaseholder.locks.forgetNode(node)
+    this.#releaseAbandoned()
     for (const name of [...this.tableLocks.owners.keys()]) if (name.startsWith(`${node}:`)) this.#abandon(name)
+  }
+
+  #releaseAbandoned(): void {
+    const { locks, commits } = this.leaseholder
+    this.resolution.background(
+      locks.releaseAbandoned((transaction, key) => commits.outcome({ transaction, key, fence: true })),
+    )
+  }
+
+  /** In a large cluster, only the partition's own nodes are asked. The other gateways follow its route. */
+  #recallLocks(route: Route): Promise<unknown> {
+    const { router, liveness } = this.host
+    const others = (router.isComplete ? this.host.peers() : route.nodes).filter(
+      (node) => node !== this.nodeId && liveness.hears(node),
+    )
+    const recalls = others.map((node) => this.routing.askOnce(recallOperation, node, encodeRoute(route)))
+    return Promise.allSettled([this.leaseholder.handover.onRecall(route), ...recalls])
+  }
+
+  async #retakeLocks(isChosen: (lease: LeaseId) => boolean): Promise<void> {
+    await Promise.all(Array.from(this.active, (one) => (one as ClusterTransaction).retakeLocks(isChosen)))
+  }
+
+  /** Whether the routes show a later lease. */
+  #hasEnded({ partition, generation, term }: LeaseId): boolean {
+    const route = this.host.router.byId(partition)
+    if (route === undefined) return this.host.router.isComplete
+    return route.partition.generation > generation || route.term > term
   }
 
   // ---- leftovers
 
   #sweepOnce(): void {
+    this.resolution.background(this.#retakeLocks((lease) => this.#hasEnded(lease)))
+    this.#releaseAbandoned()
     for (const transaction of this.active) (transaction as ClusterTransaction).repeatReleases()
     this.leaseholder.pending.expire(unansweredMicros)
     this.leaseholder.holds.expire()

@@ -44,7 +44,7 @@ import { commitAcross } from './coordinator.ts'
 import { GatewayLocks } from './gateway-locks.ts'
 import { PendingRequests } from './pending-requests.ts'
 import { RequestBatch } from './request-batch.ts'
-import { type KeyCheck, type LockAnswer, type OwnerId, requireSize, type SpanCheck } from './requests.ts'
+import { type KeyCheck, type LeaseId, type LockAnswer, type OwnerId, requireSize, type SpanCheck } from './requests.ts'
 import { Snapshot } from './snapshot.ts'
 import { UnlockedInserts } from './unlocked-inserts.ts'
 import { confirmLocks } from './validate-locks.ts'
@@ -396,6 +396,11 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     if (this.state === 'active') this.#locks?.repeatReleases(node)
   }
 
+  /** Retakes its row locks under the chosen leases. */
+  retakeLocks(isChosen: (lease: LeaseId) => boolean): Promise<void> | undefined {
+    return this.#locks?.leases.retake(isChosen)
+  }
+
   protected releaseRows(): void {
     const { store } = this
     store.routing.release(new Set(this.#locks?.nodes).add(store.nodeId), { owner: this.ownerId, keys: undefined })
@@ -427,7 +432,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     const { store } = this
     const changed = await Promise.all(this.#lockedTables().map((rows) => store.changedSince(rows)))
     if (changed.includes(true)) throw conflict('a node that missed its table lock has written to the table')
-    await confirmLocks(store, this.ownerId, this.rowLocks, this.locks.nodes)
+    await this.locks.leases.whileHeld(() => confirmLocks(store, this.ownerId, this.rowLocks, this.locks.nodes))
   }
 
   #commitOptimistic(update?: PendingUpdate): Step {
@@ -471,8 +476,8 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     let timestamp: Timestamp = 0
     while (timestamp === 0) {
       const tails = (this.tails ?? this.#inserts) ? this.#unlocked.checks() : []
-      try {
-        timestamp = await commitAcross(store, {
+      const commit = (): Promise<Timestamp> =>
+        commitAcross(store, {
           owner: this.ownerId,
           overlay: this.overlay,
           locks: this.rowLocks,
@@ -480,6 +485,8 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
           update,
           checks: { keys: [...this.#fences.values(), ...optimistic], spans, tails },
         })
+      try {
+        timestamp = await (this.#locks?.leases.whileHeld(commit) ?? commit())
       } catch (error) {
         const contested = contestedKeyOf(error)
         if (contested === undefined) throw error

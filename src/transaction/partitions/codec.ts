@@ -32,6 +32,7 @@ import type {
   CommitRequest,
   HandoverRequest,
   KeyCheck,
+  LeaseId,
   LockAnswer,
   LockItem,
   LockRequest,
@@ -43,6 +44,8 @@ import type {
   ReadRequest,
   ReleaseRequest,
   ResolveRequest,
+  RetakeRequest,
+  RetakeResponse,
   ScanAnswer,
   ScanItem,
   SpanCheck,
@@ -100,9 +103,12 @@ export const readAnswer: Codec<ReadAnswer> = {
   },
 }
 
+const leaseId = struct<LeaseId>({ partition: varint, generation: varint, term: varint })
+
 export const lockAnswer: Codec<LockAnswer> = {
   write(out, a) {
-    out.u8(a.granted ? 1 : 0)
+    out.u8(a.lease !== undefined ? 2 : a.granted ? 1 : 0)
+    if (a.lease !== undefined) leaseId.write(out, a.lease)
     out.u32(a.node)
     out.i64(a.at)
     out.i64(a.since)
@@ -110,12 +116,13 @@ export const lockAnswer: Codec<LockAnswer> = {
     optionalBlock.write(out, a.value)
   },
   read(from) {
-    const granted = from.u8() === 1
+    const status = from.u8()
+    const lease = status === 2 ? leaseId.read(from) : undefined
     const node = from.u32()
     const at = from.i64()
     const since = from.i64()
     const timestamp = from.i64()
-    return { granted, node, at, since, timestamp, value: optionalBlock.read(from) }
+    return { granted: status > 0, node, lease, at, since, timestamp, value: optionalBlock.read(from) }
   },
 }
 
@@ -148,6 +155,8 @@ export const lockRequest = struct<LockRequest>({
 })
 export const releaseRequest = struct<ReleaseRequest>({ owner: ownerId, keys: maybe(listOf(block)) })
 export const unlockRequest = struct<UnlockRequest>({ owner: ownerId, keys: listOf(keyCheck) })
+export const retakeRequest = struct<RetakeRequest>({ owner: ownerId, lease: leaseId, keys: listOf(keyCheck) })
+export const retakeResponse = struct<RetakeResponse>({ lease: leaseId, held: listOf(flag) })
 const started = trailing(i64)
 const commitFields = { owner: ownerId, transaction: i64, checks, payload: block }
 export const commitRequest = struct<CommitRequest>({ ...commitFields, started })

@@ -18,6 +18,14 @@ export function isContention(error: unknown): boolean {
   return detailOf(error).includes('being changed by')
 }
 
+export function lostLock(): DbError {
+  return conflict('one of its row locks was lost in a leader change')
+}
+
+export function isLostLock(error: unknown): boolean {
+  return detailOf(error).includes('row locks was lost')
+}
+
 /** Another transaction has written or locked a key that this one inserted without a lock. */
 export function contestedInsert(key: Uint8Array): DbError {
   return conflict(`another transaction inserted the key ${Buffer.from(key).toString('hex')}`)

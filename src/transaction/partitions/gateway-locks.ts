@@ -12,6 +12,7 @@ import type { LockPolicy } from '../transaction.ts'
 import { ByteCache } from './byte-cache.ts'
 import type { Page } from './cluster-cursor.ts'
 import type { ClusterTransaction } from './cluster-transaction.ts'
+import { LockLeases } from './lock-leases.ts'
 import type { WantedLock } from './request-batch.ts'
 import { type LockAnswer, type LockRequest, latestTimestamp, type Version } from './requests.ts'
 import { lockOperation, readOperation } from './routing.ts'
@@ -30,6 +31,7 @@ interface Spare {
 export class GatewayLocks {
   /** Nodes that may hold row locks of the transaction. */
   readonly nodes = new Set<number>()
+  readonly leases: LockLeases
   /** How many more locks the current batch may acquire. */
   quota: number | undefined
   /** Rises when spare locks are released. */
@@ -55,6 +57,7 @@ export class GatewayLocks {
 
   constructor(transaction: ClusterTransaction) {
     this.#transaction = transaction
+    this.leases = new LockLeases(transaction)
   }
 
   /** Scans of the newest versions that the current batch made under its locks. Nested statements must not use them. */
@@ -125,6 +128,7 @@ export class GatewayLocks {
     // An upgrade counts from now only if the weaker lock was never lost.
     const before = held < 0 ? answer.at : rowLocks.timestamp(held)
     transaction.noteRowLock(text, mode, answer.since > before ? before : answer.at)
+    this.leases.note(rowLocks.find(text), answer.lease)
     return ROW
   }
 

@@ -49,7 +49,7 @@ export class Leaseholder implements MachineEvents {
     this.reads = new LeasedReads(host, this.leases, this.pending)
     this.followers = new FollowerReads(host, machine, this, distance)
     this.locks = new RowLocks(host, this.leases, this.pending, rows)
-    this.handover = new LockHandover(host, this.leases, this.locks)
+    this.handover = new LockHandover(host, this.leases, this.pending, this.locks)
     this.holds = new ReadHolds(host)
     this.validator = new CommitValidator(host.engine, this.leases, this.pending, this.locks, this.holds)
     this.large = new LargeCommits(this)

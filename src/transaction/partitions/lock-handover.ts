@@ -1,13 +1,21 @@
 /**
- * Passes row locks on when a lease is transferred, or has lapsed in a short stall. The former leaseholder
- * offers them to the next one, which may be itself. That one accepts a lock if no other leader has served in between, and
- * it has granted no lock on the row yet.
+ * Passes row locks on to a partition's next leaseholder, which may be the same node.
+ *
+ *   transfer, or a lapse in a short stall   the former leaseholder offers the locks
+ *   crash                                   the new one recalls them, and each gateway retakes its own (lock-leases.ts)
+ *
+ * A lock continues only if no other transaction can have had a conflicting one: no other leader has served in between,
+ * the former one has not fenced its owner, and the new one has granted none.
  */
-import { DbError, knobs, probe, type Timestamp } from '../../base/index.ts'
-import { birthTerm, type PartitionReplica } from '../../replication/index.ts'
-import { textKey } from '../buffer/key-text.ts'
+import { DbError, knobs, maxTimestamp, probe, type Timestamp } from '../../base/index.ts'
+import { waitAtMost } from '../../io/index.ts'
+import { birthTerm, type PartitionReplica, type Route } from '../../replication/index.ts'
+import { keyText, textKey } from '../buffer/key-text.ts'
+import { forKeyShare } from '../lock-table.ts'
 import type { LeaseHost, Leases } from './leases.ts'
-import type { HandoverRequest } from './requests.ts'
+import { Misrouted } from './misrouted.ts'
+import type { PendingWrites } from './pending-writes.ts'
+import type { HandoverRequest, KeyCheck, RetakeRequest, RetakeResponse } from './requests.ts'
 import type { RowLocks } from './row-locks.ts'
 
 interface Tenure {
@@ -21,17 +29,23 @@ interface Tenure {
 export class LockHandover {
   /** Sends the locks to the leaseholder of the key. */
   send!: (key: Uint8Array, request: HandoverRequest) => void
+  /** Asks the gateways to retake their locks in a partition. Resolves when they have. */
+  recall!: (route: Route) => Promise<unknown>
+  /** Retakes the locks of this node's transactions there. */
+  onRecall!: (route: Route) => Promise<void>
   readonly #host: LeaseHost
   readonly #leases: Leases
+  readonly #pending: PendingWrites
   readonly #locks: RowLocks
   readonly #terms = new WeakMap<PartitionReplica, number>()
   /** The leases that still accept locks. `RowLocks.grants` is kept while there are any. */
   readonly #recent = new Map<PartitionReplica, Tenure>()
   readonly #saved = new WeakMap<PartitionReplica, HandoverRequest>()
 
-  constructor(host: LeaseHost, leases: Leases, locks: RowLocks) {
+  constructor(host: LeaseHost, leases: Leases, pending: PendingWrites, locks: RowLocks) {
     this.#host = host
     this.#leases = leases
+    this.#pending = pending
     this.#locks = locks
   }
 
@@ -51,6 +65,39 @@ export class LockHandover {
     const saved = this.#saved.get(replica)
     this.#saved.delete(replica)
     if (saved !== undefined) this.#import(replica, saved)
+    if (previousTerm !== birthTerm && saved?.term !== previousTerm && this.#locks.namesLeases()) this.#recall(replica)
+  }
+
+  /** Without this pause, a transaction that was waiting for a lock could get it before its holder has retaken it. */
+  #recall(replica: PartitionReplica): void {
+    const { recalls } = this.#locks
+    const recalled = this.recall(this.#host.routes.routeOf(replica))
+    const ended: Promise<void> = waitAtMost(this.#host.io.tasks, knobs.lockRecallMs, recalled).then(() => {
+      if (recalls.get(replica) === ended) recalls.delete(replica)
+    })
+    recalls.set(replica, ended)
+  }
+
+  /** Confirms the locks that the owner holds here, and restores those that the previous leader took with it. */
+  retake({ owner, lease, keys }: RetakeRequest): RetakeResponse {
+    const replica = this.#leases.serving(keys[0].key, 0)
+    if (replica.frozen) throw new Misrouted(undefined)
+    this.#leases.inside(replica, { keys, spans: [], tails: [] })
+    const { id, generation } = replica.partition
+    const tenure = lease.partition === id && lease.generation === generation && this.#successor(replica, lease.term)
+    const retakeOne = ({ key, at, mode = forKeyShare }: KeyCheck): boolean => {
+      const text = keyText(key, 0, key.length)
+      // The commit validates the row under a stronger lock, so only FOR KEY SHARE needs its age.
+      const since = mode === forKeyShare ? at : maxTimestamp
+      const held = this.#locks.heldBy(owner)
+      const lock = held?.find(text) ?? -1
+      if (lock >= 0 && held!.mode(lock) >= mode) return held!.timestamp(lock) <= since
+      if (!tenure || this.#locks.wasContested(text, mode, tenure.since)) return false
+      if (this.#pending.mayBeFenced(replica, { transaction: owner.session, started: at })) return false
+      probe('rowLockRetaken')
+      return this.#locks.restore(owner, text, mode, since)
+    }
+    return { lease: this.#locks.leaseOf(replica), held: keys.map(retakeOne) }
   }
 
   /** Keeps the locks of a lease that is being transferred here. The transfer may still fail. */
@@ -88,10 +135,19 @@ export class LockHandover {
     if (this.#recent.size === 0) this.#locks.grants = undefined
   }
 
-  #import(replica: PartitionReplica, { term, locks }: HandoverRequest): void {
+  /** The replica's lease, if it directly follows that of the term and still accepts locks. */
+  #successor(replica: PartitionReplica, term: number): Tenure | undefined {
     const tenure = this.#recent.get(replica)
-    if (tenure?.term !== replica.raft.term || tenure.previousTerm !== term) return
-    const isUntouched = (text: string): boolean => (this.#locks.grants!.get(text) ?? 0) < tenure.since
-    this.#locks.import(locks, (text) => isUntouched(text) && this.#host.replicaFor(textKey(text)) === replica)
+    return tenure?.term === replica.raft.term && tenure.previousTerm === term ? tenure : undefined
+  }
+
+  #import(replica: PartitionReplica, { term, locks }: HandoverRequest): void {
+    const tenure = this.#successor(replica, term)
+    if (tenure === undefined) return
+    this.#locks.import(
+      locks,
+      (text, mode) =>
+        !this.#locks.wasContested(text, mode, tenure.since) && this.#host.replicaFor(textKey(text)) === replica,
+    )
   }
 }

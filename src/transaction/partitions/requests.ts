@@ -114,9 +114,18 @@ export interface BatchAnswer {
   readonly scans: readonly (ScanAnswer | undefined)[]
 }
 
+/** Names one leader's lease on one span. */
+export interface LeaseId {
+  readonly partition: number
+  readonly generation: number
+  readonly term: number
+}
+
 export interface LockAnswer {
   readonly granted: boolean
   readonly node: number
+  /** The lease that granted the lock. Undefined until the cluster version allows retaking locks. */
+  readonly lease: LeaseId | undefined
   /** Nothing was committed to the key after `timestamp` up to `at`; whatever follows is above `at`. 0 if another transaction has the lock. */
   readonly at: Timestamp
   /** Since when the owner has had a lock on the row without a break. */
@@ -245,6 +254,17 @@ export interface HandoverRequest {
   readonly key: Uint8Array
   /** As `RowLocks.export` encodes them. */
   readonly locks: Uint8Array
+}
+
+export interface RetakeRequest extends UnlockRequest {
+  /** The lease that last had these locks. */
+  readonly lease: LeaseId
+}
+
+export interface RetakeResponse {
+  readonly lease: LeaseId
+  /** By position in the request: whether the owner holds the lock under `lease`. */
+  readonly held: readonly boolean[]
 }
 
 /** A row travels in one message, and others wait behind it. */

@@ -31,6 +31,8 @@ import {
   readRequest,
   releaseRequest,
   resolveRequest,
+  retakeRequest,
+  retakeResponse,
   span,
   stageRequest,
   unlockRequest,
@@ -118,6 +120,8 @@ export const handoverOperation = operation(25, handoverRequest, nothing, (at, r)
 export const updateOperation = operation(26, updateRequest, updateResponse, (at, r) => at.hotRows.update(r), false)
 export const unlockOperation = operation(28, unlockRequest, flag, (at, r) => at.locks.unlock(r))
 export const clockOperation = operation(29, maybe(block), clockReading, (at, key) => at.leasedSpans.read(key))
+export const retakeOperation = operation(30, retakeRequest, retakeResponse, (at, r) => at.handover.retake(r))
+export const recallOperation = operation(31, block, nothing, (at, route) => at.handover.onRecall(decodeRoute(route)))
 const releaseOperation = operation(11, releaseRequest, nothing, (at, r) => at.locks.release(r))
 
 /** A node that holds every lease appends its clock to these responses, which saves the reader a clock round. */

@@ -6,16 +6,17 @@
  */
 import { DbError, END, maxTimestamp, probe, ROW, type Timestamp, WAIT } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
-import { covers, type LocalNode } from '../../replication/index.ts'
+import { covers, type PartitionReplica } from '../../replication/index.ts'
 import type { Found, Span } from '../../storage/index.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
 import { LockSet } from '../buffer/lock-set.ts'
-import { endWait, forKeyShare, forShare, LockOwner, type LockTable } from '../lock-table.ts'
+import { endWait, forKeyShare, forShare, forUpdate, LockOwner, type LockTable, rowConflicts } from '../lock-table.ts'
 import { conflict, rowLockNotAvailable } from '../transaction.ts'
-import type { Leases } from './leases.ts'
+import { lostLock } from './commit-conflicts.ts'
+import type { LeaseHost, Leases } from './leases.ts'
 import { Misrouted } from './misrouted.ts'
 import type { PendingWrites } from './pending-writes.ts'
-import type { KeyCheck, LockAnswer, LockRequest, OwnerId, ReleaseRequest, UnlockRequest } from './requests.ts'
+import type { KeyCheck, LeaseId, LockAnswer, LockRequest, OwnerId, ReleaseRequest, UnlockRequest } from './requests.ts'
 
 /** A lease transfer carries the partition's locks in one message. */
 const maxExportedLocks = 200_000
@@ -29,9 +30,13 @@ function ownerName({ node, session }: OwnerId): string {
 const superseded = new DbError('query_canceled', 'the transaction requested another lock')
 
 export class RowLocks {
-  /** While it is set: when each row was last locked (lock-handover.ts). */
+  /** While it is set: when each row was last locked, by mode and key (lock-handover.ts). */
   grants: Map<string, Timestamp> | undefined
-  readonly #host: LocalNode
+  /** New leases that grant no lock until the promise resolves, so that gateways can retake theirs first. */
+  readonly recalls = new Map<PartitionReplica, Promise<void>>()
+  /** Whether every gateway can decode a lease in a lock's response. */
+  namesLeases = (): boolean => false
+  readonly #host: LeaseHost
   readonly #leases: Leases
   readonly #pending: PendingWrites
   readonly #rows: LockTable
@@ -39,8 +44,11 @@ export class RowLocks {
   readonly #owners = new Map<string, LockOwner>()
   /** Each lock's timestamp is the start of its unbroken tenure. It is maximal if an earlier release handed the lock over. */
   readonly #held = new Map<LockOwner, LockSet>()
+  /** Owners whose gateway is gone, and that still hold their locks, with their transaction ids. */
+  readonly #abandoned = new Map<LockOwner, number>()
+  readonly #leaseIds = new WeakMap<PartitionReplica, LeaseId>()
 
-  constructor(host: LocalNode, leases: Leases, pending: PendingWrites, rows: LockTable) {
+  constructor(host: LeaseHost, leases: Leases, pending: PendingWrites, rows: LockTable) {
     this.#host = host
     this.#leases = leases
     this.#pending = pending
@@ -72,11 +80,11 @@ export class RowLocks {
     const { key, mode } = request
     if (owner.waiting !== undefined || request.ifExists) return undefined
     const replica = this.#leases.serves(key, 0)
-    if (replica === undefined || replica.frozen) return undefined
+    if (replica === undefined || replica.frozen || this.recalls.has(replica)) return undefined
     const text = keyText(key, 0, key.length)
     if (this.#pending.blocking(text, maxTimestamp, request.transaction) !== undefined) return undefined
     if (!this.#rows.tryAcquire(owner, text, mode)) return undefined
-    return this.#lockAnswer(key, this.#found, this.#hold(owner, text, mode, this.#host.clock.next()))
+    return this.#lockAnswer(replica, key, this.#found, this.#hold(owner, text, mode, this.#host.clock.next()))
   }
 
   /** Throws lock_not_available, deadlock_detected, Misrouted. */
@@ -97,8 +105,14 @@ export class RowLocks {
     for (;;) {
       // The transaction ended or its gateway left during the wait, so nobody would release the lock.
       if (this.#owners.get(name) !== owner) throw gatewayDown()
+      const replica = this.#leases.serving(key, 0)
       // A transfer has already sent the locks to the next leader, which would never learn of this one.
-      if (this.#leases.serving(key, 0).frozen) throw new Misrouted(undefined)
+      if (replica.frozen) throw new Misrouted(undefined)
+      const recall = this.recalls.get(replica)
+      if (recall !== undefined) {
+        await recall
+        continue
+      }
       const blocking = this.#pending.blocking(text, maxTimestamp, request.transaction)
       if (blocking !== undefined) {
         if (policy === 'nowait') throw rowLockNotAvailable()
@@ -130,19 +144,20 @@ export class RowLocks {
       }
       const since = this.#hold(owner, text, mode, this.#host.clock.next())
       const found = this.#host.engine.found()
-      const answer = this.#lockAnswer(key, found, since)
+      const answer = this.#lockAnswer(replica, key, found, since)
       if (answer !== undefined) return answer
       await found.ready()
     }
   }
 
-  #lockAnswer(key: Uint8Array, found: Found, since: Timestamp): LockAnswer | undefined {
+  #lockAnswer(replica: PartitionReplica, key: Uint8Array, found: Found, since: Timestamp): LockAnswer | undefined {
     const step = this.#host.engine.get(key, maxTimestamp, found)
     if (step === WAIT) return undefined
     const value = step === ROW ? copyOf(found.slab.bytes, found.valueStart, found.valueEnd) : undefined
     return {
       granted: true,
       node: this.#host.nodeId,
+      lease: this.namesLeases() ? this.leaseOf(replica) : undefined,
       at: this.#host.clock.next(),
       since,
       timestamp: found.timestamp,
@@ -150,12 +165,23 @@ export class RowLocks {
     }
   }
 
+  leaseOf(replica: PartitionReplica): LeaseId {
+    const { partition, raft } = replica
+    let lease = this.#leaseIds.get(replica)
+    if (lease?.term !== raft.term || lease.generation !== partition.generation) {
+      lease = { partition: partition.id, generation: partition.generation, term: raft.term }
+      this.#leaseIds.set(replica, lease)
+    }
+    return lease
+  }
+
   /** Takes the lock that an optimistic run went without. Throws serialization_failure instead of waiting. */
   lockLate(id: OwnerId, { key, at, mode }: KeyCheck, text: string, upTo: Timestamp): void {
     if (at > upTo) throw conflict('it read a version above its commit timestamp')
     if (mode === undefined) return
     const owner = this.of(id)
-    if (this.#leases.serving(key, 0).frozen || !this.#rows.tryAcquire(owner, text, mode))
+    const replica = this.#leases.serving(key, 0)
+    if (replica.frozen || this.recalls.has(replica) || !this.#rows.tryAcquire(owner, text, mode))
       throw conflict('a row that it needs is locked')
     this.#hold(owner, text, mode, this.#host.clock.next())
   }
@@ -164,12 +190,27 @@ export class RowLocks {
   #hold(owner: LockOwner, text: string, mode: number, now: Timestamp): Timestamp {
     let locks = this.#held.get(owner)
     if (locks === undefined) this.#held.set(owner, (locks = new LockSet()))
-    this.grants?.set(text, this.#host.clock.last)
+    this.grants?.set(mode + text, this.#host.clock.last)
     const id = locks.intern(text)
     const since = locks.mode(id) < 0 ? now : locks.timestamp(id)
     locks.set(id, Math.max(mode, locks.mode(id)), since)
     if (locks.large) this.#rows.keepImplicit(owner, locks)
     return since
+  }
+
+  /** Whether a lock that conflicts with the mode has been granted on the row since then. Requires `grants`. */
+  wasContested(text: string, mode: number, since: Timestamp): boolean {
+    for (let other = forKeyShare; other <= forUpdate; other++)
+      if (rowConflicts[mode] & (1 << other) && (this.grants!.get(other + text) ?? 0) >= since) return true
+    return false
+  }
+
+  /** Grants a lock that the owner has held under an earlier lease. Returns false if another owner's lock conflicts. */
+  restore(id: OwnerId, text: string, mode: number, since: Timestamp): boolean {
+    const owner = this.of(id)
+    if (!this.#rows.tryAcquire(owner, text, mode)) return false
+    this.#hold(owner, text, mode, since)
+    return true
   }
 
   heldBy(id: OwnerId): LockSet | undefined {
@@ -186,7 +227,7 @@ export class RowLocks {
     const id = held?.find(text) ?? -1
     const since = id < 0 ? undefined : held!.timestamp(id)
     if (since === undefined) probe('rowLockLost')
-    if (since === undefined) throw conflict('one of its row locks was lost in a leader change')
+    if (since === undefined) throw lostLock()
     return mode === forKeyShare && since <= at
   }
 
@@ -254,14 +295,46 @@ export class RowLocks {
     this.#rows.abortWaits((text) => covers(span, textKey(text)), new Misrouted(undefined))
   }
 
-  /** A gateway is gone: nobody will release what its sessions hold. */
+  /** Ends the transactions of a gateway that is gone. Their locks stay until `releaseAbandoned`. */
   forgetNode(node: number): void {
     for (const [name, owner] of [...this.#owners]) {
       if (!name.startsWith(`${node}:`)) continue
       endWait(owner, gatewayDown())
-      this.releaseAll(owner)
+      this.#abandoned.set(owner, Number(name.slice(name.indexOf(':') + 1)))
       this.#owners.delete(name)
     }
+  }
+
+  /**
+   * The gateway may only be cut off. A fence in each partition's log therefore precedes the release, so that no later
+   * leader lets it retake a lock that others have had. A failure leaves the owner to the next call.
+   */
+  async releaseAbandoned(fence: (transaction: number, key: Uint8Array) => Promise<unknown>): Promise<void> {
+    const release = async ([owner, transaction]: [LockOwner, number]): Promise<void> => {
+      this.#abandoned.delete(owner)
+      try {
+        await Promise.all(this.#partitionsOf(owner).map(({ start }) => fence(transaction, start)))
+      } catch (error) {
+        this.#abandoned.set(owner, transaction)
+        throw error
+      }
+      this.releaseAll(owner)
+    }
+    await Promise.all([...this.#abandoned].map(release))
+  }
+
+  /** The partitions that this node leads and in which the owner holds locks. */
+  #partitionsOf(owner: LockOwner): Span[] {
+    const locks = this.#held.get(owner)
+    const spans = new Set<Span>()
+    let last: Span | undefined
+    for (let id = 0; locks !== undefined && id < locks.size; id++) {
+      if (locks.mode(id) < 0 || (last !== undefined && locks.isHeldIn(id, last.start, last.end))) continue
+      const replica = this.#host.replicaFor(locks.key(id))
+      if (replica?.serving) spans.add((last = replica.partition))
+    }
+    if (spans.size > 0) probe('abandonedLocksFenced')
+    return [...spans]
   }
 
   hasAnyIn({ start, end }: Span, except?: OwnerId): boolean {
@@ -285,13 +358,12 @@ export class RowLocks {
     return Buffer.from(JSON.stringify(out))
   }
 
-  import(locks: Uint8Array, accepts: (text: string) => boolean): void {
+  import(locks: Uint8Array, accepts: (text: string, mode: number) => boolean): void {
     const offered = JSON.parse(Buffer.from(locks).toString()) as ExportedLock[]
-    for (const [name, text, modes, since = maxTimestamp] of offered.filter(([, row]) => accepts(row))) {
+    for (const [name, text, modes, since = maxTimestamp] of offered) {
       const [node, session] = name.split(':').map(Number)
-      const owner = this.of({ node, session })
-      for (let mode = 0; mode < 4; mode++)
-        if (modes & (1 << mode) && this.#rows.tryAcquire(owner, text, mode)) this.#hold(owner, text, mode, since)
+      const mode = 31 - Math.clz32(modes)
+      if (accepts(text, mode)) this.restore({ node, session }, text, mode, since)
     }
   }
 }
@@ -301,7 +373,7 @@ function gatewayDown(): DbError {
 }
 
 function notGranted(node: number): LockAnswer {
-  return { granted: false, node, at: 0, since: 0, timestamp: 0, value: undefined }
+  return { granted: false, node, lease: undefined, at: 0, since: 0, timestamp: 0, value: undefined }
 }
 
 function tooManyLocks(): DbError {

@@ -80,14 +80,17 @@ test('a lock on a parent’s key survives lease moves and splits', async (t) => 
   await child.query('commit')
 })
 
-test('a transaction that only locks commits after a lease move, and fails after losing its lock', async (t) => {
+test('a transaction that only locks commits after a lease move, and fails once another has had its lock', async (t) => {
   const cluster = await start(t, accounts)
   const holder = await session(cluster, 2)
   const lock = 'begin; select from account where id = 1 for update'
   await holder.query(lock)
   await cluster.transferPartition(0, 3)
   await holder.query(`commit; ${lock}`)
-  await cluster.kill(3)
+  cluster.pause(2)
+  await cluster.advance('20s')
+  await cluster.connect(1).query('select from account where id = 1 for update')
+  cluster.resume(2)
   await assert.rejects(holder.query('commit'), { code: '40001' })
 })
 

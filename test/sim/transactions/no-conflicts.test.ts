@@ -152,9 +152,9 @@ test('a deferrable key stays unique when its lock is lost', async (t) => {
   const cluster = await start(t, 'create table seat (id int primary key, n int unique deferrable)')
   const [app, rival] = await sessions(cluster, 2, 3)
   await app.query('begin; insert into seat values (1, 7)')
-  await cluster.crash(1)
-  await cluster.advance('10s')
+  cluster.pause(2)
   await rival.query('insert into seat values (2, 7)')
+  cluster.resume(2)
   assert.equal(await send(app, 'commit').ended, '40001')
 })
 

@@ -81,17 +81,23 @@ test('through a non-leaseholder', async (t) => {
   assert.deepEqual(await totals(cluster.connect(2)), [1, 1])
 })
 
-test('a large transaction that has lost its locks with a leader overwrites nothing', async () => {
+test('a large transaction that has lost its locks overwrites nothing, and one that retakes them commits', async () => {
   await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m' })
   const db = cluster.connect(gateway)
   await db.query(table)
   await db.bulkInsert('t', rows)
   const tx = await db.begin()
   await tx.query('update t set n = n + 1')
-  await cluster.crash(1)
-  await cluster.connect(2).query('update t set n = 7 where id = 9000')
+  cluster.pause(gateway)
+  await cluster.connect(1).query('update t set n = 7 where id = 9000')
+  cluster.resume(gateway)
   await assert.rejects(tx.commit(), { code: 'serialization_failure' })
   assert.deepEqual(await totals(db), [count, 7])
+  const next = await db.begin()
+  await next.query('update t set n = n + 1')
+  await cluster.crash(1)
+  await next.commit()
+  assert.deepEqual(await totals(db), [count, count + 7])
 })
 
 test('planted: implicit locks that nobody consults are noticed', async (t) => {

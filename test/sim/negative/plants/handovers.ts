@@ -1,8 +1,10 @@
-/** Bugs of a leader that a follower has overtaken. */
+/** Bugs of a leader that a follower has overtaken, and of the locks that it leaves. */
 import type { Plant } from '../plant.ts'
 import { guardedBy } from './parallel-commits.ts'
 
 const plant = guardedBy('test/sim/handovers.test.ts')
+const retaking = guardedBy('test/sim/transactions/retaken-locks.test.ts')
+const handover = 'transaction/partitions/lock-handover.ts'
 const replica = 'replication/partitions/partition-replica.ts'
 
 export const handoverPlants: readonly Plant[] = [
@@ -19,6 +21,31 @@ export const handoverPlants: readonly Plant[] = [
   plant('advisory-lock-passed-on', 'A former leader grants the locks that it forgets.', /advisory lock/, {
     file: 'node/cluster/advisory-locks.ts',
     find: 'for (const owner of this.#owners.values()) endWait(owner, why)',
+    replace: '',
+  }),
+  retaking('contested-lock-retaken', 'A lock returns after the new leader granted it to another.', /the new leader/, {
+    file: handover,
+    find: '!tenure || this.#locks.wasContested(text, mode, tenure.since)',
+    replace: '!tenure',
+  }),
+  retaking('older-lock-retaken', 'A gateway retakes a lock although another leader has served since.', /in between/, {
+    file: handover,
+    find: ' && tenure.previousTerm === term',
+    replace: '',
+  }),
+  retaking(
+    'abandoned-lock-retaken',
+    'A lock returns after its leader took the gateway for dead.',
+    /the former leader/,
+    {
+      file: 'transaction/partitions/row-locks.ts',
+      find: 'fence(transaction, start)))',
+      replace: 'start))',
+    },
+  ),
+  retaking('waiter-overtakes-holder', 'A new leader grants locks before their holders retake them.', /waiter/, {
+    file: handover,
+    find: 'recalls.set(replica, ended)',
     replace: '',
   }),
 ]

@@ -76,12 +76,12 @@ export const parallelCommitPlants: readonly Plant[] = [
   }),
   locks('granted-lock-handed-over', 'A lock comes back although its row was locked since.', /at the new/, {
     file: handover,
-    find: 'isUntouched(text) && ',
+    find: '!this.#locks.wasContested(text, mode, tenure.since) && ',
     replace: '',
   }),
   locks('lock-skips-a-leader', 'A lock comes back although another leader has served since.', /at an earlier/, {
     file: handover,
-    find: ' || tenure.previousTerm !== term',
+    find: ' && tenure.previousTerm === term',
     replace: '',
   }),
 ]

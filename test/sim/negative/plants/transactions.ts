@@ -50,12 +50,13 @@ export const transactionPlants: readonly Plant[] = [
     edits: [
       {
         file: locks,
-        find: "if (since === undefined) throw conflict('one of its row locks was lost in a leader change')",
+        find: 'if (since === undefined) throw lostLock()',
         replace: 'if (since === undefined) return mode === forKeyShare',
       },
     ],
-    wishes: { ...spread, faults: ['transfer', 'kill', 'crash'], workloads: ['orders'] },
-    guards: /^orphan/,
+    wishes: {},
+    test: 'test/sql/parent-rows.test.ts',
+    guards: /after its lock was lost/,
   },
   {
     name: 'validation-before-prepare',

@@ -37,6 +37,11 @@ function sysbenchWorkload(name: string): Workload {
   }
 }
 
+async function pgbench(url: string, clients: number, seconds: number, ...more: string[]): Promise<number> {
+  const args = ['-n', '-M', 'prepared', ...more, '-c', `${clients}`, '-T', `${seconds}`, url]
+  return figure(await runTool('pgbench', args), /actually processed: (\d+)/)
+}
+
 const workloads: Readonly<Record<string, Workload>> = {
   'read-only': sysbenchWorkload('oltp_read_only'),
   'read-write': sysbenchWorkload('oltp_read_write'),
@@ -45,6 +50,11 @@ const workloads: Readonly<Record<string, Workload>> = {
     prepare: (url) => tpcc(url, warehouses, 8, 'prepare', '--no-check', '--retry-count=0'),
     run: async (url, clients, seconds) =>
       figure(await tpcc(url, warehouses, clients, 'run', `--time=${seconds}s`), /\[Summary\] NEW_ORDER .*Count: (\d+)/),
+  },
+  tpcb: {
+    clients: 15,
+    prepare: (url) => runTool('pgbench', ['-i', '-q', '-I', 'dtpG', '-s', '5', url]),
+    run: (url, clients, seconds) => pgbench(url, clients, seconds),
   },
   'hot-rows': {
     clients: 15,
@@ -60,8 +70,7 @@ const workloads: Readonly<Record<string, Workload>> = {
       cleanup.defer(() => rmSync(directory, { recursive: true }))
       const script = join(directory, 'transfer.sql')
       writeFileSync(script, transfer)
-      const args = ['-n', '-M', 'prepared', '-f', script, '-c', `${clients}`, '-T', `${seconds}`, url]
-      return figure(await runTool('pgbench', args), /actually processed: (\d+)/)
+      return await pgbench(url, clients, seconds, '-f', script)
     },
   },
 }

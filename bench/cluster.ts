@@ -5,7 +5,7 @@
  * and of loading a schema (schema-load.ts).
  *
  *   node bench/run.ts cluster [--clients 64] [--seconds 10] [--rows 10000] [--scale 3] [--only kv|tpcb|cpu|schema] [--json]
- *                             [--settle 60] [--rounds 3] [--workloads read-only,read-write,tpcc,hot-rows]
+ *                             [--settle 60] [--rounds 3] [--workloads read-only,read-write,tpcc,tpcb,hot-rows]
  *
  * All nodes and all clients share this machine.
  */

@@ -2,10 +2,10 @@
 import { compareKeys } from '../../storage/index.ts'
 import { Rates } from './rates.ts'
 
-interface Sample {
+/** The lowest and the highest key of a commit. */
+interface KeyRange {
   readonly low: Uint8Array
-  /** The last key of a commit. Undefined for a read or a lock. */
-  readonly high: Uint8Array | undefined
+  readonly high: Uint8Array
 }
 
 export interface SplitPoint {
@@ -33,9 +33,9 @@ export class LoadSampler {
   split: SplitPoint | undefined
   #leaseCount = 0
   #commitCount = 0
-  #samples: Sample[] = []
+  #samples: Uint8Array[] = []
   /** The newest sampled commits. A window that is mostly reads has too few. */
-  readonly #commits: Sample[] = []
+  readonly #commits: KeyRange[] = []
   #candidate: Uint8Array | undefined
   #divided = false
   #sinceMicros: number | undefined
@@ -54,20 +54,27 @@ export class LoadSampler {
     return this.rate === 0 && this.partners.byKey.size === 0 && this.leaseRate + this.commitRate < 0.5
   }
 
-  note(origin: number, low: Uint8Array, high?: Uint8Array): void {
+  note(origin: number, key: Uint8Array): void {
+    if (this.#count(origin) && this.#samples.length < windowSamples) this.#samples.push(Uint8Array.from(key))
+  }
+
+  /** @param keys those written, as Latin-1 text and in any order */
+  noteCommit(origin: number, keys: readonly string[]): void {
+    this.#commitCount++
+    if (!this.#count(origin)) return
+    const bytesOf = (text: string): Uint8Array => Uint8Array.from(text, (char) => char.charCodeAt(0))
+    const low = bytesOf(keys.reduce((a, b) => (a < b ? a : b)))
+    const high = bytesOf(keys.reduce((a, b) => (a > b ? a : b)))
+    if (this.#samples.length < windowSamples) this.#samples.push(bytesOf(keys[0]))
+    if (this.#commits.push({ low, high }) > windowSamples) this.#commits.shift()
+  }
+
+  /** Counts a request that needs the lease. Returns whether to sample it. */
+  #count(origin: number): boolean {
     this.noteReplicaReads(origin, 1)
     this.#leaseCount++
     this.#random = (Math.imul(this.#random, 1_664_525) + 1_013_904_223) >>> 0
-    const hasRoom = this.#samples.length < windowSamples
-    if ((this.#random >>> 16) % sampleEvery !== 0 || (!hasRoom && high === undefined)) return
-    const sample = { low: Uint8Array.from(low), high: high && Uint8Array.from(high) }
-    if (hasRoom) this.#samples.push(sample)
-    if (high !== undefined && this.#commits.push(sample) > windowSamples) this.#commits.shift()
-  }
-
-  noteCommit(origin: number, low: Uint8Array, high: Uint8Array): void {
-    this.#commitCount++
-    this.note(origin, low, high)
+    return (this.#random >>> 16) % sampleEvery === 0
   }
 
   /** Counts reads that a node has served from its own replica. */
@@ -96,19 +103,19 @@ export class LoadSampler {
 
   /** The median of one window must also divide the next, twice in a row. That rules out a single hot key and ascending inserts. */
   #chooseSplit(): void {
-    const samples = this.#samples.sort((a, b) => compareKeys(a.low, b.low))
+    const samples = this.#samples.sort(compareKeys)
     const key = this.#candidate
     this.#samples = []
-    this.#candidate = samples[samples.length >> 1].low
+    this.#candidate = samples[samples.length >> 1]
     this.split = undefined
     const divided = this.#divided
     this.#divided = false
     if (key === undefined) return
-    const left = samples.filter(({ low }) => compareKeys(low, key) < 0)
+    const left = samples.filter((sample) => compareKeys(sample, key) < 0)
     if (Math.min(left.length, samples.length - left.length) < samples.length / 4) return
     this.#divided = true
     if (!divided) return
-    const straddled = this.#commits.some(({ low, high }) => compareKeys(low, key) < 0 && compareKeys(high!, key) >= 0)
+    const straddled = this.#commits.some(({ low, high }) => compareKeys(low, key) < 0 && compareKeys(high, key) >= 0)
     this.split = { key, straddled }
   }
 }

@@ -52,8 +52,8 @@ export class Commits {
   async commit(request: CommitRequest, gateway = this.#at.leases.origin): Promise<Timestamp> {
     const { payload, transaction, owner } = request
     if (isPointer(payload, writeHeader)) return await this.#at.large.commit(request)
-    const { keys, first, last } = keysOf(payload, writeHeader)
-    this.#at.host.replicaFor(first)?.load.noteCommit(gateway, first, last)
+    const { keys, first } = keysOf(payload, writeHeader)
+    this.#at.host.replicaFor(first)?.load.noteCommit(gateway, keys)
     // It has no prepare that others could wait for, so its own waits cannot deadlock. An optimistic run gives way instead.
     const isAlone = !request.checks.keys.some((check) => check.optimistic)
     for (;;) {
@@ -139,8 +139,8 @@ export class Commits {
   async #prepare(request: PrepareRequest, turn: { readonly givenUp: boolean }): Promise<Timestamp> {
     const { transaction, writes } = request
     if (isPointer(writes, 0)) return await this.#at.large.prepare(request, turn)
-    const { keys, first, last } = keysOf(writes, 0)
-    this.#at.host.replicaFor(first)?.load.noteCommit(this.#at.leases.origin, first, last)
+    const { keys, first } = keysOf(writes, 0)
+    this.#at.host.replicaFor(first)?.load.noteCommit(this.#at.leases.origin, keys)
     for (;;) {
       // A prepare now would block the transaction's own next attempt until recovery resolves it.
       if (turn.givenUp) throw conflict('recovery intervened before it was prepared')

@@ -139,19 +139,15 @@ export function decodeEntry<T>(codec: Codec<T>, payload: Uint8Array): T {
 }
 
 /** The keys of the write set that starts at an offset. */
-export function keysOf(bytes: Uint8Array, at: number): { keys: string[]; first: Uint8Array; last: Uint8Array } {
+export function keysOf(bytes: Uint8Array, at: number): { keys: string[]; first: Uint8Array } {
   const set = bytes.subarray(at)
   const read = new WriteSetReader(set)
   const keys: string[] = []
   let first: Uint8Array | undefined
-  let lastStart = 0
-  let lastEnd = 0
   while (read.next()) {
     first ??= set.subarray(read.keyStart, read.keyEnd)
-    lastStart = read.keyStart
-    lastEnd = read.keyEnd
     keys.push(keyText(set, read.keyStart, read.keyEnd))
   }
   assert(first !== undefined, 'a transaction that commits has written')
-  return { keys, first, last: set.subarray(lastStart, lastEnd) }
+  return { keys, first }
 }

@@ -19,6 +19,8 @@ export class Outcomes {
   readonly #recent = new Map<number, { readonly timestamp: Timestamp; readonly index: number }>()
   /** Older aborts, with a bound on their start. They stay until that bound is too old to reject a new attempt. */
   readonly #aborts = new Map<number, Timestamp>()
+  /** Outcomes noted since old ones were last forgotten. */
+  #notes = 0
 
   constructor(clock: HybridClock) {
     this.#clock = clock
@@ -32,6 +34,9 @@ export class Outcomes {
   note(transaction: number, timestamp: Timestamp, index: number): void {
     this.#recent.delete(transaction)
     this.#recent.set(transaction, { timestamp, index })
+    // A map's iterator first skips all deleted entries, so outcomes are forgotten in batches.
+    if (++this.#notes <= knobs.keptOutcomes >> 6) return
+    this.#notes = 0
     for (const [old, outcome] of this.#recent) {
       if (index - outcome.index <= knobs.keptOutcomes) break
       this.#recent.delete(old)

@@ -46,8 +46,8 @@ export class Staging {
     const { host, leases } = this.#at
     const written = request.shares.map(({ writes }) => {
       if (writes === undefined) return []
-      const { keys, first, last } = keysOf(writes, 0)
-      host.replicaFor(first)?.load.noteCommit(leases.origin, first, last)
+      const { keys, first } = keysOf(writes, 0)
+      host.replicaFor(first)?.load.noteCommit(leases.origin, keys)
       return keys
     })
     for (;;) {

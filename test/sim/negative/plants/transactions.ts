@@ -162,8 +162,8 @@ export const transactionPlants: readonly Plant[] = [
     edits: [
       {
         file: 'transaction/partitions/outcomes.ts',
-        find: 'this.#recent.set(transaction, { timestamp, index })\n    for',
-        replace: 'for',
+        find: 'this.#recent.set(transaction, { timestamp, index })',
+        replace: '',
       },
     ],
     wishes: { nodes: 3, faults: ['crash', 'isolate', 'slow'], workloads: ['bank', 'orders'], pauseMs: 40 },

@@ -16,6 +16,7 @@ import { forum } from './apps/forum.ts'
 import { growth } from './apps/growth.ts'
 import { bossQueue, plainQueue, queue } from './apps/queue.ts'
 import { shop } from './apps/shop.ts'
+import { writes } from './apps/writes.ts'
 import { Options, Report } from './report.ts'
 
 const options = new Options(process.argv.slice(2))
@@ -30,6 +31,8 @@ const applications: Record<string, () => Promise<void>> = {
   events: () => compareCases('events', events(5_000_000), options, report),
   'events-128': () => compareCases('events, 128 MiB', events(5_000_000), options, report, { cacheMiB: 128 }),
   builds: () => compareCases('builds', builds, options, report),
+  writes: () => compareCases('writes', writes, options, report),
+  'writes-cluster': () => compareCases('writes, three nodes', writes, options, report, { system: 'three-nodes' }),
   growth: () => growth(options, report),
   queue: () => queue('queue', plainQueue, options, report),
   'pg-boss': () => queue('pg-boss', bossQueue, options, report),

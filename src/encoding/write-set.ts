@@ -55,6 +55,14 @@ export class WriteSetBuilder {
     this.#count++
   }
 
+  deleteEntry(from: Words, keyStart: number, keyEnd: number): void {
+    const w = this.writer
+    w.varint(keyEnd - keyStart)
+    w.u8(0)
+    w.words(from, keyStart, keyEnd)
+    this.#count++
+  }
+
   /** Makes room for entries of so many bytes in keys and values. */
   reserve(bytes: number, entries: number): void {
     this.writer.reserve(bytes + usualLengths * entries)

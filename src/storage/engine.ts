@@ -174,6 +174,9 @@ export interface Engine extends Resealable {
    */
   changed(span: Span, after: Timestamp, upTo: Timestamp, found: Found): Step
 
+  /** No version of the storage that was added since the engine opened is newer than this. Absent in engines without SSTables. */
+  lastWrite?(storage: number): Timestamp
+
   /** True while writes should wait because flushing or compaction is behind. */
   readonly stalled: boolean
   unstalled(): Promise<void>

@@ -8,6 +8,7 @@
  * Not here: when locks are released (the transaction), the wire's cancel (the session aborts its owner's wait).
  */
 import { assert, DbError, knobs } from '../base/index.ts'
+import { KeyFilter } from './buffer/key-filter.ts'
 import type { LockSet } from './buffer/lock-set.ts'
 
 /** Row lock modes, weakest first. */
@@ -202,6 +203,8 @@ export class LockTable {
   readonly #closed = new Set<string>()
   /** Owners of many row locks. Their locks are implicit: one gets an entry in `#locks` only when another owner asks for it. */
   readonly #implicit = new Map<LockOwner, LockSet>()
+  /** The keys of `#locks`, from the first call of `isUncontested` until no owner has implicit locks. */
+  #filter: KeyFilter | undefined
   readonly #conflicts: readonly number[]
   readonly #describe: (key: string) => string
 
@@ -257,7 +260,7 @@ export class LockTable {
   /** Adds a holder whose lock was granted on the fast path. */
   grant(owner: LockOwner, key: string, mode: number): void {
     const lock = this.#locks.get(key)
-    if (lock === undefined) this.#locks.set(key, new Lock(key, owner, 1 << mode))
+    if (lock === undefined) this.#enter(new Lock(key, owner, 1 << mode))
     else lock.add(owner, 1 << mode)
   }
 
@@ -282,10 +285,19 @@ export class LockTable {
     this.#implicit.set(owner, locks)
   }
 
+  /** True if no other owner holds or awaits the key. An owner of implicit locks then locks it by adding it to its set. */
+  isUncontested(owner: LockOwner, key: Uint8Array): boolean {
+    if (owner.waiting !== undefined || (this.#filter ??= new KeyFilter(this.#locks.keys())).mayHave(key)) return false
+    if (this.#implicit.size > 1)
+      for (const [holder, locks] of this.#implicit) if (holder !== owner && locks.modeOfKey(key) >= 0) return false
+    return true
+  }
+
   /** Releases all locks of the set. */
   releaseSet(owner: LockOwner, locks: LockSet): void {
     if (locks.large) {
       this.#implicit.delete(owner)
+      if (this.#implicit.size === 0) this.#filter = undefined
       this.releaseAll(owner)
     } else for (let id = 0; id < locks.size; id++) if (locks.mode(id) >= 0) this.release(owner, locks.text(id))
   }
@@ -382,7 +394,7 @@ export class LockTable {
     if (mode >= share) this.fastPath?.contest(key)
     const lock = this.#locks.get(key) ?? (this.#implicit.size === 0 ? undefined : this.#makeExplicit(owner, key))
     if (lock === undefined) {
-      if (!this.#implicit.has(owner)) this.#locks.set(key, new Lock(key, owner, 1 << mode))
+      if (!this.#implicit.has(owner)) this.#enter(new Lock(key, owner, 1 << mode))
       return true
     }
     const conflicts = this.#conflicts[mode]
@@ -401,8 +413,13 @@ export class LockTable {
       const mode = holder === owner ? -1 : locks.modeOf(key)
       if (mode >= 0) lock = new Lock(key, holder, 1 << mode)
     }
-    if (lock !== undefined) this.#locks.set(key, lock)
+    if (lock !== undefined) this.#enter(lock)
     return lock
+  }
+
+  #enter(lock: Lock): void {
+    this.#locks.set(lock.key, lock)
+    this.#filter?.count(lock.key, 1)
   }
 
   /** Where the owner joins the queue: at its end, but before the first who waits for what it holds already. */
@@ -431,7 +448,7 @@ export class LockTable {
     if (this.fastPath !== undefined && !lock.isStrong) this.fastPath.relax(lock.key)
     if (lock.holders.length > 0) return
     if (this.#closed.size > 0) this.#closed.delete(lock.key)
-    if (this.#locks.size > knobs.keptLockEntries) this.#locks.delete(lock.key)
+    if (this.#locks.size > knobs.keptLockEntries && this.#locks.delete(lock.key)) this.#filter?.count(lock.key, -1)
   }
 }
 

@@ -7,7 +7,7 @@
  *   choose C, validate, register in flight, append      one synchronous step
  *   fsync … apply: visible = C, locks released, acknowledged
  */
-import { assert, DbError, HybridClock, type Timestamp } from '../base/index.ts'
+import { assert, DbError, HybridClock, maxTimestamp, type Timestamp } from '../base/index.ts'
 import { stampSet, WriteSetBuilder, WriteSetReader, writeSetHeader } from '../encoding/index.ts'
 import type { Io } from '../io/index.ts'
 import type { Parts, Replica, StateMachine } from '../replication/index.ts'
@@ -61,8 +61,8 @@ export class StandaloneStore extends StoreState implements TransactionStore, Sta
     return this.visible
   }
 
-  isLatest(snapshot: Timestamp): boolean {
-    return snapshot === this.visible
+  isLatest(snapshot: Timestamp, storage: number): boolean {
+    return snapshot === this.visible || (this.engine.lastWrite?.(storage) ?? maxTimestamp) <= snapshot
   }
 
   override oldestSnapshot(): Timestamp {

@@ -1,5 +1,5 @@
 /** A transaction on a standalone node: it takes its locks in the process, and its commit is one log entry. */
-import { assert, END, knobs, ROW, type Step, WAIT } from '../base/index.ts'
+import { assert, END, knobs, probe, ROW, type Step, WAIT } from '../base/index.ts'
 import { checkAppends, mayHaveAppended } from './appends.ts'
 import { addToWriteSet } from './buffer/overlay.ts'
 import { LocalTransaction } from './local-transaction.ts'
@@ -42,6 +42,12 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
   acquireRow(key: Uint8Array, mode: number, policy: LockPolicy): Step {
     const { owner, rowLocks } = this
     const { rows, visible, appenders } = this.store
+    const isLarge = rowLocks.large
+    if (isLarge && appenders.size === 0 && rows.isUncontested(owner, key)) {
+      const id = rowLocks.internKey(key, key.length)
+      if (rowLocks.mode(id) < mode) this.noteLock(id, mode, visible)
+      return ROW
+    }
     const text = this.text(key)
     if (rowLocks.modeOf(text) >= mode) return ROW
     if (appenders.size > 0)
@@ -53,7 +59,10 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
       throw rowLockNotAvailable()
     }
     this.noteRowLock(text, mode, visible)
-    if (rowLocks.large) rows.keepImplicit(owner, rowLocks)
+    if (rowLocks.large && !isLarge) {
+      probe('setLocks')
+      rows.keepImplicit(owner, rowLocks)
+    }
     return ROW
   }
 

@@ -64,8 +64,8 @@ export interface TransactionStore {
   tryDelete(keys: readonly Uint8Array[], done?: (deleted: boolean) => void): void
   /** Returns a timestamp at or above every commit that this node has acknowledged. */
   latest(): Timestamp
-  /** Returns true only if no commit after the snapshot is visible. False means that there may be one. */
-  isLatest(snapshot: Timestamp): boolean
+  /** Returns true only if no commit after the snapshot has written the storage. False means that there may be one. */
+  isLatest(snapshot: Timestamp, storage: number): boolean
   /** The oldest snapshot of this node's transactions, or Infinity. */
   oldestSnapshot(): Timestamp
   /** The wall clock that retention is measured on. */

@@ -17,9 +17,10 @@ import { type EngineCursor, type Found, type Span, slabOf } from '../storage/ind
 import { abandoned, type BatchedAccess, RunState, type WantedFetch, type WantedScan } from './batched-access.ts'
 import { growInts, noInts } from './buffer/columns.ts'
 import { compareRanges } from './buffer/key-table.ts'
-import { borrowKey, keyText } from './buffer/key-text.ts'
+import { keyText } from './buffer/key-text.ts'
 import { LockSet } from './buffer/lock-set.ts'
 import { addToWriteSet, Overlay, type OverlayEntry } from './buffer/overlay.ts'
+import { isDeletion } from './buffer/staged-writes.ts'
 import { withOwnWrites } from './cursor.ts'
 import { forKeyShare, type LockOwner } from './lock-table.ts'
 import { OptimisticReads } from './optimistic-reads.ts'
@@ -148,15 +149,19 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     return this.isRemote(access) ? new Prefetcher(this, options) : undefined
   }
 
-  put(key: Uint8Array, value: Uint8Array, start = 0, end = value.length, isNew = false): void {
+  put(key: Uint8Array, value: Uint8Array, start = 0, end = value.length, isNew = false, isFirst = false): void {
     const { overlay, statement, store } = this
     if (!isNew && !store.versionGate.allows(since.newStorages)) store.versionGate.requireStorage(storageOfKey(key))
-    if (this.admitsWrite(end - start) && !(isNew && overlay.add(key, key.length, value, start, end, statement, -1)))
+    if (!this.admitsWrite(end - start)) return
+    if (isFirst) overlay.change(key, key.length, value, start, end, statement)
+    else if (!(isNew && overlay.add(key, key.length, value, start, end, statement, -1)))
       overlay.write(key, key.length, value, start, end, statement, false)
   }
 
-  delete(key: Uint8Array): void {
-    if (this.admitsWrite(0)) this.overlay.write(key, key.length, undefined, 0, 0, this.statement, false)
+  delete(key: Uint8Array, keyLength = key.length, isFirst = false): void {
+    if (!this.admitsWrite(0)) return
+    if (isFirst) this.overlay.change(key, keyLength, undefined, 0, 0, this.statement)
+    else this.overlay.write(key, keyLength, undefined, 0, 0, this.statement, false)
   }
 
   append(key: Uint8Array, keyLength: number, value: Uint8Array, valueLength: number, line = 0): boolean {
@@ -213,13 +218,14 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     this.#claiming = undefined
   }
 
-  cursor(span: Span, { reverse = false, program, latest }: ScanOptions = {}): EngineCursor {
+  cursor(span: Span, { reverse = false, program, latest, keepsDeleted }: ScanOptions = {}): EngineCursor {
     const { overlay } = this
     if (this.access() !== undefined) throw abandoned
     if (latest === 'again') this.batch?.forgetScans()
     const cursor = latest
       ? this.scanLatest(span, reverse, latest === 'locked').cursor
       : this.scanSnapshot(span, reverse, program && !overlay.hasStorage(storageOfKey(span.start)) ? program : undefined)
+    if (keepsDeleted && !overlay.hasValues(storageOfKey(span.start))) return cursor
     return withOwnWrites(cursor, overlay, span, latest ? Number.POSITIVE_INFINITY : this.statement, reverse)
   }
 
@@ -241,7 +247,11 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     const staged = this.overlay.staged(storageOfKey(key))
     const step = staged?.find(key, before) ?? END
     if (step === END) return undefined
-    return step === WAIT ? this.waitFor(staged!.blocker!) : this.#give(staged!.record!)
+    return step === WAIT
+      ? this.waitFor(staged!.blocker!)
+      : isDeletion(staged!.record!)
+        ? END
+        : this.#give(staged!.record!)
   }
 
   #give(entry: OverlayEntry): Step {
@@ -299,14 +309,18 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   }
 
   hasLocked(key: Uint8Array): boolean {
-    return this.isMade(key) || this.rowLocks.find(this.text(key)) >= 0
+    const { rowLocks } = this
+    return this.isMade(key) || (rowLocks.large ? rowLocks.modeOfKey(key) : rowLocks.find(this.text(key))) >= 0
   }
 
   /** Records a granted lock. FOR KEY SHARE allows changes to the row, so an upgrade from it takes the new timestamp. */
   noteRowLock(text: string, mode: number, at: Timestamp): void {
+    this.noteLock(this.rowLocks.intern(text), mode, at)
+  }
+
+  protected noteLock(id: number, mode: number, at: Timestamp): void {
     const { rowLocks } = this
-    const id = rowLocks.intern(text)
-    this.#hasLocksInTails ||= this.tails !== undefined && this.tailOf(borrowKey(text)) !== undefined
+    this.#hasLocksInTails ||= this.tails !== undefined && this.tailOf(rowLocks.key(id)) !== undefined
     const before = rowLocks.mode(id)
     rowLocks.set(id, mode, before > forKeyShare ? rowLocks.timestamp(id) : at)
     if (before >= 0) return

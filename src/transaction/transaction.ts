@@ -42,6 +42,8 @@ export interface ScanOptions {
    * 'locked' runs under a lock that excludes writers: if that is lost and the span changes, commit fails.
    */
   readonly latest?: true | 'again' | 'locked'
+  /** The scan may return keys that the transaction has deleted. */
+  readonly keepsDeleted?: boolean
 }
 
 /** A statement's view of its transaction. Only the code that began it can end it (owned-transaction.ts). */
@@ -85,9 +87,23 @@ export interface Transaction {
   /** Whether a SERIALIZABLE transaction has read from the storage. */
   hasRead(storage: number): boolean
 
-  /** @param isNew the key has no version, as an index entry of an appended row, so it may be staged */
-  put(key: Uint8Array, value: Uint8Array, valueStart?: number, valueEnd?: number, isNew?: boolean): void
-  delete(key: Uint8Array): void
+  /**
+   * @param isNew the key has no version, as an index entry of an appended row, so it may be staged
+   * @param isFirst see `delete`
+   */
+  put(
+    key: Uint8Array,
+    value: Uint8Array,
+    valueStart?: number,
+    valueEnd?: number,
+    isNew?: boolean,
+    isFirst?: boolean,
+  ): void
+  /**
+   * @param isFirst the key is an index entry of a row that the transaction has not written before. No other call with this flag
+   * names it, so it may be staged. Await `overlay.backlog` at times.
+   */
+  delete(key: Uint8Array, keyLength?: number, isFirst?: boolean): void
   /**
    * Claims the keys above a storage's last one for `append`: ROW or WAIT. Commit fails if another transaction has
    * written one of the same keys since.

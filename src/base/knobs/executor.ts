@@ -7,6 +7,12 @@ export const executorKnobs = {
   /** REFRESH … CONCURRENTLY replaces the storage of a larger view, because deleted keys stay in memory until the commit. */
   maxInPlaceRefreshRows: threshold(100_000, 2),
   checkBlockBytes: threshold(256 * 1024, 128, 1),
+  /** A statement of a large transaction sends its further changes of an index to an external sorter after this many bytes. */
+  minSortedChangeBytes: threshold(32 * 1024, 40, 1e9),
+  /** The statements of one transaction that do so for one index. Each adds sorted runs that its later scans must merge. */
+  maxSortedChangeBatches: threshold(4, 3, 100),
+  /** Storage ids whose last write an engine tells apart. Invariant: a power of two. */
+  lastWriteSlots: threshold(1024, 1),
   /** Dry runs collect the remote reads and locks of many rows into one request. */
   dryRunPrefetch: fastPath(),
   /** A hash join or a top-N sort filters the scan below it. */
@@ -141,6 +147,9 @@ export const executorKnobs = {
 
 export const executorProbes = [
   'packedChecks',
+  'setLocks',
+  'unchangedStorages',
+  'sortedIndexChanges',
   'inPlaceRefresh',
   'dryRunPrefetch',
   'runtimeFilters',

@@ -91,7 +91,9 @@ export class Applier {
     const { session } = this
     const x = new Execution(0, [], session.transaction(), session)
     x.startSlice()
-    for (const step of forEachPrefetched(x, keys, (key) => lock(x, key, forUpdate))) {
+    for (const step of forEachPrefetched(x, keys, function* (key) {
+      yield* lock(x, key, forUpdate)
+    })) {
       session.blocker = x.blocker
       yield step
       x.startSlice()

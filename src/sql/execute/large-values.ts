@@ -17,6 +17,7 @@ import {
 import { type Found, type Slab, slabOf } from '../../storage/index.ts'
 import { abandoned, conflict, keyText, type Transaction } from '../../transaction/index.ts'
 import type { Value } from '../types/type.ts'
+import { settled } from './settled.ts'
 import type { TableAccess } from './tables.ts'
 
 /** Gets the blocker of each WAIT. */
@@ -114,6 +115,11 @@ export class LargeValueReader {
     found.timestamp = timestamp
   }
 
+  *readFound(key: Uint8Array): Generator<Step, Value[], void> {
+    yield* this.assembleFound(key)
+    return this.#access.readRow(this.#tx.found)
+  }
+
   *#read(row: Uint8Array, key: Uint8Array, timestamp: Timestamp): Generator<Step, Step, void> {
     const tx = this.#tx
     for (;;) {
@@ -140,13 +146,13 @@ export function foundHasLargeValues({ slab, valueStart }: Found): boolean {
 }
 
 /** Decodes all columns of the row that the transaction has just found. */
-export function* readFoundRow(
+export function readFoundRow(
   tx: Transaction,
   waiter: Waiter,
   access: TableAccess,
   key: Uint8Array,
   mode: ReadMode = 'latest',
 ): Generator<Step, Value[], void> {
-  if (foundHasLargeValues(tx.found)) yield* new LargeValueReader(tx, waiter, access, mode).assembleFound(key)
-  return access.readRow(tx.found)
+  if (!foundHasLargeValues(tx.found)) return settled(access.readRow(tx.found))
+  return new LargeValueReader(tx, waiter, access, mode).readFound(key)
 }

@@ -233,7 +233,7 @@ export class PlanScope {
   /** In the body of an inlined function: its arguments, and the functions that are being inlined. */
   inlined: { readonly args: readonly Node[]; readonly functions: readonly number[] } | undefined
   /** In an UPDATE or DELETE: its target, and the columns that go from there to the writer unread. */
-  carried: { readonly entry: number; readonly columns: () => readonly number[] } | undefined
+  carried: { readonly entry: number; readonly columns: () => readonly number[]; isUnread?: boolean } | undefined
   /** Above a Gather of partial aggregates: the register of each one's state, by exprKey. */
   partialStates: ReadonlyMap<string, number> | undefined
 

@@ -45,6 +45,7 @@ import { Compactor } from './compactor.ts'
 import { DeadSpans } from './dead-spans.ts'
 import { deepestFree, excise } from './excise.ts'
 import type { Feed } from './feed.ts'
+import { LastWrites } from './last-writes.ts'
 import { codecOf, type LsmOptions, type LsmSettings, settingsOf } from './lsm-options.ts'
 import { LsmFound, LsmReader } from './lsm-reader.ts'
 import { LsmVersionWriter } from './lsm-version-writer.ts'
@@ -96,6 +97,7 @@ export class LsmEngine implements Engine {
   readonly #retention: Retention
   readonly #reader = new LsmReader()
   readonly #dead: DeadSpans
+  readonly #lastWrites = new LastWrites()
   readonly #compactor: Compactor
   readonly #mover: TableMover
   readonly #flushing: PeriodicTask
@@ -234,6 +236,7 @@ export class LsmEngine implements Engine {
     const flushed = await Promise.race([this.#flushWhatIs(), this.#diskFilled.promise])
     if (!flushed || this.#closed) return false
     let isAdded = false
+    this.#lastWrites.noteTables(tables)
     const change = (version: Version): SetChange => {
       if (cancelled()) return {}
       isAdded = true
@@ -282,6 +285,10 @@ export class LsmEngine implements Engine {
 
   changed(span: Span, after: Timestamp, upTo: Timestamp, found: Found): Step {
     return this.#reader.changed(this.#memtables, this.#set.version, span, after, upTo, found as LsmFound)
+  }
+
+  lastWrite(storage: number): Timestamp {
+    return this.#lastWrites.of(storage)
   }
 
   cursor(span: Span, at: Timestamp, options?: CursorOptions): EngineCursor {
@@ -360,6 +367,7 @@ export class LsmEngine implements Engine {
       return meta
     })
     checkDisjoint(metas)
+    this.#lastWrites.noteTables(metas)
     // What memtables hold of the spans goes into tables first, to be cut out of them. What other streams write
     // meanwhile stays above: their entries and positions come with later flushes.
     await this.#flushAll()
@@ -548,7 +556,7 @@ export class LsmEngine implements Engine {
   #insert(reader: WriteSetReader, bytes: number, end: number, count: number): void {
     this.#dead.noteWrites(reader, count)
     if (!this.#memtables[0].fits(bytes, count)) this.#freeze(Memtable.need(bytes, count))
-    this.#memtables[0].apply(reader, end, count)
+    this.#memtables[0].apply(reader, end, count, this.#lastWrites)
   }
 
   /** Applies the next `count` entries of a write set, few at a time. */

@@ -4,6 +4,7 @@ import { assert, type Timestamp } from '../../base/index.ts'
 import type { WriteSetReader } from '../../encoding/index.ts'
 import { checkKeyLength } from '../key-order.ts'
 import { KeyCounts, storageIdBytes } from './key-counts.ts'
+import type { LastWrites } from './last-writes.ts'
 import { MemtableHead } from './memtable-head.ts'
 import {
   childrenAt,
@@ -77,8 +78,11 @@ export class Memtable extends MemtableTree {
     return bytes + 64 + count * (headerBytes + 4) + leaves + inners
   }
 
-  /** Inserts the next `count` entries of a write set, which end at `end` of its bytes. The caller has seen to the room. */
-  apply(reader: WriteSetReader, end: number, count: number): void {
+  /**
+   * Inserts the next `count` entries of a write set, which end at `end` of its bytes. The caller has checked that they fit.
+   * @param lastWrites is raised for their storage ids
+   */
+  apply(reader: WriteSetReader, end: number, count: number, lastWrites?: LastWrites): void {
     const { bytes, timestamp } = reader
     const base = this.used
     // A view of a part costs more than the few bytes of header that a whole set brings along.
@@ -104,6 +108,7 @@ export class Memtable extends MemtableTree {
         head?.setLiveKeys(storage, this.liveKeys(storage))
         storage = this.view.getUint32(shift + reader.keyStart)
         this.storages[storage & storageMask] = 1
+        lastWrites?.note(storage, timestamp)
       }
       this.#insert(header)
       header += headerBytes

@@ -4,6 +4,8 @@
  *   ids   0 … ascending - 1      keys that arrived in order: binary search, no index
  *         ascending … size - 1   all later keys: open addressing with linear probing
  *
+ * The hash index takes the ascending keys over, from the last one down, as fast as later keys arrive.
+ *
  * A large hash index is sharded, so that no single resize blocks the event loop.
  */
 import { DbError } from '../../base/index.ts'
@@ -30,6 +32,10 @@ export class KeyTable {
   bytes: Uint8Array = new Uint8Array(64)
   #offsets = noInts
   #shards: Shard[] | undefined
+  /** The number of leading keys that the shards lack. Invariant: at most `ascending`. */
+  #searched = 0
+  /** Of the key that `find` last looked up in the shards. */
+  #hash = 0
 
   start(id: number): number {
     return this.#offsets[id]
@@ -47,7 +53,7 @@ export class KeyTable {
       for (let i = this.ascending; i < this.size; i++) if (this.compare(i, key, start, end) === 0) return i
       return -1
     }
-    const hash = hashOf(key, start, end)
+    const hash = (this.#hash = hashOf(key, start, end))
     const { slots } = this.#shardOf(hash)
     const mask = slots.length - 1
     for (let at = (hash << 1) & mask; slots[at + 1] !== 0; at = (at + 2) & mask)
@@ -61,15 +67,19 @@ export class KeyTable {
     const ascends = this.ascending === id && (id === 0 || this.compare(id - 1, key, start, end) < 0)
     const known = ascends ? -1 : this.find(key, start, end)
     if (known >= 0) return known
+    const hash = this.#hash
     this.#offsets = growInts(this.#offsets, id + 2)
     const at = this.#offsets[id]
     if (at + end - start > this.bytes.length) this.#growBytes(at + end - start)
     copyBytes(key, start, end, this.bytes, at)
     this.#offsets[++this.size] = at + end - start
-    if (ascends) this.ascending++
+    if (ascends) this.#searched = ++this.ascending
     else if (id - this.ascending === maxUnindexed) this.#reindex(1)
     else if (id - this.ascending === maxUnsharded) this.#reindex(shardCount)
-    else if (this.#shards !== undefined) this.#index(id)
+    else if (this.#shards !== undefined) {
+      this.#index(id, hash)
+      if (this.#searched > 0) this.#indexKey(--this.#searched)
+    }
     return id
   }
 
@@ -82,12 +92,13 @@ export class KeyTable {
     return this.compare(a, this.bytes, this.#offsets[b], this.#offsets[b + 1])
   }
 
-  /** Starts at the last ascending key, which settles most look-ups of an ordered workload. */
+  /** Starts at the last ascending key and the first, which settle most look-ups of an ordered workload. */
   #search(key: Uint8Array, start: number, end: number): number {
-    for (let low = 0, high = this.ascending - 1, at = high; low <= high; at = (low + high) >>> 1) {
+    for (let low = 0, high = this.#searched - 1, at = high; low <= high; at = (low + high) >>> 1) {
       const order = this.compare(at, key, start, end)
       if (order === 0) return at
       if (order < 0) low = at + 1
+      else if (at === this.#searched - 1 && this.compare(0, key, start, end) > 0) break
       else high = at - 1
     }
     return -1
@@ -109,11 +120,14 @@ export class KeyTable {
 
   #reindex(shards: number): void {
     this.#shards = Array.from({ length: shards }, () => ({ slots: new Int32Array(256), used: 0 }))
-    for (let id = this.ascending; id < this.size; id++) this.#index(id)
+    for (let id = this.#searched; id < this.size; id++) this.#indexKey(id)
   }
 
-  #index(id: number): void {
-    const hash = hashOf(this.bytes, this.start(id), this.end(id))
+  #indexKey(id: number): void {
+    this.#index(id, hashOf(this.bytes, this.start(id), this.end(id)))
+  }
+
+  #index(id: number, hash: number): void {
     const shard = this.#shardOf(hash)
     if (3 * ++shard.used > shard.slots.length) {
       const old = shard.slots
@@ -133,7 +147,7 @@ function place(slots: Int32Array, hash: number, value: number): void {
 }
 
 /** FNV-1a, with a final mix because slots use the low bits and shards the high ones. */
-function hashOf(key: Uint8Array, start: number, end: number): number {
+export function hashOf(key: Uint8Array, start: number, end: number): number {
   let hash = 0x811c9dc5 | 0
   for (let i = start; i < end; i++) hash = Math.imul(hash ^ key[i], 0x01000193)
   hash = Math.imul(hash ^ (hash >>> 16), 0x9e3779b1)

@@ -1,8 +1,9 @@
 /**
  * The row locks of one transaction, each with its strongest mode and a timestamp.
  *
- * The first locks are kept in a map, the rest in flat memory. Once a set is `large`, the lock table consults it in place of
- * keeping an entry per row, so millions of locks cost no heap and still block only their own rows.
+ * A small set is a map. A `large` one keeps its keys in flat memory, and the lock table consults it in place of keeping an
+ * entry per row. So millions of locks cost no heap and still block only their own rows, and a lock that is taken in key
+ * order costs one comparison.
  */
 import { knobs, storageOfKey, type Timestamp } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
@@ -16,23 +17,19 @@ export class LockSet {
   size = 0
   #ids: Map<string, number> | undefined
   readonly #texts: string[] = []
-  #overflow: KeyTable | undefined
+  /** Replaces the two above in a large set. */
+  #keys: KeyTable | undefined
   #modes = noInts
   #timestamps = noFloats
 
   get large(): boolean {
-    return this.#overflow !== undefined
+    return this.#keys !== undefined
   }
 
   /** Returns the id of the lock on a key, or -1 if none is held. */
   find(text: string): number {
-    let id = this.#ids?.get(text)
-    if (id === undefined) {
-      const found = this.#overflow?.find(borrowKey(text), 0, text.length) ?? -1
-      if (found < 0) return -1
-      id = knobs.explicitRowLocks + found
-    }
-    return this.#modes[id] < 0 ? -1 : id
+    const id = this.#keys?.find(borrowKey(text), 0, text.length) ?? this.#ids?.get(text) ?? -1
+    return id < 0 || this.#modes[id] < 0 ? -1 : id
   }
 
   /** Returns the mode in which a key is locked, or -1. */
@@ -41,20 +38,37 @@ export class LockSet {
     return id < 0 ? -1 : this.#modes[id]
   }
 
+  /** As `modeOf`, for a large set. */
+  modeOfKey(key: Uint8Array): number {
+    const id = this.#keys!.find(key, 0, key.length)
+    return id < 0 ? -1 : this.#modes[id]
+  }
+
   /** Returns the id for a key. A new one is not held until `set`. */
   intern(text: string): number {
-    this.#ids ??= new Map()
-    let id = this.#ids.get(text)
-    if (id !== undefined) return id
-    if (this.size < knobs.explicitRowLocks) {
-      id = this.#texts.push(text) - 1
-      this.#ids.set(text, id)
-    } else {
-      this.#overflow ??= new KeyTable()
-      id = knobs.explicitRowLocks + this.#overflow.intern(borrowKey(text), 0, text.length)
-      if (id < this.size) return id
+    if (this.#keys === undefined) {
+      const id = (this.#ids ??= new Map()).get(text)
+      if (id !== undefined) return id
+      if (this.size < knobs.explicitRowLocks) {
+        this.#ids.set(text, this.#texts.push(text) - 1)
+        return this.#add()
+      }
+      this.#keys = new KeyTable()
+      for (const one of this.#texts.splice(0)) this.internKey(borrowKey(one), one.length)
+      this.#ids = undefined
     }
-    this.#modes = growInts(this.#modes, ++this.size)
+    return this.internKey(borrowKey(text), text.length)
+  }
+
+  /** As `intern`, for a large set. */
+  internKey(key: Uint8Array, length: number): number {
+    const id = this.#keys!.intern(key, 0, length)
+    return id < this.size ? id : this.#add()
+  }
+
+  #add(): number {
+    const id = this.size++
+    this.#modes = growInts(this.#modes, this.size)
     this.#timestamps = growFloats(this.#timestamps, this.size)
     this.release(id)
     return id
@@ -78,20 +92,18 @@ export class LockSet {
   }
 
   text(id: number): string {
-    if (id < knobs.explicitRowLocks) return this.#texts[id]
-    const keys = this.#overflow!
-    return keyText(keys.bytes, keys.start(id - knobs.explicitRowLocks), keys.end(id - knobs.explicitRowLocks))
+    const keys = this.#keys
+    return keys === undefined ? this.#texts[id] : keyText(keys.bytes, keys.start(id), keys.end(id))
   }
 
   key(id: number): Uint8Array {
-    if (id < knobs.explicitRowLocks) return textKey(this.#texts[id])
-    const keys = this.#overflow!
-    return copyOf(keys.bytes, keys.start(id - knobs.explicitRowLocks), keys.end(id - knobs.explicitRowLocks))
+    const keys = this.#keys
+    return keys === undefined ? textKey(this.#texts[id]) : copyOf(keys.bytes, keys.start(id), keys.end(id))
   }
 
   storage(id: number): number {
-    if (id < knobs.explicitRowLocks) return storageOfKey(borrowKey(this.#texts[id]))
-    return storageOfKey(this.#overflow!.bytes, this.#overflow!.start(id - knobs.explicitRowLocks))
+    const keys = this.#keys
+    return keys === undefined ? storageOfKey(borrowKey(this.#texts[id])) : storageOfKey(keys.bytes, keys.start(id))
   }
 
   /** Whether the lock is held and its key lies in [start, end). */
@@ -100,8 +112,6 @@ export class LockSet {
   }
 
   #compare(id: number, key: Uint8Array): number {
-    return id < knobs.explicitRowLocks
-      ? Buffer.compare(this.key(id), key)
-      : this.#overflow!.compare(id - knobs.explicitRowLocks, key, 0, key.length)
+    return this.#keys?.compare(id, key, 0, key.length) ?? Buffer.compare(this.key(id), key)
   }
 }

@@ -8,11 +8,12 @@
  *                   └─► slab │ key │ value │
  *
  * No write creates a heap object. Above `spillBytes`, each full slab is sorted and moved to a temporary file; keys and
- * version records stay in memory. A long series of new keys is staged instead (staged-writes.ts), and keeps none there.
+ * version records stay in memory. A long series of new keys or of index changes is staged instead (staged-writes.ts), and
+ * keeps none there.
  *
  * Not here: merging with the engine (../cursor.ts), locks.
  */
-import { DbError, type MemoryBudget, ROW, storageOfKey } from '../../base/index.ts'
+import { DbError, knobs, type MemoryBudget, probe, ROW, storageOfKey, thread } from '../../base/index.ts'
 import { copyBytes, type WriteSetBuilder } from '../../encoding/index.ts'
 import {
   ExternalSorter,
@@ -26,7 +27,7 @@ import {
 import { growInts, noInts } from './columns.ts'
 import { KeyTable } from './key-table.ts'
 import { fullRun, type KeyWalk, SortedKeys } from './sorted-keys.ts'
-import { StagedWrites } from './staged-writes.ts'
+import { deletionTag, StagedWrites } from './staged-writes.ts'
 
 const minSlabBytes = 16 * 1024
 const maxSlabBytes = 1024 * 1024
@@ -77,6 +78,11 @@ class StorageWrites {
   /** By key id; -1 once all versions of the key are rolled back. */
   newest = noInts
   versions = 0
+  /** False while all of them are deletions. */
+  hasValues = false
+  /** The bytes of index changes that statement `changedIn` has made since the storage was last read. */
+  changedBytes = 0
+  changedIn = 0
   staged: StagedWrites | undefined
   #order: SortedKeys | undefined
 
@@ -156,6 +162,11 @@ export class Overlay {
     return this.#storages.has(id)
   }
 
+  /** False if it has only deleted keys of the storage. */
+  hasValues(storage: number): boolean {
+    return this.#storages.get(storage)?.hasValues === true
+  }
+
   /** Storage ids with writes. */
   storages(): Iterable<number> {
     return this.#storages.keys()
@@ -171,8 +182,11 @@ export class Overlay {
 
   /** Walks the keys of a storage in order, rolled-back ones included. Returns undefined if there are none in the span. */
   walk(storage: number, span?: Span, reverse = false): KeyWalk | undefined {
-    const walk = this.#storages.get(storage)?.order.walk(span?.start, span?.end, reverse)
-    return walk === undefined || walk.id < 0 ? undefined : walk
+    const writes = this.#storages.get(storage)
+    if (writes === undefined) return undefined
+    writes.changedBytes = 0
+    const walk = writes.order.walk(span?.start, span?.end, reverse)
+    return walk.id < 0 ? undefined : walk
   }
 
   /** As `find`, for the key id of a walk. */
@@ -253,6 +267,7 @@ export class Overlay {
     records[version + olderField] = older
     writes.newest[id] = version
     writes.versions++
+    writes.hasValues ||= value !== undefined
     this.#at += length
     this.bytes += length
     return true
@@ -282,6 +297,7 @@ export class Overlay {
       const id = tag < 0 ? -1 : writes.keys.find(key, 0, keyLength)
       if (id >= 0 && writes.newest[id] >= 0) return false
       staged.open.add(key, keyLength, value, valueStart, valueEnd, Math.max(0, tag))
+      staged.hasNewKeys = writes.hasValues = true
       this.bytes += length
       return true
     }
@@ -297,7 +313,43 @@ export class Overlay {
     const sorter = new ExternalSorter(this.#policy)
     sorter.usesFilters = tag >= 0
     this.#stagedOf(writes).begin(sorter, statement, version)
+    writes.staged!.hasNewKeys = true
     return true
+  }
+
+  /** As `write`, for the first change of an index entry (`Transaction.delete`). A long series of them is staged. */
+  change(
+    key: Uint8Array,
+    keyLength: number,
+    value: Uint8Array | undefined,
+    start: number,
+    end: number,
+    statement: number,
+  ): void {
+    if (statement !== this.#streakStatement) this.#endStreak()
+    this.#streakStatement = statement
+    const writes = this.#writesOf(storageOfKey(key))
+    const { staged } = writes
+    const length = keyLength + end - start
+    // The transaction may have built the index, or given a unique key to another row.
+    if (staged?.open !== undefined && !staged.hasNewKeys && writes.keys.find(key, 0, keyLength) < 0) {
+      staged.open.add(key, keyLength, value ?? key, start, end, value === undefined ? deletionTag : 0)
+      writes.hasValues ||= value !== undefined
+      this.bytes += length
+      return
+    }
+    const version = this.#next
+    this.write(key, keyLength, value, start, end, statement, false)
+    if (staged?.wasRead) writes.changedBytes = 0
+    if (staged !== undefined) staged.wasRead = false
+    if (writes.changedIn !== statement) writes.changedBytes = 0
+    writes.changedIn = statement
+    if ((writes.changedBytes += length) < knobs.minSortedChangeBytes || this.bytes <= this.#policy.largeBytes) return
+    // A worker thread hands its writes over as one write set.
+    if (thread.isWorker || staged?.hasNewKeys || staged?.open !== undefined) return
+    if (staged !== undefined && staged.batchCount >= knobs.maxSortedChangeBatches) return
+    probe('sortedIndexChanges')
+    this.#stagedOf(writes).begin(new ExternalSorter(this.#policy), statement, version)
   }
 
   /** Stages a sorter's keys, which are new. Write one of them first: they follow that version, and share its storage. */
@@ -307,6 +359,7 @@ export class Overlay {
     staged.seal()
     staged.begin(sorter, statement, version)
     staged.seal()
+    staged.hasNewKeys = true
     this.bytes += sorter.bytes
   }
 
@@ -475,6 +528,6 @@ export function requireKeyLength(length: number): void {
 }
 
 export function addToWriteSet({ slab, keyStart, keyEnd, valueEnd }: OverlayEntry, set: WriteSetBuilder): void {
-  if (valueEnd < 0) set.deleteRange(slab.bytes, keyStart, keyEnd)
+  if (valueEnd < 0) set.deleteEntry(slab, keyStart, keyEnd)
   else set.putEntry(slab, keyStart, keyEnd, valueEnd)
 }

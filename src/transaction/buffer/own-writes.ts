@@ -3,7 +3,7 @@ import { END, ROW, type Step, WAIT } from '../../base/index.ts'
 import type { Slab, Span } from '../../storage/index.ts'
 import type { Overlay, OverlayEntry } from './overlay.ts'
 import type { KeyWalk } from './sorted-keys.ts'
-import type { StagedScan } from './staged-writes.ts'
+import { isDeletion, type StagedScan } from './staged-writes.ts'
 
 export class OwnWrites implements OverlayEntry {
   slab!: Slab
@@ -61,7 +61,8 @@ export class OwnWrites implements OverlayEntry {
     const record = step === ROW ? this.#staged!.record : undefined
     if (record === undefined || version < 0) this.#side = version < 0 ? 1 : -1
     else this.#side = walk!.direction * walk!.keys.compare(walk!.id, record.slab.bytes, record.keyStart, record.keyEnd)
-    if (this.#side > 0) return this.#show(record!.slab, record!.keyStart, record!.keyEnd, record!.valueEnd)
+    if (this.#side > 0)
+      return this.#show(record!.slab, record!.keyStart, record!.keyEnd, isDeletion(record!) ? -1 : record!.valueEnd)
     const entry = this.#overlay.read(version)
     if (entry === undefined) return this.#wait(this.#overlay)
     return this.#show(entry.slab, entry.keyStart, entry.keyEnd, entry.valueEnd)

@@ -1,7 +1,7 @@
 /**
- * The bulk-loaded keys of one storage in a transaction. They are in external sorters, so their memory does not grow with
- * their number. Each is new: nothing that was committed or written before it has its key. Later writes to the key go to
- * the overlay, and hide it.
+ * The keys of one storage that a transaction has bulk-loaded, or the index entries that its large statements have changed.
+ * They are in external sorters, so their memory does not grow with their number. Each is the transaction's first write of
+ * its key. Later writes to the key go to the overlay, and hide it.
  */
 import { END, ROW, type Step, successor, WAIT } from '../../base/index.ts'
 import {
@@ -13,6 +13,13 @@ import {
   type Span,
 } from '../../storage/index.ts'
 import { compareRanges } from './key-table.ts'
+
+/** The tag of a record that deletes its key. */
+export const deletionTag = 0xffff_ffff
+
+export function isDeletion(record: RunCursor): boolean {
+  return record.tag === deletionTag
+}
 
 /** The keys that one statement has staged without a savepoint or a read in between. */
 interface Batch {
@@ -48,6 +55,8 @@ export class StagedWrites {
   open: ExternalSorter | undefined
   /** Set when a read ends that batch. */
   wasRead = false
+  /** Set once a bulk load or an index build has staged keys. */
+  hasNewKeys = false
   #batches: Batch[] = []
 
   /** The span of all keys, if there are any. */
@@ -56,6 +65,10 @@ export class StagedWrites {
     if (spans.length === 0) return undefined
     const [start] = spans.map((span) => span.start).sort(compareKeys)
     return { start, end: spans.map((span) => span.end!).sort(compareKeys)[spans.length - 1] }
+  }
+
+  get batchCount(): number {
+    return this.#batches.length
   }
 
   get bytes(): number {

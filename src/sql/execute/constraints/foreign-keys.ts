@@ -19,7 +19,7 @@ import { type Execution, evaluate, patiently } from '../execution.ts'
 import { suffixStart } from '../included-columns.ts'
 import { readFoundRow } from '../large-values.ts'
 import { PartitionRouter } from '../modify/partition-router.ts'
-import { concurrent, latest, latestEntry, lock, newest } from '../modify/row-locks.ts'
+import { concurrent, isBacklogged, latest, latestEntry, lock, newest } from '../modify/row-locks.ts'
 import type { RowWriter, Writing } from '../modify/row-writer.ts'
 import { forEachPrefetched } from '../prefetch.ts'
 import { ChildScan } from '../scan/child-scan.ts'
@@ -156,8 +156,8 @@ function* checkRemaining(x: Execution, child: RelationDescriptor, c: Constraint,
   if (wanted === undefined) return
   const scan = new ChildScan(x, x.session.tables.access(x.session.catalog, now), c.columns, wanted)
   try {
-    for (let row = yield* scan.next(); row !== undefined; row = yield* scan.next())
-      if (yield* scan.stillHas(row.key)) throw noParent(x, child, c, key)
+    for (let rows: Uint8Array[]; (rows = yield* scan.take(1)).length > 0; )
+      if (yield* scan.stillHas(rows[0])) throw noParent(x, child, c, key)
   } finally {
     scan.close()
   }
@@ -460,7 +460,7 @@ function* eachChild(
     yield* applyAction(x, table, writer!, key, ref, action, values, writerOf)
   }
   for (let known = -1; vanished.size > known; ) {
-    scan = new ChildScan(x, table, constraint.columns, wanted, known >= 0)
+    scan = new ChildScan(x, table, constraint.columns, wanted, { latest: known < 0 || 'again', keepsDeleted: !refuses })
     known = vanished.size
     try {
       for (let keys: Uint8Array[]; (keys = yield* scan.take(refuses ? 1 : knobs.prefetchWindowRows)).length > 0; ) {
@@ -468,6 +468,7 @@ function* eachChild(
         if (action === 'a' && (yield* parentStillThere(x, parent, constraint, oldKey))) return
         yield* forEachPrefetched(x, keys, visit)
         if (isDry(x)) return
+        while (isBacklogged(x)) yield WAIT
       }
     } finally {
       scan.close()

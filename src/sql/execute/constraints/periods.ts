@@ -118,9 +118,9 @@ export function* hasOrphan(
   const type = rangeTypeOf(table.types[period])
   const scan = new ChildScan(x, table, columns.slice(0, -1), key.slice(0, -1))
   try {
-    for (let row = yield* scan.next(); row !== undefined; row = yield* scan.next()) {
-      if (!(yield* scan.stillHas(row.key))) continue
-      const own = (yield* readFoundRow(x.tx, x, table, row.key))[period]
+    for (let rows: Uint8Array[]; (rows = yield* scan.take(1)).length > 0; ) {
+      if (!(yield* scan.stillHas(rows[0]))) continue
+      const own = (yield* readFoundRow(x.tx, x, table, rows[0]))[period]
       if (own !== null && overlap(type, own, key.at(-1)) && !(yield* hasParent(key.with(-1, own)))) return true
     }
     return false

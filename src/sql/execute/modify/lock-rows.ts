@@ -5,17 +5,18 @@
  * PostgreSQL. A join, or a row whose primary key changed, restarts the statement. Higher levels raise 40001.
  */
 
-import { DbError, END, knobs, ROW, type Step, WAIT } from '../../../base/index.ts'
+import { DbError, END, knobs, ROW, type Step, storageOfKey, WAIT } from '../../../base/index.ts'
 import { OutOfLine } from '../../../encoding/index.ts'
 import { forKeyShare, keyText, rerunStatement } from '../../../transaction/index.ts'
 import { type Eval, type Execution, type NodeDescription, Operator, patiently } from '../execution.ts'
 import { foundHasLargeValues, LargeValueReader } from '../large-values.ts'
 import { Lookahead } from '../lookahead.ts'
 import type { RowDecoder } from '../scan/decoder.ts'
+import { settled } from '../settled.ts'
 import { requireRealRun } from '../speculation.ts'
 import type { TableAccess } from '../tables.ts'
 import { movedAt } from './moved-rows.ts'
-import { concurrent, latest, newest } from './row-locks.ts'
+import { concurrent, latest, newest, retry } from './row-locks.ts'
 import type { Writing } from './row-writer.ts'
 
 /** How a locked row is looked at again. */
@@ -29,24 +30,32 @@ export interface Recheck {
 }
 
 /** Locks a row the statement found, and brings the registers up to date. False: the row no longer qualifies. */
-export function* lockFound(
+export function lockFound(
   x: Execution,
   key: Uint8Array,
   mode: number,
   recheck: Recheck,
   policy: 'wait' | 'nowait' | 'skip' = 'wait',
+  locks = x.tx.lockCount,
 ): Writing<boolean> {
-  const locks = x.tx.lockCount
-  for (;;) {
-    const step = x.tx.lockRow(key, mode, policy)
-    if (step === ROW) break
-    if (step === END) return false
-    x.blocker = x.tx.blocker
-    yield WAIT
-  }
-  if (x.tx.store.isLatest(x.tx.snapshot)) return true
-  const at = yield* newest(x, key)
-  if (at <= x.tx.snapshot) return true
+  const { tx } = x
+  const step = tx.lockRow(key, mode, policy)
+  if (step === WAIT) return retry(lockFound, x, key, mode, recheck, policy, locks)
+  if (step === END || tx.store.isLatest(tx.snapshot, storageOfKey(key))) return settled(step === ROW)
+  const at = tx.newest(key)
+  return at >= 0 && at <= tx.snapshot ? settled(true) : recheckLocked(x, key, mode, recheck, locks, at)
+}
+
+/** @param at the result of `Transaction.newest` */
+function* recheckLocked(
+  x: Execution,
+  key: Uint8Array,
+  mode: number,
+  recheck: Recheck,
+  locks: number,
+  at: number,
+): Writing<boolean> {
+  if ((at < 0 ? yield* retry(newest, x, key) : at) <= x.tx.snapshot) return true
   // A statement that has read only its transaction's own writes has no snapshot yet, and starting over would choose none.
   if (x.tx.snapshot === 0 && x.tx.overlay.writtenBy(key) >= 0) return true
   const table = recheck.table(key)

@@ -19,7 +19,7 @@ import { relationOf } from '../scan/scan.ts'
 import { requireRealRun } from '../speculation.ts'
 import { lockFound, type Recheck } from './lock-rows.ts'
 import { markMoved } from './moved-rows.ts'
-import { concurrent, latest, newest } from './row-locks.ts'
+import { concurrent, isBacklogged, latest, newest } from './row-locks.ts'
 import { copyRow, type RowVersions } from './row-versions.ts'
 import type { RowWriter, Writing } from './row-writer.ts'
 
@@ -115,6 +115,7 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
     if (returning !== undefined && this.#returned < returning.length) return this.#answer(x, returning)
     for (;;) {
       if (this.#running === undefined) {
+        if ((this.#count & 255) === 255 && isBacklogged(x)) return WAIT
         const step = this.#rows.next(x)
         if (step === END) this.#finish(x)
         if (step !== ROW) return step
@@ -227,6 +228,12 @@ export function* requireRules(x: Execution, rules: readonly RowRule[]): Writing 
   )
   const failed = passed.findIndex((p) => p !== true)
   if (failed >= 0) throw new DbError('insufficient_privilege', rules[failed].message)
+}
+
+function rowIn({ r }: Execution, registers: readonly number[]): Value[] {
+  const values: Value[] = new Array(registers.length)
+  for (let i = 0; i < registers.length; i++) values[i] = r[registers[i]] ?? null
+  return values
 }
 
 /** Sets the registers of a row's columns. */
@@ -371,8 +378,7 @@ export class Update extends Write<ChangeOptions> {
       if (writer.locks && !(yield* lockFound(x, key, forNoKeyUpdate, recheck))) return false
       if (writer.wrote(x, key, 'updated')) return false
     }
-    const before: Value[] = new Array(rowRegisters.length)
-    for (let i = 0; i < rowRegisters.length; i++) before[i] = x.r[rowRegisters[i]] ?? null
+    const before = rowIn(x, rowRegisters)
     this.noteVersion(x, 'old')
     let values = decided
     if (values === undefined) {
@@ -420,7 +426,7 @@ export class Delete extends Write<ChangeOptions> {
     const key: Uint8Array = x.r[keyRegister]
     if (writer.locks && !(yield* lockFound(x, key, forUpdate, recheck))) return false
     if (writer.wrote(x, key, 'deleted')) return false
-    const before = rowRegisters.map((r) => x.r[r] ?? null)
+    const before = rowIn(x, rowRegisters)
     this.noteVersion(x, 'old')
     this.noteVersion(x, 'new', false)
     if (triggers !== undefined) {

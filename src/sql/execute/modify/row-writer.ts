@@ -8,10 +8,16 @@
  * Not here: foreign keys (foreign-keys.ts), which rows to write (modify.ts).
  */
 
-import { DbError, END, probe, ROW, type Step, sameBytes, WAIT } from '../../../base/index.ts'
+import { DbError, END, probe, ROW, type Step, sameBytes, storageOfKey, WAIT } from '../../../base/index.ts'
 import { ByteWriter, copyOf, OutOfLine } from '../../../encoding/index.ts'
 import { maxKeyBytes } from '../../../storage/index.ts'
-import { forNoKeyUpdate, forShare, forUpdate, conflict as serializationFailure } from '../../../transaction/index.ts'
+import {
+  compareRanges,
+  forNoKeyUpdate,
+  forShare,
+  forUpdate,
+  conflict as serializationFailure,
+} from '../../../transaction/index.ts'
 import { quoteIdentifier } from '../../bind/type-name.ts'
 import { isDeleteOnly } from '../../catalog/descriptors.ts'
 import { rejectsNull } from '../../catalog/not-null.ts'
@@ -31,6 +37,7 @@ import { type Execution, patiently } from '../execution.ts'
 import { suffixStart, writeIncluded } from '../included-columns.ts'
 import type { RowEval } from '../journal.ts'
 import { mayHaveLargeValues } from '../large-values.ts'
+import { settled } from '../settled.ts'
 import { isDry, requireRealRun } from '../speculation.ts'
 import type { IndexAccess, TableAccess } from '../tables.ts'
 import type { IndexWriter } from './index-writer.ts'
@@ -48,6 +55,11 @@ function unchanged(inputs: Inputs, before: readonly Value[], after: readonly Val
   for (let i = 0; i < inputs.length; i++)
     if (inputs[i] <= 0 || !Object.is(before[inputs[i] - 1], after[inputs[i] - 1])) return false
   return true
+}
+
+/** Whether the index's entries are written without a look at other rows. */
+function isUnconstrained({ access: { info } }: CompiledIndex): boolean {
+  return !info.unique && !info.deferrable && info.build === undefined
 }
 
 function assignsAny(assigned: readonly number[], column: number, inputs: Inputs): boolean {
@@ -114,6 +126,11 @@ function claimNow({ tx }: Execution, key: Uint8Array): boolean {
   return !tx.hasLocked(key) && tx.lockRow(key, forNoKeyUpdate, 'new') === ROW && tx.getLatest(key) === END
 }
 
+/** Whether the transaction has not written the row, and hence none of its index entries. */
+function isUnwritten({ tx: { overlay } }: Execution, key: Uint8Array): boolean {
+  return overlay.find(key) < 0 && overlay.staged(storageOfKey(key)) === undefined
+}
+
 /** What came of claiming a unique key; `again`: others have changed something meanwhile. */
 type Claim = 'free' | 'taken' | 'again'
 
@@ -122,17 +139,27 @@ export class RowWriter {
   readonly #key = new ByteWriter(64)
   /** The result of `writeEntryKey`. */
   readonly entryKey = new ByteWriter(64)
+  readonly #oldEntryKey = new ByteWriter(64)
   readonly #entryValue = new ByteWriter(64)
   readonly #encoder: RowEncoder
+  readonly #format: RowFormat
   readonly #suspending: readonly CompiledIndex[]
+  readonly #deletionWaits: boolean
   readonly #secondaryIndexes: ReadonlySet<number>
 
   constructor(options: WriterOptions, format: RowFormat = 1) {
     this.#encoder = new RowEncoder(options.access, format)
     this.options = options
+    this.#format = format
     const { indexes, unordered, exclusions } = options
     this.#suspending = [...indexes, ...unordered.map((w) => w.index), ...exclusions].filter((i) => i.suspends)
+    this.#deletionWaits = this.#suspending.length > 0 || indexes.some(({ access }) => access.info.build !== undefined)
     this.#secondaryIndexes = new Set([...indexes, ...exclusions].map(({ access }) => access.descriptor.oid))
+  }
+
+  /** Whether `delete` reads only the columns of keys and indexes. Rows that leave the cluster are published whole. */
+  get deletesByKey(): boolean {
+    return this.#format === 2
   }
 
   /** Rows are locked before they are changed. */
@@ -534,6 +561,10 @@ export class RowWriter {
     }
     for (const index of indexes) {
       if (!isAffected(index)) continue
+      if (!keyChanged && isUnconstrained(index)) {
+        this.#moveEntry(x, index, key, oldValues, values)
+        continue
+      }
       const before = this.indexEntry(x, index, oldValues, oldKey)
       const { info } = index.access
       let after = this.indexEntry(x, index, values, key)
@@ -570,24 +601,63 @@ export class RowWriter {
     if (kept === undefined || !isDry(x)) this.#putRow(x, values, key, kept)
   }
 
-  *delete(x: Execution, key: Uint8Array, values: readonly Value[]): Writing {
-    const { indexes, unordered, exclusions } = this.options
-    if (indexes.length + unordered.length + exclusions.length > 0) yield* this.deleteEntries(x, key, values)
+  #moveEntry(
+    x: Execution,
+    index: CompiledIndex,
+    key: Uint8Array,
+    before: readonly Value[],
+    after: readonly Value[],
+  ): void {
+    if (isDry(x)) return
+    const old = this.#oldEntryKey
+    const entry = this.entryKey
+    const had = this.writeEntryKey(x, index, before, key, 0, key.length, old) >= 0
+    const has = this.writeEntryKey(x, index, after, key, 0, key.length) >= 0
+    const stays = had && has && compareRanges(old.buffer, 0, old.length, entry.buffer, 0, entry.length) === 0
+    if (stays && unchanged(index.access.info.include, before, after)) return
+    const isFirst = isUnwritten(x, key)
+    if (had && !stays) x.tx.delete(old.buffer, old.length, isFirst)
+    if (!has) return
+    const value = this.entryValue(x, index, after, key)
+    x.tx.put(entry.copy(), value.buffer, 0, value.length, false, isFirst)
+  }
+
+  /** Begins when it is called (../settled.ts). */
+  delete(x: Execution, key: Uint8Array, values: readonly Value[]): Writing {
+    if (this.#deletionWaits || mayHaveLargeValues(x.tx, key)) return this.#deleteSlowly(x, key, values)
+    if (!isDry(x)) {
+      this.#deleteEntries(x, key, values)
+      x.tx.delete(key)
+    }
+    return settled(undefined)
+  }
+
+  *#deleteSlowly(x: Execution, key: Uint8Array, values: readonly Value[]): Writing {
+    yield* this.deleteEntries(x, key, values)
     if (mayHaveLargeValues(x.tx, key)) yield* this.#encoder.release(x, key)
     if (!isDry(x)) x.tx.delete(key)
   }
 
   *deleteEntries(x: Execution, key: Uint8Array, values: readonly Value[]): Writing {
-    if (isDry(x) && !this.options.indexes.some((i) => i.access.info.build)) return
+    const building = this.options.indexes.filter((i) => i.access.info.build)
+    if (isDry(x) && building.length === 0) return
     if (this.#suspending.length > 0) yield* this.#indexing(x, values)
-    for (const index of this.options.indexes) {
+    for (const index of building) {
       const entry = this.indexEntry(x, index, values, key)
-      if (entry !== undefined && (!index.access.info.build || (yield* this.#owns(x, entry, key))))
-        x.tx.delete(entry.key)
+      if (entry !== undefined && (yield* this.#owns(x, entry, key))) x.tx.delete(entry.key)
     }
-    if (isDry(x)) return
-    for (const index of this.options.unordered) index.delete(x, this, values, key)
-    for (const e of this.options.exclusions) deleteExcluded(x, this, e, values, key)
+    if (!isDry(x)) this.#deleteEntries(x, key, values, false)
+  }
+
+  /** Deletes a row's entries, except those in ordered indexes that are being built. @param goes the row is deleted too */
+  #deleteEntries(x: Execution, key: Uint8Array, values: readonly Value[], goes = true): void {
+    const { indexes, unordered, exclusions } = this.options
+    const isFirst = goes && indexes.length > 0 && isUnwritten(x, key)
+    for (let i = 0; i < indexes.length; i++)
+      if (!indexes[i].access.info.build && this.writeEntryKey(x, indexes[i], values, key, 0, key.length) >= 0)
+        x.tx.delete(this.entryKey.buffer, this.entryKey.length, isFirst)
+    for (let i = 0; i < unordered.length; i++) unordered[i].delete(x, this, values, key)
+    for (let i = 0; i < exclusions.length; i++) deleteExcluded(x, this, exclusions[i], values, key)
   }
 
   #putRow(x: Execution, values: readonly Value[], key: Uint8Array, kept?: LargeValues): void {
@@ -608,7 +678,7 @@ export class RowWriter {
   }
 
   /**
-   * Writes the key of a row's entry into `entryKey`. The row's key is a range of `bytes`. Returns the length of the prefix that
+   * Writes the key of a row's entry into `out`. The row's key is a range of `bytes`. Returns the length of the prefix that
    * a unique constraint compares, 0 if none does, or -1 if the predicate leaves the row out.
    */
   writeEntryKey(
@@ -618,11 +688,11 @@ export class RowWriter {
     bytes: Uint8Array,
     keyStart: number,
     keyEnd: number,
+    out = this.entryKey,
   ): number {
     if (index.needsRegisters) this.load(x, values)
     if (index.predicate !== undefined && index.predicate(x, values) !== true) return -1
     const { codec, info } = index.access
-    const out = this.entryKey
     codec.start(out)
     let hasNull = false
     for (let i = 0; i < info.columns.length; i++) {

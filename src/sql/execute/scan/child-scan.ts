@@ -5,16 +5,18 @@
  * Not here: what becomes of them (foreign-keys.ts).
  */
 
-import { ROW, WAIT, YIELD } from '../../../base/index.ts'
+import { END, ROW, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter, copyOf, OutOfLine } from '../../../encoding/index.ts'
 import { UsageCounters } from '../../../monitoring/usage-counters.ts'
-import { type EngineCursor, prefixEnd } from '../../../storage/index.ts'
+import { type EngineCursor, type EntryBatch, prefixEnd } from '../../../storage/index.ts'
+import type { ScanOptions } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import { suffixStart } from '../included-columns.ts'
 import { foundHasLargeValues, LargeValueReader } from '../large-values.ts'
-import { latest } from '../modify/row-locks.ts'
+import { retry } from '../modify/row-locks.ts'
 import type { Writing } from '../modify/row-writer.ts'
+import { settled } from '../settled.ts'
 import { type IndexAccess, rowSpan, type TableAccess } from '../tables.ts'
 
 /** Where keys are put together, each within one step. */
@@ -31,14 +33,20 @@ export class ChildScan {
   #count = 0
   #ended = false
 
-  constructor(x: Execution, table: TableAccess, columns: readonly number[], key: readonly Value[], isRepeat = false) {
+  constructor(
+    x: Execution,
+    table: TableAccess,
+    columns: readonly number[],
+    key: readonly Value[],
+    options: ScanOptions = { latest: true },
+  ) {
     this.#x = x
     this.#table = table
     this.#columns = columns
     this.#key = key
     this.#index = [table.primary, ...table.indexes].find((i) => i !== undefined && !i.info.build && covers(i, columns))
     x.session.service(UsageCounters).scansOf((this.#index ?? table).descriptor.oid).count++
-    this.#cursor = x.tx.cursor(this.#span(), { latest: isRepeat ? 'again' : true })
+    this.#cursor = x.tx.cursor(this.#span(), options)
   }
 
   #span(): { start: Uint8Array; end: Uint8Array | undefined } {
@@ -51,57 +59,57 @@ export class ChildScan {
     return { start, end: prefixEnd(start) }
   }
 
-  /** Returns the next candidate. Only `stillHas` shows that the row has the values now. */
-  *next(): Writing<{ key: Uint8Array } | undefined> {
-    const x = this.#x
-    const table = this.#table
-    for (;;) {
-      if (this.#at >= this.#count) {
-        if (x.spent) yield YIELD
-        const step = this.#cursor.next()
-        if (step === WAIT) {
-          x.blocker = this.#cursor
-          yield WAIT
-          continue
-        }
-        if (step !== ROW) return undefined
-        this.#at = 0
-        this.#count = this.#cursor.batch.count
-      }
-      const batch = this.#cursor.batch
-      const i = this.#at++
-      const slab = batch.slabs[batch.slab[i]]
-      if (this.#index !== undefined && this.#index !== table.primary) {
-        out.reset()
-        out.u32(table.descriptor.storage)
-        out.range(slab.bytes, suffixStart(slab.bytes, batch.valueStart[i]), batch.valueEnd[i])
-        return { key: out.copy() }
-      }
-      if (this.#matches(slab.bytes, slab.view, batch.valueStart[i]))
-        return { key: copyOf(slab.bytes, batch.keyStart[i], batch.keyEnd[i]) }
-    }
-  }
-
-  /** Returns the keys of the next candidates, up to `count`. */
+  /** Returns the keys of the next candidates, up to `count`. Only `stillHas` shows that a row has the values now. */
   *take(count: number): Writing<Uint8Array[]> {
+    const x = this.#x
     const keys: Uint8Array[] = []
     while (keys.length < count && !this.#ended) {
-      const row = yield* this.next()
-      if (row === undefined) this.#ended = true
-      else keys.push(row.key)
+      if (this.#at < this.#count) {
+        const key = this.#candidate(this.#cursor.batch, this.#at++)
+        if (key !== undefined) keys.push(key)
+        continue
+      }
+      if (x.spent) yield YIELD
+      const step = this.#cursor.next()
+      this.#at = 0
+      this.#count = step === ROW ? this.#cursor.batch.count : 0
+      this.#ended = step === END
+      if (step !== WAIT) continue
+      x.blocker = this.#cursor
+      yield WAIT
     }
     return keys
   }
 
-  /** Whether the newest version of a row has the values; it is the transaction's `found` then. */
-  *stillHas(key: Uint8Array): Writing<boolean> {
-    const firstKey = this.#table.tableLayout?.firstKey
-    if (firstKey !== undefined && Buffer.compare(key, firstKey) < 0) return false
-    if ((yield* latest(this.#x, key)) !== ROW) return false
+  #candidate(batch: EntryBatch, i: number): Uint8Array | undefined {
+    const { bytes, view } = batch.slabs[batch.slab[i]]
+    if (this.#index === undefined || this.#index === this.#table.primary)
+      return this.#matches(bytes, view, batch.valueStart[i])
+        ? copyOf(bytes, batch.keyStart[i], batch.keyEnd[i])
+        : undefined
+    out.reset()
+    out.u32(this.#table.descriptor.storage)
+    out.range(bytes, suffixStart(bytes, batch.valueStart[i]), batch.valueEnd[i])
+    return out.copy()
+  }
+
+  /** Whether the newest version of a row has the values. It is then the transaction's `found`. */
+  stillHas(key: Uint8Array): Writing<boolean> {
     const { tx } = this.#x
-    if (foundHasLargeValues(tx.found))
-      yield* new LargeValueReader(tx, this.#x, this.#table, 'latest', this.#columns).assembleFound(key)
-    const { slab, valueStart } = tx.found
+    const firstKey = this.#table.tableLayout?.firstKey
+    const step = firstKey !== undefined && Buffer.compare(key, firstKey) < 0 ? END : tx.getLatest(key)
+    if (step === WAIT) return retry(() => this.stillHas(key), this.#x)
+    if (step === ROW && foundHasLargeValues(tx.found)) return this.#assembledMatches(key)
+    return settled(step === ROW && this.#foundMatches())
+  }
+
+  *#assembledMatches(key: Uint8Array): Writing<boolean> {
+    yield* new LargeValueReader(this.#x.tx, this.#x, this.#table, 'latest', this.#columns).assembleFound(key)
+    return this.#foundMatches()
+  }
+
+  #foundMatches(): boolean {
+    const { slab, valueStart } = this.#x.tx.found
     return this.#matches(slab.bytes, slab.view, valueStart)
   }
 

@@ -37,8 +37,8 @@ export interface ScanOptions {
   readonly filterSuspends: boolean
   /** The condition may be tested twice for one row. */
   readonly filterIsStable?: boolean
-  /** Returns the columns that the plan only hands to the table's writer. */
-  readonly carried?: () => readonly number[]
+  /** The columns that the plan only hands to the table's writer. `isUnread`: the writer does not read them either. */
+  readonly carried?: { columns(): readonly number[]; readonly isUnread?: boolean }
   /** What can be tested a batch at a time; undefined: nothing, or not worth it. */
   readonly batch: BatchFilter | undefined
   /** In a plan fragment: the only parts of the table that a sequential scan reads. */
@@ -94,13 +94,20 @@ export abstract class TableScan extends Operator {
     this.#assembling = undefined
     if (this.#ready) return
     this.#ready = true
-    this.decoder = RowDecoder.into(this.options.access, this.options.registers)
+    const { access, registers, carried } = this.options
+    const unread = carried?.isUnread
+      ? carried.columns().filter((n) => access.types[n - 1].storage === 'bytes')
+      : undefined
+    this.decoder = RowDecoder.into(
+      access,
+      unread ? new Map([...registers].filter(([n]) => !unread.includes(n))) : registers,
+    )
     this.#xmin = this.options.registers.get(xminColumn) ?? -1
     this.#tableoid = this.options.registers.get(tableoidColumn) ?? -1
     this.#key = this.options.registers.get(keyColumn) ?? -1
     this.wantsPseudo =
       this.#key >= 0 || this.#xmin >= 0 || this.#tableoid >= 0 || this.options.registers.has(presenceColumn)
-    const { types } = this.options.access
+    const { types } = access
     this.needsLargeValues = this.#key >= 0 || this.decoder.columns.some((n) => types[n - 1].storage === 'bytes')
   }
 
@@ -112,7 +119,7 @@ export abstract class TableScan extends Operator {
 
   #largeValueReader(x: Execution): LargeValueReader {
     if (this.#fetchedColumns === undefined) {
-      const carried = this.options.carried?.()
+      const carried = this.options.carried?.columns()
       this.#fetchedColumns = this.decoder!.columns.filter((n) => !carried?.includes(n))
     }
     return new LargeValueReader(x.tx, x, this.options.access, 'snapshot', this.#fetchedColumns, this.#key >= 0)

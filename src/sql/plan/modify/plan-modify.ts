@@ -394,7 +394,9 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
     const operator = memberChange(scope, access, members, from.operator, command, own(), optionsFor)
     return { operator, outputs, rows: from.rows }
   }
-  const operator = command === 'update' ? new Update(from.operator, own()) : new Delete(from.operator, own())
+  const change = own()
+  if (scope.carried !== undefined) scope.carried.isUnread = command === 'delete' && change.writer.deletesByKey
+  const operator = command === 'update' ? new Update(from.operator, change) : new Delete(from.operator, change)
   return { operator, outputs, rows: from.rows }
 }
 

@@ -266,7 +266,7 @@ export function scanOptions(rel: Rel, access: TableAccess, conditions: readonly 
     filterUses: filter?.uses ?? new Set<number>(),
     filterSuspends: filter?.suspends ?? false,
     filterIsStable: filter?.isStable,
-    carried: scope.carried?.entry === rel.entry ? scope.carried.columns : undefined,
+    carried: scope.carried?.entry === rel.entry ? scope.carried : undefined,
     remote: undefined,
     batch: undefined,
   }

@@ -55,7 +55,9 @@ export function* takeTurns(
 export function* lockKeys(session: StatementContext, keys: readonly Uint8Array[]): Generator<Step, void, void> {
   const x = new Execution(0, [], session.transaction(), session)
   x.deadline = Number.POSITIVE_INFINITY
-  for (const step of forEachPrefetched(x, keys, (key) => lock(x, key, forUpdate))) {
+  for (const step of forEachPrefetched(x, keys, function* (key) {
+    yield* lock(x, key, forUpdate)
+  })) {
     session.blocker = x.blocker
     yield step
   }

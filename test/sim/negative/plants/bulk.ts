@@ -17,8 +17,45 @@ const ofLoads = plantsOf('test/sql/bulk-load.test.ts', /staged rows are read/)
 const ofIngestion = plantsOf('test/torture/load.test.ts', /full disk during loads/)
 const ofSegments = plantsOf('test/sql/bulk-load.test.ts', /one node builds the blocks/)
 const ofFlushes = plantsOf('src/storage/lsm/faults.test.ts', /a flush needs no space/)
+const ofChanges = plantsOf('test/sql/set-writes.test.ts', /sorted index changes/)
+const ofBlocking = plantsOf('test/sql/set-writes.test.ts', /large statements block/)
 
 export const bulkPlants: readonly Plant[] = [
+  ofChanges(
+    'second-change-staged',
+    'The index entries of a row that the transaction has changed before are staged again.',
+    'sql/execute/modify/row-writer.ts',
+    'return overlay.find(key) < 0 && ',
+    'return ',
+  ),
+  ofChanges(
+    'staged-deletion-read-as-value',
+    'A staged deletion of an index entry is read as an empty value.',
+    'transaction/buffer/own-writes.ts',
+    'isDeletion(record!) ? -1 : ',
+    '',
+  ),
+  ofBlocking(
+    'set-lock-ignores-entries',
+    'A large statement locks a row that a small transaction holds.',
+    'transaction/buffer/key-filter.ts',
+    '& mask] > 0',
+    '& mask] < 0',
+  ),
+  ofBlocking(
+    'set-lock-ignores-sets',
+    'Two large statements lock the same row.',
+    'transaction/lock-table.ts',
+    'locks.modeOfKey(key) >= 0',
+    'false',
+  ),
+  ofBlocking(
+    'last-write-not-noted',
+    'A statement misses the commit that changed its row after the snapshot.',
+    'storage/lsm/memtable.ts',
+    'lastWrites?.note(storage, timestamp)',
+    '',
+  ),
   ofValues(
     'large-value-left-over',
     'A deleted row leaves its out-of-line values behind.',

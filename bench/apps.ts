@@ -4,12 +4,13 @@
  *
  *   node bench/run.ts apps [--only NAME[,NAME]] [--case REGEXP] [--rounds 3] [--json]
  *
- * `--seconds` is the length of a round of `queue` or `pg-boss`, and `--case-ms` the time for which a case repeats in each round.
+ * `writes` and `catalog` report the servers' CPU time. `--seconds` is the length of a round of `queue` or `pg-boss`, and `--case-ms` the time for which a case repeats in each round.
  */
 
 import { builds } from './apps/builds.ts'
 import { captured } from './apps/captured.ts'
 import { compareCases } from './apps/cases.ts'
+import { catalog } from './apps/catalog.ts'
 import { clinic } from './apps/clinic.ts'
 import { events } from './apps/events.ts'
 import { forum } from './apps/forum.ts'
@@ -31,8 +32,11 @@ const applications: Record<string, () => Promise<void>> = {
   events: () => compareCases('events', events(5_000_000), options, report),
   'events-128': () => compareCases('events, 128 MiB', events(5_000_000), options, report, { cacheMiB: 128 }),
   builds: () => compareCases('builds', builds, options, report),
-  writes: () => compareCases('writes', writes, options, report),
-  'writes-cluster': () => compareCases('writes, three nodes', writes, options, report, { system: 'three-nodes' }),
+  writes: () => compareCases('writes', writes, options, report, { isCpu: true }),
+  'writes-cluster': () =>
+    compareCases('writes, three nodes', writes, options, report, { system: 'three-nodes', isCpu: true }),
+  catalog: () => catalog('standalone', options, report),
+  'catalog-cluster': () => catalog('three-nodes', options, report),
   growth: () => growth(options, report),
   queue: () => queue('queue', plainQueue, options, report),
   'pg-boss': () => queue('pg-boss', bossQueue, options, report),

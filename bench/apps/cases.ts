@@ -4,7 +4,7 @@
  */
 import pg from 'pg'
 import type { Options, Report } from '../report.ts'
-import { geometricMean, percentile, type SystemName, startSystem } from '../systems.ts'
+import { geometricMean, percentile, type System, type SystemName, startSystem } from '../systems.ts'
 
 export type Statement = string | readonly [text: string, parameters: unknown[]]
 
@@ -22,6 +22,8 @@ export interface Setup {
   /** A standalone node by default. Three nodes are reached through a non-leaseholder. */
   readonly system?: SystemName
   readonly cacheMiB?: number
+  /** Reports the servers' CPU time for each case that runs once, in place of the elapsed time. */
+  readonly isCpu?: boolean
 }
 
 export interface Measurement {
@@ -61,21 +63,28 @@ export async function measure(client: pg.Client, { sql, once, untimed }: Case, b
 async function runRound(
   cases: readonly Case[],
   budgetMs: number,
-  { system = 'standalone', cacheMiB }: Setup,
+  { system = 'standalone', cacheMiB, isCpu }: Setup,
 ): Promise<[theirs: number, ours: number][]> {
   await using cleanup = new AsyncDisposableStack()
   const clients: pg.Client[] = []
+  const systems: System[] = []
   for (const name of ['postgresql', system] as const) {
-    const client = new pg.Client(cleanup.use(await startSystem(name, [], cacheMiB)).url)
+    systems.push(cleanup.use(await startSystem(name, [], cacheMiB)))
+    const client = new pg.Client(systems.at(-1)!.url)
     await client.connect()
     cleanup.defer(() => client.end())
     await client.query("set timezone = 'UTC'")
     clients.push(client)
   }
   const results: [number, number][] = []
+  const measureOn = async (side: number, one: Case): Promise<Measurement> => {
+    const before = systems[side].cpuSeconds()
+    const result = await measure(clients[side], one, budgetMs)
+    return isCpu && one.once ? { ...result, ms: 1000 * (systems[side].cpuSeconds() - before) } : result
+  }
   for (const one of cases) {
-    const theirs = await measure(clients[0], one, budgetMs)
-    const ours = await measure(clients[1], one, budgetMs)
+    const theirs = await measureOn(0, one)
+    const ours = await measureOn(1, one)
     if (ours.rows !== theirs.rows) throw new Error(`${one.name}: the rows differ from PostgreSQL's`)
     results.push([theirs.ms, ours.ms])
   }

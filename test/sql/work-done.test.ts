@@ -85,7 +85,7 @@ before(async () => {
   count(KeptRows.prototype, 'push', () => work.keptRows++)
   count(StoredObject.prototype, 'get', (_, member) => (work.wholeArrays += Number(Array.isArray(member))))
   count(MergeCursor.prototype, 'next', (cursor: MergeCursor) => (work.entries += cursor.batch.count))
-  count(RowWriter.prototype, 'indexEntry', () => work.indexEntries++)
+  count(RowWriter.prototype, 'writeEntryKey', () => work.indexEntries++)
   count(TermWriter.prototype, 'entries', () => work.indexEntries++)
 })
 after(async () => {

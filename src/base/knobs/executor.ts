@@ -13,6 +13,8 @@ export const executorKnobs = {
   maxSortedChangeBatches: threshold(4, 3, 100),
   /** Storage ids whose last write an engine tells apart. Invariant: a power of two. */
   lastWriteSlots: threshold(1024, 1),
+  /** A node that has missed more writes to the catalog reads all of it. */
+  maxCatalogChangesRead: threshold(100_000, -1),
   /** Dry runs collect the remote reads and locks of many rows into one request. */
   dryRunPrefetch: fastPath(),
   /** A hash join or a top-N sort filters the scan below it. */
@@ -147,6 +149,8 @@ export const executorKnobs = {
 
 export const executorProbes = [
   'packedChecks',
+  'catalogChangesRead',
+  'catalogReadWhole',
   'setLocks',
   'unchangedStorages',
   'sortedIndexChanges',

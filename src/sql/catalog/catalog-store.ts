@@ -2,13 +2,14 @@
  * The catalog's place in the store: descriptors under keys of storage id 1, read once at start, written by the
  * transaction that changes them.
  */
-import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, storageIds, type Timestamp } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
-import { keyText, type TransactionStore } from '../../transaction/index.ts'
+import { type KeyChange, keyText, storageEnd, type TransactionStore } from '../../transaction/index.ts'
 import type { Change } from './catalog.ts'
 import { type Descriptor, type Kind, kinds } from './descriptors.ts'
 
 export const catalogStorage = storageIds.catalog
+export const catalogSpan = { start: storageEnd(catalogStorage - 1), end: storageEnd(catalogStorage) }
 
 /** Kinds of objects that all databases share. */
 const sharedKinds = new Set<Kind>(['database', 'role', 'setting', 'eventDatabase'])
@@ -81,7 +82,7 @@ export interface CatalogVersions {
 /** Entries by key, which the forks of one database share so that each decodes only what has changed. */
 export type DecodedEntries = Map<string, CatalogEntry>
 
-type Decode = (key: Uint8Array, value: Uint8Array, timestamp: Timestamp) => StoredChange
+export type Decode = (key: Uint8Array, value: Uint8Array | undefined, timestamp: Timestamp) => StoredChange
 
 export function decodingOnce(decoded: DecodedEntries): Decode {
   return (key, value, timestamp) => {
@@ -103,4 +104,36 @@ export async function readCatalogVersions(
     entries.push({ change: decode(key, value, timestamp), timestamp })
   })
   return { at, entries }
+}
+
+/**
+ * Returns the last change of each object after a timestamp, drops included. Returns undefined if reading all objects is
+ * necessary or cheaper: the history has been collected, or is long.
+ */
+export async function readCatalogChanges(
+  store: TransactionStore,
+  after: Timestamp,
+  decode: Decode,
+): Promise<CatalogVersions | undefined> {
+  const subscription = store.feed.subscribe({ spans: [catalogSpan], after })
+  const last = new Map<string, KeyChange>()
+  try {
+    for (let count = 0; count <= knobs.maxCatalogChangesRead; ) {
+      const { changes, resolved, pending } = await subscription.next(0)
+      count += changes.length
+      for (const change of changes)
+        if (isDescriptorKey(change.key)) last.set(keyText(change.key, 0, change.key.length), change)
+      if (pending !== undefined) continue
+      const entries = Array.from(last.values(), ({ key, value, timestamp }) => ({
+        change: decode(key, value, timestamp),
+        timestamp,
+      }))
+      return { at: resolved, entries }
+    }
+  } catch (error) {
+    if (!(error instanceof DbError) || error.code !== 'snapshot_too_old') throw error
+  } finally {
+    subscription.close()
+  }
+  return undefined
 }

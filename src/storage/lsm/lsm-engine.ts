@@ -306,7 +306,7 @@ export class LsmEngine implements Engine {
       if (memtable.entries === 0 || memtable.newest <= after) continue
       memtable.retain()
       memtables.push(memtable)
-      feeds.push(new MemtableFeed(memtable, memtable.used))
+      feeds.push(new MemtableFeed(memtable, memtable.used, after))
     }
     const [level0, ...sorted] = version.levels.map((tables) => tables.filter(({ meta }) => meta.newest > after))
     for (const table of level0) if (table.overlaps(own)) feeds.push(new TableFeed([table], end))

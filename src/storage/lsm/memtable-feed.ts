@@ -4,11 +4,14 @@
  *
  * Not here: point reads (memtable-tree.ts).
  */
-import { assert, END, knobs, ROW, type Step } from '../../base/index.ts'
+import { assert, END, knobs, ROW, type Step, type Timestamp } from '../../base/index.ts'
 import type { Feed } from './feed.ts'
 import { fanout, lengthMask, type MemtableTree, slotsAt, wordsAt } from './memtable-tree.ts'
 import { smallArray } from './order.ts'
 import { deletionBit, noRun, Run, sameKeyBit } from './run.ts'
+
+/** Limit: the walk does not know the end of the caller's span. */
+const maxSkippedLeaves = 256
 
 const resolved = Promise.resolve()
 
@@ -26,10 +29,15 @@ export class MemtableFeed implements Feed {
   #firstTimestamp = 0
   #lastTimestamp = 0
   readonly #limit: number
+  readonly #after: Timestamp
 
-  /** @param limit what was inserted when so many bytes of the arena were in use, or later, is dated to infinity. */
-  constructor(memtable: MemtableTree, limit: number = Number.POSITIVE_INFINITY) {
+  /**
+   * @param limit versions that were inserted when so many bytes of the arena were in use, or later, are dated to infinity
+   * @param after `next` may omit versions at or below it
+   */
+  constructor(memtable: MemtableTree, limit: number = Number.POSITIVE_INFINITY, after: Timestamp = -1) {
     this.#attached = memtable
+    this.#after = after
     this.#limit = limit
     this.run = new Run(
       memtable.bytes,
@@ -131,12 +139,27 @@ export class MemtableFeed implements Feed {
   #from(leaf: number, slot: number, most = fanout): Step {
     const { words } = this.memtable
     if (leaf !== 0 && slot >= words[leaf]) {
-      leaf = words[leaf + 2]
+      leaf = this.#after < 0 ? words[leaf + 2] : this.#skipOld(words[leaf + 2])
       slot = 0
     }
     if (leaf === 0 || words[leaf] === 0) return END
     this.#copy(leaf, slot, Math.min(words[leaf], slot + most))
     return ROW
+  }
+
+  /** Skips leaves without a recent version, up to one that begins with a key's newest. */
+  #skipOld(first: number): number {
+    const { words, doubles } = this.memtable
+    let result = first
+    for (
+      let leaf = first, left = maxSkippedLeaves;
+      leaf !== 0 && left > 0 && doubles[(leaf + 4) >>> 1] <= this.#after;
+      left--
+    ) {
+      leaf = words[leaf + 2]
+      if (leaf === 0 || words[(words[leaf + slotsAt] >>> 2) + 3] <= lengthMask) result = leaf
+    }
+    return result
   }
 
   /** Takes the leaf up to a slot; at its beginning the leaf before it. */

@@ -2,7 +2,7 @@
  * Reads the MVCC history that one node stores: from the buffer of recent writes if that reaches back far enough, otherwise
  * from the engine. The caller ensures that no commit in the requested interval is still to be applied.
  */
-import { END, knobs, ROW, type Timestamp, WAIT } from '../../base/index.ts'
+import { END, knobs, ROW, storageIds, storageOfKey, type Timestamp, WAIT } from '../../base/index.ts'
 import { copyOf, WriteSetReader } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import { compareKeys, type Engine, type Found, type Span, snapshotTooOld } from '../../storage/index.ts'
@@ -123,7 +123,8 @@ export class NodeHistory {
     const { spans, after } = request
     const pin = this.#engine.protect(after)
     try {
-      this.use()
+      // Each node reads the catalog's changes after DDL, which is no reason to copy the writes that follow.
+      if (spans.length !== 1 || !isStorage(spans[0], storageIds.catalog)) this.use()
       const page = (this.recent.covers(after) && (await this.#readBuffer(request))) || (await this.#scan(request))
       const gone = this.#discarded.find((one) => one.at > after && spans.some((span) => overlap(span, one)))
       if (gone !== undefined) throw snapshotTooOld(after, gone.at)
@@ -192,6 +193,10 @@ function remainder({ end, at }: SpanUpTo, key: Uint8Array, timestamp: Timestamp,
   if (end !== undefined && compareKeys(next, end) >= 0) return [ownVersions]
   const laterKeys = { start: next, end, at }
   return timestamp > after ? [ownVersions, laterKeys] : [laterKeys]
+}
+
+function isStorage({ start, end }: Span, storage: number): boolean {
+  return end !== undefined && storageOfKey(start) === storage && end.length === 4 && storageOfKey(end) === storage + 1
 }
 
 function overlap(a: Span, b: Span): boolean {

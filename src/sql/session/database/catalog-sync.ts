@@ -4,23 +4,24 @@
  *   DDL commits ─► broadcast (changes, timestamp) ─► every node lays them over its catalog ─► locks are released
  *
  * A node goes by its catalog under a lease. With each renewal it looks whether the stored catalog has changed after what it
- * knows, and reads it again; DDL that cannot tell it waits until the lease is over. Writes that began before that are stopped
+ * knows, and reads those changes from the change feed; DDL that cannot tell it waits until the lease is over. Writes that began before that are stopped
  * by fences: the key of a table's storage id, which DDL writes and every write to the table relies on.
  *
  * Not here: the catalog (catalog/), locks of tables (transaction/partitions), who waits for the lease (admission.ts).
  */
 
 import { crc32 } from 'node:zlib'
-import { DbError, knobs, type Timestamp } from '../../../base/index.ts'
+import { DbError, knobs, probe, type Timestamp } from '../../../base/index.ts'
 import { PeriodicTask } from '../../../io/index.ts'
-import { storageEnd } from '../../../transaction/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
 import {
   type CatalogEntry,
   type CatalogVersions,
-  catalogStorage,
+  catalogSpan,
+  type Decode,
   decodeStoredChange,
   isShared,
+  readCatalogChanges,
   readCatalogVersions,
   type StoredChange,
 } from '../../catalog/catalog-store.ts'
@@ -54,6 +55,8 @@ export class CatalogSync {
   readonly #cluster: SqlCluster
   /** Every object and the commit that it was last changed by; dropped ones until all there is has been read after that. */
   readonly versions = new Map<string, { readonly at: Timestamp; readonly change: StoredChange }>()
+  /** The names of the dropped ones. */
+  readonly #dropped = new Set<string>()
   /** By table: the commit that its definition is known as of. */
   readonly #fences = new Map<number, Timestamp>()
   /** Everything committed to the stored catalog up to this is known here. */
@@ -160,9 +163,11 @@ export class CatalogSync {
   async #leaseAndRefresh(): Promise<number> {
     // In this order: DDL that the look comes too early for learns of the lease.
     const until = await this.#cluster.lease()
-    const catalog = { start: storageEnd(catalogStorage - 1), end: storageEnd(catalogStorage), at: this.#readAt }
-    if (await this.#cluster.store.changedSince(catalog)) {
-      // One that is under way may have begun before the change.
+    const { store } = this.#cluster
+    // Otherwise garbage collection would soon leave only a full read to show that nothing has changed.
+    const isAging = store.wallMicros() - this.#readAt > (store.retentionMs * 1000) / 2
+    if (isAging || (await store.changedSince({ ...catalogSpan, at: this.#readAt }))) {
+      // One that is in flight may have begun before the change.
       await this.#refreshing
       await this.refresh()
     }
@@ -219,7 +224,7 @@ export class CatalogSync {
     this.#heard.add(at)
   }
 
-  /** The timestamp at which the whole catalog was last read. */
+  /** The timestamp up to which all changes have been read. */
   get readAt(): Timestamp {
     return this.#readAt
   }
@@ -241,6 +246,8 @@ export class CatalogSync {
       if (descriptor !== undefined) this.#digest += crc32(`${name} ${at}`)
     }
     this.versions.set(name, { at, change: { ...change, database: isShared(kind) ? 0 : database } })
+    if (descriptor === undefined) this.#dropped.add(name)
+    else this.#dropped.delete(name)
     if (kind === 'relation') {
       const table = fencedTable(change)
       this.#fences.set(table, Math.max(at, this.#fences.get(table) ?? 0))
@@ -271,27 +278,34 @@ export class CatalogSync {
     return this.#refreshing
   }
 
-  async #refresh(): Promise<void> {
-    const read = await readCatalogVersions(this.#database.store, (key, value, timestamp) => {
+  /** Returns the objects that have changed after `#readAt`, dropped ones without a descriptor. It may add unchanged ones. */
+  async #readChanges(): Promise<CatalogVersions> {
+    const { store } = this.#database
+    const decode: Decode = (key, value, timestamp) => {
       const known = this.versions.get(nameOf(decodeStoredChange(key, undefined)))
       return known?.at === timestamp ? known.change : decodeStoredChange(key, value)
+    }
+    const changes = this.#readAt === 0 ? undefined : await readCatalogChanges(store, this.#readAt, decode)
+    probe(changes === undefined ? 'catalogReadWhole' : 'catalogChangesRead')
+    if (changes !== undefined) return changes
+    const { at, entries } = await readCatalogVersions(store, decode)
+    const stored = new Set(entries.map(({ change }) => nameOf(change)))
+    const gone = [...this.versions].flatMap(([name, { change }]) =>
+      change.descriptor === undefined || stored.has(name)
+        ? []
+        : { change: { ...change, descriptor: undefined }, timestamp: at },
+    )
+    return { at, entries: [...entries, ...gone] }
+  }
+
+  async #refresh(): Promise<void> {
+    const read = await this.#readChanges()
+    const news = read.entries.flatMap(({ change, timestamp }) => {
+      // Claims of names and rewrite markers are deletions of keys that never had a value.
+      const exists = change.descriptor !== undefined || this.versions.has(nameOf(change))
+      return exists && this.#note(change.database, change, timestamp) ? change : []
     })
-    const byDatabase = new Map<number, Change[]>()
-    const add = (database: number, change: Change) => {
-      const list = byDatabase.get(database)
-      if (list === undefined) byDatabase.set(database, [change])
-      else list.push(change)
-    }
-    const stored = new Set<string>()
-    for (const { change, timestamp } of read.entries) {
-      stored.add(nameOf(change))
-      if (this.#note(change.database, change, timestamp)) add(change.database, change)
-    }
-    for (const { change } of [...this.versions.values()]) {
-      if (change.descriptor === undefined || stored.has(nameOf(change))) continue
-      const gone = { ...change, descriptor: undefined }
-      if (this.#note(change.database, gone, read.at)) add(change.database, gone)
-    }
+    const byDatabase = Map.groupBy(news, ({ database }) => database)
     // Databases first: what is in them is laid over their catalogs.
     const shared = byDatabase.get(0)
     if (shared !== undefined) this.#database.install(this.#database.anyDatabase(), shared)
@@ -299,8 +313,10 @@ export class CatalogSync {
       if (database !== 0 && this.#database.knows(database)) this.#database.install(database, changes)
     this.#readAt = read.at
     for (const at of this.#heard) if (at <= read.at) this.#heard.delete(at)
-    for (const [name, { at, change }] of this.versions) {
-      if (change.descriptor !== undefined || at > read.at) continue
+    for (const name of this.#dropped) {
+      const { at, change } = this.versions.get(name)!
+      if (at > read.at) continue
+      this.#dropped.delete(name)
       this.versions.delete(name)
       if (change.kind === 'relation') this.#fences.delete(change.oid)
     }

@@ -5,6 +5,24 @@ const test = 'test/sql/resources/catalog-scale.test.ts'
 
 export const catalogPlants: readonly Plant[] = [
   {
+    name: 'catalog-read-whole',
+    breaks: 'A cluster node reads every descriptor after DDL.',
+    edits: [{ file: 'sql/session/database/catalog-sync.ts', find: 'this.#readAt === 0 ?', replace: 'true ?' }],
+    wishes: {},
+    test: 'test/sql/resources/catalog-changes.test.ts',
+    guards: /reads only/,
+  },
+  {
+    name: 'catalog-changes-omit-drops',
+    breaks: 'A node that missed a DROP keeps the object.',
+    edits: [
+      { file: 'sql/catalog/catalog-store.ts', find: 'if (isDescriptorKey(change.key))', replace: 'if (change.value)' },
+    ],
+    wishes: {},
+    test: 'test/sql/resources/catalog-changes.test.ts',
+    guards: /has missed/,
+  },
+  {
     name: 'catalog-index-not-maintained',
     breaks: 'Each catalog snapshot builds its indexes from all descriptors.',
     edits: [{ file: 'sql/catalog/descriptor-map.ts', find: 'this.#used?.add(index)', replace: '' }],

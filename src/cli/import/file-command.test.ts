@@ -126,6 +126,8 @@ test('a file with two readings names the option, and the option decides', async 
     ['a|b\n1|"x"\n', '--quote', { quote: 'double' }, '(1,x)'],
     ['a;b,c\nx;y,z\n', '--delimiter', { delimiter: ',' }, '(x;y,z)'],
     ['a,b\n1,2\n,\n3,4\n', '--filler', { filler: 'keep' }, '(1,2) (,) (3,4)'],
+    ['a,b,c\n1,2,3\n,,\n,,\n', '--filler', { filler: 'keep' }, '(1,2,3) (,,) (,,)'],
+    ['a,b\n1,2\na,b\n3,4\n', '--filler', { filler: 'skip' }, '(1,2) (3,4)'],
     ['a\n1\n\n3\n', '--filler', { filler: 'skip' }, '(1) (3)'],
     ['key,value\nx,y\nkey,value\n', '--filler', { filler: 'keep' }, '(x,y) (key,value)'],
     ['a,b\n1,2\n3,4\nSource: us\n', '--skip-lines 4', { skipLines: [[4, 4]] }, '(1,2) (3,4)'],

@@ -114,8 +114,6 @@ function drawFile(random: SimRandom) {
   const least: FileImportOptions = {
     ...(!header && { header, ...(names.length === 1 && { delimiter }) }),
     ...(quote === 'single' && { quote }),
-    // The same bytes are a shorter table with a spreadsheet's padding.
-    ...(names.length > 2 && rows.at(-1)!.every((cell) => cell === null) && { filler: 'keep' }),
   }
   return { name: 't.txt', rows, text, least, all: { ...options, type, filler: 'keep' } as const }
 }

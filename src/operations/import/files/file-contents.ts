@@ -5,7 +5,7 @@ import { usesQuotes } from './csv-quoting.ts'
 import { type CsvRecord, CsvSplitter } from './csv-records.ts'
 import { badFile, type DataFile, excerpt, type FileOptions, split, textOf } from './data-file.ts'
 import { isNumber, isObject, type JsonObject, JsonSplitter, type JsonValue } from './json-records.ts'
-import { looksLikeValue, type Notation } from './notations.ts'
+import type { Notation } from './notations.ts'
 
 export interface FileRow {
   readonly line: number
@@ -135,12 +135,11 @@ async function inspectCsv(file: DataFile, options: FileOptions, head: string): P
   if (delimiter in delimiterNames) notes.unshift(`values are separated by ${delimiterNames[delimiter]}`)
   if (/^(grand )?totals?:?$/i.test(String(last?.values[0])))
     notes.push(`line ${last!.line} looks like a total, and counts as a row unless you give --skip-lines ${last!.line}`)
-  // A spreadsheet pads its table with empty rows. A heading cannot be a value of a typed column.
-  const isPadding = filler.empty.line > (last?.line ?? 0) && width > 2 && (layout.isSpaced || filler.empty.count > 1)
-  const isHeading = used.some((profile) => profile.values > 0 && profile.fits(/./) && !looksLikeValue(profile.name))
+  // A spreadsheet that has empty rows above its table pads it below too.
+  const isPadding = layout.isSpaced && width > 2 && filler.empty.line > (last?.line ?? 0)
   for (const [{ count, line }, isClear, one, many] of [
     [filler.empty, isPadding, 'is empty', 'empty rows'],
-    [filler.header, isHeading, 'equals the header', 'repetitions of the header'],
+    [filler.header, false, 'equals the header', 'repetitions of the header'],
   ] as const) {
     if (count > 0 && !isClear && options.filler === undefined)
       throw badFile(file, line, `the row ${one}, and may be data or filler`, 'Give --filler keep or --filler skip.')

@@ -70,8 +70,8 @@ export const formats = {
   partitionState: { title: 'partition state', current: 4, oldest: 1, media: ['disk', 'peer'] },
   /** The reserves of identifiers and the accepted addresses of nodes. */
   pool: { title: 'pool record', current: 1, oldest: 1, media: ['disk', 'peer'] },
-  /** Job records, with the payloads and checkpoints of all job kinds. Version 2 adds backups, restores and `awaited`. */
-  job: { title: 'job record', current: 2, oldest: 1, media: ['disk', 'peer'] },
+  /** Job records, with the payloads and checkpoints of all job kinds. Version 2 adds backups, restores and `awaited`, and 3 index drops. */
+  job: { title: 'job record', current: 3, oldest: 1, media: ['disk', 'peer'] },
   protection: { title: 'protected timestamp', current: 1, oldest: 1, media: ['disk', 'peer'] },
   replicationSlot: { title: 'replication slot', current: 1, oldest: 1, media: ['disk', 'peer'] },
   subscription: { title: 'subscription', current: 2, oldest: 1, media: ['disk', 'peer'] },

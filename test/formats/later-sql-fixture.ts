@@ -11,6 +11,8 @@ const db = await open(directory)
 if (checkout === undefined) {
   await db.script('create role ann; create role team; grant team to ann with inherit false, set false')
   await db.script(readFileSync(join(import.meta.dirname, '../sql/dump/later-objects.sql'), 'utf8'))
+  await db.script(`create type mood as enum ('ok'); grant usage on type mood to ann with grant option;
+    alter default privileges grant usage on types to team; create table draft (n int not null); alter table draft rename to final`)
 } else await db.script("create table t (a text, m money, n int, b text); insert into t values ('a', null, 7, 'b')")
 await db.close()
 saveFixture(name, checkout === undefined ? 'later-sql' : 'null-money', readDirectory(directory))

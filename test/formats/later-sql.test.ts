@@ -21,6 +21,9 @@ const contents = {
     ["select has_table_privilege('ann', 'item', 'maintain') and not pg_has_role('ann', 'team', 'usage, set')", true],
     ["insert into item (title, count) values ('', 1)", '23502'],
     ['delete from room', '23503'],
+    ["select has_type_privilege('ann', 'mood', 'usage with grant option')", true],
+    ["select count(*)::int from pg_default_acl where defaclobjtype = 'T'", 1],
+    ['alter table final drop constraint draft_n_not_null', undefined],
   ],
 } as const
 
@@ -34,7 +37,7 @@ for (const [file, checks] of Object.entries(contents))
       for (const [sql, expected] of checks)
         assert.equal(
           await db.query(sql).then(
-            ({ rows }) => Object.values(rows[0])[0],
+            ({ rows }) => Object.values(rows[0] ?? {})[0],
             (error) => error.sqlstate,
           ),
           expected,
@@ -63,11 +66,14 @@ const gated = [
   'create function f() returns int begin atomic delete from t returning old.n; end',
   'create function f() returns int begin atomic merge into t using (select) s on true when matched then delete returning n; end',
   'create procedure p() begin atomic merge into t using (select) s on true when not matched by source then delete; end',
+  'create view v as table t; create procedure p() begin atomic merge into v using (select) s on true when matched then delete; end',
   'create text search configuration c (copy = simple)',
   'create text search dictionary d (template = simple)',
 ]
 const released = [
   'grant all on t to team',
+  'create domain d int; grant usage on domain d to team; alter default privileges grant usage on types to team; create domain e int',
+  'create table u (n int not null); create table w (like u); alter table u rename n to m',
   'create domain d int constraint present not null',
   'grant team to app with admin option',
   'create table u (n int constraint present not null check (n > 0) primary key references u, m money, g int generated always as (n) stored)',

@@ -93,3 +93,25 @@ export const forms = [
   ...each('reindex', 'table t | index ta'),
   ...each('analyze', 't | p'),
 ]
+
+/** The forms of PostgreSQL 16 to 18. */
+export const laterSchema = `create extension btree_gist; create table room (id int, stay int4range, primary key (id, stay without overlaps));
+  create table late (id int constraint named not null, stay int4range, n int, v int generated always as (n + 1),
+    r int constraint lax references ref not enforced, q int constraint firm references ref2);
+  alter table late add constraint soon not null n not valid; alter table base add constraint soon not null a not valid`
+
+export const laterForms = [
+  ...each(
+    'alter table late',
+    `add not null r | add not null r not valid | validate constraint soon | drop constraint named | alter constraint named no inherit
+    rename constraint named to z | add check (n > 0) not enforced | add foreign key (n) references ref not enforced | alter constraint lax enforced
+    alter constraint firm not enforced | drop constraint lax | alter v set expression as (n) | add z int generated always as (n)
+    add unique (id, stay without overlaps) | add foreign key (id, period stay) references room`,
+  ),
+  ...each(
+    'alter table',
+    't alter x set expression as (a) | base validate constraint soon | p add not null a | p add not null a not valid',
+  ),
+  'drop table late',
+  'grant maintain on t to other',
+]

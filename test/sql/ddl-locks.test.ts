@@ -3,34 +3,27 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import pg from 'pg'
 import { simCluster } from '../../src/testing/index.ts'
-import { needsPostgres, startSource } from '../recovery/postgres-source.ts'
+import { needsPostgres, needsPostgres18, startSource } from '../recovery/postgres-source.ts'
 import { scaled } from '../scale.ts'
-import { forms, schema } from './ddl-lock-forms.ts'
+import { forms, laterForms, laterSchema, schema } from './ddl-lock-forms.ts'
 
 const strongModes = ['ShareUpdateExclusive', 'Share', 'ShareRowExclusive', 'Exclusive', 'AccessExclusive'].map(
   (mode) => `${mode}Lock`,
 )
 
-/** The documented differences (COMPAT.md), as "FORM: RELATION". */
-const weaker = [
-  /^(analyze|comment)/,
-  /: t_i_seq$/,
-  /(drop|type|detach) .*: ref$/,
-  /partition .*: pchild$/,
-  /^drop table pchild: p\d?$/,
-]
-const stronger = [/rename value .*: moods$/]
+/** The documented difference (COMPAT.md), as "FORM: RELATION". */
+const stronger = /rename value .*: moods$/
 
 /** Returns the strongest mode, from 1, in which each form locks each relation. */
-async function locksAt(config: pg.ClientConfig): Promise<Map<string, number>> {
+async function locksAt(config: pg.ClientConfig, version: number): Promise<Map<string, number>> {
   const client = new pg.Client(config)
   await client.connect()
-  await client.query(schema)
+  await client.query(version === 15 ? schema : `${schema}; ${laterSchema}`)
   const { rows } = await client.query(
     "select oid, relname from pg_class where oid >= 16384 and relkind in ('r', 'p', 'v', 'm', 'S')",
   )
   const levels = new Map<string, number>()
-  for (const form of forms) {
+  for (const form of version === 15 ? forms : laterForms) {
     await client.query(`begin; ${form}`)
     const locks = (await client.query('select relation, mode from pg_locks where pid = pg_backend_pid()')).rows
     for (const { oid, relname } of rows)
@@ -44,19 +37,28 @@ async function locksAt(config: pg.ClientConfig): Promise<Map<string, number>> {
   return levels
 }
 
-test('every form of DDL locks as in PostgreSQL', needsPostgres, async () => {
-  using postgres = await startSource()
-  const expected = await locksAt({ connectionString: postgres.url() })
-  for (const nodes of scaled([3], [1, 3])) {
-    await using cluster = await simCluster({ nodes, seed: 1 })
-    const actual = await locksAt({ stream: () => cluster.socket(nodes), user: 'lattice', database: 'lattice' })
-    const differing = [...expected].filter(([name, level]) => {
-      const excess = actual.get(name)! - level
-      return excess !== 0 && !(excess < 0 ? weaker : stronger).some((known) => known.test(name))
-    })
-    assert.deepEqual(differing, [], `on ${nodes} nodes`)
-  }
-})
+for (const version of [15, 18] as const)
+  test(
+    `every form of DDL locks as in PostgreSQL ${version}`,
+    version === 15 ? needsPostgres : needsPostgres18,
+    async () => {
+      using postgres = await startSource(version)
+      const expected = await locksAt({ connectionString: postgres.url() }, version)
+      for (const nodes of scaled([3], [1, 3])) {
+        await using cluster = await simCluster({ nodes, seed: 1 })
+        const actual = await locksAt(
+          { stream: () => cluster.socket(nodes), user: 'lattice', database: 'lattice' },
+          version,
+        )
+        const differing = [...expected].filter(([name, level]) => actual.get(name) !== level && !stronger.test(name))
+        assert.deepEqual(
+          differing.map(([name, level]) => `${name}: ${actual.get(name)}, not ${level}`),
+          [],
+          `on ${nodes} nodes`,
+        )
+      }
+    },
+  )
 
 for (const nodes of [1, 3]) {
   test(`open transactions commit after online DDL, on ${nodes} nodes`, async () => {

@@ -78,7 +78,9 @@ export function usesOf(tree: unknown, self: number | undefined): Uses {
     if (!isCoreOid(value.operator ?? 0)) uses.operators.add(value.operator)
     else if (!isCoreOid(value.func ?? 0)) uses.functions.add(value.func)
     if (!isCoreOid(value.type ?? 0)) uses.types.add(value.type)
-    for (const part of Object.values(value)) visit(part, inner)
+    // A table's entry lists all its columns, and only those that are read count.
+    const unread = value.kind === 'relation' || value.kind === 'returned' ? value.columns : undefined
+    for (const part of Object.values(value)) if (part !== unread) visit(part, inner)
   }
   visit(tree, [])
   return uses

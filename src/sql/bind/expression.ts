@@ -221,18 +221,14 @@ function bindConst(_scope: QueryScope, node: any): Expr {
   if (node.boolval !== undefined) return textConst(node.boolval.boolval ? 't' : 'f', oid.boolOid, at)
   if (node.sval !== undefined) return textConst(node.sval.sval ?? '', oid.unknownOid, at)
   if (node.fval !== undefined) {
-    const text: string = node.fval.fval
-    // Its digits are too many for an integer, before the parser has seen the sign.
-    if (text === '-2147483648') return textConst(text, oid.int4Oid, at)
-    if (/^-?\d+$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text))
-      return textConst(text, oid.int8Oid, at)
-    if (/^0[xob]/i.test(text))
-      return textConst(
-        BigInt(text.replaceAll('_', '')).toString(),
-        BigInt(text.replaceAll('_', '')) <= 0x7fffffffffffffffn ? oid.int8Oid : oid.numericOid,
-        at,
-      )
-    return textConst(text.replaceAll('_', ''), oid.numericOid, at)
+    const written: string = node.fval.fval.replaceAll('_', '')
+    const [, sign, digits] = /^(-?)(\d{1,40}|0[xob][\da-f]+)$/i.exec(written) ?? []
+    if (digits === undefined) return textConst(written, oid.numericOid, at)
+    // The lexer has judged the digits without their sign.
+    const value = sign === '' ? BigInt(digits) : -BigInt(digits)
+    const type =
+      value === -2147483648n ? oid.int4Oid : BigInt.asIntN(64, value) === value ? oid.int8Oid : oid.numericOid
+    return textConst(value.toString(), type, at)
   }
   const bits: string = node.bsval.bsval
   const text = bits.startsWith('x')

@@ -9,13 +9,31 @@ import { requireCapability } from '../catalog/table-traits.ts'
 import type { Expr, FromNode, MergeClause, Query } from '../query.ts'
 import type { BindContext } from './context.ts'
 import { bindExpr } from './expression.ts'
-import { bindFrom, relationEntry } from './from.ts'
-import { assign, bindAssignments, checkAssignable, insertColumns, targetRelation } from './modify.ts'
+import { bindFrom } from './from.ts'
+import {
+  addTarget,
+  assign,
+  bindAssignments,
+  checkAssignable,
+  checksOf,
+  columnWritten,
+  insertColumns,
+  shownRows,
+  targetRelation,
+  type Written,
+} from './modify.ts'
 import { bindReturning } from './returning.ts'
-import { type NamespaceItem, QueryScope } from './scope.ts'
+import { type NamespaceItem, QueryScope, repeated } from './scope.ts'
 import { bindWhere, emptyQuery } from './select.ts'
 import { spread } from './target.ts'
+import { isBarrier, notUpdatable, type OpenedView, obstacle, openView, type ViewEvent } from './view-target.ts'
 import { bindWith } from './with.ts'
+
+const viewEvents: Readonly<Record<string, ViewEvent>> = {
+  CMD_INSERT: 'insert',
+  CMD_UPDATE: 'update',
+  CMD_DELETE: 'delete',
+}
 
 export function bindMerge(context: BindContext, parent: QueryScope | undefined, stmt: MergeStmt): Query {
   const scope = new QueryScope(context, parent)
@@ -23,31 +41,26 @@ export function bindMerge(context: BindContext, parent: QueryScope | undefined, 
   if (stmt.withClause?.recursive)
     throw new DbError('syntax_error', 'WITH RECURSIVE is not supported for MERGE statement')
   if (stmt.withClause) bindWith(scope, stmt.withClause)
-  const relation = targetRelation(context, stmt.relation)
-  if (relation.relkind === 'v')
-    throw new DbError('feature_not_supported', `cannot execute MERGE on relation "${relation.name}"`, {
-      detail: 'This operation is not supported for views.',
-    })
-  if (relation.rules !== undefined)
-    throw new DbError('feature_not_supported', `cannot execute MERGE on relation "${relation.name}"`, {
-      detail: 'MERGE is not supported for relations with rules.',
-    })
-  requireCapability(relation, 'merge', 'MERGE')
   const clauses = ((stmt.mergeWhenClauses ?? []) as any[]).map((c): MergeWhenClause => c.MergeWhenClause)
-
+  const named = targetRelation(context, stmt.relation)
+  refuseRules(named)
+  const view = named.relkind === 'v' ? openForMerge(context, named, clauses) : undefined
+  const written = addTarget(scope, stmt.relation!, named, view)
+  const { relation } = written
+  refuseRules(relation)
+  requireCapability(relation, 'merge', 'MERGE')
   checkReachable(clauses)
-  const { alias: named, inh } = stmt.relation!
-  const target = scope.addEntry(relationEntry(relation, named?.aliasname, [], inh !== true))
+  const target = 0
   const [source] = bindFrom(scope, [stmt.sourceRelation!])
   const ofSource = scope.namespace
-  const { alias } = scope.entries[target]
+  const { alias } = scope.entries[written.entry]
   if (ofSource.some((i) => i.byAlias && scope.entries[i.entry].alias === alias))
     throw new DbError('duplicate_alias', `name "${alias}" specified more than once`, {
       detail: 'The name is used both as MERGE target table and data source.',
     })
-  const both = [{ entry: target, byAlias: true, byColumn: true, lateralOnly: false, usable: true }, ...ofSource]
+  const both = [{ entry: written.entry, byAlias: true, byColumn: true, lateralOnly: false, usable: true }, ...ofSource]
   scope.namespace = both
-  const on = bindWhere(scope, stmt.joinCondition)
+  const on = shownRows(view, bindWhere(scope, stmt.joinCondition))
   const visible = {
     MERGE_WHEN_MATCHED: both,
     MERGE_WHEN_NOT_MATCHED_BY_TARGET: ofSource,
@@ -55,18 +68,14 @@ export function bindMerge(context: BindContext, parent: QueryScope | undefined, 
   }
   const merge = clauses.map(
     (c): MergeClause => ({
-      ...bindClause(scope, relation, c, visible[c.matchKind!]),
+      ...bindClause(scope, written, c, visible[c.matchKind!]),
       withoutSource: c.matchKind === 'MERGE_WHEN_NOT_MATCHED_BY_SOURCE' || undefined,
     }),
   )
   const keepsSource = merge.some((c) => !c.matched)
   const join = merge.some((c) => c.withoutSource) ? (keepsSource ? 'full' : 'right') : keepsSource ? 'left' : 'inner'
   scope.namespace = [...ofSource, both[0]]
-  const returning = bindReturning(
-    scope,
-    { named: relation, relation, view: undefined, entry: target },
-    stmt.returningClause,
-  )
+  const returning = bindReturning(scope, written, stmt.returningClause)
   const entry = scope.addEntry({
     kind: 'join',
     join,
@@ -91,8 +100,38 @@ export function bindMerge(context: BindContext, parent: QueryScope | undefined, 
       conflict: undefined,
       returning,
       merge,
+      checks: checksOf(view),
     },
   }
+}
+
+function refuseRules({ name, rules }: RelationDescriptor): void {
+  if (rules !== undefined)
+    throw new DbError('feature_not_supported', `cannot execute MERGE on relation "${name}"`, {
+      detail: 'MERGE is not supported for relations with rules.',
+    })
+}
+
+/** Opens an automatically updatable view. */
+function openForMerge(context: BindContext, view: RelationDescriptor, clauses: readonly MergeWhenClause[]): OpenedView {
+  const { catalog } = context.names
+  const events = clauses.flatMap(({ commandType }) => viewEvents[commandType!] ?? [])
+  const refuseUnsupported = (one: RelationDescriptor): void => {
+    refuseRules(one)
+    if (isBarrier(one) || catalog.triggersOf(one.oid).some((t) => t.timing === 'instead'))
+      throw new DbError('feature_not_supported', `cannot execute MERGE on relation "${one.name}"`, {
+        detail: 'This operation is not supported for views with INSTEAD OF triggers or security_barrier.',
+        hint: 'Use INSERT, UPDATE and DELETE.',
+      })
+  }
+  refuseUnsupported(view)
+  for (const event of events.length > 0 ? events : (['delete'] as const)) {
+    const detail = obstacle(catalog, view, event)
+    if (detail !== undefined) throw notUpdatable(view, event, detail, true)
+  }
+  const opened = openView(catalog, view, events[0] ?? 'delete')
+  for (const one of [...opened.views, opened.table]) refuseUnsupported(one)
+  return opened
 }
 
 function checkReachable(clauses: readonly MergeWhenClause[]): void {
@@ -106,20 +145,24 @@ function checkReachable(clauses: readonly MergeWhenClause[]): void {
 
 function bindClause(
   scope: QueryScope,
-  relation: RelationDescriptor,
+  written: Written,
   clause: MergeWhenClause,
   visible: NamespaceItem[],
 ): MergeClause {
   scope.namespace = visible
   const matched = clause.matchKind !== 'MERGE_WHEN_NOT_MATCHED_BY_TARGET'
-  const condition = bindWhere(scope, clause.condition)
+  const { view } = written
+  const own = bindWhere(scope, clause.condition)
+  // The join keeps the rows that a view hides, as rows without a source.
+  const condition =
+    clause.matchKind === 'MERGE_WHEN_NOT_MATCHED_BY_SOURCE'
+      ? shownRows(view && { ...view, conditions: view.conditions.map(repeated) }, own)
+      : own
   switch (clause.commandType) {
     case 'CMD_INSERT':
-      return { matched, condition, command: 'insert', ...bindInserted(scope, relation, clause) }
-    case 'CMD_UPDATE': {
-      const written = { named: relation, relation, view: undefined, entry: 0 }
+      return { matched, condition, command: 'insert', ...bindInserted(scope, written, clause) }
+    case 'CMD_UPDATE':
       return { matched, condition, command: 'update', ...bindAssignments(scope, written, clause.targetList as Node[]) }
-    }
     default:
       return {
         matched,
@@ -133,7 +176,7 @@ function bindClause(
 
 function bindInserted(
   scope: QueryScope,
-  relation: RelationDescriptor,
+  written: Written,
   clause: MergeWhenClause,
 ): { columns: number[]; values: Expr[] } {
   const overriding =
@@ -142,7 +185,7 @@ function bindInserted(
       : clause.override === 'OVERRIDING_SYSTEM_VALUE'
         ? 'system'
         : undefined
-  const named = insertColumns(scope.context, relation, clause.targetList)
+  const named = insertColumns(scope.context, written.named, clause.targetList)
   const given = spread(scope, clause.values)
   if (given.length > named.length) throw new DbError('syntax_error', 'INSERT has more expressions than target columns')
   if (clause.targetList !== undefined && given.length < named.length && given.length > 0)
@@ -151,13 +194,18 @@ function bindInserted(
   const values: Expr[] = []
   scope.clause = 'insert'
   given.forEach((node, i) => {
-    const column = named[i]
+    const column = columnWritten(written, named[i], 'merge')
     if (node.SetToDefault) return
     checkAssignable(column, overriding)
     if (column.identity !== undefined && overriding === 'user') return
     columns.push(column.number)
     values.push(assign(scope.context, column, bindExpr(scope, node)))
   })
+  for (const [column, value] of written.view?.defaults ?? []) {
+    if (columns.includes(column.number)) continue
+    columns.push(column.number)
+    values.push(assign(scope.context, column, value))
+  }
   scope.clause = 'select'
   return { columns, values }
 }

@@ -3,7 +3,16 @@
  * per column of `modify.columns`. Columns an INSERT leaves out get their defaults when it is planned.
  */
 
-import type { DeleteStmt, InferClause, InsertStmt, Node, OnConflictClause, SelectStmt, UpdateStmt } from '@pgsql/types'
+import type {
+  DeleteStmt,
+  InferClause,
+  InsertStmt,
+  Node,
+  OnConflictClause,
+  RangeVar,
+  SelectStmt,
+  UpdateStmt,
+} from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { Column, RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
 import { refuseForeignTemporary } from '../catalog/names.ts'
@@ -106,13 +115,23 @@ function begin(
   const scope = new QueryScope(context, parent)
   if (withClause) bindWith(scope, withClause)
   const named = targetRelation(context, node)
-  const alias: string | undefined = node.alias?.aliasname
   const view = named.relkind === 'v' ? openTarget(context, named, event) : undefined
+  return { scope, written: addTarget(scope, node, named, view) }
+}
+
+/** Adds the written table as entry 0, and then the view through which it is written. */
+export function addTarget(
+  scope: QueryScope,
+  node: RangeVar,
+  named: RelationDescriptor,
+  view: OpenedView | undefined,
+): Written {
+  const alias = node.alias?.aliasname
   const relation = view?.table ?? named
   let entry = scope.addEntry(relationEntry(relation, alias, [], view?.only ?? node.inh !== true))
   if (view !== undefined)
     entry = scope.addEntry({ ...viewEntry(named, alias, view.columns), view: { relation: named.oid, read: [] } })
-  return { scope, written: { named, relation, view, entry } }
+  return { named, relation, view, entry }
 }
 
 /** The view as it is written through; undefined when its triggers take care. Raises object_not_in_prerequisite_state. */
@@ -136,12 +155,12 @@ function openTarget(context: BindContext, view: RelationDescriptor, event: ViewE
 }
 
 /** The table's column that a column of what is named is. Raises feature_not_supported. */
-function columnWritten({ named, view }: Written, column: Column, event: ViewEvent): Column {
+export function columnWritten({ named, view }: Written, column: Column, event: 'insert' | 'update' | 'merge'): Column {
   const found = view === undefined ? column : tableColumn(view, column)
   if (found !== undefined) return found
   throw new DbError(
     'feature_not_supported',
-    `cannot ${event === 'insert' ? 'insert into' : 'update'} column "${column.name}" of view "${named.name}"`,
+    `cannot ${event === 'update' ? event : `${event} into`} column "${column.name}" of view "${named.name}"`,
     { detail: 'View columns that are not columns of their base relation are not updatable.' },
   )
 }
@@ -560,7 +579,7 @@ export function bindAssignments(scope: QueryScope, written: Written, nodes: read
         new DbError('undefined_column', `column "${res.name}" of relation "${named.name}" does not exist`),
       )
     }
-    const column = columnWritten(written, found, 'update')
+    const column = columnWritten(written, found, scope.isMerge ? 'merge' : 'update')
     const at = columns.indexOf(column.number)
     if (at >= 0 && !res.indirection)
       throw new DbError('syntax_error', `multiple assignments to same column "${res.name}"`)
@@ -728,10 +747,10 @@ function showTarget(scope: QueryScope, { entry }: Written): void {
 }
 
 /** A view's rows are those of its table that it shows. */
-function shownRows(view: OpenedView | undefined, where: Expr | undefined): Expr | undefined {
+export function shownRows(view: OpenedView | undefined, where: Expr | undefined): Expr | undefined {
   return view === undefined ? where : conjunction([...view.conditions, ...(where === undefined ? [] : [where])])
 }
 
-function checksOf(view: OpenedView | undefined): Modify['checks'] {
+export function checksOf(view: OpenedView | undefined): Modify['checks'] {
   return view === undefined || view.checks.length === 0 ? undefined : view.checks
 }

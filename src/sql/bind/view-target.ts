@@ -55,7 +55,7 @@ function hasUnconditional({ rules }: RelationDescriptor, event: ViewEvent): bool
   return rules?.some((r) => r.event === event && r.instead && r.query.where === undefined) ?? false
 }
 
-export function notUpdatable(view: RelationDescriptor, event: ViewEvent, detail: string): DbError {
+export function notUpdatable(view: RelationDescriptor, event: ViewEvent, detail: string, isMerge = false): DbError {
   const [verb, doing] = {
     insert: ['insert into', 'inserting into'],
     update: ['update', 'updating'],
@@ -64,7 +64,9 @@ export function notUpdatable(view: RelationDescriptor, event: ViewEvent, detail:
   const name = event.toUpperCase()
   return new DbError('object_not_in_prerequisite_state', `cannot ${verb} view "${view.name}"`, {
     detail,
-    hint: `To enable ${doing} the view, provide an INSTEAD OF ${name} trigger or an unconditional ON ${name} DO INSTEAD rule.`,
+    hint: isMerge
+      ? `To enable ${doing} the view using MERGE, provide an INSTEAD OF ${name} trigger.`
+      : `To enable ${doing} the view, provide an INSTEAD OF ${name} trigger or an unconditional ON ${name} DO INSTEAD rule.`,
   })
 }
 

@@ -90,7 +90,7 @@ export interface MembershipOptions {
 }
 
 /** Kinds of objects that ALTER DEFAULT PRIVILEGES is about. */
-export type DefaultKind = 'relation' | 'sequence' | 'function' | 'schema'
+export type DefaultKind = 'relation' | 'sequence' | 'function' | 'schema' | 'type'
 
 export interface SchemaDescriptor extends Named {
   readonly kind: 'schema'
@@ -114,6 +114,8 @@ export interface Column {
   readonly notNull: boolean
   /** Absent for a plain NOT NULL with the default name. Without `notNull` it is NOT VALID, and only new rows are checked. */
   readonly notNullConstraint?: NotNullConstraint
+  /** The default name that a plain NOT NULL got in another table, or before a rename. */
+  readonly notNullName?: string
   readonly dropped: boolean
   readonly default?: Expr
   /** GENERATED ALWAYS AS (…). */
@@ -378,6 +380,8 @@ export interface TypeDescriptor extends Named {
   readonly kind: 'type'
   readonly schema: number
   readonly form: 'enum' | 'domain' | 'composite' | 'array' | 'range' | 'multirange'
+  /** Always includes PUBLIC, so it decides only who may grant. */
+  readonly acl?: readonly string[]
   readonly array: number
   readonly labels?: readonly { readonly oid: number; readonly label: string; readonly order: number }[]
   readonly base?: number

@@ -72,6 +72,8 @@ function newValue(field: string, value: unknown): string | undefined {
   if (field === 'memberOf' && value === maintainRole) return 'the role pg_maintain'
   if (field === 'modify' && (value as Modify).merge && (value as Modify).returning)
     return 'a stored MERGE with RETURNING'
+  const { command, entries } = (value ?? {}) as Partial<Query>
+  if (command === 'merge' && entries?.some((e) => e.kind === 'join' && e.view)) return 'a stored MERGE into a view'
   if (field === 'ctes' && (value as CommonTable).query.command === 'merge') return 'a stored MERGE in WITH'
   if (typeof value !== 'string') return undefined
   if (field === 'acl' && /=[a-z*]*m[a-z*]*\/\d+$/i.test(value)) return 'the MAINTAIN privilege'
@@ -116,6 +118,9 @@ export function newFeatureOf(descriptor: Descriptor, clusterVersion = 0): string
   const known = clusterVersion >= since.newDefinitions ? last : previous
   if (descriptor.kind === 'extension' && !known.extensions.includes(descriptor.name))
     return `the ${descriptor.name} extension`
+  if (descriptor.kind === 'type' && descriptor.acl !== undefined) return 'a privilege on a type'
+  if (descriptor.kind === 'role' && descriptor.defaultAcls?.some(({ kind }) => kind === 'type'))
+    return 'a default privilege on types'
   if (descriptor.kind === 'setting' && descriptor.oid === systemSettingsOid) {
     const names = descriptor.values.map((value) => value.split('=')[0])
     const name = names.find((one) => one.startsWith('lattice.') && !known.settings.includes(one))

@@ -42,7 +42,7 @@ const monitor = 3373
 /** What members of pg_monitor are members of. */
 const monitorRoles = [3374, readAllStats, 3377]
 
-export type ObjectKind = 'relation' | 'sequence' | 'column' | 'schema' | 'database' | 'function'
+export type ObjectKind = 'relation' | 'sequence' | 'column' | 'schema' | 'database' | 'function' | 'type'
 
 /** What there is to grant on an object of a kind, which its owner has from the start, and what everybody has. */
 export const initialRights: Readonly<Record<ObjectKind, { readonly owner: string; readonly everybody: string }>> = {
@@ -52,6 +52,7 @@ export const initialRights: Readonly<Record<ObjectKind, { readonly owner: string
   schema: { owner: 'UC', everybody: '' },
   database: { owner: 'CTc', everybody: 'Tc' },
   function: { owner: 'X', everybody: 'X' },
+  type: { owner: 'U', everybody: 'U' },
 }
 
 export interface Subject {

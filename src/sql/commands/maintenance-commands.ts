@@ -4,9 +4,10 @@ import type { DefElem } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import { waitAtMost } from '../../io/index.ts'
 import { diskFull } from '../../storage/index.ts'
-import { share } from '../../transaction/index.ts'
+import { share, shareUpdateExclusive } from '../../transaction/index.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { withParts } from '../catalog/partitions.ts'
 import { replicationOf, supports } from '../catalog/table-traits.ts'
 import { requireMaintain } from '../ddl/access/privileges.ts'
 import { contextOf, lockRelation, refuseInBlock } from '../ddl/context.ts'
@@ -19,6 +20,7 @@ import { awaited } from '../execute/awaited.ts'
 import type { CallContext, CatalogAccess, DdlContext, Notices } from '../session/contexts.ts'
 import { vacuumEverywhere } from '../session/database/vacuum.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
+import { lockTable } from '../session/transaction/table-locks.ts'
 import { parseBool } from '../types/bool.ts'
 import { analyzeTable } from './analyze.ts'
 
@@ -53,7 +55,11 @@ function* vacuum(session: DdlContext, node: any): Command {
   const isOurs = (r: RelationDescriptor) => r.persistence !== 't' || r.schema === session.temporarySchema
   const relations = named.length > 0 ? named : [...session.catalog.relations()].filter(hasStatistics).filter(isOurs)
   const owned = relations.filter((r) => mayMaintain(session, r, isVacuum ? 'vacuum' : 'analyze'))
+  // Outside a block PostgreSQL releases each table before the next, and these locks last to the end.
+  const locks = !isVacuum && !isOn(node.options, 'skip_locked') && (owned.length === 1 || session.block.isExplicit)
   for (const { oid } of analyze ? owned : []) {
+    if (locks && session.catalog.relation(oid) !== undefined)
+      for (const part of withParts(session.catalog, oid)) yield* lockTable(session, part.oid, shareUpdateExclusive)
     // It may have been changed or dropped while the others were read.
     const now = session.catalog.relation(oid)
     if (now !== undefined && hasStatistics(now)) yield* analyzeTable(session, now)

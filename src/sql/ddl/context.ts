@@ -8,6 +8,7 @@ import { bindExpr } from '../bind/expression.ts'
 import { lookUpRelation, relationEntry } from '../bind/from.ts'
 import { isMutableJson } from '../bind/json-queries.ts'
 import { type Clause, forEachChild, QueryScope, systemColumnName } from '../bind/scope.ts'
+import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
 import { creationSchema, findRelation, requireSchema, typeIn } from '../catalog/names.ts'
 import type { Node } from '../parse/parser.ts'
@@ -269,7 +270,9 @@ export function refuseSubqueries(expr: Expr, what: string): void {
 export function refuseSystemColumns(expr: Expr, what: string): void {
   if (expr.kind === 'var' && expr.column < 0)
     throw new DbError(
-      'feature_not_supported',
+      systemColumnName(expr.column) === 'tableoid' || !/^(GENERATED|CHECK)$/.test(what)
+        ? 'feature_not_supported'
+        : 'invalid_column_reference',
       `cannot use system column "${systemColumnName(expr.column)}" in ${places[what]}`,
     )
   forEachChild(expr, (e) => refuseSystemColumns(e, what))
@@ -323,4 +326,9 @@ export function columnNamed(
 /** What the grammar's kind of object is called: OBJECT_TSPARSER is a TEXT SEARCH PARSER. */
 export function objectTitle(kind: string): string {
   return kind.replace(/^OBJECT_(TS)?/, (_, search) => (search === undefined ? '' : 'TEXT SEARCH '))
+}
+
+/** The fields of an error about a table's rows. */
+export function tableFields(catalog: Catalog, table: RelationDescriptor): { schema?: string; table: string } {
+  return { schema: catalog.schema(table.schema)?.name, table: table.name }
 }

@@ -641,8 +641,8 @@ export function* dropTypeWithUsers(
   const columns = users
     .filter(({ r }) => r.view === undefined)
     .sort((a, b) => Number(a.c.type === type) - Number(b.c.type === type))
-  const readers = columns.flatMap(({ r, c }) => viewsReading(session, r.oid, c.number))
-  const views = new Set([...users.filter(({ r }) => r.view !== undefined).map(({ r }) => r), ...readers])
+  const readers = new Set<RelationDescriptor>()
+  const views = new Set(users.filter(({ r }) => r.view !== undefined).map(({ r }) => r))
   const what = `type ${descriptor.name}`
   const seen = new Set<number>()
   const bodies = [
@@ -654,17 +654,21 @@ export function* dropTypeWithUsers(
   const composite = (r: RelationDescriptor) => (r.relkind === 'c' ? 'composite ' : '')
   const dependents = [
     ...tables.map((t) => ({ name: describeRelation(session, t), needs: what })),
-    ...columns.map(({ r, c }) => ({
-      name: `column ${c.name} of ${composite(r)}${describeRelation(session, r)}`,
-      needs: c.type === type ? what : `${what}[]`,
-    })),
-    ...[...views].map((v) => ({ name: describeRelation(session, v), needs: what })),
+    ...columns.flatMap(({ r, c }) => {
+      const name = `column ${c.name} of ${composite(r)}${describeRelation(session, r)}`
+      const own = viewsReading(session, r.oid, c.number).filter((v) => !readers.has(v) && readers.add(v))
+      return [
+        { name, needs: c.type === type ? what : `${what}[]` },
+        ...own.map((v) => ({ name: describeRelation(session, v), needs: name })),
+      ]
+    }),
+    ...[...views].filter((v) => !readers.has(v)).map((v) => ({ name: describeRelation(session, v), needs: what })),
     ...domains.map((d) => ({ name: `type ${typeWords(session, d)}`, needs: what })),
     ...bodies,
   ]
   requireCascade(session, what, dependents, cascade)
   for (const b of bodies) yield* b.drop()
-  for (const { oid } of views) {
+  for (const { oid } of [...views, ...readers]) {
     const view = session.catalog.relation(oid)
     if (view !== undefined) yield* dropRelation(session, view, true)
   }

@@ -24,10 +24,11 @@ import { searchPartsOf } from '../catalog/search-objects.ts'
 import { awaited } from '../execute/awaited.ts'
 import { ObjectIdsExhausted } from '../ports/cluster.ts'
 import { lastOf } from '../session/database/catalog-sync.ts'
-import { granted, lockKeys } from '../session/transaction/table-locks.ts'
+import { granted, lockKeys, lockTable } from '../session/transaction/table-locks.ts'
 import { firstUserOid } from '../types/oids.ts'
 import { collationsIn } from './collations.ts'
 import { type Command, type DdlContext, Outdated } from './context.ts'
+import { neighbourLocks } from './neighbour-locks.ts'
 
 /** Runs a command that changes the catalog, as if it came after all that have committed. */
 export function* withClaims(session: DdlContext, run: () => Command): Command {
@@ -42,10 +43,14 @@ export function* withClaims(session: DdlContext, run: () => Command): Command {
   let wantedIds = knobs.oidBlock
   for (;;) {
     const found = committed()
+    const own = session.catalog
     session.catalogWriter.restartableCommands++
     try {
       const result = yield* run()
-      const ours = new Claims(found, lastOf(session.catalogWriter.changes.slice(start.catalog.changes)))
+      const changes = [...lastOf(session.catalogWriter.changes.slice(start.catalog.changes))]
+      for (const [oid, mode] of neighbourLocks(own, changes))
+        if (found.relation(oid) !== undefined) yield* lockTable(session, oid, mode)
+      const ours = new Claims(found, changes)
       yield* lockWritten(session, ours)
       for (const key of ours.used) yield* granted(session, () => tx.lockTable(key, accessShare))
       for (const key of ours.dropped)

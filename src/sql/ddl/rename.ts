@@ -46,7 +46,7 @@ import { renameTrigger } from './routine/triggers.ts'
 import { linked } from './sequences.ts'
 import { refuseSystemName } from './table/columns.ts'
 import { saved } from './table/constraints.ts'
-import { notNullNamed, renameNotNull } from './table/not-null.ts'
+import { notNullNamed, renameNotNull, withNotNullName } from './table/not-null.ts'
 import { giveStatistics, moveStatistics, renameStatistics } from './table/statistics.ts'
 import { renewHolders } from './table/stored-rows.ts'
 import { tablesChangedWith } from './table/typed-tables.ts'
@@ -283,7 +283,7 @@ function placeFunction(session: DdlContext, f: FunctionDescriptor, schema: numbe
 function renameRelation(session: DdlContext, relation: RelationDescriptor, to: string): void {
   if (session.catalog.relationNamed(relation.schema, to) !== undefined)
     throw new DbError('duplicate_table', `relation "${to}" already exists`)
-  saved(session, { ...relation, name: to })
+  saved(session, { ...relation, name: to, columns: relation.columns.map((c) => withNotNullName(session, relation, c)) })
   placeType(session, relation.rowType, relation.schema, to)
   // A constraint's index carries the constraint's name.
   const owner = relation.index?.constraint === undefined ? undefined : session.catalog.relation(relation.index.table)
@@ -300,7 +300,9 @@ function* renameColumn(
   column: number,
   to: string,
 ): Generator<Step, void, void> {
-  const columns = table.columns.map((c) => (c.number === column ? { ...c, name: to } : c))
+  const columns = table.columns.map((c) =>
+    c.number === column ? { ...withNotNullName(session, table, c), name: to } : c,
+  )
   saved(session, adapted({ ...table, columns }, 'column renamed'))
   renameIndexColumns(session, table, column, to)
   for (const part of table.partitioning?.parts ?? []) {
@@ -418,7 +420,7 @@ function* setOwner(session: DdlContext, node: any): Command {
     case 'OBJECT_DOMAIN': {
       const type = ownType(session, nameParts(node.object.List.items))
       requireNewOwner(session, owner, type.schema)
-      session.change('type', type.oid, { ...type, owner })
+      session.change('type', type.oid, ownedBy(session, type, owner))
       break
     }
     case 'OBJECT_FUNCTION':

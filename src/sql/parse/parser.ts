@@ -121,6 +121,8 @@ function parseError(error: unknown, text: string): DbError {
 function codeOf(message: string): ErrorCode {
   if (/Unicode escape|invalid Unicode|surrogate pair/.test(message)) return 'syntax_error'
   if (/not (yet )?(supported|implemented)/.test(message)) return 'feature_not_supported'
+  if (/constraints cannot be (marked|altered)|only string constants are supported/.test(message))
+    return 'feature_not_supported'
   if (/window function|frame (start|end)/.test(message)) return 'windowing_error'
   if (/invalid byte sequence|null character not permitted/.test(message)) return 'character_not_in_repertoire'
   return 'syntax_error'

@@ -182,8 +182,6 @@ select * from gen2;
 
 create table gen3 (j int default 4) inherits (gen);
 
-create table gen3 (j int generated always as (i * 3) stored) inherits (gen);
-
 alter table gen2 alter column j drop expression;
 
 alter table only gen alter column j drop expression;

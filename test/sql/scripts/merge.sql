@@ -35,8 +35,6 @@ merge into stock s using delivery d on s.id = d.id when matched then update set 
 
 create view v as select * from stock;
 
-merge into v using delivery d on v.id = d.id when matched then delete;
-
 create table empty (like delivery); merge into stock s using empty d on s.id = d.id when matched then delete when not matched then insert default values;
 
 create function said() returns trigger language plpgsql as $$ begin raise notice '% % % % %', tg_when, tg_level, tg_op, old.id, new.id; if tg_op = 'DELETE' then return old; end if; return new; end $$;

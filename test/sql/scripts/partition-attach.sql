@@ -82,8 +82,6 @@ create table g (a int, b int generated always as (a * 2) stored) partition by li
 
 alter table g attach partition g1 for values in (1);
 
-create table g2 (b int generated always as (a * 3) stored, a int); insert into g2 values (default, 2); alter table g attach partition g2 for values in (2); select * from g;
-
 create table h (a int, b int) partition by list (a); create table h1 (b int generated always as (a * 2) stored, a int); alter table h attach partition h1 for values in (1);
 
 insert into h values (1, 5);

@@ -3,10 +3,11 @@
  *
  *   revoke select on account from ada cascade      takes ada's right, and what ada has granted by it
  *
- * Not here: membership in roles (roles.ts). Types and languages are everybody's.
+ * Not here: membership in roles (roles.ts). PUBLIC keeps its privilege on types and languages.
  */
 import { DbError, since } from '../../../base/index.ts'
 import { lookUpRelation } from '../../bind/from.ts'
+import { findType, nameParts } from '../../bind/type-name.ts'
 import type {
   DatabaseDescriptor,
   DefaultKind,
@@ -253,6 +254,9 @@ function* grant(session: DdlContext, node: any): Command {
     }
     case 'OBJECT_TYPE':
     case 'OBJECT_DOMAIN':
+      refuseRevoke(node, 'types and languages')
+      for (const { List: name } of objects) grantOnType(session, nameParts(name.items), change, node.objtype)
+      return { tag }
     case 'OBJECT_LANGUAGE':
       refuseRevoke(node, 'types and languages')
       return { tag }
@@ -276,6 +280,26 @@ function grantOnRelation(session: DdlContext, relation: RelationDescriptor, chan
   saved(session, change.ofColumns(next, revoked))
 }
 
+/** The previous release accepts privileges on types without effect, and so does a cluster until its upgrade is finalized. */
+const recordsTypePrivileges = ({ database }: DdlContext): boolean =>
+  database.store.versionGate.allows(since.postgres18Definitions)
+
+function grantOnType(session: DdlContext, parts: readonly string[], change: Change, objectType: string): void {
+  const oid = findType(contextOf(session), parts)
+  if (oid === undefined) throw new DbError('undefined_object', `type "${parts.join('.')}" does not exist`)
+  const rights = change.rights('type', objectType === 'OBJECT_DOMAIN' ? 'domain' : 'type')!
+  const type = session.catalog.type(oid)
+  if (type === undefined || !recordsTypePrivileges(session)) return
+  if (type.form === 'array')
+    throw new DbError('invalid_grant_operation', 'cannot set privileges of array types', {
+      hint: 'Set the privileges of the element type instead.',
+    })
+  if (objectType === 'OBJECT_DOMAIN' && type.form !== 'domain')
+    throw new DbError('wrong_object_type', `"${type.name}" is not a domain`)
+  const acl = change.of({ kind: 'type', owner: type.owner, acl: type.acl }, rights, `type ${type.name}`)
+  session.change('type', oid, { ...type, acl })
+}
+
 function grantOnBuiltin(session: DdlContext, { oid, name }: FunctionRow, change: Change): void {
   const { catalog } = session
   const subject = builtinSubject(catalog, oid)
@@ -290,7 +314,7 @@ export function setBuiltinAcls(session: DdlContext, acls: NonNullable<DatabaseDe
   session.change('database', database.oid, { ...database, builtinAcls: acls.length === 0 ? undefined : acls })
 }
 
-/** What everybody may do with them is not recorded. */
+/** No statement checks these privileges, so PUBLIC must keep them. */
 function refuseRevoke(node: any, what: string): void {
   const fromEverybody = (node.grantees as any[]).some((g) => g.RoleSpec.roletype === 'ROLESPEC_PUBLIC')
   if (!node.is_grant && fromEverybody)
@@ -304,6 +328,7 @@ const defaultKinds: Readonly<Record<string, DefaultKind>> = {
   OBJECT_SEQUENCE: 'sequence',
   OBJECT_FUNCTION: 'function',
   OBJECT_SCHEMA: 'schema',
+  OBJECT_TYPE: 'type',
 }
 
 function* alterDefaults(session: DdlContext, node: any): Command {
@@ -313,10 +338,8 @@ function* alterDefaults(session: DdlContext, node: any): Command {
   const schemas = option('schemas')?.map((s) => schemaOf(session, s.String.sval).oid) ?? [0]
   const tag = 'ALTER DEFAULT PRIVILEGES'
   const kind = defaultKinds[node.action.objtype]
-  if (kind === undefined) {
-    refuseRevoke(node.action, 'types')
-    return { tag }
-  }
+  if (kind === undefined || kind === 'type') refuseRevoke(node.action, 'types')
+  if (kind === undefined || (kind === 'type' && !recordsTypePrivileges(session))) return { tag }
   if (kind === 'schema' && schemas[0] !== 0)
     throw new DbError('invalid_grant_operation', 'cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS')
   const change = new Change(session, node.action)
@@ -418,8 +441,8 @@ export function withoutGrants(session: DdlContext, role: RoleDescriptor): void {
   }
   for (const s of [...catalog.schemas()])
     if (s.owner !== oid && granted(s.acl)) session.change('schema', s.oid, { ...s, acl: others(s.acl) })
-  for (const f of [...catalog.functions()])
-    if (f.owner !== oid && granted(f.acl)) session.change('function', f.oid, { ...f, acl: others(f.acl) })
+  for (const o of [...catalog.functions(), ...catalog.types()])
+    if (o.owner !== oid && granted(o.acl)) session.change(o.kind, o.oid, { ...o, acl: others(o.acl) })
   for (const d of [...catalog.databases()])
     if (d.owner !== oid && granted(d.acl)) session.change('database', d.oid, { ...d, acl: others(d.acl) })
   const builtins = catalog.builtinAcls() ?? []

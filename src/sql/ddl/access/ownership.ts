@@ -35,7 +35,8 @@ function* reassign(session: DdlContext, node: any): Command {
   const { catalog } = session
   for (const r of [...catalog.relations()])
     if (roles.has(r.owner)) session.change('relation', r.oid, ownedBy(session, r, owner))
-  for (const t of [...catalog.types()]) if (roles.has(t.owner)) session.change('type', t.oid, { ...t, owner })
+  for (const t of [...catalog.types()])
+    if (roles.has(t.owner)) session.change('type', t.oid, ownedBy(session, t, owner))
   for (const { table, object } of [...session.catalog.statisticsObjects()])
     if (roles.has(object.owner)) replaceStatistics(session, table.oid, { ...object, owner })
   for (const f of [...catalog.functions()])
@@ -60,7 +61,7 @@ export function giveRelation(session: DdlContext, relation: RelationDescriptor, 
   for (const hooks of hooksOf(relation)) hooks.ownerChanged?.(session, relation, owner)
   const row = catalog.type(relation.rowType)
   for (const t of [row, row && catalog.type(row.array)])
-    if (t !== undefined) session.change('type', t.oid, { ...t, owner })
+    if (t !== undefined) session.change('type', t.oid, ownedBy(session, t, owner))
 }
 
 function requireReach(session: DdlContext, role: number, what: string): void {
@@ -138,6 +139,8 @@ export function refuseDependents(session: DdlContext, role: RoleDescriptor): voi
   const onColumns = (r: RelationDescriptor) => r.columns.some((c) => granted(c.acl))
   for (const r of [...catalog.relations(), ...catalog.systemGrants()])
     if (r.relkind !== 'i') note(r, describeRelation(session, r), onColumns(r))
+  for (const t of catalog.types())
+    if (t.owner !== role.oid) note(t, `type ${session.types.names.display('regtype', t.oid)}`)
   for (const s of catalog.schemas()) note(s, `schema ${s.name}`)
   for (const f of catalog.functions()) note(f, `function ${session.types.names.display('regprocedure', f.oid)}`)
   for (const { oid, acl } of catalog.builtinAcls() ?? [])
@@ -156,7 +159,7 @@ export function refuseDependents(session: DdlContext, role: RoleDescriptor): voi
     const count =
       relations.filter((r) => r.owner === role.oid || granted(r.acl) || onColumns(r)).length +
       [...other.functions(), ...other.schemas()].filter((o) => o.owner === role.oid || granted(o.acl)).length +
-      (d.builtinAcls ?? []).filter(({ acl }) => granted(acl)).length +
+      [...other.types(), ...(d.builtinAcls ?? [])].filter(({ acl }) => granted(acl)).length +
       [...other.publications(), ...other.collations(), ...other.searchObjects()].filter((p) => p.owner === role.oid)
         .length
     if (count > 0) detail.push(`${count} object${count === 1 ? '' : 's'} in database ${d.name}`)

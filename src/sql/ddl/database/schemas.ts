@@ -1,6 +1,7 @@
 /** Schemas and comments. */
 
 import { DbError, END, type Step } from '../../../base/index.ts'
+import { shareUpdateExclusive } from '../../../transaction/index.ts'
 import { lookUpRelation } from '../../bind/from.ts'
 import { formatType, nameParts, resolveTypeName } from '../../bind/type-name.ts'
 import type { RelationDescriptor, SchemaDescriptor } from '../../catalog/descriptors.ts'
@@ -20,7 +21,15 @@ import {
 } from '../access/privileges.ts'
 import { granteeOf, requireRoleAdmin } from '../access/roles.ts'
 import { ownCollation } from '../collations.ts'
-import { type Command, type CommandTable, columnNamed, contextOf, type DdlContext, objectTitle } from '../context.ts'
+import {
+  type Command,
+  type CommandTable,
+  columnNamed,
+  contextOf,
+  type DdlContext,
+  lockRelation,
+  objectTitle,
+} from '../context.ts'
 import { ownPublication } from '../publication/publications.ts'
 import { ownRoutine } from '../routine/routines.ts'
 import { ruleOf } from '../routine/rules.ts'
@@ -119,6 +128,8 @@ const classes = {
 
 function* comment(session: DdlContext, node: any): Command {
   const { oid, sub, classOid } = commentTarget(session, node)
+  if (classOid === classes.relation && session.catalog.relation(oid) !== undefined)
+    yield* lockRelation(session, oid, shareUpdateExclusive)
   const text: string | undefined = node.comment === '' ? undefined : node.comment
   session.change('comment', oid, text === undefined ? undefined : { kind: 'comment', oid, sub, classOid, text }, sub)
   return { tag: 'COMMENT' }

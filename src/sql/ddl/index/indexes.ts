@@ -9,6 +9,7 @@ import { bindExpr } from '../../bind/expression.ts'
 import { lookUpRelation, relationEntry } from '../../bind/from.ts'
 import { figureName } from '../../bind/target.ts'
 import { formatType, nameParts } from '../../bind/type-name.ts'
+import type { Catalog } from '../../catalog/catalog.ts'
 import { collationNamed, isNondeterministic } from '../../catalog/collations.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { schemaOfFact } from '../../catalog/extensions.ts'
@@ -50,6 +51,7 @@ import {
   refuseSystemColumns,
   requireFree,
   requireImmutable,
+  tableFields,
   tableScope,
 } from '../context.ts'
 import { checkParameters, optionsOf } from '../storage-parameters.ts'
@@ -411,7 +413,7 @@ function cannotExclude(
   return new DbError('exclusion_violation', `could not create exclusion constraint "${name}"`, {
     // The row that was there first is the one that PostgreSQL finds first.
     detail: `Key ${other} conflicts with key ${key}.`,
-    table: writer.options.access.descriptor.name,
+    ...tableFields(x.session.catalog, writer.options.access.descriptor),
     constraint: name,
   })
 }
@@ -442,7 +444,7 @@ export function* duplicateKeyError(
   const key = yield* patiently(x, () => writer.describeKey(x, index, values))
   return new DbError('unique_violation', `could not create unique index "${index.descriptor.name}"`, {
     detail: `Key ${key} is duplicated.`,
-    table: access.descriptor.name,
+    ...tableFields(x.session.catalog, access.descriptor),
     constraint: index.descriptor.name,
   })
 }
@@ -482,7 +484,7 @@ function* copyRows(
   }
   writer.onRepeatedRow = (_x, { values }) => duplicatedIn(writer, x, values, primary)
   const write = (values: Value[]) => {
-    for (const c of required) if (values[c.number - 1] === null) throw containsNull(next, c.name)
+    for (const c of required) if (values[c.number - 1] === null) throw containsNull(session.catalog, next, c.name)
     const key = writer.keyOf(x, values)
     progress.done++
     // The new storage is ours alone: rows in key order need no look-ups.
@@ -498,9 +500,9 @@ function* copyRows(
   }
 }
 
-export function containsNull(table: RelationDescriptor, column: string): DbError {
+export function containsNull(catalog: Catalog, table: RelationDescriptor, column: string): DbError {
   return new DbError('not_null_violation', `column "${column}" of relation "${table.name}" contains null values`, {
-    table: table.name,
+    ...tableFields(catalog, table),
     column,
   })
 }

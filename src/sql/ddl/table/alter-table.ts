@@ -367,6 +367,8 @@ function* action(session: DdlContext, oid: number, cmd: any): Generator<Step, vo
 
 /** Expressions of indexes are named by their numbers. */
 function statisticsColumn(relation: RelationDescriptor, { name, num }: any): Column {
+  if (name !== undefined && columnNamed(relation, name).virtual)
+    throw new DbError('feature_not_supported', `cannot alter statistics on virtual generated column "${name}"`)
   if (name !== undefined) return columnNamed(relation, name)
   if (relation.index === undefined)
     throw new DbError('feature_not_supported', 'cannot refer to non-index column by number')
@@ -435,7 +437,7 @@ function* addColumn(
     (column.identitySequence === undefined
       ? domainDefault(contextOf(session), column)
       : ({ kind: 'nextval', sequence: column.identitySequence, type: column.type, typmod: -1 } as Expr))
-  if (!empty && value === undefined && column.notNull) throw containsNull(table, column.name)
+  if (!empty && value === undefined && column.notNull) throw containsNull(session.catalog, table, column.name)
   const columns = [...table.columns, column]
   const layouts = [...table.layouts, columns.filter((c) => !c.dropped).map((c) => c.number)]
   let next: RelationDescriptor = { ...table, columns, layouts }
@@ -448,7 +450,7 @@ function* addColumn(
   } else if (value !== undefined && (!empty || (table.relkind === 'r' && isConstant(session, table, value)))) {
     const constant = isConstant(session, table, value) ? yield* missingValue(session, value, empty) : undefined
     if (constant !== undefined) {
-      if (constant === null && column.notNull && !empty) throw containsNull(table, column.name)
+      if (constant === null && column.notNull && !empty) throw containsNull(session.catalog, table, column.name)
       // Rows that are there get the value when they are read: nothing is rewritten.
       if (constant !== null) {
         const missing = session.types.types.type(column.type).format(constant, plainContext(session.types))
@@ -642,7 +644,9 @@ function setDefault(session: DdlContext, table: RelationDescriptor, cmd: any): v
   if (column.identity !== undefined)
     throw new DbError('syntax_error', `column "${column.name}" of relation "${table.name}" is an identity column`)
   if (column.generated !== undefined)
-    throw new DbError('syntax_error', `column "${column.name}" of relation "${table.name}" is a generated column`)
+    throw new DbError('syntax_error', `column "${column.name}" of relation "${table.name}" is a generated column`, {
+      hint: column.virtual && cmd.def && 'Use ALTER TABLE ... ALTER COLUMN ... SET EXPRESSION instead.',
+    })
   replaceColumn(session, table.oid, {
     ...column,
     default: cmd.def === undefined ? undefined : bindDefault(session, column, cmd.def),

@@ -199,12 +199,12 @@ export function bindGenerated(session: DdlContext, relation: RelationDescriptor,
   const raw = bindOver(context, relation, node, 'generated')
   refuseSubqueries(raw, 'GENERATED')
   refuseSystemColumns(raw, 'GENERATED')
-  requireImmutable(context, raw, 'generation expression is not immutable')
-  if (column.virtual) requireBuiltinsOnly(session, column, raw)
   if (usesOf(raw, relation.oid).relations.get(relation.oid)?.has(0) && column.virtual)
     throw new DbError('invalid_object_definition', 'cannot use whole-row variable in column generation expression', {
       detail: 'This would cause the generated column to depend on its own value.',
     })
+  requireImmutable(context, raw, 'generation expression is not immutable')
+  if (column.virtual) requireBuiltinsOnly(session, column, raw)
   return stripped(session, coerce(context, raw, column.type, column.typmod, 'assignment'))
 }
 

@@ -3,13 +3,13 @@
 import type { AlterTableCmd } from '@pgsql/types'
 import { DbError, type ErrorCode, type Step } from '../../../base/index.ts'
 import { usesOf } from '../../bind/dependencies.ts'
-import { columnsOf, sameExpr } from '../../bind/scope.ts'
+import { columnsOf } from '../../bind/scope.ts'
 import type { Column, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
-import { renumbered } from '../../catalog/inheritance.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import type { Expr } from '../../query.ts'
 import { isCoreOid } from '../../types/oids.ts'
 import { columnNamed, type DdlContext } from '../context.ts'
+import { publicationsUsing } from '../publication/publication-dependents.ts'
 import { checkForeignKeys } from './column-type.ts'
 import { bindGenerated, refuseNestedGeneration } from './columns.ts'
 import { replaceColumn, saved } from './constraints.ts'
@@ -45,7 +45,6 @@ export function refuseVirtualKeys(table: RelationDescriptor, info: IndexInfo): v
   throw new DbError('feature_not_supported', `${what} on virtual generated columns are not supported`)
 }
 
-/** A scan of the parent computes a virtual column itself, so the child's must be the same. */
 export function requireSameGeneration(parent: Column, child: Column, code: ErrorCode = 'datatype_mismatch'): void {
   if (parent.virtual === child.virtual) return
   if (parent.generated === undefined)
@@ -54,22 +53,6 @@ export function requireSameGeneration(parent: Column, child: Column, code: Error
   throw new DbError(code, `column "${child.name}" inherits from generated column of different kind`, {
     detail: `Parent column is ${kind(parent)}, child column is ${kind(child)}.`,
   })
-}
-
-export function requireParentExpressions({ catalog }: DdlContext, table: RelationDescriptor): void {
-  for (const oid of table.partitionOf === undefined ? (table.parents ?? []) : [table.partitionOf.parent]) {
-    const { columns } = catalog.relationOf(oid)
-    for (const { name, generated } of columns.filter((c) => c.virtual)) {
-      const inherited = renumbered(generated!, (n) => columnNamed(table, columns[n - 1].name).number)
-      const own = columnNamed(table, name)
-      if (!own.virtual || !sameExpr(inherited, own.generated!))
-        throw new DbError(
-          'feature_not_supported',
-          `virtual generated column "${name}" must have its parent's expression`,
-          { hint: 'Change the expression in the parent table, without ONLY.' },
-        )
-    }
-  }
 }
 
 /** Checks the constraints on a generated column whose values have changed. */
@@ -89,10 +72,18 @@ export function* setExpression(session: DdlContext, table: RelationDescriptor, {
       `column "${name}" of relation "${table.name}" is not a generated column`,
     )
   const { catalog } = session
+  const obstacle = table.constraints.some((c) => c.type === 'c')
+    ? 'with check constraints'
+    : publicationsUsing(session, table.oid).length > 0 && 'that are part of a publication'
+  if (column.virtual && obstacle)
+    throw new DbError(
+      'feature_not_supported',
+      `ALTER TABLE / SET EXPRESSION is not supported for virtual generated columns in tables ${obstacle}`,
+      { detail: `Column "${name}" of relation "${table.name}" is a virtual generated column.` },
+    )
   const generated = bindGenerated(session, table, column, def!)
   const next = { ...table, columns: table.columns.with(column.number - 1, { ...column, generated }) }
   refuseNestedGeneration(next)
-  requireParentExpressions(session, next)
   if (column.virtual || table.partitioning !== undefined) saved(session, next)
   else {
     requireCapability(table, 'rewrite', 'ALTER COLUMN … SET EXPRESSION')

@@ -28,7 +28,7 @@ import { contextOf, type DdlContext, lockRelation, openRelation } from '../conte
 import { refuseRowTransitions } from '../routine/triggers.ts'
 import { refuseDerived } from './alter-constraint.ts'
 import { saved } from './constraints.ts'
-import { requireParentExpressions, requireSameGeneration } from './generated-columns.ts'
+import { requireSameGeneration } from './generated-columns.ts'
 import { lockLevelOf } from './lock-levels.ts'
 import { copiedNotNull } from './not-null.ts'
 import { checkRows } from './table-rewrite.ts'
@@ -142,7 +142,7 @@ export class NewColumns {
       numbers.set(c.number, known?.number ?? this.list.length + 1)
       if (known === undefined) {
         const { name, type, typmod, virtual, collation, storage } = c
-        const notNull = passesOnNotNull(c) ? copiedNotNull(this.#session, c) : { notNull: false }
+        const notNull = passesOnNotNull(c) ? copiedNotNull(this.#session, c, parent) : { notNull: false }
         const number = this.list.length + 1
         const base = {
           number,
@@ -235,11 +235,6 @@ export class NewColumns {
     const hasDefault = given === 'default' || column.default !== undefined
     if (given === 'generated') requireSameGeneration(inherited, column, 'invalid_column_definition')
     if (inherited.generated !== undefined) {
-      if (given === 'generated' && !column.virtual)
-        throw invalid(
-          `child column "${name}" specifies generation expression`,
-          'Omit the generation expression in the definition of the child table column to inherit the generation expression from the parent table.',
-        )
       if (hasDefault) throw invalid(`column "${name}" inherits from generated column but specifies default`)
       if (column.identity !== undefined)
         throw invalid(`column "${name}" inherits from generated column but specifies identity`)
@@ -252,6 +247,7 @@ export class NewColumns {
         hasDefault || given === 'generated' || column.identity !== undefined ? column.default : inherited.default,
       generated: inherited.generated,
       virtual: inherited.virtual,
+      notNullName: column.notNull ? column.notNullName : inherited.notNullName,
       notNullConstraint: column.notNull ? column.notNullConstraint : inherited.notNullConstraint,
     }
   }
@@ -328,7 +324,7 @@ export function* addParent(session: DdlContext, table: RelationDescriptor, name:
   }
   const heirs = [...(parent.heirs ?? []), table.oid].sort((a, b) => a - b)
   saved(session, { ...parent, heirs })
-  requireParentExpressions(session, saved(session, { ...table, parents: [...(table.parents ?? []), parent.oid] }))
+  saved(session, { ...table, parents: [...(table.parents ?? []), parent.oid] })
 }
 
 export function* dropParent(session: DdlContext, table: RelationDescriptor, name: any): Running {
@@ -457,7 +453,6 @@ export function* changeHeirs(
         throw new DbError('feature_not_supported', 'ALTER TABLE / DROP EXPRESSION must be applied to child tables too')
       return yield* alterAll(session, table, cmd, steps)
     case 'AT_SetExpression':
-      if (liveColumn(table, cmd.name)!.virtual) must('the expression of a virtual column must be changed in')
       if (!only) yield* alterAll(session, table, cmd, steps)
       return
     case 'AT_ColumnDefault':
@@ -497,7 +492,6 @@ function* spreadColumn(session: DdlContext, table: RelationDescriptor, cmd: any,
         throw mismatch(`child table "${heir.name}" has different type for column "${column.name}"`)
       requireParentCollation(heir, own, column)
       requireSameGeneration(column, own)
-      requireParentExpressions(session, heir)
       session.notice(`merging definition of column "${column.name}" for child "${heir.name}"`)
       continue
     }

@@ -57,7 +57,7 @@ export function likeColumns(session: DdlContext, place: Place, clause: any, colu
       name: c.name,
       type: c.type,
       typmod: c.typmod,
-      ...copiedNotNull(session, c),
+      ...copiedNotNull(session, c, source),
       virtual: has(including.generated) ? c.virtual : undefined,
       dropped: false,
       collation: c.collation,

@@ -12,6 +12,7 @@ import { declaredType } from '../../catalog/index-traits.ts'
 import { notNullCheck, notNullParents, passesOnNotNull, rejectsNull } from '../../catalog/not-null.ts'
 import { asOwner } from '../../session/restricted.ts'
 import { columnNamed, type DdlContext, lockRelation, objectName } from '../context.ts'
+import { sequencesOf } from '../drop.ts'
 import { containsNull, forEachRow } from '../index/indexes.ts'
 import { interceptAlter } from '../table-hooks.ts'
 import { requireAlterable } from './alter-constraint.ts'
@@ -26,7 +27,15 @@ const inheritHint =
 const validateHint = 'You might need to validate it using ALTER TABLE ... VALIDATE CONSTRAINT.'
 
 function nameOf(table: RelationDescriptor, column: Column): string {
-  return column.notNullConstraint?.name ?? objectName([table.name, column.name], 'not_null')
+  return column.notNullConstraint?.name ?? column.notNullName ?? objectName([table.name, column.name], 'not_null')
+}
+
+/** Returns the column with the name of its plain NOT NULL stored, so that a rename or a copy keeps it. */
+export function withNotNullName(session: DdlContext, table: RelationDescriptor, column: Column): Column {
+  const isPlain = column.notNull && column.notNullConstraint === undefined && table.relkind === 'r'
+  return isPlain && session.database.store.versionGate.allows(since.postgres18Definitions)
+    ? { ...column, notNullName: nameOf(table, column) }
+    : column
 }
 
 /** Returns the column whose NOT NULL constraint has the name. */
@@ -52,9 +61,14 @@ export function recordNotNull(
 }
 
 /** Returns the fields for a copy of the column in a new table, where the constraint is valid. */
-export function copiedNotNull(session: DdlContext, column: Column): Pick<Column, 'notNull' | 'notNullConstraint'> {
+export function copiedNotNull(
+  session: DdlContext,
+  column: Column,
+  source?: RelationDescriptor,
+): Pick<Column, 'notNull' | 'notNullConstraint' | 'notNullName'> {
   const own = column.notNullConstraint
-  return { notNull: rejectsNull(column), notNullConstraint: own && { ...own, oid: session.newOid() } }
+  const { notNullName } = source ? withNotNullName(session, source, column) : column
+  return { notNull: rejectsNull(column), notNullName, notNullConstraint: own && { ...own, oid: session.newOid() } }
 }
 
 function childrenOf({ heirs, partitioning }: RelationDescriptor): readonly number[] {
@@ -81,7 +95,7 @@ export function* requireNoNulls(session: DdlContext, table: RelationDescriptor, 
     forEachRow(session, session.tables.access(session.catalog, table), (_key, values) => {
       for (let i = 0; i < columns.length; i++)
         if ((computed[i]?.(values) ?? values[columns[i].number - 1]) === null)
-          throw containsNull(table, columns[i].name)
+          throw containsNull(session.catalog, table, columns[i].name)
       return undefined
     }),
   )
@@ -146,7 +160,9 @@ export function declareNotNulls(session: DdlContext, oid: number, written: reado
         `cannot define not-null constraint with NO INHERIT on column "${column.name}"`,
         { detail: 'The column has an inherited not-null constraint.' },
       )
-    if (node.is_no_inherit && written.some((other) => declaresPrimaryKey(other, column)))
+    const isImplied =
+      column.identity !== undefined || sequencesOf(session, oid).some((s) => s.sequence!.ownedColumn === column.number)
+    if (node.is_no_inherit && (isImplied || written.some((other) => declaresPrimaryKey(other, column))))
       throw new DbError(
         'syntax_error',
         `conflicting NO INHERIT ${at ? 'declarations for not-null constraints' : 'declaration for not-null constraint'} on column "${column.name}"`,
@@ -224,7 +240,7 @@ export function dropNotNull(session: DdlContext, table: RelationDescriptor, name
     throw new DbError('invalid_table_definition', `column "${name}" is in a primary key`)
   if (column.identity !== undefined)
     throw new DbError('syntax_error', `column "${name}" of relation "${table.name}" is an identity column`)
-  replaceColumn(session, table.oid, { ...column, notNull: false, notNullConstraint: undefined })
+  replaceColumn(session, table.oid, { ...column, notNull: false, notNullConstraint: undefined, notNullName: undefined })
 }
 
 function* drop(session: DdlContext, table: RelationDescriptor, column: Column, only: boolean): Steps {
@@ -282,7 +298,10 @@ export function* alterNotNull(
   if (def !== undefined && 'Constraint' in def) {
     const node = def.Constraint
     if (node.contype !== 'CONSTR_NOTNULL') return false
-    const column = columnNamed(table, nameParts(node.keys)[0])
+    const [key] = nameParts(node.keys)
+    if (/^(ctid|[xc]m(in|ax)|tableoid)$/.test(key))
+      throw new DbError('feature_not_supported', `cannot add not-null constraint on system column "${key}"`)
+    const column = columnNamed(table, key)
     if (sparesChildren && !node.is_no_inherit && !rejectsNull(column))
       throw new DbError('invalid_table_definition', 'constraint must be added to child tables too')
     yield* add(session, table, column, node)

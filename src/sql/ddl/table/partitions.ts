@@ -18,7 +18,7 @@ import { columnsOf, exprKey, forEachChild, systemColumn } from '../../bind/scope
 import { formatType, nameParts } from '../../bind/type-name.ts'
 import { effectiveCollation, isIcu, isNondeterministic } from '../../catalog/collations.ts'
 import type { Column, Constraint, IndexInfo, Partitioning, RelationDescriptor } from '../../catalog/descriptors.ts'
-import { inheritableCheck, renumbered } from '../../catalog/inheritance.ts'
+import { inheritableCheck } from '../../catalog/inheritance.ts'
 import { ancestorsOf, leavesOf, withParts } from '../../catalog/partitions.ts'
 import { requireCapability, tableTraits } from '../../catalog/table-traits.ts'
 import { referencesTo, referencesToRows } from '../../execute/constraints/foreign-keys.ts'
@@ -41,12 +41,13 @@ import {
   refuseSubqueries,
   requireFree,
   requireImmutable,
+  tableFields,
 } from '../context.ts'
 import { renumberLike } from '../database/oid-remapping.ts'
 import { columnNames, createIndex, forEachRow } from '../index/indexes.ts'
 import { refuseRowTransitions } from '../routine/triggers.ts'
 import { addAndCheck } from './alter-table.ts'
-import { bindDefault, stripped } from './columns.ts'
+import { bindDefault, bindGenerated, refuseNestedGeneration, stripped } from './columns.ts'
 import { ConstraintNames, keyLike, saved, type WrittenConstraint } from './constraints.ts'
 import { requireSameGeneration } from './generated-columns.ts'
 import { refuseTwice, requireParentCollation, requireParentNotNull } from './inheritance.ts'
@@ -204,7 +205,7 @@ export function* createPartition(
   const written: WrittenConstraint[] = []
   const columns = parent.columns.map((c): Column => {
     const { missing: _missing, acl: _acl, identity: _identity, identitySequence: _sequence, ...own } = c
-    return { ...own, ...copiedNotNull(session, c) }
+    return { ...own, ...copiedNotNull(session, c, parent) }
   })
   for (const element of (node.tableElts ?? []) as any[]) {
     if (element.Constraint) {
@@ -216,7 +217,18 @@ export function* createPartition(
       if (c.contype === 'CONSTR_NOTNULL') columns[at] = { ...columns[at], notNull: true }
       if (c.contype === 'CONSTR_DEFAULT')
         columns[at] = { ...columns[at], default: bindDefault(session, columns[at], c.raw_expr) }
-      else if (c.contype === 'CONSTR_IDENTITY' || c.contype === 'CONSTR_GENERATED')
+      else if (c.contype === 'CONSTR_GENERATED' && columns[at].generated !== undefined) {
+        requireSameGeneration(
+          columns[at],
+          { ...columns[at], virtual: c.generated_kind === 'v' || undefined },
+          'invalid_column_definition',
+        )
+        columns[at] = {
+          ...columns[at],
+          generated: bindGenerated(session, { ...parent, name }, columns[at], c.raw_expr),
+        }
+        refuseNestedGeneration({ ...parent, columns })
+      } else if (c.contype === 'CONSTR_IDENTITY' || c.contype === 'CONSTR_GENERATED')
         throw new DbError(
           'feature_not_supported',
           `${c.contype === 'CONSTR_IDENTITY' ? 'identity' : 'generated'} columns are not supported on partitions`,
@@ -277,7 +289,7 @@ function* requireRows(session: DdlContext, part: RelationDescriptor, message: st
       builder.running = x
       session.running = x
       yield* forEachRow(session, session.tables.access(session.catalog, leaf), (_key, values) => {
-        if (!belongs(x, values)) throw new DbError('check_violation', message, { table: part.name })
+        if (!belongs(x, values)) throw new DbError('check_violation', message, tableFields(session.catalog, part))
         return undefined
       })
     })
@@ -361,9 +373,6 @@ function requireColumns(session: DdlContext, parent: RelationDescriptor, part: R
     if (c.generated !== undefined) requireSameGeneration(p, c)
     if (p.generated === undefined) continue
     if (c.generated === undefined) throw mismatch(`column "${p.name}" in child table must be a generated column`)
-    const above = (n: number) => live(parent).find((x) => x.name === part.columns[n - 1].name)!.number
-    if (exprKey(renumbered(c.generated, above)) !== exprKey(p.generated))
-      throw mismatch(`column "${p.name}" in child table has a conflicting generation expression`)
   }
 }
 
@@ -413,7 +422,7 @@ function* requireUnreferenced(session: DdlContext, parent: RelationDescriptor, p
           `removing partition "${part.name}" violates foreign key constraint "${constraint.name}"`,
           {
             detail: `Key (${names.join(', ')})=(${shown.join(', ')}) is still referenced from table "${child.name}".`,
-            table: child.name,
+            ...tableFields(catalog, child),
             constraint: constraint.name,
           },
         )

@@ -3,7 +3,9 @@
  *
  * Not here: how rows move to a new storage (indexes.ts).
  */
+
 import { assert, DbError, knobs, type Step } from '../../../base/index.ts'
+import type { Catalog } from '../../catalog/catalog.ts'
 import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { checkParent } from '../../execute/constraints/foreign-keys.ts'
 import { type Eval, Execution } from '../../execute/execution.ts'
@@ -13,7 +15,7 @@ import { retarget, standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
 import { asOwner } from '../../session/restricted.ts'
 import type { Value } from '../../types/type.ts'
-import { contextOf, type DdlContext } from '../context.ts'
+import { contextOf, type DdlContext, tableFields } from '../context.ts'
 import { containsNull, forEachRow, relay, rewriteTable } from '../index/indexes.ts'
 import { emptiedStorageOf } from './older-snapshots.ts'
 
@@ -82,13 +84,13 @@ function compileOverRow(
   }
 }
 
-export function checkViolated(table: RelationDescriptor, c: Constraint): DbError {
+export function checkViolated(catalog: Catalog, table: RelationDescriptor, c: Constraint): DbError {
   const column = table.columns.find(({ notNullConstraint }) => notNullConstraint?.oid === c.oid)
-  if (column !== undefined) return containsNull(table, column.name)
+  if (column !== undefined) return containsNull(catalog, table, column.name)
   return new DbError(
     'check_violation',
     `check constraint "${c.name}" of relation "${table.name}" is violated by some row`,
-    { table: table.name, constraint: c.name },
+    { ...tableFields(catalog, table), constraint: c.name },
   )
 }
 
@@ -100,7 +102,7 @@ export function* checkRows(session: DdlContext, table: RelationDescriptor, c: Co
     const test = rowExpression(session, table, c.check!)
     return yield* asOwner(session, table.owner, () =>
       forEachRow(session, access, (_key, values) => {
-        if (test(values) === false) throw checkViolated(table, c)
+        if (test(values) === false) throw checkViolated(session.catalog, table, c)
         return undefined
       }),
     )

@@ -29,7 +29,6 @@ import { checkParameters, optionsOf } from '../storage-parameters.ts'
 import { adapted, storageReplaced, tableCreated, tableDefiners } from '../table-hooks.ts'
 import { bindGenerated, defineColumn, type Place, refuseNestedGeneration, refuseSystemName } from './columns.ts'
 import { addConstraint, ConstraintNames, saved, type WrittenConstraint } from './constraints.ts'
-import { requireParentExpressions } from './generated-columns.ts'
 import { expandShards } from './hash-shards.ts'
 import { joinParents, NewColumns, openParents, refuseTwice } from './inheritance.ts'
 import { type Like, likeChecks, likeColumns, likeIndexes } from './like.ts'
@@ -142,7 +141,6 @@ function* createTable(
   refuseNestedGeneration(table)
   if (node.partspec) table = { ...table, partitioning: partitioningOf(session, table, node.partspec) }
   table = saved(session, table)
-  requireParentExpressions(session, table)
   joinParents(session, table)
   for (const like of likes) table = likeChecks(session, table, like)
   // Foreign keys may refer to keys that LIKE brings.
@@ -289,7 +287,10 @@ function* truncate(session: DdlContext, node: any): Command {
       'relation',
       tables.map((t) => t.oid),
     ))
-      if (tables.some((t) => t.oid === r.sequence?.ownedTable)) requireRelationOwner(session, r)
+      if (tables.some((t) => t.oid === r.sequence?.ownedTable)) {
+        requireRelationOwner(session, r)
+        yield* lockRelation(session, r.oid)
+      }
   const triggered = tables.filter((t) => t.triggers !== undefined)
   for (const table of triggered) yield* runStatementTriggers(session, table, 'before')
   yield* emptyTables(session, tables, node.restart_seqs === true)

@@ -66,7 +66,9 @@ function* scanSnapshot(
   x.deadline = Number.POSITIVE_INFINITY
   let clean = true
   function* check({ key, values }: { key: Uint8Array; values: Value[] }): Steps {
-    const error = test ? checkViolated(table, constraint) : yield* parentViolation(x, table, constraint, values)
+    const error = test
+      ? checkViolated(session.catalog, table, constraint)
+      : yield* parentViolation(x, table, constraint, values)
     if (error === undefined) return
     const exists = (yield* latest(x, key)) === ROW
     if (isDry(x)) return

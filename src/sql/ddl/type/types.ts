@@ -13,6 +13,7 @@ import { supports } from '../../catalog/table-traits.ts'
 import type { Node } from '../../parse/parser.ts'
 import type { Expr } from '../../query.ts'
 import { asOwner } from '../../session/restricted.ts'
+import { initialAcl } from '../access/grants.ts'
 import { requireTypeOwner } from '../access/privileges.ts'
 import {
   arrayType,
@@ -23,6 +24,7 @@ import {
   type DdlContext,
   lockRelation,
   requireFree,
+  tableFields,
   targetSchema,
 } from '../context.ts'
 import { forEachRow } from '../index/indexes.ts'
@@ -60,7 +62,8 @@ export function addType(
   oid = session.newOid(),
 ): TypeDescriptor {
   const array = session.newOid()
-  const type = make(oid, array)
+  const made = make(oid, array)
+  const type = { ...made, acl: made.form === 'multirange' ? undefined : initialAcl(session, made.schema, 'type') }
   session.change('type', oid, type)
   session.change('type', array, arrayType(session, array, type.schema, type.name, oid))
   return type
@@ -158,6 +161,7 @@ function* createComposite(session: DdlContext, node: any): Command {
   })
   const oid = session.newOid()
   const rowType = createRowType(session, oid, schema, typevar.relname)
+  session.change('type', rowType, { ...session.catalog.type(rowType)!, acl: initialAcl(session, schema, 'type') })
   const relation: RelationDescriptor = {
     kind: 'relation',
     oid,
@@ -344,7 +348,7 @@ function* checkColumn(
   const check = rowExpression(session, table, { kind: 'domain', arg, type: column.type, typmod: -1, form: 'implicit' })
   const refused = (code: 'check_violation' | 'not_null_violation', values: string) =>
     new DbError(code, `column "${column.name}" of table "${table.name}" contains ${values}`, {
-      table: table.name,
+      ...tableFields(session.catalog, table),
       column: column.name,
     })
   yield* forEachRow(session, session.tables.access(session.catalog, table), (_key, values) => {

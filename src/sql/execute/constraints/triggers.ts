@@ -6,7 +6,9 @@
  *
  * Not here: the functions (plpgsql/procedures.ts), CREATE TRIGGER (ddl/routine/triggers.ts).
  */
+
 import type { Step } from '../../../base/index.ts'
+import { columnsOf } from '../../bind/scope.ts'
 import type { Deferrable, RelationDescriptor, TriggerDescriptor } from '../../catalog/descriptors.ts'
 import type { CompositeType, SqlRecord } from '../../types/container/record.ts'
 import type { Value } from '../../types/type.ts'
@@ -96,7 +98,15 @@ export class TableTriggers implements RowKeeper {
         t.perRow === perRow &&
         t.events.includes(event) &&
         // UPDATE OF is about the columns that are assigned, changed or not.
-        (event !== 'update' || t.columns.length === 0 || t.columns.some((c) => columns!.includes(c))),
+        (event !== 'update' || t.columns.length === 0 || t.columns.some((c) => this.#isAssigned(c, columns!))),
+    )
+  }
+
+  /** A generated column is assigned with its inputs. */
+  #isAssigned(column: number, assigned: readonly number[]): boolean {
+    const { generated } = this.#options.table.columns[column - 1]
+    return (
+      assigned.includes(column) || (generated !== undefined && columnsOf(generated).some((c) => assigned.includes(c)))
     )
   }
 

@@ -564,6 +564,8 @@ function buildDomain(scope: PlanScope, expr: Expr & { kind: 'domain' }, c: Colle
   const { catalog } = scope.builder.context.names
   const checks: { name: string; test: Eval }[] = []
   const domain = formatType(scope.builder.context, expr.type, -1)
+  const { schema, name: dataType } = catalog.type(expr.type) ?? { schema: 0, name: domain }
+  const fields = { schema: catalog.schema(schema)?.name, dataType }
   const register = scope.builder.allocate()
   let notNull = false
   for (let d = catalog.type(expr.type); d !== undefined && d.form === 'domain'; d = catalog.type(d.base!)) {
@@ -576,13 +578,13 @@ function buildDomain(scope: PlanScope, expr: Expr & { kind: 'domain' }, c: Colle
     eval: (x) => {
       const v = arg(x)
       if (v === null && notNull) {
-        throw new DbError('not_null_violation', `domain ${domain} does not allow null values`, { dataType: domain })
+        throw new DbError('not_null_violation', `domain ${domain} does not allow null values`, fields)
       }
       x.r[register] = v
       for (const check of checks) {
         if (check.test(x) === false) {
           throw new DbError('check_violation', `value for domain ${domain} violates check constraint "${check.name}"`, {
-            dataType: domain,
+            ...fields,
             constraint: check.name,
           })
         }

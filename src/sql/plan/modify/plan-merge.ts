@@ -26,6 +26,7 @@ import {
   registerOf,
   returningOf,
   standaloneWriter,
+  viewChecks,
   withKeysOfTheirOwn,
   writerOf,
 } from './plan-modify.ts'
@@ -76,7 +77,7 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
     writerOf: of,
     keeper: keepingTriggers(scope.builder, access.descriptor),
     triggers,
-    checks: undefined,
+    checks: viewChecks(scope, modify),
     policies: undefined,
     tableoid: registerOf(scope, modify.target, -6),
     rowKey: key,

@@ -406,7 +406,7 @@ export function registerOf(scope: PlanScope, entry: number, column: number): num
   return source.kind === 'registers' ? source.byColumn.get(column) : undefined
 }
 
-function viewChecks(scope: PlanScope, { checks }: Modify): ChangeOptions['checks'] {
+export function viewChecks(scope: PlanScope, { checks }: Modify): ChangeOptions['checks'] {
   return checks?.map((c) => ({ view: c.view, test: compile(scope, c.test).eval }))
 }
 

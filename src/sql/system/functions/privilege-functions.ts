@@ -127,7 +127,10 @@ const tests: Record<string, (s: CatalogAccess, object: Named) => Test> = {
     const f = s.catalog.function(oid)
     return on(f === undefined ? builtinSubject(s.catalog, oid) : { kind: 'function', owner: f.owner, acl: f.acl })
   },
-  type: () => fixed('U'),
+  type: (s, object) => {
+    const type = s.catalog.type(typeof object === 'number' ? object : s.types.names.lookup('regtype', object))
+    return type === undefined ? fixed('U') : on({ kind: 'type', owner: type.owner, acl: type.acl })
+  },
   language: () => fixed('U'),
   tablespace: () => fixed(''),
   server: () => fixed(''),

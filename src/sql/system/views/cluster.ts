@@ -219,7 +219,7 @@ export function defineCluster(): void {
           oid: derivedOid(r.oid, i),
           defaclrole: r.oid,
           defaclnamespace: schema,
-          defaclobjtype: { relation: 'r', sequence: 'S', function: 'f', schema: 'n' }[kind],
+          defaclobjtype: { relation: 'r', sequence: 'S', function: 'f', schema: 'n', type: 'T' }[kind],
           defaclacl: aclArray(s, acl),
         }
       }

@@ -55,6 +55,7 @@ function typeRow(s: DdlContext, t: TypeDescriptor): Cells {
     typtypmod: t.typmod ?? -1,
     typndims: t.form === 'domain' && type.category === 'A' ? 1 : 0,
     typcollation: t.form === 'domain' || t.form === 'array' ? layout.collation : 0,
+    typacl: aclArray(s, t.acl),
     typdefaultbin: t.default === undefined ? null : nodeTree(t.default),
     typdefault: t.default === undefined ? null : deparseAlone(s, t.default),
   }

@@ -50,6 +50,11 @@ async function run(seed: number, source: Source, cluster: ProcessCluster): Promi
     if (step > 10 && step % 20 === 0) changes.push(workload.change())
     // A statement that fails on the source fails the test.
     await rowsAt(from, step > 10 && step % 20 === 0 ? changes.at(-1)! : workload.write())
+    if (step === 30 || step === 70) {
+      const { change, write } = workload.loseIdentity()
+      changes.push(change)
+      await rowsAt(from, `${change}; ${write}`)
+    }
     if (step % 25 === 0)
       await rowsAt(from, `select pg_terminate_backend(active_pid) from pg_replication_slots where database = '${name}'`)
   }
@@ -60,6 +65,8 @@ async function run(seed: number, source: Source, cluster: ProcessCluster): Promi
     assert.match(report, /(DIFFERS|status).*\bt\d+/)
     // The remedies: repeat the DDL, and copy the tables again that the command names.
     for (const change of changes) await rowsAt(url, `set role postgres; ${change}`)
+    for (const [remedy] of report.matchAll(/ALTER TABLE \S+ REPLICA IDENTITY FULL/g))
+      for (const side of [from, url]) await rowsAt(side, remedy)
     report = await finish()
     const stale = Array.from(report.matchAll(/--recopy (public\.\w+)/g), ([, table]) => table)
     if (stale.length > 0) report = await finish(stale)

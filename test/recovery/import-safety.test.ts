@@ -8,6 +8,7 @@ import pg from 'pg'
 import { knobs, probeCounts, setKnobs } from '../../src/base/index.ts'
 import { releaseTest } from '../scale.ts'
 import { until } from '../wait.ts'
+import { changes as objectChanges, objects } from './import-objects.ts'
 import { startServers } from './import-pairs.ts'
 import { needsPostgres, needsPostgres18, rowsAt } from './postgres-source.ts'
 
@@ -78,6 +79,7 @@ for (const version of [15, 18] as const)
         "select tgenabled from pg_trigger where tgname = 'log'",
         'select conname from pg_constraint where not convalidated order by 1',
         'select pubname from pg_publication',
+        "select evtname from pg_event_trigger union select nspname from pg_namespace where nspname ~ 'import'",
       ])
         assert.deepEqual(await ours(query), await theirs(query), query)
       await ours('set role shop; create table next_migration ()')
@@ -187,6 +189,64 @@ for (const version of [15, 18] as const)
       assert.deepEqual(await ours("select id, nextval('ticket')::int from tag"), [[2, 42]])
     })
 
+    test('verification compares comments, parameters and definitions, and names every other object', async () => {
+      const { theirs, ours, lattice } = await servers.pair('objects', objects)
+      assert.match(await lattice(), running)
+      assert.doesNotMatch(await lattice({ verify: true }), /DIFFERS|Not known/)
+      await theirs(`${Object.values(objectChanges).join(';')}; create cast (mood as int) with inout;
+        create operator === (leftarg = int, rightarg = int, function = int4eq)`)
+      const report = await lattice(finish)
+      const unsupported = ['cast from public.mood to integer: only', 'operator public.===(integer, integer): only']
+      for (const difference of [...Object.keys(objectChanges), ...unsupported])
+        assert.ok(report.includes(`DIFFERS: ${difference}`), `${difference}\n${report}`)
+      await ours(`set role postgres; ${Object.values(objectChanges).join(';')}`)
+      await theirs(`drop cast (mood as int); drop operator === (int, int); create publication feed; create operator family kin using btree;
+        create foreign data wrapper far; create conversion latin for 'LATIN1' to 'UTF8' from iso8859_1_to_utf8`)
+      const last = await lattice(finish)
+      for (const object of ['publication feed', 'family public.kin', 'wrapper far', 'conversion public.latin'])
+        assert.match(last, new RegExp(`${object}.*: not imported or compared`))
+      assert.doesNotMatch(last, /complete|lattice_import/)
+      assert.match(last, /status 0$/)
+    })
+
+    test('no write fails after a table loses its replica identity, while the target is away', async (t) => {
+      const losses = {
+        a: 'alter table a drop constraint a_pkey',
+        b: 'set session_replication_role = replica; alter table b replica identity nothing',
+        c: 'drop domain code cascade',
+        d: 'drop index d_key',
+        e: 'alter table e drop constraint e_pkey, add primary key (id) deferrable',
+        f: 'alter table f set unlogged',
+        g: 'set role tenant; alter table g drop id',
+        h: `alter table h ${version === 18 ? 'add v int generated always as (1) virtual, replica identity full' : 'drop id'}`,
+      }
+      const { theirs, ours, lattice } = await servers.pair(
+        'guarded',
+        `create role tenant; create domain code int; create table kept (id int primary key);
+        ${Object.keys(losses)
+          .map((name) => `create table ${name} (id ${name === 'c' ? 'code' : 'int'} primary key, n int)`)
+          .join(';')};
+        create unique index d_key on d (id); alter table d replica identity using index d_key; alter table g owner to tenant;
+        create table early (id int primary key, n int)`,
+      )
+      const session = new pg.Client(servers.source.url('guarded'))
+      await session.connect()
+      t.after(() => session.end())
+      await session.query('begin isolation level repeatable read; select 1')
+      assert.match(await lattice(), running)
+      await ours('alter subscription lattice_import disable; alter subscription lattice_import set (slot_name = none)')
+      await ours('drop subscription lattice_import')
+      await session.query('alter table early drop id; update early set n = 1; commit')
+      await assert.rejects(theirs('drop index concurrently d_key'), { hint: /another REPLICA IDENTITY/ })
+      for (const [name, loss] of Object.entries(losses))
+        await theirs(`${loss}; update ${name} set n = 1; delete from ${name}`)
+      await theirs('create table keyless (n int); update keyless set n = 1; alter table kept add n int')
+      assert.deepEqual(await theirs('select tablename from pg_publication_tables'), [['kept']])
+      await theirs(
+        "select pg_drop_replication_slot(slot_name) from pg_replication_slots where database = 'guarded' and not active",
+      )
+    })
+
     on15('two imports of one source are independent, and one that left something out is not complete', async () => {
       const { theirs, lattice } = await servers.pair(
         'twice',
@@ -222,7 +282,9 @@ for (const version of [15, 18] as const)
       )
       assert.equal(remedies.length, 4, `${remedies}`)
       await theirs(remedies.join(';'))
-      assert.match(await lattice({}, 'mover'), running)
+      const started = await lattice({}, 'mover')
+      assert.match(started, /warning: the source cannot be guarded .*event trigger/)
+      assert.match(started, running)
       const session = new pg.Client(servers.source.url('hosted')).on('error', () => {})
       await session.connect()
       t.after(() => session.end())
@@ -274,23 +336,26 @@ for (const version of [15, 18] as const)
       ])
     })
 
-    on15('a table that loses its key leaves the publication by itself, and is copied again', async () => {
-      const { theirs, ours, lattice } = await servers.pair(
-        'unkeyed',
-        'create table "Item" (id int primary key, n int); insert into "Item" values (1, 0); create table kept (id int primary key)',
-      )
-      assert.match(await lattice(), running)
-      await theirs('alter table "Item" drop constraint "Item_pkey"')
-      await until(
-        'the check',
-        30_000,
-        async () => `${await theirs('select tablename from pg_publication_tables')}` === 'kept',
-      )
-      await theirs('update "Item" set n = 1; alter table "Item" add primary key (id)')
-      assert.match(await lattice(finish), /--recopy public."Item"/)
-      assert.match(await lattice({ ...finish, recopy: ['"Item"'] }), /The import is complete/)
-      assert.deepEqual(await ours('table "Item"'), [[1, 1]])
-    })
+    on15(
+      'without the guard, a table that loses its key leaves the publication by itself, and is copied again',
+      async () => {
+        const { theirs, ours, lattice } = await servers.pair(
+          'unkeyed',
+          'create table "Item" (id int primary key, n int); insert into "Item" values (1, 0); create table kept (id int primary key)',
+        )
+        assert.match(await lattice({ guard: false }), running)
+        await theirs('alter table "Item" drop constraint "Item_pkey"')
+        await until(
+          'the check',
+          30_000,
+          async () => `${await theirs('select tablename from pg_publication_tables')}` === 'kept',
+        )
+        await theirs('update "Item" set n = 1; alter table "Item" add primary key (id)')
+        assert.match(await lattice(finish), /--recopy public."Item"/)
+        assert.match(await lattice({ ...finish, recopy: ['"Item"'] }), /The import is complete/)
+        assert.deepEqual(await ours('table "Item"'), [[1, 1]])
+      },
+    )
 
     on15("libpq's variables reach the nodes, and a refused login stops the import", async (t) => {
       const { theirs, lattice } = await servers.pair(

@@ -27,6 +27,8 @@ interface Table {
   partitions: string[]
   /** Whether nothing depends on its name or its sequence. */
   readonly isPlain: boolean
+  /** The statement that removes its replica identity. */
+  readonly unkey: (name: string) => string
 }
 
 export class Workload {
@@ -86,6 +88,17 @@ export class Workload {
     return random.pick(choices)()
   }
 
+  /** Removes a table's replica identity or creates a table without one, and writes to it in the same transaction. */
+  loseIdentity(): { change: string; write: string } {
+    const table = this.#random.pick(this.#tables)
+    const isNew = this.#random.chance(0.25)
+    const name = isNew ? `t${this.#next++}` : table.name
+    return {
+      change: isNew ? `create table ${name} (i int)` : table.unkey(name),
+      write: `update ${name} set i = i where i % 3 = 0; delete from ${name} where i % 7 = 0`,
+    }
+  }
+
   #create(): string {
     const random = this.#random
     const name = `t${this.#next++}`
@@ -106,6 +119,11 @@ export class Workload {
       key,
       values: columns.map(([, value]) => value),
       partitions,
+      unkey: (now) =>
+        ({
+          keyless: `alter table ${now} replica identity nothing`,
+          indexed: `drop index if exists ${name}_key`,
+        })[kind] ?? `alter table ${now} drop constraint if exists ${name}_pkey`,
       isPlain: extra === '' && kind !== 'partitioned',
     })
     const definition = {

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { DbError } from '../../base/index.ts'
 import { qualified, quotedName, type TableName } from '../../operations/import/subscriptions/publisher-queries.ts'
 import { quoteLiteral } from '../../sql/functions/string/quote.ts'
+import { dropGuardAndPublication } from './guard-trigger.ts'
 import { commentOn } from './import-manifest.ts'
 import { ImportSubscription, subscription } from './import-subscription.ts'
 import { settingStatements } from './role-copy.ts'
@@ -88,7 +89,7 @@ export class CutOver {
         this.#verification.caveats.add(`${object}: not copied: ${cause}`)
       await tx.query(`alter subscription ${subscription} disable`)
     })
-    await source.query(`drop publication ${name}`)
+    await source.query(dropGuardAndPublication(name))
     await target.query(`drop subscription ${subscription}`)
   }
 

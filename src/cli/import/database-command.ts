@@ -9,6 +9,7 @@ import type { PublisherConnection } from '../../sql/ports/publisher.ts'
 import { connectPublisher } from '../../wire/pg-client/publisher-client.ts'
 import { openTarget } from '../open-target.ts'
 import { CutOver } from './cut-over.ts'
+import { dropGuardAndPublication } from './guard-trigger.ts'
 import { readManifest } from './import-manifest.ts'
 import { type StartOptions, startImport } from './import-start.ts'
 import { ImportStopped, ImportSubscription, importName, subscription } from './import-subscription.ts'
@@ -138,7 +139,7 @@ async function abandon(target: Client, connect: () => Promise<Servers>, print: P
     const { source } = servers
     const manifest = await readManifest(servers, name).catch(() => undefined)
     await target.query(`drop subscription ${subscription}`)
-    await source.query(`drop publication if exists ${name}`)
+    await source.query(dropGuardAndPublication(name))
     if (manifest?.isDataOnly === false) {
       const failed = await onTarget(servers, async (_, tx) =>
         tryStatements(tx, await postponedStatements(source, 'restore')),
@@ -153,7 +154,9 @@ async function abandon(target: Client, connect: () => Promise<Servers>, print: P
       `alter subscription ${subscription} disable; alter subscription ${subscription} set (slot_name = none)`,
     )
     await target.query(`drop subscription ${subscription}`)
-    print(`${error.message}\nThe import has ended. Still to do: ${dropSlotHint(name)}, and DROP PUBLICATION ${name}.`)
+    print(
+      `${error.message}\nThe import has ended. Still to do: ${dropSlotHint(name)}, and DROP PUBLICATION ${name}; DROP SCHEMA IF EXISTS ${name} CASCADE.`,
+    )
     return 1
   }
 }

@@ -60,6 +60,7 @@ export function addImportCommand(program: Command): void {
     .optionsGroup('Databases:')
     .option('--data-only', 'fill existing tables instead of copying the schema')
     .option('--skip-unsupported', 'leave out the objects that LatticeDB does not support')
+    .option('--no-guard', 'create no event trigger on the source; its tables must keep their keys')
     .option('--verify', 'compare the schema, owners, privileges and every row with the source')
     .option('--recopy <table>', "delete a table's rows on the target and copy it again (repeatable)", collect)
     .option('--allow-differences', 'list schema changes that the target lacks, instead of failing')
@@ -76,7 +77,8 @@ export function addImportCommand(program: Command): void {
       const isDatabase = /^postgres(ql)?:\/\//.test(source)
       const foreign = command.options.find(
         (option) =>
-          option.helpGroupHeading === (isDatabase ? 'Files:' : 'Databases:') && option.attributeName() in options,
+          option.helpGroupHeading === (isDatabase ? 'Files:' : 'Databases:') &&
+          command.getOptionValueSource(option.attributeName()) === 'cli',
       )
       if (foreign !== undefined)
         command.error(`error: ${foreign.long} does not apply to a ${isDatabase ? 'database' : 'file'}`)

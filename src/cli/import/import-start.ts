@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { DbError, type Transaction } from '../../client/index.ts'
 import { quoteLiteral } from '../../sql/functions/string/quote.ts'
 import { compareCatalogs, fingerprintOf, listCatalog } from './catalog-comparison.ts'
+import { createGuard, dropGuardAndPublication, guardRefusal, publish } from './guard-trigger.ts'
 import { commentOn, type Manifest } from './import-manifest.ts'
 import { subscription } from './import-subscription.ts'
 import { databaseStatements, isUsed, listRoles, roleStatements } from './role-copy.ts'
@@ -21,6 +22,8 @@ export interface StartOptions {
   readonly dryRun?: boolean
   readonly dataOnly?: boolean
   readonly skipUnsupported?: boolean
+  /** False: create no event triggers on the source. */
+  readonly guard?: boolean
 }
 
 /** Reports every obstacle. Without any, creates the schema and the subscription in one transaction. Returns the import's name. */
@@ -34,6 +37,7 @@ export async function startImport(servers: Servers, options: StartOptions): Prom
     ...(await serverObstacles(source)),
     ...tables.flatMap((table) => tableObstacle(table, sendsGenerated) ?? []),
   ]
+  const isGuarded = options.guard !== false && (await canGuard(servers, name))
   await using tx = await servers.target.begin()
   if (!options.dataOnly) {
     const schema = await dumpSchema(connection).catch((error: unknown) => {
@@ -81,12 +85,16 @@ export async function startImport(servers: Servers, options: StartOptions): Prom
       target: published.includes(table) ? present.get(table.name)!.oid : undefined,
     }
   const members = published.length === 0 ? '' : `for table ${published.map((table) => `only ${table.sqlName}`)}`
-  await source.query(`create publication ${name} ${members} ${sendsGenerated ? 'with (publish_generated_columns = stored)' : ''};
-    ${commentOn(name, manifest)}`)
-  await tx.query(subscribe).catch(async (error: unknown) => {
-    await source.query(`drop publication ${name}`)
+  const parameters = sendsGenerated ? 'with (publish_generated_columns = stored)' : ''
+  // A command fires only the event triggers that were committed when it began.
+  if (isGuarded) await source.query(createGuard(name))
+  try {
+    await publish(source, name, [`create publication ${name} ${members} ${parameters}`, commentOn(name, manifest)])
+    await tx.query(subscribe)
+  } catch (error) {
+    await source.query(dropGuardAndPublication(name))
     throw error
-  })
+  }
   await tx.commit()
   return name
 }
@@ -112,6 +120,15 @@ async function copyRoles({ source, print }: Servers, tx: Transaction): Promise<O
   return tryStatements(tx, [...roleStatements(roles, existing), ...(await databaseStatements(source, target))])
 }
 
+async function canGuard({ source, print }: Servers, name: string): Promise<boolean> {
+  const refusal = await guardRefusal(source, name)
+  if (refusal !== undefined)
+    print(
+      `warning: the source cannot be guarded (${refusal}). A table that loses its key or replica identity rejects updates and deletes until the target notices. Drop neither during the import, or start it as a role that may create event triggers.`,
+    )
+  return refusal === undefined
+}
+
 async function printNotes({ source, print }: Servers, target: Server): Promise<void> {
   const query = `select coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale', datcollate)
     from pg_database d where datname = current_database()`
@@ -123,7 +140,7 @@ async function printNotes({ source, print }: Servers, target: Server): Promise<v
     )
   for (const [other] of await source.query(`select pubname from pg_publication where pubname ~ '^${subscription}_'`))
     print(
-      `note: ${other} is another import of this source. If its target is gone, drop the publication and the slot of that name.`,
+      `note: ${other} is another import of this source. If its target is gone, drop the publication, the slot and the schema of that name.`,
     )
 }
 

@@ -15,6 +15,7 @@ export interface Role {
   readonly attributes: string
   /** A SCRAM verifier, 'hidden' if the role may have a password that cannot be copied, or null. */
   readonly password: string | null
+  readonly comment: string | null
   /** The options of GRANT that are not the default, by the granted role. */
   readonly memberships: ReadonlyMap<string, string>
 }
@@ -36,7 +37,8 @@ export async function listRoles(server: Server, condition = 'true'): Promise<Rol
         case when rolcanlogin then 'login' end, case when not rolinherit then 'noinherit' end, case when rolcreatedb then 'createdb' end,
         case when rolcreaterole then 'createrole' end, case when rolbypassrls then 'bypassrls' end, case when rolreplication then 'replication' end,
         'connection limit ' || nullif(rolconnlimit, -1), 'valid until ' || quote_literal(rolvaliduntil)),
-      case when rolpassword like 'SCRAM-%' then rolpassword when rolcanlogin and rolpassword is not null then 'hidden' end
+      case when rolpassword like 'SCRAM-%' then rolpassword when rolcanlogin and rolpassword is not null then 'hidden' end,
+      shobj_description(oid, 'pg_authid')
     from ${readsPasswords === 'true' ? 'pg_authid' : 'pg_roles'} where ${condition} order by 1`)
   // A membership has one row for each grantor. On a server without options, their names resolve to the outer NULLs.
   const grants = await server.query(`select r.rolname::text, pg_get_userbyid(m.roleid)::text, concat_ws(', ',
@@ -47,8 +49,9 @@ export async function listRoles(server: Server, condition = 'true'): Promise<Rol
       lateral (select member, roleid, admin_option, inherit_option, set_option from pg_auth_members) m
       join pg_roles r on r.oid = m.member group by r.rolname, r.rolinherit, m.roleid`)
   const byMember = Map.groupBy(grants as string[][], ([member]) => member)
-  return (roles as string[][]).map(([name, attributes, password]) => ({
+  return (roles as string[][]).map(([name, attributes, password, comment]) => ({
     name,
+    comment,
     attributes,
     password,
     memberships: new Map(byMember.get(name)?.map(([, role, options]) => [role, options])),
@@ -64,6 +67,11 @@ export function roleStatements(roles: readonly Role[], existing: ReadonlySet<str
       object: `role ${name}`,
       text: `create role ${quoted(name)} ${attributes}${password?.startsWith('SCRAM') ? ` password ${quoteLiteral(password)}` : ''}`,
     })),
+    ...missing.flatMap(({ name, comment }) =>
+      comment === null
+        ? []
+        : { object: `role ${name}`, text: `comment on role ${quoted(name)} is ${quoteLiteral(comment)}` },
+    ),
     ...roles.flatMap(({ name, memberships }) =>
       [...memberships]
         .filter(([role]) => added.has(role) || (added.has(name) && existing.has(role)))
@@ -75,16 +83,17 @@ export function roleStatements(roles: readonly Role[], existing: ReadonlySet<str
   ]
 }
 
-/** Gives the target database the source's owner and privileges. */
+/** Gives the target database the source's owner, comment and privileges. */
 export async function databaseStatements(source: Server, target: Server): Promise<Statement[]> {
   const database = quoted((await target.query('select current_database()::text'))[0][0]!)
-  const [[owner, isDefault]] = await source.query(
-    `select pg_get_userbyid(datdba), datacl is null from pg_database where oid = ${thisDatabase}`,
+  const [[owner, isDefault, comment]] = await source.query(
+    `select pg_get_userbyid(datdba), datacl is null, shobj_description(oid, 'pg_database') from pg_database where oid = ${thisDatabase}`,
   )
   const grants = await source.query(`select privilege_type, rolname, is_grantable
     from pg_database d, aclexplode(datacl) left join pg_roles r on r.oid = grantee where d.oid = ${thisDatabase}`)
   return [
     `alter database ${database} owner to ${quoted(owner!)}`,
+    `comment on database ${database} is ${comment === null ? 'null' : quoteLiteral(comment)}`,
     ...(isDefault === 't' ? [] : [`revoke all on database ${database} from public, ${quoted(owner!)}`]),
     ...grants.map(
       ([privilege, role, isGrantable]) =>

@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { DbError, type Transaction } from '../../client/index.ts'
 import { qualified, quoted } from '../../operations/import/subscriptions/publisher-queries.ts'
+import { importObject } from '../../operations/import/subscriptions/source-guard.ts'
 import { withoutPassword } from '../../operations/import/subscriptions/subscription-views.ts'
 import { publisherAddress } from '../../wire/pg-client/publisher-client.ts'
 import { StatementSplitter } from '../shell/splitter.ts'
@@ -16,11 +17,15 @@ const dumpOptions = [
   '--no-publications',
   '--no-subscriptions',
   '--no-tablespaces',
+  `--exclude-schema=${importObject.slice(1, -1)}`,
   '--encoding=UTF8',
   '--no-password',
   // The target reserves words that an older source does not.
   '--quote-all-identifiers',
 ]
+
+/** pg_dump has no option that leaves out another import's event triggers. */
+const guardTrigger = new RegExp(`^(CREATE|ALTER) EVENT TRIGGER "${importObject.slice(1, -1)}"`, 'm')
 
 export async function dumpSchema(connection: string): Promise<string[]> {
   // Other users can read a command line.
@@ -39,7 +44,7 @@ export async function dumpSchema(connection: string): Promise<string[]> {
   splitter.feed(stdout)
   const statements: string[] = []
   for (let piece = splitter.take(); piece !== undefined; piece = splitter.take())
-    if (piece.kind === 'statement') statements.push(piece.text)
+    if (piece.kind === 'statement' && !guardTrigger.test(piece.text)) statements.push(piece.text)
   return statements
 }
 

@@ -7,6 +7,7 @@ import {
   quotedName,
   requireLogical,
 } from '../../operations/import/subscriptions/publisher-queries.ts'
+import { importObject } from '../../operations/import/subscriptions/source-guard.ts'
 import type { PublisherConnection } from '../../sql/ports/publisher.ts'
 import type { Server } from './servers.ts'
 
@@ -37,11 +38,11 @@ export interface TableInfo {
 
 export const digestOf = (text: string): string => hash('sha1', text).slice(0, 12)
 
-/** A condition on `n` in pg_namespace and an object in it: neither the system nor an extension made the object. */
+/** A condition on `n` in pg_namespace and an object in it: neither the system, an extension nor an import made the object. */
 export const isUsers = (
   catalog = 'pg_class',
   oid = 'c.oid',
-): string => `n.nspname !~ '^pg_' and n.nspname <> 'information_schema'
+): string => `n.nspname !~ '^pg_' and n.nspname <> 'information_schema' and n.nspname !~ '${importObject}'
   and ${oid} not in (select objid from pg_depend where classid = '${catalog}'::regclass and deptype = 'e')`
 
 export const thisDatabase = '(select oid from pg_database where datname = current_database())'

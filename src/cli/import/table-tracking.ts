@@ -1,6 +1,7 @@
 /** Keeps an import's publication and subscription in step with the source's tables, which it knows by OID. */
 import { DbError } from '../../base/index.ts'
 import { quoteIdentifier, quoteLiteral } from '../../sql/functions/string/quote.ts'
+import { publish } from './guard-trigger.ts'
 import { commentOn, type Manifest, publishedOids } from './import-manifest.ts'
 import { ImportSubscription, subscription } from './import-subscription.ts'
 import { onTarget, type Servers } from './servers.ts'
@@ -89,7 +90,7 @@ export async function trackTables(running: RunningImport, recopy: readonly strin
   const additions = fresh
     .filter(({ oid }) => !published.has(oid))
     .map(({ sqlName }) => `alter publication ${name} add table only ${sqlName}`)
-  await source.query([...additions, commentOn(name, manifest)].join(';'))
+  await publish(source, name, [...additions, commentOn(name, manifest)])
   for (const { name: table, owner } of manifest.isDataOnly ? [] : fresh)
     if ((await target.sql`select 1 from pg_roles where rolname = ${owner}`).length > 0)
       await target.query(`alter table ${table} owner to ${quoteIdentifier(owner)}`)

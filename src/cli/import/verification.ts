@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import type { Client } from '../../client/index.ts'
 import { beginSnapshot } from '../../operations/import/subscriptions/publisher-queries.ts'
 import { compareCatalogs, describeDifference, fingerprintOf, listCatalog } from './catalog-comparison.ts'
+import { unlistedObjects } from './catalog-queries.ts'
 import { ImportSubscription } from './import-subscription.ts'
 import { asServer, onTarget } from './servers.ts'
 import { listTables } from './source-inventory.ts'
@@ -40,6 +41,7 @@ export class Verification {
         isEqual = false
       }
     }
+    for (const object of await unlistedObjects(source)) this.caveats.add(`${object}: not imported or compared`)
     if (!isEqual) print('Make the same changes on the target and run the command again, or give --allow-differences.')
     return isEqual
   }

@@ -1,20 +1,24 @@
 /**
- * PostgreSQL rejects updates and deletes of a published table without a usable replica identity. While an import runs, or has
- * stopped on an error, this takes such tables out of the import's own publication. The next `lattice import` names them.
+ * PostgreSQL rejects updates and deletes of a published table without a usable replica identity. An import's event triggers prevent
+ * that state (cli/import/guard-trigger.ts). Where they are absent or did not fire, this periodic check ends it by unpublishing the table.
  */
 import { DbError, knobs } from '../../../base/index.ts'
 import { type Io, PeriodicTask } from '../../../io/index.ts'
 import type { ConnectPublisher, PublisherConnection } from '../../../sql/ports/publisher.ts'
 import type { Subscription } from './subscription-records.ts'
 
-const importPublication = /^lattice_import_[0-9a-f]{16}$/
+/** Matches the name of an import's publication, slot, guard schema and event triggers, also in SQL. */
+export const importObject = '^lattice_import_[0-9a-f]{16}(_start|_end)?$'
 
-const unusableTables = (publication: string): string => `select c.oid::regclass
-  from pg_publication p join pg_publication_rel on prpubid = p.oid join pg_class c on c.oid = prrelid
-  where pubname = '${publication}' and case c.relreplident
-    when 'f' then exists (select from pg_attribute a where attrelid = c.oid and to_jsonb(a) ->> 'attgenerated' = 'v')
+/** A condition on `c` in pg_class. */
+export const lacksIdentity = `case c.relreplident
+    when 'f' then exists (select from pg_attribute a where attrelid = c.oid and not attisdropped and to_jsonb(a) ->> 'attgenerated' = 'v')
     else not exists (select from pg_index where indrelid = c.oid and indimmediate and indisvalid
       and (c.relreplident = 'd' and indisprimary or c.relreplident = 'i' and indisreplident)) end`
+
+export const unusableTables = (publication: string): string => `select c.oid::regclass
+  from pg_publication p join pg_publication_rel on prpubid = p.oid join pg_class c on c.oid = prrelid
+  where pubname = '${publication}' and ${lacksIdentity}`
 
 export class SourceGuard {
   readonly #io: Io
@@ -33,7 +37,7 @@ export class SourceGuard {
 
   /** Ignores a subscription that is not an import's. */
   watch(subscription: Subscription): void {
-    if (!importPublication.test(subscription.publications[0])) return
+    if (!new RegExp(importObject).test(subscription.publications[0])) return
     this.#subscription = subscription
     this.#checks.start()
   }

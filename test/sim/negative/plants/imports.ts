@@ -37,6 +37,13 @@ export const importPlants: readonly Plant[] = [
     /only a superuser names a source/,
   ),
   planted(
+    'guard-keeps-keyless-table',
+    'A table that loses its replica identity stays published, so the source rejects its updates.',
+    { file: 'cli/import/guard-trigger.ts', find: "if tg_event = 'ddl_command_end' and", replace: 'if false and' },
+    safety,
+    /no write fails after a table loses its replica identity/,
+  ),
+  planted(
     'verification-counts-only',
     'The verification of an import compares only the numbers of rows.',
     { file: 'cli/import/table-comparison.ts', find: 'suspects.size === 0', replace: 'counts[0] === counts[1]' },

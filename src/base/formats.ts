@@ -38,6 +38,8 @@ export const formats = {
   lmdbStore: { title: 'LMDB store', current: 1, oldest: 1, media: ['engine'] },
   /** The KEYS file, and encrypted files, log groups and manifest records. */
   encryption: { title: 'encryption', current: 1, oldest: 1, media: ['feature'] },
+  /** Data keys that encrypt with ChaCha20-Poly1305. */
+  chacha20: { title: 'ChaCha20 encryption', current: 1, oldest: 1, media: ['feature'] },
   /** The COLD file, and the stubs and objects of cold SSTables. */
   coldTier: { title: 'cold tier', current: 1, oldest: 1, media: ['feature'] },
   snappy: { title: 'Snappy block', current: 1, oldest: 1, media: ['feature'] },
@@ -45,6 +47,8 @@ export const formats = {
   standby: { title: 'standby', current: 1, oldest: 1, media: ['feature'] },
   /** The METRICS file. It records its own version, and a release that cannot read it starts an empty history. */
   metricsHistory: { title: 'metrics history', current: 1, oldest: 1, media: [] },
+  /** The SERVER-LOG files. A release skips the lines that it cannot read. */
+  serverLog: { title: 'server log', current: 1, oldest: 1, media: [] },
   /** The NODE and PEERS files. Version 3 adds a deposit of identifiers. */
   identity: { title: 'node identity', current: 3, oldest: 1, media: ['disk'] },
   /** The HISTORY file of a cluster node. It records its own version, and earlier releases ignore it. */

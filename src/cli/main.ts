@@ -39,6 +39,7 @@ program
   .option('--key-command <command>', 'shell command that prints the master key')
   .option('--old-key-file <file>', 'previous master key, to change to the new one at startup')
   .option('--encrypt-existing', 'encrypt a data directory that holds plaintext')
+  .option('--cipher <name>', 'aes-256-gcm (default) or chacha20-poly1305')
   .option('--cold <location>', 'directory or s3:// location of old SSTables')
   .option('--cold-after <seconds>', 'age at which SSTables move there (default 7 days)', Number)
   .option('--cold-cache <size>', 'local cache of the cold store (default 1GiB)')

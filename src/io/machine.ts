@@ -24,6 +24,13 @@ export interface LogLine {
   readonly fields: Readonly<Record<string, string | number | boolean | null>>
 }
 
+/** Encrypts the lines of a stored log. */
+export interface LineSeal {
+  seal(line: Buffer): Buffer
+  /** Undefined if the line is not authentic, or its key is gone. */
+  open(sealed: Buffer): Buffer | undefined
+}
+
 export interface Machine {
   usage(): ProcessUsage
   /** May take milliseconds. */
@@ -35,8 +42,10 @@ export interface Machine {
   idleMicros(): number
   /** Reports this thread's garbage collections and late timers to the scheduler's `stalls`. Returns a function that stops it. */
   watchStalls(io: Io): () => void
-  /** The newest lines of the log, oldest first. */
-  recentLog(): readonly LogLine[]
+  /** Also keeps the log in files of a locked data directory. Returns a function that closes them. */
+  storeLog(directory: string, seal: LineSeal | undefined): () => void
+  /** The kept lines of the log from a time on, oldest first. It awaits `pace` between its steps. */
+  recentLog(fromMicros: number, pace: () => Promise<void>): Promise<readonly LogLine[]>
   /** Samples the main thread while `wait` runs, and returns V8's `.cpuprofile` JSON. Throws object_in_use while another profile runs. */
   profileCpu(wait: () => Promise<void>): Promise<string>
 }

@@ -31,6 +31,7 @@ import { PortCertificates } from './config/certificates.ts'
 import type { NodeConfig } from './config/config.ts'
 import { allowedHosts, allowedPeers, checkExposure, consoleLoginPolicy, isHttpPublic } from './config/exposure.ts'
 import type { Failpoints } from './config/failpoints.ts'
+import { logSeal } from './config/log-seal.ts'
 import { serverBudget } from './config/memory.ts'
 import { standbySource } from './config/standby-source.ts'
 import { streamOptions } from './config/streams.ts'
@@ -108,6 +109,7 @@ class StartingNode {
   #opened: OpenedDatabase | undefined
   #threads: ElasticThreads | undefined
   #unwatchStalls: (() => void) | undefined
+  #closeLog: (() => void) | undefined
   /** The same, on a node of a cluster. */
   #member: OpenedClusterDatabase | undefined
   #decommissioning: Decommissioning | undefined
@@ -149,6 +151,9 @@ class StartingNode {
     if (httpTls !== undefined) httpTls.onChange = (changed) => this.#http!.setCertificate(changed)
     const opened = await this.#open()
     this.#opened = opened
+    const { encryption } = opened.opened
+    if (config.data !== undefined)
+      this.#closeLog = io.machine?.storeLog(config.data, encryption && logSeal(encryption.keys))
     opened.database.maxConnections = config.limits.connections
     this.#manageResources(opened)
     registerSchedulerMetrics(metrics, io.scheduler)
@@ -339,5 +344,6 @@ class StartingNode {
     await this.#opened?.close()
     await this.#http?.close()
     if (this.#opened !== undefined) io.log.info('stopped')
+    this.#closeLog?.()
   }
 }

@@ -75,7 +75,7 @@ export async function openDataDirectory(
 export async function recordFeature(
   io: Io,
   directory: string,
-  name: 'encryption' | 'coldTier' | 'snappy' | 'standby',
+  name: 'encryption' | 'chacha20' | 'coldTier' | 'snappy' | 'standby',
 ): Promise<void> {
   const { recorded } = await checkFormat(io, directory)
   const { current } = formats[name]

@@ -109,3 +109,14 @@ test('a killed node raises one alert at the webhook, which resolves when it retu
   await until('its end', 120_000, async () => states().length > 1)
   assert.deepEqual(states(), ['firing', 'resolved'])
 })
+
+test('another node searches the log that a node wrote before it was killed', async () => {
+  const { pid } = cluster.node(2)
+  await cluster.node(2).end('SIGKILL')
+  await cluster.start(2)
+  assert.notEqual(cluster.node(2).pid, pid)
+  const client = await connect(cluster.node(1))
+  const starts = "select from lattice_logs where node_id = 2 and message ilike 'READY %'"
+  await until('both starts', 120_000, async () => (await client.query(starts)).rowCount === 2)
+  await client.end()
+})

@@ -1,6 +1,7 @@
 /** Writes the fixture of an encrypted directory with a cold tier and Snappy blocks: `node test/formats/at-rest-fixture.ts NAME`. */
 import assert from 'node:assert/strict'
 import { WriteSetBuilder } from '../../src/encoding/index.ts'
+import { recordFeature } from '../../src/storage/data-directory.ts'
 import { openCommitLog, openEngine, openKeyring } from '../../src/storage/index.ts'
 import { simIo } from '../../src/testing/index.ts'
 import { readSimDisk, saveFixture } from './archive.ts'
@@ -24,8 +25,9 @@ await run(async () => {
     await Promise.all([log.sync(), engine.flush()])
     if (index > 1) break
     await engine.moveCold()
-    // Leaves a rotation unfinished.
-    await keys!.addDataKey()
+    // Leaves a change of the cipher unfinished.
+    await recordFeature(io, directory, 'chacha20')
+    await keys!.addDataKey('chacha20-poly1305')
   }
 })
 saveFixture(name, 'at-rest', readSimDisk(disk))

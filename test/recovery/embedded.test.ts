@@ -128,6 +128,7 @@ test('a higher compression level gives a smaller backup of prose', async () => {
   assert.deepEqual(await column(copy, 'select v from t order by n'), await column(db, 'select v from t order by n'))
   for (const compressionLevel of [0, 1.5, 20])
     await assert.rejects(db.backup(small, { compressionLevel }), /from 1 to 19/)
+  await assert.rejects(db.backup(small, { compression: 'none', compressionLevel: 3 }), /needs the compression "zstd"/)
 })
 
 test('bad input fails with its cause', async () => {

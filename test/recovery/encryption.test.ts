@@ -126,6 +126,42 @@ test('an existing directory is encrypted with its spare segments and cold object
   await again.stop()
 })
 
+test('a directory changes its cipher by a rotation, and keeps it without the setting', async () => {
+  const [data, keyFile, chacha] = [newPath('data'), newKey(), 'chacha20-poly1305']
+  await assert.rejects(start({ data, cipher: chacha }), /cipher needs a key/)
+  await assert.rejects(open(data, { keyFile, cipher: 'des' }), /unknown cipher "des"/)
+  const first = await start({ data, keyFile })
+  await fill(first)
+  await first.stop()
+  for (const [cipher, expected] of [
+    [chacha, `2 ${chacha}`],
+    [undefined, `2 ${chacha}`],
+    ['aes-256-gcm', '3 aes-256-gcm'],
+  ]) {
+    const node = await start({ data, keyFile, cipher })
+    await settled(node)
+    assert.equal(
+      await node.value(`select concat(s ->> 'data_key', ' ', s ->> 'cipher') from lattice_encryption_status() s`),
+      expected,
+    )
+    assert.equal(await node.value(countRows), 3001)
+    await node.stop()
+    assert.deepEqual(holdingMarker(data), [])
+  }
+  assert.match(readFileSync(`${data}/VERSIONS`, 'utf8'), /"chacha20":1/)
+})
+
+test('the stored log of a directory is encrypted with it', async () => {
+  const [data, keyFile] = [newPath('data'), newKey()]
+  await (await start({ data })).stop()
+  assert.match(readFileSync(`${data}/SERVER-LOG`, 'utf8'), /"event":"ready"/)
+  await (await start({ data, keyFile, encryptExisting: true })).stop()
+  const node = await start({ data, keyFile })
+  assert.equal(await node.value(`select count(*)::int from lattice_logs where event = 'ready'`), 2)
+  await node.stop()
+  assert.doesNotMatch(readFileSync(`${data}/SERVER-LOG`, 'utf8'), /"ready"/)
+})
+
 test('a wrong or missing key fails with the cause and changes nothing', async () => {
   const [data, keyFile, short] = [newPath('data'), newKey(), newPath('key')]
   const db = await open(data, { keyFile })

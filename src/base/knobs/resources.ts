@@ -50,6 +50,8 @@ export const resourceKnobs = {
   roundFlushMicros: threshold(250, 0),
   /** Long queries must have run for this long within a few seconds before a thread starts for them. */
   threadDemandMicros: threshold(200_000, 0),
+  /** The size at which the stored server log is rotated. One older file is kept. */
+  serverLogFileBytes: threshold(2 * 1024 * 1024, 64 * 1024),
   /** Entries in one step of a background scan. */
   pacedScanEntries: threshold(256, 3),
 }

@@ -30,6 +30,7 @@ export interface StartOptions {
   readonly keyCommand?: string
   readonly oldKeyFile?: string
   readonly encryptExisting?: boolean
+  readonly cipher?: string
   readonly cold?: string
   readonly coldAfter?: number
   readonly coldCache?: string

@@ -13,6 +13,8 @@ export interface DirectoryOptions {
   readonly oldKeyFile?: string
   /** Allows encrypting a directory that holds plaintext data. */
   readonly encryptExisting?: boolean
+  /** The cipher of encryption at rest. By default a directory keeps its own, and a new one gets AES. */
+  readonly cipher?: 'aes-256-gcm' | 'chacha20-poly1305'
   /**
    * Moves SSTables older than `afterSeconds` (default 7 days) to a directory or to S3, behind a local cache of
    * `cacheBytes` (default 1 GiB).
@@ -35,4 +37,12 @@ export const streamSettings = [
   'publishLogBytes',
   'checksumSeconds',
 ] as const
-export const directoryOptions = ['keyFile', 'keyCommand', 'oldKeyFile', 'encryptExisting', 'cold', 'memory'] as const
+export const directoryOptions = [
+  'keyFile',
+  'keyCommand',
+  'oldKeyFile',
+  'encryptExisting',
+  'cipher',
+  'cold',
+  'memory',
+] as const

@@ -4,10 +4,10 @@
  * Not here: what a node is made of (node/).
  */
 import { availableParallelism } from 'node:os'
-import type { LogLine } from '../machine.ts'
 import type { Io, Log } from '../ports.ts'
 import { Problems } from '../problems.ts'
 import { Scheduler } from '../scheduler.ts'
+import { LogHistory } from './log-history.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeDisk } from './node-disk.ts'
 import { NodeGuest } from './node-guest.ts'
@@ -56,7 +56,7 @@ export function nodeIo(options: NodeIoOptions = {}): NodeIo {
 
 function createIo(options: NodeIoOptions, guest: NodeGuest | undefined): NodeIo {
   const workers = options.workers ?? Math.min(4, Math.max(1, availableParallelism()))
-  const recent: LogLine[] = []
+  const recent = new LogHistory()
   const log = new RetainingLog(options.log ?? nodeLog(options.logLevel ?? 'info'), recent)
   const exit = options.exit ?? ((status: number) => process.exit(status))
   const tasks = new NodeTasks(workers, guest === undefined)

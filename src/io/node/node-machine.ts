@@ -2,17 +2,18 @@
 import { cpus, totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { DbError } from '../../base/index.ts'
-import type { LogLine, Machine, ProcessMemory, ProcessUsage } from '../machine.ts'
+import type { LineSeal, LogLine, Machine, ProcessMemory, ProcessUsage } from '../machine.ts'
 import { cgroupMemoryLimit } from './cgroup.ts'
+import type { LogHistory } from './log-history.ts'
 import { traffic } from './node-network.ts'
 import { watchStalls } from './stall-watch.ts'
 
 let profiling = false
 
 export class NodeMachine implements Machine {
-  readonly #log: readonly LogLine[]
+  readonly #log: LogHistory
 
-  constructor(log: readonly LogLine[]) {
+  constructor(log: LogHistory) {
     this.#log = log
   }
 
@@ -48,8 +49,12 @@ export class NodeMachine implements Machine {
 
   readonly watchStalls = watchStalls
 
-  recentLog(): readonly LogLine[] {
-    return this.#log
+  storeLog(directory: string, seal: LineSeal | undefined): () => void {
+    return this.#log.store(directory, seal)
+  }
+
+  recentLog(fromMicros: number, pace: () => Promise<void>): Promise<readonly LogLine[]> {
+    return this.#log.read(fromMicros, pace)
   }
 
   async profileCpu(wait: () => Promise<void>): Promise<string> {

@@ -1,17 +1,17 @@
-/** A log that also keeps its newest lines in memory, from level info up, whatever level the destination prints. */
+/** A log that also keeps its lines from level info up, whatever level the destination prints. */
 import type { LogLine } from '../machine.ts'
 import type { Log, LogFields } from '../ports.ts'
+import type { LogHistory } from './log-history.ts'
 import { wallMs } from './real-timers.ts'
 
-const maxLines = 2000
 const maxFieldLength = 2000
 
 export class RetainingLog implements Log {
   readonly #destination: Log
-  readonly #lines: LogLine[]
+  readonly #lines: LogHistory
   readonly #fields: LogFields
 
-  constructor(destination: Log, lines: LogLine[], fields: LogFields = {}) {
+  constructor(destination: Log, lines: LogHistory, fields: LogFields = {}) {
     this.#destination = destination
     this.#lines = lines
     this.#fields = fields
@@ -42,7 +42,7 @@ export class RetainingLog implements Log {
     const fields: Record<string, LogLine['fields'][string]> = {}
     for (const [name, value] of Object.entries({ ...this.#fields, ...given }))
       if (value !== undefined) fields[name] = scalarOf(value)
-    if (this.#lines.push({ wallMicros: wallMs() * 1000, level, event, fields }) > maxLines) this.#lines.shift()
+    this.#lines.add({ wallMicros: wallMs() * 1000, level, event, fields })
   }
 }
 

@@ -4,7 +4,9 @@ import { DbError } from '../../base/index.ts'
 import { type Io, isDirectoryLocation, openObjectStore } from '../../io/index.ts'
 import { keyBytes, readKeyFile } from '../../security/aead.ts'
 import {
+  type CipherName,
   type ColdOptions,
+  cipherNames,
   directoryEngine,
   type EncryptionOptions,
   type EngineName,
@@ -19,6 +21,7 @@ export interface AtRestSettings {
   readonly keyCommand?: string
   readonly oldKeyFile?: string
   readonly encryptExisting?: boolean
+  readonly cipher?: CipherName
   readonly cold?: ColdOptions
 }
 
@@ -30,12 +33,17 @@ export interface AtRestOptions {
 const invalid = (message: string, hint?: string): DbError => new DbError('invalid_parameter_value', message, { hint })
 
 export function atRestOptions(io: Io, settings: AtRestSettings): AtRestOptions {
-  const { oldKeyFile, encryptExisting, cold } = settings
+  const { oldKeyFile, encryptExisting, cipher, cold } = settings
   const key = keySource(io, settings)
-  if (key === undefined && (oldKeyFile !== undefined || encryptExisting))
-    throw invalid(`${encryptExisting ? 'encryptExisting' : 'oldKeyFile'} needs a key`, 'Set keyFile or keyCommand.')
+  const dependent = (['encryptExisting', 'oldKeyFile', 'cipher'] as const).find(
+    (name) => (settings[name] ?? false) !== false,
+  )
+  if (key === undefined && dependent !== undefined)
+    throw invalid(`${dependent} needs a key`, 'Set keyFile or keyCommand.')
+  if (cipher !== undefined && !cipherNames.includes(cipher))
+    throw invalid(`unknown cipher "${cipher}"`, `The ciphers are ${cipherNames.join(' and ')}.`)
   return {
-    encryption: key && { key, oldKey: keySource(io, { keyFile: oldKeyFile }), encryptExisting },
+    encryption: key && { key, oldKey: keySource(io, { keyFile: oldKeyFile }), encryptExisting, cipher },
     cold: cold === undefined ? undefined : checkCold(io, cold),
   }
 }

@@ -16,7 +16,7 @@ import * as v from 'valibot'
 import { DbError } from '../../base/index.ts'
 import { formatLocality, hostRoles, type Locality, parseLocality } from '../../cluster/index.ts'
 import { type Io, isDirectoryLocation, readEditedText } from '../../io/index.ts'
-import { compactionStrategies, engineNames } from '../../storage/index.ts'
+import { cipherNames, compactionStrategies, engineNames } from '../../storage/index.ts'
 import { type ListenAddress, parseAddress } from './address.ts'
 import { coldLocation } from './at-rest.ts'
 import { sizeOf, sizePattern } from './memory.ts'
@@ -102,6 +102,8 @@ const schema = v.strictObject({
   oldKeyFile: v.optional(filled),
   /** Allow encrypting a directory that holds plaintext data. */
   encryptExisting: v.optional(v.boolean(), false),
+  /** The [cipher](../../../docs/operating/encryption.md#choose-a-cipher) of encryption at rest: `aes-256-gcm` or `chacha20-poly1305`. */
+  cipher: v.optional(v.picklist(cipherNames)),
   /** `location`, and optionally `afterSeconds` and `cacheBytes`: the [cold tier](../../../docs/operating/storage-tiers.md). */
   cold: v.optional(
     v.strictObject({ location: filled, afterSeconds: v.optional(seconds(0, 1e10)), cacheBytes: v.optional(bytes) }),
@@ -150,7 +152,7 @@ const schema = v.strictObject({
       v.strictObject({
         name: filled,
         sha256: v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/, 'must be 64 hexadecimal digits in lower case')),
-        scopes: v.pipe(v.array(v.picklist(['read', 'write', 'broker', 'admin'])), v.minLength(1)),
+        scopes: v.pipe(v.array(v.picklist(['read', 'write', 'broker', 'monitor', 'admin'])), v.minLength(1)),
       }),
     ),
     [],

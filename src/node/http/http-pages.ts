@@ -79,7 +79,7 @@ export async function openPages(pages: HttpPages, events: EventPort): Promise<Fa
     onRequest: async ({ headers }) => checkToken(events.tokens, tokenOf(headers.authorization), ...scopes),
     errorHandler: (error, _request, reply) => void sendError(error, reply, events.log),
   })
-  const monitoring = pages.privateStatus ? needs('read', 'admin') : {}
+  const monitoring = pages.privateStatus ? needs('read', 'monitor', 'admin') : {}
   app.get('/metrics', monitoring, async (_request, reply) => {
     const { text, contentType } = await pages.metrics()
     return reply.header('content-type', contentType).send(text)

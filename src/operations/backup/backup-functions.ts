@@ -73,6 +73,10 @@ async function openForWriting(
   location: string,
   options: BackupOptions,
 ): Promise<Repository> {
+  if (options.compression === 'none' && options.compressionLevel !== undefined)
+    throw new DbError('invalid_parameter_value', 'option "compressionLevel" needs the compression "zstd"', {
+      hint: 'Omit the level, or turn compression on.',
+    })
   return Repository.open(database.io, location, options, await sourceId(database.store))
 }
 

@@ -10,6 +10,7 @@ import { asDbError, DbError, knobs } from '../../base/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
 import { draftSuffix, readFile, replaceFile } from '../replace-file.ts'
 import type { Resealable, ResealProgress } from '../resealable.ts'
+import type { CipherName } from './cipher.ts'
 import type { Keyring } from './keyring.ts'
 import type { KeySource } from './open-keyring.ts'
 
@@ -19,6 +20,7 @@ export interface EncryptionStatus {
   /** The master key's fingerprint. */
   readonly masterKey: string
   readonly dataKey: number
+  readonly cipher: CipherName
   readonly filesDone: number
   readonly filesTotal: number
   /** Why the last attempt failed. It is retried. */
@@ -52,11 +54,12 @@ export class KeyRotation {
   }
 
   status(): EncryptionStatus {
-    const { allowsPlaintext, rotating, masterFingerprint, active } = this.keys
+    const { allowsPlaintext, rotating, masterFingerprint, active, cipher } = this.keys
     return {
       state: allowsPlaintext ? 'encrypting' : rotating ? 'rotating' : 'encrypted',
       masterKey: masterFingerprint,
       dataKey: active,
+      cipher,
       filesDone: this.#done,
       filesTotal: this.#total,
       error: this.#error,

@@ -1,10 +1,21 @@
 /** The data keys of an encrypted directory, and the encryption of its files and records. */
 
-import type { KeyObject } from 'node:crypto'
 import { knobs, Mutex } from '../../base/index.ts'
 import type { File, Io, OpenOptions } from '../../io/index.ts'
 import type { FileOpener } from '../replace-file.ts'
-import { decrypt, deriveKey, encrypt, keyBytes, nonceBytes, notAuthentic, tagBytes } from './cipher.ts'
+import {
+  type CipherKey,
+  type CipherName,
+  cipherNames,
+  decrypt,
+  deriveKey,
+  encrypt,
+  keyBytes,
+  nonceBytes,
+  notAuthentic,
+  requireCipher,
+  tagBytes,
+} from './cipher.ts'
 import { fingerprintOf, type KeysState, writeKeys } from './keys-file.ts'
 import { keyIdOf, SealedFile, saltBytes, sealedHeader, sealedHeaderBytes, sealImage } from './sealed-file.ts'
 
@@ -19,8 +30,8 @@ export class Keyring implements FileOpener {
   #master: Uint8Array
   #state: KeysState
   /** Keeps retired keys too: reads and writes that began before a rotation may still need them. */
-  readonly #keys = new Map<number, Buffer>()
-  readonly #recordKeys = new Map<string, KeyObject>()
+  readonly #keys = new Map<number, { readonly bytes: Buffer; readonly cipher: CipherName }>()
+  readonly #recordKeys = new Map<string, CipherKey>()
   readonly #mutex = new Mutex()
 
   constructor(io: Io, directory: string, master: Uint8Array, state: KeysState) {
@@ -33,6 +44,11 @@ export class Keyring implements FileOpener {
 
   get active(): number {
     return this.#state.active
+  }
+
+  /** The cipher of new data. */
+  get cipher(): CipherName {
+    return this.#keys.get(this.active)!.cipher
   }
 
   get masterFingerprint(): string {
@@ -105,18 +121,22 @@ export class Keyring implements FileOpener {
   }
 
   /** Makes a new data key durable and then active. */
-  addDataKey(): Promise<void> {
+  addDataKey(cipher: CipherName = this.cipher): Promise<void> {
     return this.#change(undefined, (state) => {
       const active = state.active + 1
-      return { ...state, active, keys: { ...state.keys, [active]: newDataKey(this.#io) } }
+      const ciphers = cipher === cipherNames[0] ? state.ciphers : { ...state.ciphers, [active]: cipher }
+      return { ...state, active, keys: { ...state.keys, [active]: newDataKey(this.#io) }, ciphers }
     })
   }
 
   /** Destroys the keys before `id`. The caller has re-encrypted every file since `id` became active. */
   retireBefore(id: number): Promise<void> {
-    return this.#change(undefined, ({ active, keys }) => ({
+    const kept = <T>(byId: Readonly<Record<number, T>>): Record<number, T> =>
+      Object.fromEntries(Object.entries(byId).filter(([key]) => Number(key) >= id))
+    return this.#change(undefined, ({ active, keys, ciphers }) => ({
       active,
-      keys: Object.fromEntries(Object.entries(keys).filter(([key]) => Number(key) >= id)),
+      keys: kept(keys),
+      ciphers: ciphers && kept(ciphers),
       plaintext: false,
     }))
   }
@@ -142,25 +162,29 @@ export class Keyring implements FileOpener {
   #adopt(master: Uint8Array, state: KeysState): void {
     this.#master = master
     this.#state = state
-    for (const [id, key] of Object.entries(state.keys)) this.#keys.set(Number(id), Buffer.from(key, 'hex'))
+    for (const [id, key] of Object.entries(state.keys)) {
+      const cipher = state.ciphers?.[Number(id)] ?? cipherNames[0]
+      requireCipher(cipher)
+      this.#keys.set(Number(id), { bytes: Buffer.from(key, 'hex'), cipher })
+    }
   }
 
   #newHeader(): Buffer {
     return sealedHeader(this.active, this.#io.random.bytes(saltBytes))
   }
 
-  #fileKey(header: Buffer, path: string): KeyObject {
+  #fileKey(header: Buffer, path: string): CipherKey {
     const key = this.#keys.get(keyIdOf(header)!)
     if (key === undefined) throw notAuthentic(path, 0, `a file is encrypted with unknown data key ${keyIdOf(header)}`)
-    return deriveKey(key, header.subarray(-saltBytes), 'file')
+    return deriveKey(key.bytes, header.subarray(-saltBytes), 'file', key.cipher)
   }
 
-  #recordKey(id: number, scope: string): KeyObject | undefined {
+  #recordKey(id: number, scope: string): CipherKey | undefined {
     const name = `${id} ${scope}`
     const dataKey = this.#keys.get(id)
     if (dataKey !== undefined && !this.#recordKeys.has(name)) {
       if (this.#recordKeys.size >= knobs.maxCachedRecordKeys) this.#recordKeys.clear()
-      this.#recordKeys.set(name, deriveKey(dataKey, noSalt, scope))
+      this.#recordKeys.set(name, deriveKey(dataKey.bytes, noSalt, scope, dataKey.cipher))
     }
     return this.#recordKeys.get(name)
   }

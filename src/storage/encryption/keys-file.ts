@@ -3,7 +3,7 @@ import { createHmac } from 'node:crypto'
 import { DbError } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { readFile, replaceFile } from '../replace-file.ts'
-import { decrypt, deriveKey, encrypt, nonceBytes, notAuthentic, tagBytes } from './cipher.ts'
+import { type CipherName, decrypt, deriveKey, encrypt, nonceBytes, notAuthentic, tagBytes } from './cipher.ts'
 
 export const keysFile = 'KEYS'
 
@@ -12,6 +12,8 @@ export interface KeysState {
   readonly active: number
   /** By id, in hexadecimal. There are several while a rotation is in progress. */
   readonly keys: Readonly<Record<number, string>>
+  /** By id. A key that is not listed uses the default cipher. */
+  readonly ciphers?: Readonly<Record<number, CipherName>>
   /** Whether unencrypted files may remain. Once false, they are rejected as tampering. */
   readonly plaintext: boolean
 }

@@ -4,7 +4,8 @@ import { DbError } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { directoryEngine, findVersions, openDataDirectory, recordFeature } from '../data-directory.ts'
 import type { EngineName } from '../engine-names.ts'
-import { keyRequired } from './cipher.ts'
+import { isUnfinalized } from '../unfinalized.ts'
+import { type CipherName, cipherNames, keyRequired, requireCipher } from './cipher.ts'
 import { Keyring, newDataKey } from './keyring.ts'
 import { keysFile, readKeys, writeKeys } from './keys-file.ts'
 
@@ -17,6 +18,8 @@ export interface EncryptionOptions {
   readonly oldKey?: KeySource
   /** Allows encrypting a directory that holds plaintext data. */
   readonly encryptExisting?: boolean
+  /** A directory with another cipher changes to this one by a rotation. Without it, a directory keeps its cipher. */
+  readonly cipher?: CipherName
 }
 
 /** Returns undefined for a plaintext directory. Writes nothing. Throws invalid_password for a wrong or missing key. */
@@ -57,12 +60,25 @@ export async function openKeyring(
     throw new DbError('feature_not_supported', `the ${engine} storage engine does not support encryption at rest`, {
       hint: 'Use the lsm engine, or an encrypted file system.',
     })
+  const { cipher = cipherNames[0] } = options
+  requireCipher(cipher)
+  if (
+    cipher !== cipherNames[0] &&
+    (await isUnfinalized(io, directory)) &&
+    (await findVersions(io, directory))?.recorded.chacha20 === undefined
+  )
+    throw new DbError('object_not_in_prerequisite_state', `the cipher ${cipher} needs a finalized cluster version`, {
+      detail: 'The previous release could not read the directory.',
+      hint: 'Start without the cipher setting. Add it once the node has joined and any upgrade is finalized.',
+    })
   const master = await options.key()
   const masters = options.oldKey === undefined ? [master] : [master, await options.oldKey()]
   const keys = (await readKeyring(io, directory, masters)) ?? (await createKeyring(io, directory, master, options))
   await openDataDirectory(io, directory)
   await recordFeature(io, directory, 'encryption')
+  if (cipher !== cipherNames[0]) await recordFeature(io, directory, 'chacha20')
   if (masters.length > 1) await keys.rewrap(master)
+  if (options.cipher !== undefined && options.cipher !== keys.cipher) await keys.addDataKey(options.cipher)
   return keys
 }
 

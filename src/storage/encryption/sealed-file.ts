@@ -6,10 +6,9 @@
  * The random salt gives each file its own key, so the page number is a unique nonce. The last page is the only short
  * one, which exposes truncation.
  */
-import type { KeyObject } from 'node:crypto'
 import { assert } from '../../base/index.ts'
 import type { File, Random } from '../../io/index.ts'
-import { decrypt, deriveKey, encrypt, keyBytes, nonceBytes, notAuthentic, tagBytes } from './cipher.ts'
+import { type CipherKey, decrypt, deriveKey, encrypt, keyBytes, nonceBytes, notAuthentic, tagBytes } from './cipher.ts'
 
 export const sealedHeaderBytes = 32
 export const saltBytes = 20
@@ -37,7 +36,7 @@ function nonceOf(page: number): Buffer {
 
 /** Returns the stored form of a whole file. `pause` lets the event loop run between batches of pages. */
 export async function sealImage(
-  key: KeyObject,
+  key: CipherKey,
   header: Buffer,
   plain: Uint8Array,
   pause: () => Promise<void>,
@@ -64,7 +63,7 @@ export class SealedFile implements File {
   readonly path: string
   readonly keyId: number
   readonly #file: File
-  readonly #key: KeyObject
+  readonly #key: CipherKey
   readonly #header: Buffer
   #size = 0
   /** The incomplete last page of a file that is being written. Undefined once the file is complete. */
@@ -73,7 +72,7 @@ export class SealedFile implements File {
   #spent = false
 
   /** @param storedBytes the size on disk of a complete file; undefined for a new, empty one */
-  constructor(file: File, key: KeyObject, header: Buffer, storedBytes: number | undefined) {
+  constructor(file: File, key: CipherKey, header: Buffer, storedBytes: number | undefined) {
     this.path = file.path
     this.keyId = keyIdOf(header)!
     this.#file = file

@@ -10,7 +10,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { DbError } from '../../base/index.ts'
 
-export type Scope = 'read' | 'write' | 'broker' | 'admin'
+export type Scope = 'read' | 'write' | 'broker' | 'monitor' | 'admin'
 
 export interface AccessToken {
   readonly name: string

@@ -22,7 +22,7 @@ export class ObservedNode {
     const machine: Machine = {
       usage: () => ({ cpuMicros: this.world.nowMicros / 2, receivedBytes: this.world.nowMicros, sentBytes: 0 }),
       memory: () => ({ residentBytes: this.residentBytes, memoryLimitBytes: 1000, heapBytes: 1 }),
-      recentLog: () => this.log,
+      recentLog: async (from) => this.log.filter(({ wallMicros }) => wallMicros >= from),
       profileCpu: (wait) => wait().then(() => '{}'),
     }
     const io = Object.assign(this.world.node(this.disk), { machine })

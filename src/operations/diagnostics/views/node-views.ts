@@ -18,8 +18,9 @@ import { relationsByStorage } from './stored-relations.ts'
 const maxProfileSeconds = 60
 const shownKeyBytes = 32
 
-const logLines = probe('log', ({ io }, fromMicros: number) =>
-  (io.machine?.recentLog() ?? []).filter(({ wallMicros }) => wallMicros >= fromMicros),
+const logLines = probe(
+  'log',
+  ({ io }, fromMicros: number) => io.machine?.recentLog(fromMicros, () => io.scheduler.pace('reading the log')) ?? [],
 )
 
 const sstables = probe('sstables', (database) => {

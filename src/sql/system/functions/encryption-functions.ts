@@ -38,12 +38,13 @@ function encryptionStatus({ rights, database, running }: CallContext): string {
   const all = suspendFor(running!, allStatuses, () => allStatuses(database)).flatMap((one) => one ?? [])
   const status = all.find(({ error }) => error) ?? all.find(({ state }) => state !== 'encrypted') ?? all[0]
   if (status === undefined) return JSON.stringify({ state: 'plaintext' })
-  const { state, masterKey, dataKey, error } = status
+  const { state, masterKey, dataKey, cipher, error } = status
   const total = (count: 'filesDone' | 'filesTotal'): number => all.reduce((sum, one) => sum + one[count], 0)
   return JSON.stringify({
     state,
     master_key: masterKey,
     data_key: dataKey,
+    cipher,
     files_done: total('filesDone'),
     files_total: total('filesTotal'),
     error,

@@ -40,6 +40,8 @@ export interface Machine {
   residentBytes(): number
   /** The idle time of all the machine's cores since it started. */
   idleMicros(): number
+  /** Whether the main thread's requests wait for a core. Cheap enough to call in every turn. */
+  isCrowded(): boolean
   /** Reports this thread's garbage collections and late timers to the scheduler's `stalls`. Returns a function that stops it. */
   watchStalls(io: Io): () => void
   /** Also keeps the log in files of a locked data directory. Returns a function that closes them. */

@@ -14,9 +14,13 @@ function machine() {
   const scheduler = new Scheduler(clock, { yield: turn, after: (_, run) => ({ cancel() {}, done: turn().then(run) }) })
   const taskOf = (role, owner: Partial<TaskOwner> = {}) =>
     scheduler.task({ isBackground: false, describe: () => `role ${role}`, ...owner }, role)
-  const run = (task, micros) => {
+  const slice = (task, micros) => {
     task.resume()
     now += micros
+    task.suspend()
+  }
+  const run = (task, micros) => {
+    slice(task, micros)
     task.finish()
   }
   /** Starts a long statement that uses each slice up. */
@@ -42,6 +46,7 @@ function machine() {
   return {
     scheduler,
     taskOf,
+    slice,
     run,
     long,
     turns,
@@ -78,6 +83,16 @@ test('on a crowded machine, long work keeps to an eighth', async () => {
   const [report, client] = [m.long(1), m.taskOf(2)]
   await m.turns(10_000, () => m.run(client, 100))
   assert.equal(Math.round(client.share.cpuMicros / report.share.cpuMicros), 7)
+})
+
+test('one stretched slice does not make a statement long', () => {
+  using m = machine()
+  const task = m.taskOf(1)
+  for (let slices = 1; slices <= 10; slices++) {
+    m.slice(task, 50_000)
+    if (slices <= 4) assert.equal(task.isLong, false)
+  }
+  assert.equal(task.isLong, true)
 })
 
 test('roles share the thread by weight, whatever their number of statements', async () => {

@@ -11,8 +11,8 @@ import type { Clock, Tasks, Timer } from './ports.ts'
 import { Stalls, stallMicros } from './stalls.ts'
 import { defaultWeight, Task, type TaskOwner } from './task.ts'
 
-/** The fraction of a busy thread that long work is guaranteed, and all that it gets while the machine is crowded. */
-const [longShare, crowdedShare] = [1 / 4, 1 / 8]
+/** The fraction of a busy thread that long work is guaranteed. */
+const longShare = 1 / 4
 /** Limits how long its earlier use of an idle thread counts against long work. */
 const maxDebtMicros = 2_000
 /** A thread counts as contended for this long after a short statement. */
@@ -39,6 +39,8 @@ export class Scheduler {
   shortMicros = 0
   /** Set while requests wait for a core. Idle time of this thread is then not free: other processes of a request need it. */
   isCrowded = false
+  /** The fraction of the thread that long work gets while the machine is crowded. */
+  crowdedShare = 1 / 8
   /** Called in each turn that has work. */
   onTurn: () => void = () => {}
   readonly #tasks: Pick<Tasks, 'yield' | 'after'>
@@ -164,7 +166,8 @@ export class Scheduler {
     if (task.isLong)
       this.#credit = Math.max(this.isCrowded ? -stallMicros : -maxDebtMicros, this.#creditOf(now) - micros)
     else this.#noteShort(task, now, micros)
-    task.usedMicros += micros
+    // A collection or a preemption stretches one slice, which must not make a short statement long.
+    task.usedMicros += Math.min(micros, Math.max(0, task.leftMicros) + knobs.shortSliceMicros)
     task.leftMicros -= micros
     task.share.cpuMicros += micros
     this.#turnMicros += micros
@@ -198,7 +201,7 @@ export class Scheduler {
   #creditOf(now: number): number {
     this.#credit = Math.min(
       knobs.idleSliceMicros,
-      this.#credit + (now - this.#creditAt) * (this.isCrowded ? crowdedShare : longShare),
+      this.#credit + (now - this.#creditAt) * (this.isCrowded ? this.crowdedShare : longShare),
     )
     this.#creditAt = now
     return this.#credit
@@ -269,7 +272,7 @@ export class Scheduler {
       })
       return
     }
-    const isContended = sinceShort < contentionMicros || now - this.#foreignAt < contentionMicros / 20
+    const isContended = this.isCrowded || sinceShort < contentionMicros || now - this.#foreignAt < contentionMicros / 20
     const owed = Math.min(credit, this.#turnMicros)
     this.#hasRunLong = true
     this.#grant(this.#long, waiter, isContended ? Math.max(knobs.contendedSliceMicros, owed) : knobs.idleSliceMicros)

@@ -21,7 +21,7 @@ export class Task {
   readonly share: Share
   readonly owner: TaskOwner
   weight = defaultWeight
-  /** The running time of the current request's finished slices. */
+  /** The running time of the current request's finished slices, without long overruns. */
   usedMicros = 0
   /** The end of the running slice, on the monotonic clock. */
   deadline = 0

@@ -5,6 +5,7 @@
  */
 import { parentPort, workerData } from 'node:worker_threads'
 import { DbError, setKnobs } from '../../base/index.ts'
+import { crowding } from './run-delay.ts'
 import { lowerThreadPriority } from './thread-priority.ts'
 import type { JobAnswer, JobMessage } from './worker-pool.ts'
 
@@ -12,7 +13,8 @@ import type { JobAnswer, JobMessage } from './worker-pool.ts'
 const worthMoving = 16 * 1024
 
 const port = parentPort!
-setKnobs(workerData)
+setKnobs(workerData.knobs)
+crowding.cell = workerData.crowding
 lowerThreadPriority(5)
 
 /** How long a job keeps its core. Milliseconds; the scheduler would leave it there for three. */
@@ -20,10 +22,10 @@ const turnMs = 0.2
 const nobody = new Int32Array(new SharedArrayBuffer(4))
 let turnBegan = 0
 
-/** Sleeps for the shortest time there is when the turn is over: some 60 microseconds. */
+/** Sleeps when the turn is over: for some 60 microseconds, or on a crowded machine for two turns. */
 function pause(): void {
   if (performance.now() - turnBegan < turnMs) return
-  Atomics.wait(nobody, 0, 0, 0.001)
+  Atomics.wait(nobody, 0, 0, crowding.cell[0] === 1 ? 2 * turnMs : 0.001)
   turnBegan = performance.now()
 }
 

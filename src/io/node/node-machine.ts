@@ -6,6 +6,7 @@ import type { LineSeal, LogLine, Machine, ProcessMemory, ProcessUsage } from '..
 import { cgroupMemoryLimit } from './cgroup.ts'
 import type { LogHistory } from './log-history.ts'
 import { traffic } from './node-network.ts'
+import { crowding } from './run-delay.ts'
 import { watchStalls } from './stall-watch.ts'
 
 let profiling = false
@@ -45,6 +46,10 @@ export class NodeMachine implements Machine {
 
   idleMicros(): number {
     return cpus().reduce((sum, { times }) => sum + 1000 * times.idle, 0)
+  }
+
+  isCrowded(): boolean {
+    return crowding.cell[0] === 1
   }
 
   readonly watchStalls = watchStalls

@@ -8,11 +8,13 @@ import type { Guest, Socket } from '../ports.ts'
 import type { Port, Thread, Threads } from '../threads.ts'
 import { TcpSocket } from './node-network.ts'
 import { realImmediate } from './real-timers.ts'
+import { crowding } from './run-delay.ts'
 
 export interface ThreadData {
   readonly module: string
   readonly input: unknown
   readonly knobs: Knobs
+  readonly crowding: Int32Array<SharedArrayBuffer>
   readonly priority: 'low' | undefined
   readonly calls: MessagePort
   readonly updates: MessagePort
@@ -71,7 +73,15 @@ export const nodeThreads: Threads = {
   start(module: string, input: unknown, priority?: 'low'): Thread {
     const [calls, updates] = [new MessageChannel(), new MessageChannel()]
     const body = new URL(`./thread-main${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
-    const workerData: ThreadData = { module, input, priority, knobs, calls: calls.port2, updates: updates.port2 }
+    const workerData: ThreadData = {
+      module,
+      input,
+      priority,
+      knobs,
+      crowding: crowding.cell,
+      calls: calls.port2,
+      updates: updates.port2,
+    }
     // Workers inherit --input-type from a program that was given as text, and then refuse to begin with a file.
     const worker = new Worker(new URL(`data:text/javascript,import ${encodeURIComponent(JSON.stringify(body))}`), {
       workerData,

@@ -9,10 +9,12 @@ import type { ThreadParent } from '../threads.ts'
 import { nodeIo } from './node-io.ts'
 import { TcpSocket } from './node-network.ts'
 import { NodePort, type ThreadData } from './node-threads.ts'
+import { crowding } from './run-delay.ts'
 import { lowerThreadPriority } from './thread-priority.ts'
 
 const { module, input, priority, knobs, calls, updates }: ThreadData = workerData
 setKnobs(knobs)
+crowding.cell = workerData.crowding
 if (priority === 'low') lowerThreadPriority(10)
 let onSocket: (socket: Socket, id: number) => void = () => {}
 let onPeer: Parameters<ThreadParent['onPeer']>[0] = () => {}

@@ -10,6 +10,7 @@ import { devNull } from 'node:os'
 import { Worker } from 'node:worker_threads'
 import { assert, DbError, type ErrorCode, isErrorCode, knobs } from '../../base/index.ts'
 import { type RealTimer, realTimeout } from './real-timers.ts'
+import { crowding } from './run-delay.ts'
 
 export interface JobMessage {
   readonly id: number
@@ -111,7 +112,7 @@ export class WorkerPool {
     // Workers inherit --input-type from a program that was given as text, and then refuse to begin with a file.
     const worker = new Worker(`import(${JSON.stringify(body)})`, {
       eval: true,
-      workerData: knobs,
+      workerData: { knobs, crowding: crowding.cell },
       resourceLimits: { stackSizeMb },
     })
     const slot: Slot = { worker, job: undefined, timer: undefined }

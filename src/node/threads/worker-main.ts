@@ -145,8 +145,14 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
     cancel: (id, request) => connections.get(id)?.cancel(request),
   })
   if (io.machine !== undefined) {
-    if (!input.isForLongWork) io.machine.watchStalls(io)
-    io.scheduler.onTurn = new MemoryGuard(database).check
+    const { machine, scheduler } = io
+    const guard = new MemoryGuard(database)
+    if (input.isForLongWork) scheduler.crowdedShare = 1 / 3
+    else machine.watchStalls(io)
+    scheduler.onTurn = () => {
+      if (input.isForLongWork) scheduler.isCrowded = machine.isCrowded()
+      guard.check()
+    }
   }
   calls.tell('started')
 }

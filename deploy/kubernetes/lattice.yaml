@@ -1,5 +1,4 @@
-# Checked against the Kubernetes schemas, and its command and probes were run by hand. Not applied to a cluster.
-# It needs an image and the secret lattice-certs. See ../README.md.
+# Not applied to a cluster. It needs an image and the secret lattice-config. See ../README.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -11,6 +10,7 @@ spec:
   selector: { app.kubernetes.io/name: lattice }
   ports:
     - { name: peer, port: 7400 }
+    - { name: https, port: 7480 }
 ---
 apiVersion: v1
 kind: Service
@@ -48,7 +48,8 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 45
+      # Must exceed drainSeconds and graceSeconds together by 20 s.
+      terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -66,8 +67,13 @@ spec:
       containers:
         - name: lattice
           image: latticedb:local
-          command: [lattice-member, --config, /etc/lattice/node.json]
+          command: [lattice-member, --config, /etc/lattice/node/node.json, --memory, 1GiB]
+          # AWS_REGION, and the keys unless the pod has a role.
+          envFrom:
+            - secretRef: { name: lattice-s3, optional: true }
           env:
+            - name: NODE_EXTRA_CA_CERTS
+              value: /etc/lattice/node/ca.crt
             - name: POD
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
@@ -83,15 +89,14 @@ spec:
           ports:
             - { name: postgres, containerPort: 7432 }
             - { name: peer, containerPort: 7400 }
-          # The HTTP port listens on loopback, so the probes run inside the container.
+            - { name: https, containerPort: 7480 }
+          # Three failures fit into drainSeconds, so a stopping pod leaves the service before it closes a session.
           readinessProbe:
-            exec:
-              command: [lattice, status]
-            periodSeconds: 10
-            timeoutSeconds: 10
+            httpGet: { path: /readyz, port: https, scheme: HTTPS }
+            periodSeconds: 2
+            timeoutSeconds: 2
           livenessProbe:
-            exec:
-              command: [node, -e, "fetch('http://127.0.0.1:7480/healthz').then((r) => process.exit(r.ok ? 0 : 1))"]
+            httpGet: { path: /healthz, port: https, scheme: HTTPS }
             initialDelaySeconds: 30
             periodSeconds: 30
             timeoutSeconds: 20
@@ -105,11 +110,11 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /var/lib/lattice }
-            - { name: certs, mountPath: /etc/lattice/certs, readOnly: true }
+            - { name: config, mountPath: /etc/lattice/node, readOnly: true }
             - { name: tmp, mountPath: /tmp }
       volumes:
-        - name: certs
-          secret: { secretName: lattice-certs, defaultMode: 288 } # 0440
+        - name: config
+          secret: { secretName: lattice-config, defaultMode: 288 } # 0440
         - name: tmp
           emptyDir: {}
   volumeClaimTemplates:

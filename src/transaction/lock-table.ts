@@ -10,6 +10,7 @@
 import { assert, DbError, knobs } from '../base/index.ts'
 import { KeyFilter } from './buffer/key-filter.ts'
 import type { LockSet } from './buffer/lock-set.ts'
+import type { WriteCeiling } from './buffer/overlay.ts'
 
 /** Row lock modes, weakest first. */
 export const forKeyShare = 0
@@ -46,6 +47,9 @@ export class LockOwner {
   remote: { abort(error: DbError): void; readonly forLock: boolean } | undefined
   /** In a cluster, where DDL may have passed this node by: what to wait for before a weak lock of the table counts. */
   admission: ((table: string, mode: number) => Promise<void> | undefined) | undefined
+
+  /** Limits the buffered writes of its transactions. */
+  ceiling: WriteCeiling | undefined
 
   /** The latest wait that found this owner among the holders of its lock. */
   blocked: LockWait | undefined

@@ -90,7 +90,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     this.id = id
     this.isolation = isolation
     this.readOnly = readOnly
-    this.overlay = new Overlay(store)
+    this.overlay = new Overlay(store, owner.ceiling)
     this.found = store.engine.found()
     this.startMicros = store.io.clock.wallMicros()
   }

@@ -60,6 +60,14 @@ export interface SpillPolicy extends SortSpace {
   readonly budget?: MemoryBudget | undefined
 }
 
+/** A further limit on one transaction's buffered writes, such as its role's. */
+export interface WriteCeiling {
+  /** Values spill above this size. */
+  readonly spillBytes: number
+  /** Sets the bytes that the writes hold. Throws out_of_memory if they have grown past the limit. */
+  holdWrites(bytes: number): void
+}
+
 /** The bytes of a version. The value follows the key. */
 export interface OverlayEntry {
   slab: Slab
@@ -104,6 +112,7 @@ export class Overlay {
   /** Bytes written, superseded versions included. */
   bytes = 0
   readonly #policy: SpillPolicy
+  readonly #ceiling: WriteCeiling | undefined
   #storages = noStorages
   readonly #places: StorageWrites[] = []
   #records = noInts
@@ -124,8 +133,9 @@ export class Overlay {
   #streak = 0
   #streakStatement = 0
 
-  constructor(policy: SpillPolicy) {
+  constructor(policy: SpillPolicy, ceiling?: WriteCeiling) {
     this.#policy = policy
+    this.#ceiling = ceiling
   }
 
   get empty(): boolean {
@@ -427,6 +437,7 @@ export class Overlay {
   close(): void {
     this.#file?.close()
     if (this.#staged !== undefined) for (const staged of this.#staged) staged.rollback(0)
+    if (this.#charged > 0) this.#ceiling?.holdWrites(0)
     this.#charge(-this.#charged)
     this.#policy.memory.release(this.#keyBytes)
     this.#keyBytes = 0
@@ -467,7 +478,8 @@ export class Overlay {
       this.#end = sharedAt += size
       return
     }
-    const { spill, spillBytes, memory } = this.#policy
+    const { spill, memory } = this.#policy
+    const spillBytes = Math.min(this.#policy.spillBytes, this.#ceiling?.spillBytes ?? Number.POSITIVE_INFINITY)
     this.#chargeKeys()
     const spills =
       this.#charged > spillBytes || this.#file !== undefined || (memory.isExhausted && this.#charged > maxSlabBytes)
@@ -477,6 +489,7 @@ export class Overlay {
     this.#end = Math.max(length, Math.min(maxSlabBytes, spillBytes, Math.max(minSlabBytes, this.bytes)))
     this.#slabs.push(slabOf(new Uint8Array(this.#end)))
     this.#charge(this.#end)
+    this.#ceiling?.holdWrites(this.#charged + this.#keyBytes)
   }
 
   /** Keys and their locks cannot be spilled. Throws out_of_memory if they take too much of a budget that the user chose. */

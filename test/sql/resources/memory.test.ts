@@ -64,6 +64,23 @@ test('a role cannot pass or raise its ceiling', async () => {
   await until('the release', 60_000, () => s.database.memory.used === 0)
 })
 
+test('uncommitted writes count against a role’s ceiling', async () => {
+  await using s = await server()
+  await s.admin.query(`create role app login; alter role app set lattice.role_memory = '4MB';
+    create table t (id int primary key, body text); grant all on t to app;
+    insert into t select n, 'x' from generate_series(1, 60000) n`)
+  const [first, second] = [await s.connect('app'), await s.connect('app')]
+  const update = (from, to) => `update t set body = body || 'x' where id between ${from} and ${to}`
+  await assert.rejects(first.query(update(1, 60_000)), { code: '53200', detail: /lattice.role_memory/ })
+  await first.query(`begin; ${update(1, 16_000)}`)
+  await assert.rejects(second.query(update(20_001, 36_000)), { code: '53200', detail: /lattice.role_memory/ })
+  await first.query('commit')
+  await second.query(update(20_001, 36_000))
+  // Values of three times the ceiling spill.
+  await second.query('update t set body = repeat(md5(id::text), 100) where id <= 4000')
+  assert.equal(await s.admin.one("select memory_bytes < 1e5 from lattice_role_usage where role = 'app'"), true)
+})
+
 test('a feed loads the large values of a commit in bounded batches', async () => {
   await using s = await server({ feedBatchBytes: 100_000 })
   await s.admin.query(`create table mail (id int primary key, seen bool, body text);

@@ -19,6 +19,7 @@ const usage = probe('role-usage', (database) => {
   const shares = [...database.io.scheduler.shares].filter(([oid]) => oid === 0 || catalog.role(oid) !== undefined)
   return shares.map(([oid, { cpuMicros, waitMicros, waiting, rejected }]) => {
     const sessions = byRole.get(oid) ?? []
+    const memory = database.memory.role(oid)
     const limit = sessions.at(-1)?.cachedSettings.roleMemory
     return {
       role: catalog.role(oid)?.name ?? null,
@@ -28,7 +29,7 @@ const usage = probe('role-usage', (database) => {
       wait_ms: waitMicros / 1000,
       waiting,
       rejected,
-      memory_bytes: Math.round(database.memory.roleAccount(oid).used),
+      memory_bytes: Math.round(memory.sessions.used + memory.writes.used),
       memory_limit_bytes: Number.isFinite(limit) ? limit! : null,
     }
   })

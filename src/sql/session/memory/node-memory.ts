@@ -6,7 +6,7 @@
  *          ├─ feeds                                   above the limit            the largest statement fails
  *          └─ sessions ── role ── session ── statement
  */
-import { DbError, knobs, type MemoryAccount, probe } from '../../../base/index.ts'
+import { DbError, knobs, MemoryAccount, probe } from '../../../base/index.ts'
 import type { TransactionStore } from '../../../transaction/index.ts'
 
 /** The part of the heap that sessions may hold. Estimates are low, and results are copied. */
@@ -21,13 +21,19 @@ export interface MemoryHolder {
   fail(error: DbError): void
 }
 
+export interface RoleMemory {
+  readonly sessions: MemoryAccount
+  /** Its uncommitted writes. This account has no parent, because the store's account of transactions counts them too. */
+  readonly writes: MemoryAccount
+}
+
 export const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`
 
 export class NodeMemory {
   readonly sessions: MemoryAccount
   readonly plans: MemoryAccount
   readonly feeds: MemoryAccount
-  readonly roles = new Map<number, MemoryAccount>()
+  readonly roles = new Map<number, RoleMemory>()
   /** The sessions that hold any. */
   readonly holders = new Set<MemoryHolder>()
   /** Called while memory is scarce. */
@@ -52,8 +58,8 @@ export class NodeMemory {
     this.changed()
   }
 
-  roleAccount(role: number): MemoryAccount {
-    if (!this.roles.has(role)) this.roles.set(role, this.sessions.child())
+  role(role: number): RoleMemory {
+    if (!this.roles.has(role)) this.roles.set(role, { sessions: this.sessions.child(), writes: new MemoryAccount() })
     return this.roles.get(role)!
   }
 

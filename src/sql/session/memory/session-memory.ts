@@ -1,22 +1,26 @@
-/** A session's memory account: its statements, cursors, prepared statements and network buffers. */
+/** A session's memory account: its statements, cursors, prepared statements and network buffers. It also enforces the role's ceiling. */
 import { DbError, knobs, type MemoryAccount } from '../../../base/index.ts'
+import type { WriteCeiling } from '../../../transaction/index.ts'
 import type { StatementMemory } from '../../execute/session.ts'
 import type { CommandContext } from '../contexts.ts'
-import { type MemoryHolder, mebibytes, type NodeMemory } from './node-memory.ts'
+import { type MemoryHolder, mebibytes, type NodeMemory, type RoleMemory } from './node-memory.ts'
 
-export class SessionMemory implements StatementMemory, MemoryHolder {
+export class SessionMemory implements StatementMemory, MemoryHolder, WriteCeiling {
   readonly account: MemoryAccount
   readonly statements = new Set<{ release(): void }>()
   readonly #session: CommandContext
   readonly #node: NodeMemory
-  readonly #role: MemoryAccount
+  readonly #role: RoleMemory
+  readonly #writes: MemoryAccount
   #settings: Map<string, number> | undefined
 
   constructor(session: CommandContext) {
     this.#session = session
     this.#node = session.database.memory
-    this.#role = this.#node.roleAccount(session.processId === 0 ? 0 : session.authenticated)
-    this.account = this.#role.child()
+    this.#role = this.#node.role(session.processId === 0 ? 0 : session.authenticated)
+    this.account = this.#role.sessions.child()
+    this.#writes = this.#role.writes.child()
+    session.owner.ceiling = this
   }
 
   get state(): MemoryHolder['state'] {
@@ -43,14 +47,28 @@ export class SessionMemory implements StatementMemory, MemoryHolder {
     this.charge(bytes)
   }
 
+  get spillBytes(): number {
+    return this.#session.cachedSettings.roleMemory / 8
+  }
+
+  holdWrites(bytes: number): void {
+    const grows = bytes > this.#writes.used
+    this.#writes.resize(bytes)
+    if (grows) this.#requireOfRole(0)
+  }
+
   #require(bytes: number): void {
+    this.#requireOfRole(bytes)
+    this.#node.require(this, bytes)
+  }
+
+  #requireOfRole(bytes: number): void {
     const { roleMemory } = this.#session.cachedSettings
-    if (this.#role.used + bytes > roleMemory)
+    if (this.#role.sessions.used + this.#role.writes.used + bytes > roleMemory)
       throw new DbError('out_of_memory', `role "${this.#session.options.user}" exceeds its memory limit`, {
         detail: `Its sessions on this node may hold ${mebibytes(roleMemory)} together (lattice.role_memory).`,
-        hint: 'Run fewer large statements at once. A superuser can raise the limit with ALTER ROLE.',
+        hint: 'Run fewer large statements at once, or write fewer rows in one transaction. A superuser can raise the limit with ALTER ROLE.',
       })
-    this.#node.require(this, bytes)
   }
 
   requireForCall(bytes: number): void {
@@ -90,6 +108,7 @@ export class SessionMemory implements StatementMemory, MemoryHolder {
 
   close(): void {
     this.account.close()
+    this.#writes.close()
     this.charge(0)
   }
 }

@@ -97,4 +97,12 @@ export const resourcePlants: readonly Plant[] = [
     test: 'test/sql/resources/default-threads.test.ts',
     guards: /moved query/,
   },
+  {
+    name: 'writes-pass-role-ceiling',
+    breaks: 'A role holds any amount of memory in uncommitted writes.',
+    edits: [{ file: 'sql/session/memory/session-memory.ts', find: 'if (grows) this.#requireOfRole(0)', replace: '' }],
+    wishes: {},
+    test: 'test/sql/resources/memory.test.ts',
+    guards: /uncommitted writes count/,
+  },
 ]

@@ -43,6 +43,8 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15006\tlattice_drop_hints\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t0\t0\t20\t\t\\N\t\\N\t\\N\t\\N\tlattice_drop_hints',
     '14700\tlattice_scrub\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t0\t0\t20\t\t\\N\t\\N\t\\N\t\\N\tlattice_scrub',
     '15095\tlattice_finalize_upgrade\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t0\t0\t23\t\t\\N\t\\N\t\\N\t\\N\tlattice_finalize_upgrade',
+    '14711\tlattice_commit_outcome\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t1\t0\t16\t25\t\\N\t\\N\ttoken\t\\N\tlattice_commit_outcome',
+    '14712\tlattice_commit_result\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t1\t0\t114\t25\t\\N\t\\N\ttoken\t\\N\tlattice_commit_result',
     '15020\tlattice_changes\t11\t12\t1\t1000\t0\t-\tf\tf\tf\tf\tt\tv\tu\t3\t2\t2249\t2205 25 23\t2205 25 23 25 1184 25 16 25 114 114 114\ti i i o o o o o o o o\trelation after wait_ms position committed_at operation ends_commit table_name new_row old_row column_types\tNULL::text, 0\tlattice_changes',
     '15021\tlattice_subscribe\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t2\t0\t23\t25 1009\t\\N\t\\N\tquery parameters\t\\N\tlattice_subscribe',
     '15024\tlattice_subscribe\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t3\t0\t23\t25 1009 1009\t\\N\t\\N\tquery parameters identity\t\\N\tlattice_subscribe',

@@ -79,6 +79,7 @@ export const formats = {
   protection: { title: 'protected timestamp', current: 1, oldest: 1, media: ['disk', 'peer'] },
   replicationSlot: { title: 'replication slot', current: 1, oldest: 1, media: ['disk', 'peer'] },
   subscription: { title: 'subscription', current: 2, oldest: 1, media: ['disk', 'peer'] },
+  commitRecord: { title: 'commit token record', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** The states, index entries and messages of the HTTP broker's topics. */
   topic: { title: 'broker topic', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** The backup source id, backup schedules and archive leases. */
@@ -184,6 +185,8 @@ export const storageIds = {
   /** The backup source id, backup schedules and archive leases. */
   backups: 14,
   subscriptions: 15,
+  /** The outcomes of commit tokens. */
+  commitRecords: 16,
   /** Tables and indexes have ids from here on. */
   firstUser: 16_384,
 } as const

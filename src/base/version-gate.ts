@@ -62,6 +62,7 @@ export const lastRelease = {
   clusterVersion: 4,
   /** Where its VERSIONS file differs from this release's. */
   diskFormats: { indexEntries: 2, catalog: 4, job: 2, subscription: 1 } as Readonly<Record<string, number>>,
+  unknownFormats: ['commitRecord'],
 } as const
 
 /**
@@ -86,6 +87,7 @@ export const since = {
   rowFormat2: 4,
   segments: 4,
   clockRounds: 5,
+  commitTokens: 5,
   concurrentIndexDrops: 5,
   exclusionDigests: 5,
   postgres18Definitions: 5,
@@ -98,7 +100,9 @@ export const since = {
 export function diskFormatsAt(version: number): Readonly<Record<string, number>> {
   if (version < lastRelease.clusterVersion) return previousRelease.diskFormats
   const newest = Object.fromEntries([...formatsOn('disk')].map(([name, { current }]) => [name, current]))
-  return version === lastRelease.clusterVersion ? { ...newest, ...lastRelease.diskFormats } : newest
+  if (version > lastRelease.clusterVersion) return newest
+  for (const name of lastRelease.unknownFormats) delete newest[name]
+  return { ...newest, ...lastRelease.diskFormats }
 }
 
 export class VersionGate {

@@ -46,9 +46,11 @@ import type { SqlDiagnostics } from '../sql/ports/diagnostics.ts'
 import type { SqlStreams } from '../sql/ports/stream.ts'
 import { Database, type DatabaseOptions } from '../sql/session/database/database.ts'
 import { clearTemporaryFiles } from '../sql/session/database/spill-files.ts'
+import { CommitRecords } from '../sql/session/failover/commit-records.ts'
 import { SystemSettings } from '../sql/session/settings/system-settings.ts'
 import type { SqlDatabase } from '../sql/session-api.ts'
 import { registerCatalogFunctions } from '../sql/system/functions/catalog-functions.ts'
+import { registerCommitFunctions } from '../sql/system/functions/commit-functions.ts'
 import { registerEncryptionFunctions } from '../sql/system/functions/encryption-functions.ts'
 import { registerInformationFunctions } from '../sql/system/functions/information-functions.ts'
 import { registerPrivilegeFunctions } from '../sql/system/functions/privilege-functions.ts'
@@ -70,6 +72,7 @@ export async function openDatabase(
     services: [
       (opened, given) => new BackupService(opened, given),
       (opened) => new SystemSettings(opened),
+      (opened) => new CommitRecords(opened),
       (opened) => new AutoAnalyze(opened),
       (opened) => new Reclaimer(opened),
       (opened) => new TimeSeriesService(opened),
@@ -142,6 +145,7 @@ export async function registerBuiltins(): Promise<void> {
   registerEncryptionFunctions()
   registerTypeFacts()
   registerUpgradeFunctions()
+  registerCommitFunctions()
   registerDocumentFunctions()
   sharedTableHooks.add(ttlHooks)
   registerPlacement()

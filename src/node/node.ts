@@ -12,7 +12,7 @@
 
 import { DbError, version } from '../base/index.ts'
 import type { SqlDiagnostics } from '../database/index.ts'
-import type { Io } from '../io/index.ts'
+import { type Io, sleep } from '../io/index.ts'
 import { backupServiceOf } from '../operations/backup/backup-service.ts'
 import { Database } from '../sql/session/database/database.ts'
 import type { TransactionStore } from '../transaction/index.ts'
@@ -330,12 +330,14 @@ class StartingNode {
 
   async #stop(): Promise<void> {
     const { io } = this.#options
+    const wasReady = this.#unready === undefined
     this.#unready = 'stopping'
     for (const port of this.#certificates) port.stop()
     if (this.#opened !== undefined) io.log.info('stopping', { clients: this.#pg?.stats().connections })
     this.#decommissioning?.stop()
     for (const webhook of this.#webhooks) webhook.stop()
-    if (this.#member !== undefined) await drain(this.#member.opened)
+    const noticeMs = wasReady ? this.#config.drainSeconds * 1000 : 0
+    await Promise.all([this.#member && drain(this.#member.opened), noticeMs > 0 && sleep(io.tasks, noticeMs)])
     await this.#pg?.stop(this.#config.graceSeconds * 1000)
     await this.#http?.endConsoleSessions()
     await this.#options.supervision?.drained()

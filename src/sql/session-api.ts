@@ -66,6 +66,26 @@ export function tooManyUnread(): DbError {
   })
 }
 
+/** The names of the ParameterStatus messages for failover. docs/reference/failover.md specifies them. */
+export const tokenReport = 'lattice.commit_token'
+export const stateReport = 'lattice.session_state'
+export const drainReport = 'lattice.draining'
+
+/** The changes of a session's state since its last report. */
+export interface SessionReport {
+  /** All that differ from the session's defaults. */
+  readonly settings?: readonly (readonly [name: string, value: string])[]
+  /** All that the session listens on. */
+  readonly channels?: readonly string[]
+  /** A PREPARE statement, the contents of a Parse message, or null for a statement that is gone. */
+  readonly statements?: readonly (readonly [
+    name: string,
+    definition: string | { readonly text: string; readonly types: readonly number[] } | null,
+  ])[]
+  /** The state that cannot move, or null once there is none. */
+  readonly pinned?: string | null
+}
+
 export interface SessionEvents {
   notice(notice: Notice): void
   /** A reported setting changed (ParameterStatus). */
@@ -82,6 +102,10 @@ export interface SqlSession {
   readonly secretKey: number
   /** Settings to report at start, in order (server_version, client_encoding, DateStyle, TimeZone, …). */
   reported(): Iterable<readonly [name: string, value: string]>
+  /** Reports the commit token and the session's state, if they have changed. Call before each ReadyForQuery. */
+  reportChanges?(report: (name: string, value: string) => void): void
+  /** Set if the client can move the session to another node. 'listening': it needs this one until it has the next. */
+  readonly mobility?: 'movable' | 'listening' | undefined
   readonly types: TypeContext
   events: SessionEvents
   /** 'I' idle, 'T' in a transaction, 'E' in a failed one. */
@@ -123,8 +147,8 @@ export interface SqlSession {
   readonly statements: Map<string, Prepared>
   readonly portals: Portals
 
-  /** Makes the running or next statement fail with query_canceled. */
-  cancel(): void
+  /** Makes the running or next statement fail, by default with query_canceled. */
+  cancel(error?: DbError): void
   /** Rolls back, drops temporary tables, releases locks. */
   close(): void
 }

@@ -14,6 +14,8 @@ export const serviceKnobs = {
   messagesPerTurn: threshold(512, 1, 3),
   /** A larger input buffer is not reused. */
   maxReusedInputBytes: threshold(64 * 1024, 16),
+  /** A client's old and new session both listen for this long when it moves. */
+  listenOverlapMs: threshold(100, 50),
   /** Reading from the socket pauses above this many unread bytes. */
   publisherReadAheadBytes: threshold(1 << 20, 4096),
   /** Replication data that is decoded without yielding. */
@@ -178,5 +180,7 @@ export const serviceProbes = [
   'copyRestarted',
   'copyResumed',
   'incrementalLiveQueries',
+  'requestResumed',
+  'responseRebuilt',
   'sharedLiveBinding',
 ] as const

@@ -106,6 +106,8 @@ export const sqlKnobs = {
   longStatementLength: threshold(10_000, 100),
   /** The first delay before an autocommit statement is retried. It doubles, with jitter. */
   firstStatementRetryMs: threshold(2, 1, 20),
+  /** Expired commit records that one transaction deletes. */
+  sweptCommitRecords: threshold(2000, 2),
 }
 
 export const sqlProbes = [
@@ -117,4 +119,5 @@ export const sqlProbes = [
   'listTemplates',
   'planReuse',
   'catalogSearch',
+  'commitTokenFenced',
 ] as const

@@ -21,7 +21,7 @@ import { type StoreExit, StoreProcess } from './store-process.ts'
 const firstBackoffMs = 100
 /** Also the time for which a store must run to reset its back-off. */
 const maxBackoffMs = 30_000
-/** The time, beyond `graceSeconds`, after which a store that has not stopped is killed. */
+/** The time, beyond `drainSeconds` and `graceSeconds`, after which a store that has not stopped is killed. */
 const stopMs = 20_000
 /** Accepted connections that wait for a store. Further ones are closed. */
 const maxBacklog = 4_096
@@ -177,7 +177,7 @@ class Supervisor {
     for (const { socket } of this.#backlog.splice(0)) socket.destroy()
     const stores = [...this.#running.values()]
     for (const store of stores) store.send({ kind: 'drain' })
-    const late = this.#io.tasks.after(this.#config.graceSeconds * 1000 + stopMs, () => {
+    const late = this.#io.tasks.after((this.#config.drainSeconds + this.#config.graceSeconds) * 1000 + stopMs, () => {
       for (const { child } of stores) child.kill('SIGKILL')
     })
     const exits = await Promise.all(stores.map(({ exited }) => exited))

@@ -20,7 +20,7 @@ export interface DiscoveryOptions {
 }
 
 /** Replaces these parts of the connection string for one session. */
-type Login = Pick<RemoteAddress, 'user' | 'password' | 'database' | 'parameters'>
+export type Login = Partial<Pick<RemoteAddress, 'user' | 'password' | 'database' | 'parameters'>>
 
 const failuresToOpen = 3
 const maxCooldownFactor = 32
@@ -68,15 +68,16 @@ export class Balancer {
     for (const host of address.hosts) this.#add(host, true)
   }
 
-  /** Opens a session on the least loaded node that accepts one. Seeds are the last resort. */
-  async connect(login?: Login, address?: string): Promise<RemoteChannel> {
+  /**
+   * Opens a session on the least loaded node that accepts one, or else on a seed.
+   * @param insists then also tries the nodes whose breaker is open or that were not serving, since they may have restarted
+   */
+  async connect(login?: Login, address?: string, insists = false): Promise<RemoteChannel> {
     const tried: Node[] = []
+    const next = (): Node | undefined =>
+      this.#pick(tried) ?? (insists ? [...this.#nodes.values()].find((node) => !tried.includes(node)) : undefined)
     let failure = new DbError('connection_failure', 'no node is available: all circuit breakers are open')
-    for (
-      let node = (address && this.#nodes.get(address)) || this.#pick(tried);
-      node !== undefined;
-      node = this.#pick(tried)
-    ) {
+    for (let node = (address && this.#nodes.get(address)) || next(); node !== undefined; node = next()) {
       tried.push(node)
       try {
         return await this.#connectTo(node, login)
@@ -89,7 +90,7 @@ export class Balancer {
   }
 
   addressOf(channel: Channel): string | undefined {
-    return this.#nodeOf.get(channel)?.address
+    return this.#nodeOf.get(channel.connection ?? channel)?.address
   }
 
   /** Whether one more session on the node keeps the sessions balanced. */
@@ -100,7 +101,7 @@ export class Balancer {
 
   /** Call when a session has completed a request. Returns true if another node should have the session instead. */
   completed(channel: Channel): boolean {
-    const node = this.#nodeOf.get(channel)!
+    const node = this.#nodeOf.get(channel.connection ?? channel)!
     node.requests++
     node.failures = 0
     void this.refresh().catch(() => {})

@@ -45,6 +45,12 @@ export interface Channel {
   readonly broken: boolean
   /** Set with `broken` if the server has certainly not begun the last request, and no transaction was open. */
   readonly wasRefused?: boolean
+  /** Set with `broken` if the error that ended the session tells whether its last request has had an effect. */
+  readonly isOutcomeKnown?: boolean
+  /** Set with `broken` if the session had state that failover could not move. Its user must get this error. */
+  readonly lostState?: DbError | undefined
+  /** With failover: the channel of the session's current node. */
+  readonly connection?: Channel
   /** As `pg_backend_pid()` returns it. */
   readonly processId: number
   onMessage: (message: Message) => void

@@ -17,7 +17,7 @@ interface Waiter {
 export class Pool {
   /** Set with a balancer. */
   keyRoutes: KeyRoutes | undefined
-  readonly #connect: () => Promise<Channel>
+  readonly #connect: (address?: string) => Promise<Channel>
   readonly #max: number
   readonly #balancer: Balancer | undefined
   readonly #idle = new Set<Channel>()
@@ -25,10 +25,12 @@ export class Pool {
   readonly #all = new Set<Channel>()
   #preferred: Channel | undefined
   readonly #waiting: Waiter[] = []
+  /** The error of an idle session whose state was lost. The next call gets it. */
+  #lostState: DbError | undefined
   #opening = 0
   #closed = false
 
-  constructor(connect: () => Promise<Channel>, max: number, balancer?: Balancer) {
+  constructor(connect: (address?: string) => Promise<Channel>, max: number, balancer?: Balancer) {
     this.#balancer = balancer
     this.#connect = connect
     this.#max = max
@@ -40,6 +42,9 @@ export class Pool {
    */
   async acquire(address?: string): Promise<Channel> {
     if (this.#closed) throw closed()
+    const lost = this.#lostState
+    this.#lostState = undefined
+    if (lost !== undefined) throw lost
     const preferred = this.#preferred
     if (preferred?.broken === false && this.#idle.delete(preferred)) return preferred
     if (address !== undefined) {
@@ -67,7 +72,7 @@ export class Pool {
     this.#opening++
     let channel: Channel
     try {
-      channel = await (address === undefined ? this.#connect() : this.#balancer!.connect(undefined, address))
+      channel = await this.#connect(address)
     } catch (error) {
       this.#opening--
       this.#replace()
@@ -79,6 +84,9 @@ export class Pool {
       throw closed()
     }
     this.#all.add(channel)
+    channel.onBroken = () => {
+      if (this.#idle.has(channel)) this.#lostState ??= channel.lostState
+    }
     return channel
   }
 

@@ -40,6 +40,15 @@ interface PreparedStatement {
   readonly parameterTypes: readonly number[]
 }
 
+/** A session that may change its connection (failover/failover-session.ts). */
+export interface MovingSocket extends Socket {
+  /** Its latest connection. */
+  readonly current: RemoteChannel
+  /** As in `Channel`. */
+  readonly lostState: DbError | undefined
+  readonly isOutcomeKnown: boolean
+}
+
 export class RemoteChannel implements Channel {
   readonly #io: Io
   readonly #address: RemoteAddress
@@ -53,9 +62,13 @@ export class RemoteChannel implements Channel {
   #socket!: Socket
   /** Set by `handOver`. */
   #driver: Socket | undefined
+  /** Set by `tap`. */
+  #tap: ((frame: wire.FrameReader) => void) | undefined
+  /** Set by `over`, and then the same as `#socket`. */
+  #moving: MovingSocket | undefined
   #authenticator: Authenticator | undefined
   #exchange: Exchange | undefined
-  processId = 0
+  #processId = 0
   #secretKey = new Uint8Array(0)
   #nextStatement = 1
   #nextCursor = 1
@@ -101,6 +114,46 @@ export class RemoteChannel implements Channel {
     })
   }
 
+  /** Returns a channel on a session that has logged in already. */
+  static over(session: MovingSocket): RemoteChannel {
+    const { current } = session
+    const channel = new RemoteChannel(current.#io, current.#address, current.#place)
+    for (const [name, value] of current.settings) if (!name.startsWith('lattice.')) channel.settings.set(name, value)
+    channel.#moving = session
+    channel.#attach(session)
+    return channel
+  }
+
+  /** The channel that has the connection to the server. */
+  get connection(): RemoteChannel {
+    return this.#moving?.current ?? this
+  }
+
+  get processId(): number {
+    return this.connection.#processId
+  }
+
+  get lostState(): DbError | undefined {
+    return this.#moving?.lostState
+  }
+
+  get isOutcomeKnown(): boolean {
+    return this.#moving?.isOutcomeKnown === true
+  }
+
+  /** Passes all later messages to the caller, who writes to the returned socket. */
+  tap(receive: (frame: wire.FrameReader) => void): Socket {
+    this.#tap = receive
+    return this.#socket
+  }
+
+  /** Closes the connection at once. That does not count as a loss. */
+  abort(): void {
+    this.#closing = true
+    this.#end(false)
+    this.#socket.destroy()
+  }
+
   /** Aborts the signal when connect_timeout expires. */
   async #withinTimeout(body: (signal: AbortSignal) => Promise<void>): Promise<void> {
     const { connectTimeoutMs } = this.#address
@@ -123,13 +176,17 @@ export class RemoteChannel implements Channel {
 
   async #open(signal: AbortSignal): Promise<void> {
     const { socket, binding } = await openSocket(this.#io, this.#address, this.#place, signal)
-    this.#socket = socket
     this.#authenticator = new Authenticator(this.#io, this.#address, binding)
+    this.#attach(socket)
+    startupMessage(this.#out, this.#address)
+    await this.#begin().toEnd()
+  }
+
+  #attach(socket: Socket): void {
+    this.#socket = socket
     socket.onClose((error) => this.#lose(error))
     socket.onDrain(() => this.#drain())
     socket.onData((chunk) => (this.#driver === undefined ? this.#receive(chunk) : this.#forward(this.#driver, chunk)))
-    startupMessage(this.#out, this.#address)
-    await this.#begin().toEnd()
   }
 
   /** Completes another driver's startup on this new session, and from then on only passes bytes between the two. */
@@ -137,7 +194,7 @@ export class RemoteChannel implements Channel {
     const out = new ByteWriter(512)
     out.raw(authenticationOk)
     for (const [name, value] of this.settings) writeParameterStatus(out, name, value)
-    writeBackendKey(out, this.processId, Buffer.from(this.#secretKey).readUInt32BE())
+    writeBackendKey(out, this.processId, Buffer.from(this.connection.#secretKey).readUInt32BE())
     writeReady(out, 'I')
     this.#driver = driver
     const socket = this.#socket
@@ -167,6 +224,10 @@ export class RemoteChannel implements Channel {
     try {
       this.#frames.feed(chunk)
       while (this.#frames.next()) {
+        if (this.#tap !== undefined) {
+          this.#tap(this.#frames)
+          continue
+        }
         this.#body.open(this.#frames)
         this.#message(this.#frames.type, this.#body)
         this.#isUnanswered = false
@@ -207,7 +268,7 @@ export class RemoteChannel implements Channel {
         this.#flush()
         return
       case backend.backendKeyData:
-        this.processId = body.u32()
+        this.#processId = body.u32()
         this.#secretKey = Uint8Array.from(body.buffer.subarray(body.at, body.end))
         return
       case backend.notification: {
@@ -295,8 +356,8 @@ export class RemoteChannel implements Channel {
   #begin(manner: RowManner = 'objects', isSimple = false): Exchange {
     if (this.broken) {
       this.#out.reset()
-      this.wasRefused = this.status === 'I'
-      throw new DbError('connection_failure', 'the connection to the server was lost')
+      this.wasRefused = this.status === 'I' && this.lostState === undefined
+      throw this.lostState ?? new DbError('connection_failure', 'the connection to the server was lost')
     }
     const exchange = new Exchange(manner)
     this.#exchange = exchange
@@ -515,9 +576,9 @@ export class RemoteChannel implements Channel {
   cancel(): void {
     const exchange = this.#exchange
     if (exchange === undefined || this.broken) return
-    void this.#requestCancel()
+    void this.connection.#requestCancel()
     const timer = repeat(this.#io.tasks, cancelAgainMs, () => {
-      if (this.#exchange === exchange && !this.broken) void this.#requestCancel()
+      if (this.#exchange === exchange && !this.broken) void this.connection.#requestCancel()
       else timer.cancel()
     })
   }

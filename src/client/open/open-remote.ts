@@ -7,8 +7,9 @@
 import { nodeIo } from '../../io/node/index.ts'
 import { parseConnectionString } from '../../wire/pg-client/connection-string.ts'
 import type { Client } from '../client.ts'
-import { Balancer, type DiscoveryOptions } from '../connection/balancer.ts'
+import { Balancer, type DiscoveryOptions, type Login } from '../connection/balancer.ts'
 import { RemoteChannel } from '../connection/remote-channel.ts'
+import { checkFailover, connectWithFailover, type FailoverOptions } from '../failover/index.ts'
 import { SessionClient } from '../session/session-client.ts'
 import type { DirectoryOptions } from './directory-options.ts'
 import { withEndpoint } from './pg-endpoint.ts'
@@ -30,6 +31,13 @@ export interface OpenOptions extends DirectoryOptions {
    *   await open('postgres://db1,db2/shop', { discovery: true })
    */
   readonly discovery?: boolean | DiscoveryOptions
+  /**
+   * Moves sessions away from a node that drains or crashes, resolves lost commits and replays open transactions.
+   * Default: on for `createPool`, and for the client's own calls with `discovery`.
+   *
+   *   await open('postgres://balancer/shop', { failover: { timeoutMs: 30_000 } })
+   */
+  readonly failover?: boolean | FailoverOptions
   /**
    * Lets several processes open a directory. One owns it and the others attach, and one of them takes over when the owner
    * ends. Other targets accept the option, so that one call serves development and production.
@@ -81,13 +89,25 @@ export async function openRemote(target: string, options: OpenOptions = {}): Pro
     password: options.password ?? parsed.password,
     database: options.database ?? parsed.database,
   }
+  const failover = typeof options.failover === 'object' ? options.failover : {}
+  checkFailover(failover)
   const io = nodeIo({ log: silent })
   const discovery = options.discovery ?? parsed.discovery
   // A pool for an ORM discovers nodes unless told not to.
   const poolBalancer =
     discovery === false ? undefined : new Balancer(io, address, typeof discovery === 'object' ? discovery : {})
   const balancer = discovery ? poolBalancer : undefined
-  const endpoint = new RemoteEndpoint(io, address, poolBalancer)
+  const connectAs = (by: Balancer | undefined, login: Login, node?: string): Promise<RemoteChannel> => {
+    const moves = options.failover !== false
+    const open = (added: ReadonlyMap<string, string>): Promise<RemoteChannel> => {
+      const all = { ...login, parameters: new Map([...added, ...(login.parameters ?? parameters)]) }
+      const preferred = node
+      node = undefined
+      return by?.connect(all, preferred, moves) ?? RemoteChannel.connect(io, { ...address, ...all })
+    }
+    return moves ? connectWithFailover(io, open, failover) : open(new Map())
+  }
+  const endpoint = new RemoteEndpoint(address, poolBalancer, (login) => connectAs(poolBalancer, login))
   const connect = () => balancer?.connect() ?? RemoteChannel.connect(io, address)
   const onClose = async (): Promise<void> => {
     endpoint.close()
@@ -98,6 +118,7 @@ export async function openRemote(target: string, options: OpenOptions = {}): Pro
   const client = new SessionClient({
     io,
     connect,
+    connectMoving: (options.failover ?? discovery) ? (node) => connectAs(balancer, {}, node) : undefined,
     maxSessions,
     onClose,
     balancer,

@@ -18,7 +18,7 @@ import { requireTarget } from './directory-path.ts'
 import { openLocal } from './open-local.ts'
 import { type OpenOptions, openRemote } from './open-remote.ts'
 
-const sessionSettings = ['user', 'password', 'database', 'applicationName', 'maxSessions', 'discovery']
+const sessionSettings = ['user', 'password', 'database', 'applicationName', 'maxSessions', 'discovery', 'failover']
 
 /**
  * Opens a database. Raises connection_failure, invalid_password and the like for a remote one; lock_file_exists,

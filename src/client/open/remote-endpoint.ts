@@ -1,18 +1,18 @@
 /**
  * Gives node-postgres sessions that this client has opened. The client chooses the node, sets up TLS and authenticates, as
- * for its own sessions. The driver is told that its login succeeded, and then talks to the server directly.
+ * for its own sessions. The driver is told that its login succeeded, and then talks to the server through that session.
  */
 import type { Duplex } from 'node:stream'
 import { asDbError, DbError } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
-import type { Io, Socket } from '../../io/index.ts'
+import type { Socket } from '../../io/index.ts'
 import { FrameReader } from '../../wire/index.ts'
 import { writeError } from '../../wire/pg/server-messages.ts'
 import { readFirstMessage, type StartupMessage } from '../../wire/pg/startup.ts'
 import type { RemoteAddress } from '../../wire/pg-client/connection-string.ts'
-import type { Balancer } from '../connection/balancer.ts'
+import type { Balancer, Login } from '../connection/balancer.ts'
 import { closed } from '../connection/pool.ts'
-import { RemoteChannel } from '../connection/remote-channel.ts'
+import type { RemoteChannel } from '../connection/remote-channel.ts'
 import { DriverStream } from './driver-stream.ts'
 import type { PgEndpoint } from './pg-endpoint.ts'
 
@@ -46,16 +46,16 @@ export class RemoteEndpoint implements PgEndpoint {
   readonly user: string
   readonly database: string
   readonly isRemote = true
-  readonly #io: Io
+  readonly #open: (login: Login) => Promise<RemoteChannel>
   readonly #address: RemoteAddress
   readonly #balancer: Balancer | undefined
   readonly #streams = new Map<Duplex, RemoteChannel | undefined>()
   #closed = false
 
-  constructor(io: Io, address: RemoteAddress, balancer: Balancer | undefined) {
+  constructor(address: RemoteAddress, balancer: Balancer | undefined, open: (login: Login) => Promise<RemoteChannel>) {
     this.user = address.user
     this.database = address.database
-    this.#io = io
+    this.#open = open
     this.#address = address
     this.#balancer = balancer
   }
@@ -93,8 +93,7 @@ export class RemoteEndpoint implements PgEndpoint {
       parameters: new Map([...this.#address.parameters, ...startup.parameters]),
     }
     await this.#balancer?.refresh().catch(() => {})
-    const channel = await (this.#balancer?.connect(login) ??
-      RemoteChannel.connect(this.#io, { ...this.#address, ...login }))
+    const channel = await this.#open(login)
     if (stream.destroyed) return channel.close()
     this.#streams.set(stream, channel)
     channel.handOver(driver)

@@ -58,6 +58,8 @@ export interface SessionClientOptions {
   readonly io: Io
   /** Opens one more session. */
   readonly connect: () => Promise<Channel>
+  /** With failover: opens a session that outlives its node, for calls and LISTEN. It prefers the node at `address`. */
+  readonly connectMoving?: ((address?: string) => Promise<Channel>) | undefined
   readonly maxSessions: number
   /** Ends what the sessions were opened on. */
   readonly onClose: () => Promise<void>
@@ -92,11 +94,16 @@ export class SessionClient extends Statements implements Client {
     )
     this.#options = options
     this.#ownsPool = sharedPool === undefined
-    this.#pool = sharedPool ?? new Pool(options.connect, options.maxSessions, options.balancer)
+    this.#pool = sharedPool ?? new Pool((address) => this.#connectTo(address), options.maxSessions, options.balancer)
     this.#session = new LogicalSession(this.#pool)
     this.#live = new LiveQueries(io, (settings) => this.#connectWith(settings), options.mayFallSilent === true)
     if (options.balancer !== undefined)
       this.#pool.keyRoutes ??= new KeyRoutes(io.clock, (text) => this.#readKeyRoutes(text))
+  }
+
+  #connectTo(address?: string): Promise<Channel> {
+    const { connectMoving, balancer, connect } = this.#options
+    return connectMoving?.(address) ?? balancer?.connect(undefined, address) ?? connect()
   }
 
   async #readKeyRoutes(statement: string): Promise<string | null> {
@@ -197,9 +204,7 @@ export class SessionClient extends Statements implements Client {
   }
 
   async #subscribe(channel: string): Promise<Subscription> {
-    const subscription = await ChannelSubscription.open(await this.#options.connect(), channel, (over) =>
-      this.#untrack(over),
-    )
+    const subscription = await ChannelSubscription.open(await this.#connectTo(), channel, (over) => this.#untrack(over))
     this.#track(subscription)
     return subscription
   }

@@ -32,6 +32,20 @@ export const resetsSettings = only('reset|discard')
 /** Contains a statement that ends a transaction block. */
 export const endsBlock = new RegExp(`${start}(?:commit|end|${rollback})\\b`, 'i')
 
+export const startsWithBegin = new RegExp(`${first}(?:${begin})\\b`, 'i')
+export const beginsOnly = only(begin)
+
+/** A single statement that ends a block and does not chain another. */
+const ending = (verbs: string) => new RegExp(`${first}(?:${verbs})(?:\\s+(?:work|transaction))?\\s*(?:;\\s*)?$`, 'i')
+export const commitsOnly = ending('commit|end')
+export const rollsBackOnly = ending('rollback|abort')
+
+/** May have an effect that neither a rollback undoes nor a commit token records. Failover never repeats it. */
+export const hasOutsideEffects = anywhere(
+  String.raw`alter\s+system|(?:create|drop|alter)\s+(?:database|subscription)`,
+  String.raw`\b(?:lattice_(?!id\b|document_|graph_|commit_|key_routes)\w+|setval|pg_(?:(?:terminate|cancel)_backend|promote|logical_\w+|\w*replication_slot\w*))"?\s*\(`,
+)
+
 /** May change a setting beyond the current transaction. */
 export const changesSettings = anywhere(
   String.raw`set(?!\s+(?:local|transaction|constraints)\b)|reset|discard`,

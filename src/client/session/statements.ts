@@ -89,7 +89,8 @@ export abstract class Statements implements Queryable {
     if (!this.reportsUnknownOutcome || channel.broken || (channel.status !== 'I' && !endsBlock.test(text)))
       return send()
     return send().catch((cause: unknown) => {
-      if (!channel.broken || channel.wasRefused || (cause as DbError).code === 'io_error') throw cause
+      if (!channel.broken || channel.wasRefused || channel.isOutcomeKnown || (cause as DbError).code === 'io_error')
+        throw cause
       throw new DbError('statement_completion_unknown', 'the connection was lost, and the outcome is unknown', {
         hint: 'Check whether a write committed before repeating it.',
         cause,

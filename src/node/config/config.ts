@@ -70,7 +70,9 @@ const schema = v.strictObject({
   insecure: v.optional(v.boolean(), false),
   /** Require a password from every client, including local ones, even with `insecure`. */
   loopbackPasswords: v.optional(v.boolean(), false),
-  /** Seconds that running statements may continue after SIGTERM. */
+  /** Seconds after SIGTERM for which `/readyz` fails while clients are still served, so that a load balancer can react. */
+  drainSeconds: v.optional(seconds(0, 3600), 0),
+  /** Seconds that open transactions may continue after that. */
   graceSeconds: v.optional(seconds(0, 3600), 10),
   /** `certificate`, `key` and optionally `authority`, as PEM files: TLS for PostgreSQL clients. All three TLS settings take [`minVersion`, `maxVersion` and `ciphers`](../../../docs/operating/encryption.md#tls). */
   tls: v.optional(

@@ -278,6 +278,11 @@ export class BorrowedSession implements SessionLink {
     this.#session.cancel()
   }
 
+  /** Ends the running request, and the session, with 57P01. */
+  shutDown(): void {
+    this.#conversation.interrupt()
+  }
+
   /** The client is gone. A short write that it has sent still runs, as on the ordering thread. */
   abandon(): void {
     if (this.mayStream) this.cancel()

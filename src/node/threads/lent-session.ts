@@ -91,10 +91,10 @@ export class LentSession {
   }
 
   /** Returns false if the session is here already. */
-  recall(returned: () => void): boolean {
+  recall(returned: () => void, interrupts = false): boolean {
     if (this.#session.onWorker === undefined || this.#session.closed) return false
     this.#returned = returned
-    this.#lender.calls.tell('recall', this.#id)
+    this.#lender.calls.tell('recall', this.#id, interrupts)
     return true
   }
 

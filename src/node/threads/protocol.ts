@@ -150,7 +150,7 @@ export interface WorkerCalls extends PeerCalls {
 
   lend(connection: number, offer: SessionOffer): void
   /** Asks for the session as soon as its request has ended. */
-  recall(connection: number): void
+  recall(connection: number, interrupts: boolean): void
   cancel(connection: number, request: number): void
 }
 

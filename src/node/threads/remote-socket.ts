@@ -107,7 +107,7 @@ export class RemoteSocket implements Socket, SessionCarrier {
     this.session.offer(this.#receivedBytes, messageBytes)
   }
 
-  recall(returned: () => void): boolean {
-    return this.session?.recall(returned) ?? false
+  recall(returned: () => void, interrupts?: boolean): boolean {
+    return this.session?.recall(returned, interrupts) ?? false
   }
 }

@@ -59,8 +59,8 @@ export class SpreadSession implements SessionRelay {
     if (!this.#isLeaving) this.#remote.lend(session, messageBytes)
   }
 
-  recall(returned: () => void): boolean {
-    return this.#remote.recall(returned)
+  recall(returned: () => void, interrupts?: boolean): boolean {
+    return this.#remote.recall(returned, interrupts)
   }
 
   close(): void {

@@ -140,7 +140,8 @@ export class WorkerConnection {
     this.#session!.arrive()
   }
 
-  recall(): void {
+  recall(interrupts: boolean): void {
+    if (interrupts && this.#isRunning) this.#session?.shutDown()
     this.#isRecalled = true
     this.answer()
   }

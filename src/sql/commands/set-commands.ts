@@ -1,6 +1,6 @@
 /** SET, RESET, SHOW, SET ROLE and SESSION AUTHORIZATION. */
 
-import { DbError } from '../../base/index.ts'
+import { DbError, requireOrderingThread } from '../../base/index.ts'
 import { awaited } from '../execute/awaited.ts'
 import type { CallContext, CatalogAccess, CommandContext, TransactionControl } from '../session/contexts.ts'
 import type { Command } from '../session/portals/utility-portal.ts'
@@ -105,6 +105,10 @@ export function currentSetting(session: CallContext & TransactionControl, name: 
       return session.role === session.sessionRole ? 'none' : session.currentUser
     case 'session_authorization':
       return session.sessionUser
+    case 'lattice.commit_token':
+      requireOrderingThread()
+      session.commitTokens.refresh(false)
+      return session.commitTokens.text
     case 'is_superuser':
       return session.roleOf(session.role).superuser ? 'on' : 'off'
     default:

@@ -15,6 +15,7 @@ import type { PlanBuilder } from '../plan/scope.ts'
 import type { ConnectOptions, Portal, SqlSession } from '../session-api.ts'
 import type { LatestStatement } from './activity.ts'
 import type { Database } from './database/database.ts'
+import type { SessionTokens } from './failover/session-tokens.ts'
 import type { RoutineRuntime } from './modules.ts'
 import type { SessionPortals } from './portals/portals.ts'
 import type { CachedSettings } from './settings/cached-settings.ts'
@@ -110,6 +111,7 @@ export interface Waiting extends Shared<'memory' | 'task' | 'running' | 'blocker
 /** Work within the current transaction. */
 export interface TransactionAccess extends Shared<'relyOn' | 'requireWritable' | 'participants'> {
   readonly block: TransactionBlock
+  readonly commitTokens: SessionTokens
   readonly asOf: AsOf
   readonly deferred: DeferredChecks
   /** Returns the current transaction, and begins one if there is none. */
@@ -133,6 +135,8 @@ export interface ConnectionState extends Shared<'currvals'> {
   readonly advisory: SessionAdvisoryLocks
   readonly latestStatement: LatestStatement
   readonly startedMicros: number
+  /** Whether setseed() has been called. */
+  isSeeded: boolean
   /** Set while a worker thread runs the session's statements. `block.tx` is then only the mirror of its transaction. */
   onWorker: { readonly slot: SessionSlot; cancel(): void } | undefined
   dropTemporary(): void

@@ -43,6 +43,8 @@ import { Casts } from './casts.ts'
 import type { ClientSession, CommandContext } from './contexts.ts'
 import type { Database } from './database/database.ts'
 import { DiskSpill } from './database/spill-files.ts'
+import { SessionTokens } from './failover/session-tokens.ts'
+import { StateReports } from './failover/state-reports.ts'
 import { SessionMemory } from './memory/session-memory.ts'
 import type { RoutineRuntime } from './modules.ts'
 import { currentRow } from './portals/current-row.ts'
@@ -129,6 +131,9 @@ export class Session implements SqlSession, CommandContext {
   readonly #onClose = new Set<() => void>()
   readonly advisory = new SessionAdvisoryLocks(this)
   readonly effects: EffectLog = new EffectLog(this)
+  readonly commitTokens: SessionTokens = new SessionTokens(this)
+  readonly #reports: StateReports = new StateReports(this)
+  isSeeded = false
 
   constructor(database: Database, processId: number, databaseOid: number, role: number, options: ConnectOptions) {
     this.database = database
@@ -348,6 +353,13 @@ export class Session implements SqlSession, CommandContext {
       const value = name === 'is_superuser' ? (this.rights.superuser ? 'on' : 'off') : this.settings.get(name)
       yield [name, value]
     }
+  }
+  reportChanges(report: (name: string, value: string) => void): void {
+    this.#reports.send(report)
+  }
+  get mobility(): SqlSession['mobility'] {
+    if (!this.cachedSettings.tracksState) return undefined
+    return this.notifications.channels.size > 0 ? 'listening' : 'movable'
   }
   get status(): 'I' | 'T' | 'E' {
     return !this.block.isExplicit ? 'I' : this.block.failed ? 'E' : 'T'

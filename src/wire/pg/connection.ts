@@ -61,6 +61,7 @@ export class Connection {
   #spreadRound = 0
   #isRelayFull = false
   #isSocketClosed = false
+  #isStopping = false
   #socket: Socket
   #outbox: Outbox
   #frames = new FrameReader()
@@ -101,21 +102,19 @@ export class Connection {
     return this.#conversation?.statements ?? 0
   }
 
-  /** Ends the connection as soon as what runs on it is through. */
-  stop(): void {
+  /** Ends the connection with 57P01: once its session is idle, or with `interrupts` as soon as possible. */
+  stop(interrupts = false): void {
     this.answer()
-    if (this.#phase === 'closed' || (this.#relay ?? this.#carrier)?.recall(() => this.stop())) return
+    if (this.#phase === 'closed') return
+    this.#isStopping = true
+    if ((this.#relay ?? this.#carrier)?.recall(() => this.stop(interrupts), interrupts)) return
     if (this.#conversation === undefined) {
       this.#fatal(new DbError('admin_shutdown', 'terminating connection due to administrator command'))
       return
     }
-    this.#conversation.stop()
+    if (interrupts) this.#conversation.interrupt()
+    else this.#conversation.drain()
     if (this.#conversation.ended) this.#finish()
-  }
-
-  /** Makes what runs fail with query_canceled. */
-  cancel(): void {
-    this.#session?.cancel()
   }
 
   /** Ends the connection at once. */
@@ -238,7 +237,7 @@ export class Connection {
           if (handled % 8 === 0 && this.#session!.task.isSpent()) return YIELD
         }
       }
-      const lender = this.#phase === 'session' ? this.#lender() : undefined
+      const lender = this.#phase === 'session' && !this.#isStopping ? this.#lender() : undefined
       if (this.#conversation === undefined) this.#outbox.flush()
       else if (lender !== undefined) this.#flushToCarrier(lender, this.#conversation)
       else if (this.#conversation.takeFlushDue()) this.#context.rounds.flush(this.#outbox)

@@ -30,6 +30,7 @@ import {
 import type { Log } from '../../io/index.ts'
 import {
   type CopyStream,
+  drainReport,
   mostUnread,
   type Notice,
   type Portal,
@@ -88,6 +89,10 @@ const fatal: ReadonlySet<string> = new Set([
   'transaction_timeout',
 ])
 
+class Shutdown extends Failure {}
+
+const shutdown = (): DbError => new Shutdown('admin_shutdown', 'terminating connection due to administrator command')
+
 const startsWork = (type: number): boolean =>
   type === frontend.parse || type === frontend.bind || type === frontend.query
 
@@ -120,7 +125,7 @@ export class Conversation implements RowSink, SessionEvents {
   /** Where the row that is being written starts in the outbox, else -1. */
   #rowStart = -1
   #ended = false
-  #stopping = false
+  #draining: 'patient' | 'announced' | 'interrupting' | undefined
   /** Output that the client is entitled to see now, as PostgreSQL would send it. */
   #flushDue = false
   /** Statements begun since the start; a metric. */
@@ -144,9 +149,13 @@ export class Conversation implements RowSink, SessionEvents {
   greet(): void {
     const out = this.#outbox.writer
     for (const [name, value] of this.#session.reported()) messages.writeParameterStatus(out, name, value)
+    this.#session.reportChanges?.(this.#report)
     messages.writeBackendKey(out, this.#session.processId, this.#session.secretKey)
     messages.writeReady(out, this.#session.status)
   }
+
+  readonly #report = (name: string, value: string): void =>
+    messages.writeParameterStatus(this.#outbox.writer, name, value)
 
   /** True after Terminate or a fatal error: flush and close. */
   get ended(): boolean {
@@ -170,14 +179,32 @@ export class Conversation implements RowSink, SessionEvents {
     return due
   }
 
-  /** The node stops: what runs may end, nothing new begins. */
-  stop(): void {
-    this.#stopping = true
-    if ((this.#doing === idle || this.#doing === streaming) && !this.#ended) this.#refuse()
+  /** The node drains: the session ends with 57P01 as soon as it is idle. */
+  drain(): void {
+    this.#draining ??= 'patient'
+    if (this.#doing === streaming) this.terminate(shutdown())
+    else if (this.isReady) this.#leaveIfIdle()
   }
 
-  #refuse(): void {
-    this.#end(new Failure('admin_shutdown', 'terminating connection due to administrator command'))
+  /** The node's grace period is over: the session ends with 57P01 now, or after a commit in flight. */
+  interrupt(): void {
+    this.#draining = 'interrupting'
+    if (this.isReady) this.#leaveIfIdle()
+    else if (this.#doing === idle || this.#doing === copying) this.terminate(shutdown())
+    else this.#session.cancel(shutdown())
+  }
+
+  #leaveIfIdle(): void {
+    const { status, mobility } = this.#session
+    const isPatient = this.#draining !== 'interrupting'
+    if (this.#ended || (isPatient && status !== 'I')) return
+    if (!isPatient || mobility !== 'listening') this.#end(shutdown())
+    else if (this.#draining !== 'announced') {
+      // The client closes this session once its next one listens.
+      this.#draining = 'announced'
+      this.#report(drainReport, 'move')
+      this.onIdleOutput()
+    }
   }
 
   /** What WAIT waits for. */
@@ -265,8 +292,8 @@ export class Conversation implements RowSink, SessionEvents {
     const body = this.#body
     body.open(frame)
     // Sync commits the statement that was running.
-    if (this.#stopping && type !== frontend.sync) {
-      this.#refuse()
+    if (this.#draining === 'interrupting' && type !== frontend.sync) {
+      this.#end(shutdown())
       return END
     }
     switch (type) {
@@ -538,9 +565,10 @@ export class Conversation implements RowSink, SessionEvents {
     this.#endRequest()
     const status = this.#session.status
     if (status === 'I') this.#formats.clear()
+    this.#session.reportChanges?.(this.#report)
     messages.writeReady(this.#outbox.writer, status)
     this.#flushDue = true
-    if (this.#stopping) this.#refuse()
+    if (this.#draining !== undefined) this.#leaveIfIdle()
     return END
   }
 
@@ -704,6 +732,9 @@ export class Conversation implements RowSink, SessionEvents {
   }
 
   #end(error: DbError): void {
+    // Without this report, a client takes 57P01 for pg_terminate_backend() and does not resume the session.
+    if (error instanceof Shutdown && this.#session.mobility !== undefined)
+      this.#report(drainReport, this.isReady ? 'refused' : 'interrupted')
     messages.writeError(this.#outbox.writer, 'FATAL', error)
     this.#ended = true
   }

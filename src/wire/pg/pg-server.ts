@@ -179,8 +179,8 @@ export class PgServer {
   }
 
   /**
-   * Accepts nobody any more, closes idle connections, lets running statements end for up to `graceMs`, then cancels
-   * them, and after one more second closes what is left.
+   * Stops listening, and ends each session with 57P01 when it is idle. After `graceMs` it interrupts the others, and after
+   * one more second closes the sockets that are left.
    */
   async stop(graceMs: number): Promise<void> {
     if (this.#stopping) return
@@ -189,7 +189,7 @@ export class PgServer {
     for (const connection of [...this.#connections]) connection.stop()
     const { tasks } = this.#options.io
     const cancel = tasks.after(graceMs, () => {
-      for (const connection of this.#connections) connection.cancel()
+      for (const connection of [...this.#connections]) connection.stop(true)
     })
     const destroy = tasks.after(graceMs + 1000, () => {
       for (const connection of [...this.#connections]) connection.destroy()

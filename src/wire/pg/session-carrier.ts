@@ -7,8 +7,11 @@ export interface SessionCarrier {
   secure(options: TlsServerOptions, begun: Uint8Array | undefined): Promise<SecureSocket>
   /** Offers a session that has no transaction, no unread input and no unsent output. Input means that it is back. */
   lend(session: SqlSession, messageBytes: number): void
-  /** Returns false if the session is not lent. Otherwise it calls back once the session's running request has ended. */
-  recall(returned: () => void): boolean
+  /**
+   * Returns false if the session is not lent. Otherwise it calls back once the session's running request has ended.
+   * @param interrupts that request ends the session with 57P01
+   */
+  recall(returned: () => void, interrupts?: boolean): boolean
 }
 
 export interface ConnectionWorkers {

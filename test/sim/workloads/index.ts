@@ -19,6 +19,7 @@ import { Payments } from './payments.ts'
 import { Readers } from './readers.ts'
 import { Registers } from './registers.ts'
 import { Renames } from './renames.ts'
+import { Replays } from './replays.ts'
 import { Schema } from './schema.ts'
 import { Sequences } from './sequences.ts'
 import { Sessions } from './sessions.ts'
@@ -52,6 +53,7 @@ const classes = {
   swaps: Swaps,
   bookings: Bookings,
   appends: Appends,
+  replays: Replays,
 } as const
 
 export type WorkloadName = keyof typeof classes

@@ -44,7 +44,9 @@ export function commitOptimistically(
   const sent = tx.committing
   if (!sent && (session.deferred.mark.entries > 0 || session.participants.some((p) => p.hasWork(tx)))) throw abandoned
   const hot = hotPlans.get(plan)
-  if (hot !== undefined && !sent) hot.pending = hot.update?.bind(x)
+  // The commit record has the statement's result, which the leaseholder must not change.
+  if (hot !== undefined && !sent) hot.pending = session.commitTokens.isActive ? undefined : hot.update?.bind(x)
+  session.commitTokens.stamp(tx)
   try {
     const step = tx.commit(false, hot?.pending)
     session.blocker = tx.blocker

@@ -77,6 +77,12 @@ export class SessionPortals implements Portals {
   }
   #unnamedCursors = 0
 
+  /** Whether a cursor WITH HOLD is open. */
+  get hasHeld(): boolean {
+    if (this.#named.size === 0) return false
+    return [...this.#named.values()].some(({ portal }) => (portal as { held?: boolean }).held === true)
+  }
+
   /** From now on those that outlive their transaction outlive its rollback, too. */
   keepHeld(): void {
     for (const n of this.#named.values()) n.kept ||= (n.portal as { held?: boolean }).held === true

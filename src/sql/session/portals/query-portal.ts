@@ -15,6 +15,7 @@ import type { Field, Portal, RowSink } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import type { CallContext, RoutineContext, StatementLifecycle } from '../contexts.ts'
+import type { StoredResult } from '../failover/session-tokens.ts'
 import type { PreparedStatement } from '../statements/prepared-statement.ts'
 import { StatementTiming } from '../statements/statement-monitor.ts'
 import { fixSnapshotFor } from '../transaction/admission.ts'
@@ -92,6 +93,7 @@ export class QueryPortal implements Portal {
   #timer: { cancel(): void } | undefined
   #timing: StatementTiming | undefined
   #affected = 0
+  #stored: StoredResult | undefined
   #onWorker: MovedQuery | undefined
   /** The catalog when the execution began. */
   #catalog: object | undefined
@@ -282,6 +284,7 @@ export class QueryPortal implements Portal {
       if (this.#takesTransactionSnapshot && this.#fixSnapshot(true) === WAIT) return WAIT
       const step = this.#afterStatement()
       if (step !== END) return step
+      if (this.#stored !== undefined) this.#stored.tag = this.#commandTag()
       this.#state = 'validating'
     }
     if (this.#state === 'validating') {
@@ -420,6 +423,7 @@ export class QueryPortal implements Portal {
   #start(maxRows: number): void {
     const session = this.#session
     const plan = this.#plan!
+    this.#beginResult()
     session.startStatement()
     if (plan.builder.policyReadsRows !== undefined) requirePresentPolicies(session, plan)
     else if (session.cachedSettings.maxStaleness > 0 && !plan.writes) boundStaleness(session, plan.locks)
@@ -446,6 +450,11 @@ export class QueryPortal implements Portal {
       this.#optimistic = x.recordsDraws = tx.run.mode === 'optimistic'
     }
     this.#state = 'opening'
+  }
+
+  #beginResult(): void {
+    const { writes, builder } = this.#plan!
+    this.#stored = this.#session.commitTokens.beginStatement(writes || builder.callsVolatile)
   }
 
   #endOptimism(): void {
@@ -481,6 +490,7 @@ export class QueryPortal implements Portal {
       }
       if (step === ROW) {
         if (fields === undefined) continue
+        this.#stored?.add(x.r, fields, this.#session.types)
         if (this.#rows++ === 0 && this.#mayBeUncertain && this.#tx!.snapshotKind === 'uncertain') this.#kept ??= []
         const row = this.#moved === undefined ? x.r : this.#placed(x.r, this.#moved)
         if (this.#kept === undefined) {
@@ -521,6 +531,7 @@ export class QueryPortal implements Portal {
     this.#onWorker = undefined
     session.procedures.abandon()
     this.#effects!.takeBack()
+    this.#beginResult()
     if (this.#kept !== undefined) this.#kept = []
     this.#rows = 0
     this.#heldBytes = 0
@@ -550,7 +561,12 @@ export class QueryPortal implements Portal {
     plan.operator.close(x)
     if (this.#tx!.prefersOrderingThread) this.#statement.leavesWorker = this.#statement.query
     this.#affected = x.affected
-    this.tag = `${tags[plan.command]} ${plan.command === 'select' ? this.#rows - this.#reported : x.affected}`
+    this.tag = this.#commandTag()
+  }
+
+  #commandTag(): string {
+    const { command } = this.#plan!
+    return `${tags[command]} ${command === 'select' ? this.#rows - this.#reported : this.#x!.affected}`
   }
 
   #release(error?: unknown): void {

@@ -140,6 +140,10 @@ export class UtilityPortal extends PlainPortal {
       this.#timer?.cancel()
       this.#result = next.value
       this.tag = next.value.tag
+      if (this.#transactional === 'inside') {
+        const stored = session.commitTokens.beginStatement(this.fields === undefined && this.tag !== '')
+        if (stored !== undefined) stored.tag = this.tag
+      }
     }
     const rows = this.#result.rows ?? []
     let count = 0

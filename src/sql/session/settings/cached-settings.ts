@@ -25,6 +25,8 @@ export class CachedSettings {
   maxStaleness = 0
   defaultIsolation: Isolation = 'read committed'
   defaultReadOnly = false
+  commitTokens = false
+  tracksState = false
   #workMemory = 0
   readonly #session: CommandContext
 
@@ -66,6 +68,8 @@ export class CachedSettings {
     timeouts.idleSession = settings.number('idle_session_timeout')
     timeouts.idleInTransaction = settings.number('idle_in_transaction_session_timeout')
     this.maxStaleness = settings.number('lattice.max_staleness')
+    this.commitTokens = settings.on('lattice.commit_tokens')
+    this.tracksState = settings.on('lattice.track_session')
     this.planCache = settings.on('lattice.plan_cache')
     this.monitored = settings.on('lattice.diagnostics')
     const slowMs = settings.number('lattice.slow_query_threshold')

@@ -156,6 +156,10 @@ function load(): void {
     'quorum',
     'Sets how many replicas of a quorum table, or peers of a stream table, must respond.',
   )
+  own('lattice.commit_tokens', 'bool', 'off', 'Gives each commit a token, by which any node tells its outcome.')
+  own('lattice.commit_token', 'string', '', "Shows the token of the session's next commit.")
+  facts.set('lattice.commit_token', { ...facts.get('lattice.commit_token')!, context: 'internal' })
+  own('lattice.track_session', 'bool', 'off', "Reports the session's state, so that its client can move it.")
   own('lattice.fence_primary', 'bool', 'on', 'Makes pg_promote() stop the old primary.')
   own(
     'lattice.peer_timeout',
@@ -449,6 +453,11 @@ export class Settings {
 
   get mark(): number {
     return this.#undo.length
+  }
+
+  /** The names that the transaction has set without LOCAL. */
+  lastingChanges(): string[] {
+    return this.#undo.filter(({ local }) => !local).map(({ key }) => key)
   }
 
   /** Returns a function that undoes later changes. Unlike a rollback, it also forgets the custom names that they added. */

@@ -4,6 +4,8 @@ import type { Prepared } from '../../session-api.ts'
 import { PreparedStatement, StatementHandle } from './prepared-statement.ts'
 
 export class NamedStatements extends Map<string, Prepared> {
+  /** If set, collects the names that are added or removed. */
+  changed: Set<string> | undefined
   readonly #memory: Reservations
 
   constructor(memory: Reservations) {
@@ -16,12 +18,14 @@ export class NamedStatements extends Map<string, Prepared> {
     const bytes = bytesOf(name, statement) - bytesOf(name, this.get(name))
     if (bytes > 0) this.#memory.reserve(bytes)
     else if (bytes < 0) this.#memory.release(-bytes)
+    if (name !== '') this.changed?.add(name)
     return super.set(name, statement)
   }
 
   override delete(name: string): boolean {
     const bytes = bytesOf(name, this.get(name))
     if (bytes > 0) this.#memory.release(bytes)
+    if (name !== '' && this.has(name)) this.changed?.add(name)
     return super.delete(name)
   }
 

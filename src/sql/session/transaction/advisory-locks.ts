@@ -46,6 +46,10 @@ export class SessionAdvisoryLocks {
     this.#session = session
   }
 
+  get holdsSessionLocks(): boolean {
+    return this.#kept.length > 0
+  }
+
   /** What is held, each once however often it was taken. */
   held(): Iterable<Held> {
     return new Map([...this.#kept, ...this.#transactions].map((h) => [nameOf(h.key, h.mode), h])).values()

@@ -23,6 +23,8 @@ const sentBytes = (name: string): number => 100 + 2 * name.length
 export class Notifications {
   readonly #session: CallContext
   readonly channels = new Set<string>()
+  /** Rises when `channels` may have changed. */
+  revision = 0
   /** LISTEN and UNLISTEN of the transaction; without a channel, of all. */
   #listens: { readonly channel: string | undefined; readonly listen: boolean }[] = []
   /** To be sent, by channel and payload: equal messages of a transaction are sent once. */
@@ -85,11 +87,13 @@ export class Notifications {
 
   #listenTo(channel: string): void {
     this.channels.add(channel)
+    this.revision++
     this.#session.database.listen(this.#session, channel)
   }
 
   #leave(channel: string): void {
     this.channels.delete(channel)
+    this.revision++
     this.#session.database.unlisten(this.#session, channel)
   }
 

@@ -89,7 +89,7 @@ export class TransactionBlock {
     let step: Step
     try {
       session.catalogWriter.prepare(tx)
-      step = tx.commit(reliesOnLocks)
+      step = session.commitTokens.stamp(tx) === WAIT ? WAIT : tx.commit(reliesOnLocks)
     } catch (error) {
       // Perhaps another node has changed a table that this one does not know of yet.
       if (error instanceof DbError && error.code === 'serialization_failure') session.database.sync?.refreshSoon()
@@ -139,6 +139,7 @@ export class TransactionBlock {
     for (const participant of session.participants) participant.end()
     if (committed && this.tx !== undefined) this.noteSeen(Math.max(this.tx.snapshot, this.tx.commitTimestamp))
     if (committed) session.effects.clear()
+    session.commitTokens.endTransaction(this.tx)
     this.tx = undefined
     session.timeouts.endTransaction()
     session.asOf.leave()

@@ -122,10 +122,11 @@ export function registerServerFunctions(): void {
   logPositions()
   snapshots()
   sessionFunction('uuidv7', uuidv7)
-  sessionFunction('setseed', ({ types }, seed: number) => {
+  sessionFunction('setseed', (session, seed: number) => {
     if (!(Math.abs(seed) <= 1))
       throw new DbError('invalid_parameter_value', `setseed parameter ${seed} is out of allowed range [-1,1]`)
-    types.random = seeded(seed)
+    session.types.random = seeded(seed)
+    session.isSeeded = true
     return ''
   })
   sessionFunction('oidvectortypes', ({ types }, oids: SqlArray) =>

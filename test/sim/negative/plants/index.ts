@@ -8,6 +8,7 @@ import { bulkPlants } from './bulk.ts'
 import { catalogPlants } from './catalog.ts'
 import { embeddingPlants } from './embedding.ts'
 import { executionPlants } from './execution.ts'
+import { failoverPlants } from './failover.ts'
 import { feedPlants } from './feed.ts'
 import { handoverPlants } from './handovers.ts'
 import { historyPlants } from './history.ts'
@@ -47,6 +48,7 @@ export const plants: readonly Plant[] = [
   ...readLeasePlants,
   ...parallelCommitPlants,
   ...hotRowPlants,
+  ...failoverPlants,
   ...transactionPlants,
   ...partitionPlants,
   ...poolPlants,

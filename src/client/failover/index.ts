@@ -1,0 +1,44 @@
+/** Opens sessions that outlive their node. docs/reference/failover.md describes their behaviour. */
+import { DbError } from '../../base/index.ts'
+import type { Io } from '../../io/index.ts'
+import { stateReport } from '../../sql/session-api.ts'
+import { RemoteChannel } from '../connection/remote-channel.ts'
+import { checkOptions } from '../options.ts'
+import { FailoverSession } from './failover-session.ts'
+
+export interface FailoverOptions {
+  /** How long after the loss of its connection a session goes on looking for a node. Default 10,000. */
+  readonly timeoutMs?: number
+}
+
+/** Opens a session on any node, with these startup parameters added. */
+export type Connect = (parameters: ReadonlyMap<string, string>) => Promise<RemoteChannel>
+
+const failoverParameters = new Map([
+  ['lattice.track_session', 'on'],
+  ['lattice.commit_tokens', 'on'],
+])
+
+/** Throws for an unknown or invalid option. */
+export function checkFailover(options: FailoverOptions): void {
+  checkOptions(options, ['timeoutMs'], 'failover')
+  const { timeoutMs = 0 } = options
+  if (typeof timeoutMs !== 'number' || !(timeoutMs >= 0))
+    throw new DbError('invalid_parameter_value', 'failover.timeoutMs must be a number of milliseconds, 0 or more')
+}
+
+/** Returns an ordinary session if the server is PostgreSQL or an earlier release, or is behind a pooler. */
+export async function connectWithFailover(
+  io: Io,
+  connect: Connect,
+  { timeoutMs = 10_000 }: FailoverOptions = {},
+): Promise<RemoteChannel> {
+  const open = (): Promise<RemoteChannel> => connect(failoverParameters)
+  const first = await open().catch((error: unknown) => {
+    // PgBouncer rejects the startup parameters that it does not know.
+    if (error instanceof DbError && error.code === 'protocol_violation') return connect(new Map())
+    throw error
+  })
+  if (first.broken || !first.settings.has(stateReport)) return first
+  return RemoteChannel.over(new FailoverSession(io, first, open, timeoutMs))
+}

@@ -1,0 +1,149 @@
+/** One connection of a failover session. It takes the server's reports out of the stream, and passes the other messages on. */
+import { DbError } from '../../base/index.ts'
+import type { ByteWriter } from '../../encoding/index.ts'
+import type { Clock, Socket } from '../../io/index.ts'
+import { drainReport, type SessionReport, stateReport, tokenReport } from '../../sql/session-api.ts'
+import { BodyReader, backend, type FrameReader, readReport } from '../../wire/index.ts'
+import type { RemoteChannel } from '../connection/remote-channel.ts'
+
+export interface LinkEvents {
+  message(link: ServerLink, frame: FrameReader): void
+  notification(link: ServerLink, frame: FrameReader): void
+  /** The socket has room again, or the node has asked the session to move. */
+  changed(): void
+  lost(link: ServerLink): void
+}
+
+interface Call {
+  readonly visit: (frame: FrameReader) => void
+  readonly done: PromiseWithResolvers<void>
+  /** The ReadyForQuery messages that are still to come. */
+  requests: number
+}
+
+/** Appends the frame's message, with its header. */
+export function writeFrame(out: ByteWriter, { type, buffer, start, end }: FrameReader): void {
+  out.u8(type)
+  out.u32(end - start + 4)
+  out.range(buffer, start, end)
+}
+
+export function bodyOf(frame: FrameReader): BodyReader {
+  const body = new BodyReader()
+  body.open(frame)
+  return body
+}
+
+export class ServerLink {
+  readonly channel: RemoteChannel
+  /** False for a server of an earlier release, which sends no reports. */
+  readonly isTracked: boolean
+  /** The token of the next commit, or '' if commits carry none. */
+  token: string
+  /** When it was reported, on the monotonic clock. */
+  tokenMicros: number
+  /** The last value of `lattice.draining`. */
+  drain: string | undefined
+  /** The FATAL error with which the server has ended the session. */
+  fatal: DbError | undefined
+  isFull = false
+  isOpen = true
+  readonly #clock: Clock
+  readonly #events: LinkEvents
+  readonly #socket: Socket
+  readonly #reports: SessionReport[] = []
+  #call: Call | undefined
+
+  constructor(channel: RemoteChannel, clock: Clock, events: LinkEvents) {
+    this.channel = channel
+    this.#clock = clock
+    this.#events = events
+    this.isTracked = channel.settings.has(stateReport)
+    this.token = channel.settings.get(tokenReport) ?? ''
+    this.tokenMicros = clock.monotonicMicros()
+    this.#socket = channel.tap((frame) => this.#receive(frame))
+    this.#socket.onDrain(() => {
+      this.isFull = false
+      events.changed()
+    })
+    channel.onBroken = () => this.#lose()
+    if (channel.broken) throw connectionLost()
+  }
+
+  /** Returns the reports since the last call. */
+  takeReports(): SessionReport[] {
+    return this.#reports.splice(0)
+  }
+
+  write(bytes: Uint8Array): void {
+    if (!this.#socket.write(bytes)) this.isFull = true
+  }
+
+  pause(isPaused: boolean): void {
+    if (isPaused) this.#socket.pause()
+    else this.#socket.resume()
+  }
+
+  /** Sends requests of the client's own. Their responses go to `visit` instead of the driver. */
+  call(parts: readonly Uint8Array[], visit: (frame: FrameReader) => void, requests = 1): Promise<void> {
+    if (!this.isOpen) return Promise.reject(this.fatal ?? connectionLost())
+    this.#call = { visit, done: Promise.withResolvers(), requests }
+    for (const part of parts) this.write(part)
+    return this.#call.done.promise
+  }
+
+  /** Closes the connection without counting it against the node's circuit breaker. */
+  abort(): void {
+    if (!this.isOpen) return
+    this.isOpen = false
+    this.channel.abort()
+    this.#call?.done.reject(this.fatal ?? connectionLost())
+  }
+
+  /** Resolves when the server has ended the session. */
+  close(): Promise<void> {
+    this.isOpen = false
+    this.#call?.done.reject(connectionLost())
+    this.pause(false)
+    return this.channel.close()
+  }
+
+  #receive(frame: FrameReader): void {
+    if (!this.isOpen) return
+    const { type } = frame
+    if (type === backend.notification) return this.#events.notification(this, frame)
+    if (type === backend.parameterStatus && this.#takeReport(bodyOf(frame))) return
+    if (type === backend.error) {
+      const { severity, error } = readReport(bodyOf(frame))
+      if (severity !== 'ERROR') {
+        this.fatal = error
+        return this.#lose()
+      }
+    }
+    const call = this.#call
+    if (call === undefined) return this.#events.message(this, frame)
+    call.visit(frame)
+    if (type !== backend.readyForQuery || --call.requests > 0) return
+    this.#call = undefined
+    call.done.resolve()
+  }
+
+  #takeReport(body: BodyReader): boolean {
+    const [name, value] = [body.cstring(), body.cstring()]
+    if (name === stateReport) this.#reports.push(JSON.parse(value))
+    else if (name === tokenReport) [this.token, this.tokenMicros] = [value, this.#clock.monotonicMicros()]
+    else if (name !== drainReport) return false
+    else if ((this.drain = value) === 'move') this.#events.changed()
+    return true
+  }
+
+  #lose(): void {
+    if (!this.isOpen) return
+    this.abort()
+    this.#events.lost(this)
+  }
+}
+
+export function connectionLost(): DbError {
+  return new DbError('connection_failure', 'the connection to the server was lost')
+}

@@ -1,0 +1,85 @@
+/**
+ * Session state tracking: the session tells its client, in ParameterStatus messages, everything that the client needs to
+ * open an equal session on another node. docs/reference/failover.md specifies the messages.
+ */
+import { type SessionReport, stateReport, tokenReport } from '../../session-api.ts'
+import type { CommandContext } from '../contexts.ts'
+import type { NamedStatements } from '../statements/named-statements.ts'
+import type { PreparedStatement } from '../statements/prepared-statement.ts'
+
+/** They end with the transaction, even without LOCAL. */
+const transactionModes = /^transaction_(isolation|read_only|deferrable)$/
+
+/** Names the state that cannot move to another session, if there is any. */
+function pinnedBy(session: CommandContext): string | null {
+  const { temporarySchema, catalog } = session
+  if (temporarySchema !== 0)
+    for (const kind of ['relation', 'function', 'type'] as const)
+      if (catalog.inSchema(kind, temporarySchema).length > 0) return 'temporary objects'
+  if (session.advisory.holdsSessionLocks) return 'session-level advisory locks'
+  if (session.portals.hasHeld) return 'cursors WITH HOLD'
+  return session.isSeeded ? 'the seed of setseed()' : null
+}
+
+/** Whether the commit of the open transaction leaves state that no report has described yet. */
+export function changesSessionState(session: CommandContext): boolean {
+  const changesSettings = session.settings.lastingChanges().some((name) => !transactionModes.test(name))
+  return changesSettings || session.notifications.mark.listens > 0 || pinnedBy(session) !== null
+}
+
+export class StateReports {
+  readonly #session: CommandContext & { readonly statements: NamedStatements }
+  #token = ''
+  #settingsRevision = -1
+  #settings = ''
+  #channelsRevision = 0
+  #pinned: string | null = null
+
+  constructor(session: CommandContext & { readonly statements: NamedStatements }) {
+    this.#session = session
+  }
+
+  /** Reports the changes since the last call. Call at the end of each request. */
+  send(report: (name: string, value: string) => void): void {
+    const session = this.#session
+    if (session.options.isCopy) return
+    const isIdle = !session.block.isExplicit
+    session.commitTokens.refresh(isIdle)
+    const token = session.commitTokens.text
+    if (token !== this.#token) report(tokenReport, (this.#token = token))
+    if (!session.cachedSettings.tracksState) return
+    const changes = this.#changes(isIdle)
+    if (changes !== undefined) report(stateReport, JSON.stringify(changes))
+  }
+
+  #changes(isIdle: boolean): SessionReport | undefined {
+    const { settings, notifications, statements } = this.#session
+    let changes: SessionReport | undefined
+    if (isIdle && settings.revision !== this.#settingsRevision) {
+      this.#settingsRevision = settings.revision
+      const values = [...settings.save().values].filter(([name]) => !transactionModes.test(name))
+      const text = JSON.stringify(values)
+      if (text !== this.#settings) changes = { settings: values }
+      this.#settings = text
+    }
+    if (notifications.revision !== this.#channelsRevision) {
+      this.#channelsRevision = notifications.revision
+      changes = { ...changes, channels: [...notifications.channels] }
+    }
+    const changed = (statements.changed ??= new Set(statements.keys()))
+    changed.delete('')
+    if (changed.size > 0) {
+      changes = { ...changes, statements: [...changed].map((name) => [name, this.#definitionOf(name)]) }
+      changed.clear()
+    }
+    const pinned = pinnedBy(this.#session)
+    if (pinned !== this.#pinned) changes = { ...changes, pinned: (this.#pinned = pinned) }
+    return changes
+  }
+
+  #definitionOf(name: string): NonNullable<SessionReport['statements']>[number][1] {
+    const statement = this.#session.statements.get(name) as PreparedStatement | undefined
+    if (statement === undefined) return null
+    return statement.source ?? { text: statement.text, types: statement.parameterTypes.map(({ oid }) => oid) }
+  }
+}

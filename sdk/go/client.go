@@ -60,6 +60,8 @@ func Connect(ctx context.Context, url string, options Options) (*Client, error) 
 	}
 	config.MaxConns = cmp.Or(options.MaxConnections, 10)
 	config.ConnConfig.ConnectTimeout = cmp.Or(config.ConnConfig.ConnectTimeout, 5*time.Second)
+	params := config.ConnConfig.RuntimeParams
+	params["options"] = "-c lattice.commit_tokens=on " + params["options"]
 	options.Retries = cmp.Or(options.Retries, 10)
 	options.RefreshInterval = cmp.Or(options.RefreshInterval, 5*time.Second)
 	c := &Client{config: config, options: options}

@@ -63,6 +63,9 @@ func (c *Client) Transaction(ctx context.Context, options TxOptions, body func(p
 	}
 	for attempt := 0; ; attempt++ {
 		retry, err := c.attempt(ctx, begin, options.ReadOnly, body)
+		if doubt, ok := err.(*inDoubt); ok {
+			retry, err = c.resolve(ctx, doubt)
+		}
 		if !retry || attempt >= c.options.Retries {
 			return err
 		}
@@ -75,12 +78,30 @@ func (c *Client) Transaction(ctx context.Context, options TxOptions, body func(p
 	}
 }
 
+// inDoubt is the error of a commit that has a token and no response.
+type inDoubt struct {
+	error
+	token string
+}
+
+// resolve asks any node for the outcome. After "not committed" the transaction can never commit.
+func (c *Client) resolve(ctx context.Context, doubt *inDoubt) (retry bool, err error) {
+	committed, err := Query(ctx, c, TxOptions{}, pgx.RowTo[bool], "select pg_catalog.lattice_commit_outcome($1)", doubt.token)
+	if err != nil {
+		return false, fmt.Errorf("%w: %w", ErrOutcomeUnknown, errors.Join(doubt.error, err))
+	}
+	if committed[0] {
+		return false, nil
+	}
+	return true, doubt.error
+}
+
 func (c *Client) attempt(ctx context.Context, begin string, readOnly bool, body func(pgx.Tx) error) (retry bool, err error) {
 	n, conn, err := c.acquire(ctx)
 	if err != nil {
 		return errors.Is(err, ErrUnavailable), err
 	}
-	failed, committing := false, false
+	failed, committing, token := false, false, ""
 	defer func() {
 		conn.Release()
 		if failed {
@@ -94,6 +115,7 @@ func (c *Client) attempt(ctx context.Context, begin string, readOnly bool, body 
 		defer func() { _ = tx.Rollback(ctx) }()
 		if err = body(tx); err == nil {
 			committing = !readOnly && !conn.Conn().IsClosed()
+			token = conn.Conn().PgConn().ParameterStatus("lattice.commit_token")
 			err = tx.Commit(ctx)
 		}
 	}
@@ -108,6 +130,9 @@ func (c *Client) attempt(ctx context.Context, begin string, readOnly bool, body 
 	lost := conn.Conn().IsClosed()
 	failed = (lost && ctx.Err() == nil) || code == "57P03"
 	if code == "40003" || (lost && committing) {
+		if committing && token != "" {
+			return false, &inDoubt{err, token}
+		}
 		return false, fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 	}
 	return failed || slices.Contains(noEffect, code), err

@@ -12,6 +12,7 @@ import { checkTransfers, createBank, Scenario } from './scenario.ts'
 const chosen = languages.filter(({ name }) => process.env.SDKS?.split(',').includes(name) ?? true)
 const installed = chosen.filter(isInstalled)
 const built: Language[] = []
+const noTokens = '?options=-c%20lattice.commit_tokens%3Doff'
 
 describe('lint, type check and package', { concurrency: 3 }, () => {
   for (const language of chosen) {
@@ -32,17 +33,24 @@ describe('on a cluster of three processes', () => {
   before(() => cluster.form(3))
   after(() => cluster.close())
 
-  /** Loses the responses to three INSERTs, which must be retried, and to three COMMITs, which must not. */
-  async function loseResponses(language: Language, database: string, ...flags: string[]): Promise<Scenario> {
+  /** Loses the responses to three INSERTs and three COMMITs, and then three COMMIT requests. */
+  async function loseResponses(
+    language: Language,
+    database: string,
+    query = '',
+    ...flags: string[]
+  ): Promise<Scenario> {
     await createBank(direct(), database)
     using proxy = await startCuttingProxy(portOf(2))
     using scenario = new Scenario(language.name, [
-      ...language.command('scenario', urlOf(proxy.address, database)),
+      ...language.command('scenario', urlOf(proxy.address, database) + query),
       ...flags,
     ])
     await scenario.until('a start', () => scenario.facts.includes('ready'))
     for (let round = 0; round < 3; round++) proxy.cuts.push('INSERT 0 1', 'COMMIT')
     await scenario.until('six lost responses', () => proxy.cuts.length === 0)
+    proxy.requests.commits = 3
+    await scenario.until('three lost requests', () => proxy.requests.commits === 0)
     await scenario.stop()
     assert.deepEqual([...scenario.nodes.keys()], [proxy.address], 'loopback addresses behind a tunnel are ignored')
     await scenario.check(direct(), database)
@@ -57,16 +65,24 @@ describe('on a cluster of three processes', () => {
     }
   })
 
-  test('a commit whose response is lost is reported as unknown and not repeated', async (t) => {
+  test('a lost commit gets its true outcome', async (t) => {
     for (const language of built) {
       await t.test(language.name, async () => {
-        assert.ok((await loseResponses(language, `cut_${language.name}`)).count('unknown') >= 3)
+        assert.equal((await loseResponses(language, `resolved_${language.name}`)).count('unknown'), 0)
+      })
+    }
+  })
+
+  test('without a token it is reported as unknown and not repeated', async (t) => {
+    for (const language of built) {
+      await t.test(language.name, async () => {
+        assert.ok((await loseResponses(language, `cut_${language.name}`, noTokens)).count('unknown') >= 3)
       })
     }
   })
 
   test('the checker catches a blind retry and a lost transfer', async () => {
-    await assert.rejects(loseResponses(typescript, 'planted', '--blind-retry'), /was doubled/)
+    await assert.rejects(loseResponses(typescript, 'planted', noTokens, '--blind-retry'), /was doubled/)
     assert.throws(() => checkTransfers(new Map([[1, 'committed']]), new Map()), /was lost/)
   })
 
@@ -103,6 +119,7 @@ describe('on a cluster of three processes', () => {
       await t.test(s.name, (language) => {
         const spread = addresses.map((address) => requests(s, address)).join(' / ')
         language.diagnostic(`${s.count('committed')} committed, ${s.count('unknown')} unknown, requests ${spread}`)
+        assert.equal(s.count('unknown'), 0)
         return s.check(direct(), `kill_${s.name}`)
       })
     }

@@ -184,7 +184,7 @@ fn node_config(base: &Config, address: &str) -> Config {
         .keepalives_idle(base.get_keepalives_idle());
     base.get_password().map(|value| config.password(value));
     base.get_dbname().map(|value| config.dbname(value));
-    base.get_options().map(|value| config.options(value));
+    config.options(format!("-c lattice.commit_tokens=on {}", base.get_options().unwrap_or_default()));
     base.get_application_name().map(|value| config.application_name(value));
     base.get_tcp_user_timeout().map(|value| config.tcp_user_timeout(*value));
     base.get_keepalives_interval().map(|value| config.keepalives_interval(value));

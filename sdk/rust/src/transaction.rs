@@ -8,12 +8,22 @@ use deadpool_postgres::Object;
 use tokio_postgres::binary_copy::BinaryCopyInWriter;
 use tokio_postgres::error::Severity;
 use tokio_postgres::types::ToSql;
-use tokio_postgres::{IsolationLevel, Row};
+use tokio_postgres::{IsolationLevel, Row, SimpleQueryMessage};
 
 use crate::{Client, Error, Transaction};
 
 /// Serialization failure, deadlock, unavailable partition, node not ready: the server has rolled back.
 const NO_EFFECT: [&str; 4] = ["40001", "40P01", "08006", "57P03"];
+
+/// The driver does not expose the reported token. A server without tokens returns null.
+const TOKEN: &str = "SELECT pg_catalog.current_setting('lattice.commit_token', true)";
+const OUTCOME: &str = "SELECT pg_catalog.lattice_commit_outcome($1)";
+
+/// A commit that has a token and no response.
+struct InDoubt<T> {
+    token: String,
+    value: T,
+}
 
 /// The result of a transaction body: `Box::pin(async move { … })`.
 pub type BodyFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, Error>> + Send + 'a>>;
@@ -56,31 +66,60 @@ impl Client {
     {
         let mut attempt = 0;
         loop {
-            match self.attempt(options, context, &mut body).await {
+            let mut doubt = None;
+            let mut result = self.attempt(options, context, &mut body, &mut doubt).await;
+            if let Some(InDoubt { token, value }) = doubt {
+                result = match (self.has_committed(&token).await, result) {
+                    (Some(true), _) => Ok(value),
+                    (Some(false), Err((Error::OutcomeUnknown(cause), _))) => Err((cause.into(), true)),
+                    (_, unknown) => unknown,
+                };
+            }
+            match result {
                 Err((_, true)) if attempt < self.options.retries => {}
                 result => return result.map_err(|(error, _)| error),
             }
-            let longest = (10 << attempt.min(7)).min(1000);
-            tokio::time::sleep(Duration::from_millis(fastrand::u64(longest / 2..=longest))).await;
+            pause(attempt).await;
             attempt += 1;
         }
     }
 
-    /// An error comes with whether a retry is safe and useful.
-    async fn attempt<C, T, F>(&self, options: TxOptions, context: &C, body: &mut F) -> Result<T, (Error, bool)>
+    /// Asks any node. After `Some(false)` the transaction can never commit.
+    async fn has_committed(&self, token: &str) -> Option<bool> {
+        let options = TxOptions { read_only: true, ..TxOptions::default() };
+        for attempt in 0..=self.options.retries {
+            match self.attempt(options, token, &mut ask_outcome, &mut None).await {
+                Err((_, true)) => pause(attempt).await,
+                result => return result.ok(),
+            }
+        }
+        None
+    }
+
+    /// An error comes with whether a retry is safe and useful. An unknown outcome sets `doubt`, if it has a token.
+    async fn attempt<C, T, F>(
+        &self,
+        options: TxOptions,
+        context: &C,
+        body: &mut F,
+        doubt: &mut Option<InDoubt<T>>,
+    ) -> Result<T, (Error, bool)>
     where
         C: ?Sized,
         F: for<'a> FnMut(&'a Transaction<'a>, &'a C) -> BodyFuture<'a, T>,
     {
         let (mut node, mut connection) = self.acquire().await.map_err(|error| (error, true))?;
-        let mut committing = false;
+        let (mut committing, mut failed_commit) = (false, None);
         let result = async {
             let tx = begin(&mut connection, options).await?;
             let value = body(&tx, context).await?;
             // The driver reports success for the COMMIT of a failed transaction. This statement fails instead.
-            tx.batch_execute("SELECT").await?;
+            let messages = tx.simple_query(if options.read_only { "SELECT" } else { TOKEN }).await?;
             committing = !options.read_only;
-            tx.commit().await?;
+            if let Err(error) = tx.commit().await {
+                failed_commit = token_in(&messages).map(|token| InDoubt { token, value });
+                return Err(error.into());
+            }
             Ok(value)
         }
         .await;
@@ -96,6 +135,7 @@ impl Client {
             drop(Object::take(connection));
         }
         if code == "40003" || (lost && committing) {
+            *doubt = failed_commit;
             return Err((Error::OutcomeUnknown(error), false));
         }
         let retry = lost || NO_EFFECT.contains(&code);
@@ -148,6 +188,22 @@ impl Client {
         })
         .await
     }
+}
+
+async fn pause(attempt: u32) {
+    let longest = (10 << attempt.min(7)).min(1000);
+    tokio::time::sleep(Duration::from_millis(fastrand::u64(longest / 2..=longest))).await;
+}
+
+fn ask_outcome<'a>(tx: &'a Transaction<'a>, token: &'a str) -> BodyFuture<'a, bool> {
+    Box::pin(async move { Ok(tx.query_one(OUTCOME, &[&token]).await?.get(0)) })
+}
+
+fn token_in(messages: &[SimpleQueryMessage]) -> Option<String> {
+    messages.iter().find_map(|message| match message {
+        SimpleQueryMessage::Row(row) => row.try_get(0).ok()?.filter(|token| !token.is_empty()).map(String::from),
+        _ => None,
+    })
 }
 
 async fn begin(connection: &mut Object, options: TxOptions) -> Result<Transaction<'_>, Error> {

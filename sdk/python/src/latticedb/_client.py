@@ -4,7 +4,7 @@ import random
 import threading
 import time
 from collections.abc import Callable, Collection, Sequence
-from typing import Any, Literal, Self, TypeVar, get_args
+from typing import Any, Literal, Self, TypeVar, cast, get_args
 
 import psycopg
 from psycopg import Connection, sql
@@ -56,6 +56,7 @@ class Client:
         ports = str(params.pop("port", "")).split(",")
         ports = ports * len(hosts) if len(ports) == 1 else ports
         seeds = [f"{f'[{h}]' if ':' in h else h}:{p or 7432}" for h, p in zip(hosts, ports, strict=True)]
+        params["options"] = f"-c lattice.commit_tokens=on {params.get('options', '')}"
         self._params = params
         self._balancer = Balancer(seeds, breaker_cooldown)
         self._max_connections = max_connections
@@ -151,14 +152,26 @@ class Client:
                     return self._attempt(body, begin, read_only)
             except _Retry as retry:
                 error = retry.error
+            except _InDoubt as doubt:
+                if self._has_committed(doubt.token, doubt.error):
+                    return cast(T, doubt.result)
+                error = doubt.error
             if attempt >= retries:
                 raise error
             time.sleep(min(1, 0.01 * 2 ** min(attempt, 7)) * random.uniform(0.5, 1))
             attempt += 1
 
+    def _has_committed(self, token: str, cause: psycopg.Error) -> bool:
+        """Ask any node. After False the transaction can never commit."""
+        try:
+            return bool(self.query("select pg_catalog.lattice_commit_outcome(%s)", [token])[0][0])
+        except psycopg.Error as error:
+            raise OutcomeUnknownError(f"the outcome of the transaction is unknown: {cause}") from error
+
     def _attempt(self, body: Callable[[Connection], T], begin: str | None, read_only: bool) -> T:
         node, pool, connection = self._connect()
         committing = failed = False
+        token: str | None = None
         try:
             self._discover(node, connection)
             if begin is not None:
@@ -167,12 +180,16 @@ class Client:
             if connection.info.transaction_status == TransactionStatus.INERROR:
                 raise psycopg.errors.InFailedSqlTransaction("rolled back: a statement of the transaction had failed")
             committing = not read_only and not connection.closed
+            if committing:
+                token = connection.info.parameter_status("lattice.commit_token")
             connection.commit()
             return result
         except psycopg.Error as error:
             lost = connection.closed
             failed = lost or error.sqlstate == "57P03"
             if error.sqlstate == "40003" or (lost and committing):
+                if token:
+                    raise _InDoubt(token, result, error) from error
                 raise OutcomeUnknownError(f"the outcome of the transaction is unknown: {error}") from error
             if lost or error.sqlstate in NO_EFFECT:
                 raise _Retry(error) from error
@@ -241,6 +258,15 @@ class _Retry(Exception):
     """An attempt failed without effect."""
 
     def __init__(self, error: psycopg.Error) -> None:
+        self.error = error
+
+
+class _InDoubt(Exception):
+    """A commit with this token has no response."""
+
+    def __init__(self, token: str, result: object, error: psycopg.Error) -> None:
+        self.token = token
+        self.result = result
         self.error = error
 
 

@@ -33,8 +33,12 @@ public final class Client implements AutoCloseable {
   private final Semaphore slots;
   private final int retries;
 
-  /** The result of an attempt, or an error that had no effect. */
-  private record Outcome<T>(T value, SQLException retryable) {}
+  /** An attempt's result. An error had no effect, unless it has the token of a lost commit. */
+  private record Outcome<T>(T value, SQLException retryable, String token) {
+    Outcome(T value, SQLException retryable) {
+      this(value, retryable, "");
+    }
+  }
 
   /** Reaches one of the hosts of a JDBC URL and discovers the other nodes. */
   public Client(String url, Options options) throws SQLException {
@@ -124,7 +128,7 @@ public final class Client implements AutoCloseable {
         } finally {
           slots.release();
         }
-        if (outcome.retryable == null) {
+        if (outcome.retryable == null || hasCommitted(outcome)) {
           return outcome.value;
         }
         if (attempt >= limit) {
@@ -136,6 +140,20 @@ public final class Client implements AutoCloseable {
     } catch (InterruptedException error) {
       Thread.currentThread().interrupt();
       throw new SQLException("the call was interrupted and had no effect", "57014", error);
+    }
+  }
+
+  /** Asks any node about a lost commit. After false the transaction can never commit. */
+  private boolean hasCommitted(Outcome<?> outcome) throws OutcomeUnknownException {
+    if (outcome.token.isEmpty()) {
+      return false;
+    }
+    String sql = "select pg_catalog.lattice_commit_outcome(?)";
+    try {
+      return query(TxOptions.DEFAULT, row -> row.getBoolean(1), sql, outcome.token).get(0);
+    } catch (SQLException error) {
+      outcome.retryable.addSuppressed(error);
+      throw new OutcomeUnknownException(outcome.retryable);
     }
   }
 
@@ -157,17 +175,20 @@ public final class Client implements AutoCloseable {
     BaseConnection driver = tx.unwrap(BaseConnection.class);
     boolean committing = false;
     boolean failed = false;
+    T value = null;
+    String token = "";
     try {
       cluster.discover(lease);
       String statements = options.statements();
       if (!statements.isEmpty()) {
         send(tx, statements);
       }
-      final T value = body.apply(tx);
+      value = body.apply(tx);
       if (driver.getTransactionState() == TransactionState.FAILED) {
         throw new SQLException("rolled back: a statement of the transaction had failed", "25P02");
       }
       committing = !options.readOnly() && !tx.isClosed();
+      token = Objects.requireNonNullElse(driver.getParameterStatus("lattice.commit_token"), "");
       tx.commit();
       return new Outcome<>(value, null);
     } catch (SQLException error) {
@@ -176,6 +197,9 @@ public final class Client implements AutoCloseable {
       boolean lost = !sessionSurvived(error) && (driver.isClosed() || code.matches("(08|57P).*"));
       failed = lost || code.equals("57P03");
       if (code.equals("40003") || (lost && committing)) {
+        if (committing && !token.isEmpty()) {
+          return new Outcome<>(value, error, token);
+        }
         throw new OutcomeUnknownException(error);
       }
       if (lost || NO_EFFECT.contains(code)) {

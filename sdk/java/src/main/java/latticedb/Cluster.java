@@ -59,6 +59,7 @@ final class Cluster {
             "user", "lattice",
             "connectTimeout", "5",
             "loginTimeout", "10",
+            "options", "-c lattice.commit_tokens=on",
             "prepareThreshold", "1",
             "tcpKeepAlive", "true"));
   }

@@ -1,9 +1,8 @@
 /** A rolling upgrade of three real nodes under load, from the previous release: forward, back, forward, finalize. */
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
-import { mkdtempSync, symlinkSync } from 'node:fs'
+import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { lastRelease, previousRelease, version } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
@@ -11,6 +10,7 @@ import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { Writers } from '../cluster/writers.ts'
 import { scaled } from '../scale.ts'
 import { until } from '../wait.ts'
+import { checkOutPrevious } from './previous-release.ts'
 import { runRunbook } from './runbook.ts'
 
 const last = { ...lastRelease, name: '0.1.0' }
@@ -18,18 +18,6 @@ const releases = scaled<{ commit: string; clusterVersion: number; name: string }
   [last],
   [last, { commit: previousRelease.commit, clusterVersion: 3, name: '0.0.1' }],
 )
-const root = resolve(import.meta.dirname, '../..')
-
-/** Fails in a shallow clone: `git fetch --unshallow` gets the commit. */
-function checkOutPrevious(commit: string, directory: string): string {
-  const archive = execFileSync('git', ['archive', commit, 'bin', 'src', 'package.json'], {
-    cwd: root,
-    maxBuffer: 1 << 28,
-  })
-  execFileSync('tar', ['-x', '-C', directory], { input: archive })
-  symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'))
-  return join(directory, 'bin/lattice')
-}
 
 /** Runs transactions at one node, with a rival at the other. */
 async function checkTransactions(url: string, rivalUrl: string, isMixed: boolean): Promise<void> {

@@ -15,7 +15,8 @@ for (const isMember of [false, true])
     const cwd = mkdtempSync(join(tmpdir(), 'lattice-deploy-'))
     const [backups, config] = [join(cwd, "Ann's backups"), join(cwd, 'node')]
     const env = { ...process.env, PATH: `${dirname(launcher)}:${process.env.PATH}`, LATTICE_CONFIG: config }
-    const setUp = () => execFileSync(resolve(import.meta.dirname, '../../deploy/lattice-setup'), [backups, 'db'], { cwd, env })
+    const setUp = () =>
+      execFileSync(resolve(import.meta.dirname, '../../deploy/lattice-setup'), [backups, 'db'], { cwd, env })
     setUp()
     const [ca, token] = ['ca.crt', 'monitor.token'].map((name) => readFileSync(join(cwd, name), 'utf8'))
     setUp()
@@ -25,10 +26,15 @@ for (const isMember of [false, true])
     t.after(() => node.end('SIGKILL').then(() => rmSync(cwd, { recursive: true })))
     const status = (path: string, headers = {}) =>
       new Promise((done, fail) =>
-        get({ host: '127.0.0.1', port: node.httpPort, path, ca, headers }, (response) => done(response.resume().statusCode)).on('error', fail),
+        get({ host: '127.0.0.1', port: node.httpPort, path, ca, headers }, (response) =>
+          done(response.resume().statusCode),
+        ).on('error', fail),
       )
     const monitor = { authorization: `Bearer ${token}` }
-    assert.deepEqual([await status('/metrics'), await status('/metrics', monitor), await status('/db', monitor)], [401, 200, 403])
+    assert.deepEqual(
+      [await status('/metrics'), await status('/metrics', monitor), await status('/db', monitor)],
+      [401, 200, 403],
+    )
     const client = await connect(node)
     assert.equal((await client.query("select from lattice_backup_schedules where name = 'nightly'")).rowCount, 1)
     const list = ['backup', 'list', '--from', backups, '--key-file', join(cwd, 'backup.key')]

@@ -27,7 +27,7 @@ const entries = new Map<string, Entry>([
   ...each('restore', ['denied', "'memory://none', '{}'"]),
   ...each('changes chunks', ['denied', "'secret'"]),
   ...each('schedule_backup', ['denied', "'a', '* * * * *', 'memory://none'"]),
-  ...each('commit_outcome commit_result', ['denied', `'10-${'0'.repeat(24)}-1-1'`]),
+  ...each('commit_outcome commit_result', ['denied', `'99-${'0'.repeat(24)}-1-1'`]),
   ...each('cpu_profile', ['denied', '1, 1']),
   ...each('keep_history', ['denied', '1']),
   ...each('drop_chunks', ['denied', "'secret', '2001-01-01'"]),

@@ -78,8 +78,9 @@ export function usesOf(tree: unknown, self: number | undefined): Uses {
     if (!isCoreOid(value.operator ?? 0)) uses.operators.add(value.operator)
     else if (!isCoreOid(value.func ?? 0)) uses.functions.add(value.func)
     if (!isCoreOid(value.type ?? 0)) uses.types.add(value.type)
-    // A table's entry lists all its columns, and only those that are read count.
-    const unread = value.kind === 'relation' || value.kind === 'returned' ? value.columns : undefined
+    // A table's entry lists all its columns, and only those that are read count. A descriptor has the same kind, and uses all.
+    const isEntry = (value.kind === 'relation' && value.constraints === undefined) || value.kind === 'returned'
+    const unread = isEntry ? value.columns : undefined
     for (const part of Object.values(value)) if (part !== unread) visit(part, inner)
   }
   visit(tree, [])

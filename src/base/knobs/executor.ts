@@ -14,7 +14,7 @@ export const executorKnobs = {
   /** Storage ids whose last write an engine tells apart. Invariant: a power of two. */
   lastWriteSlots: threshold(1024, 1),
   /** A node that has missed more writes to the catalog reads all of it. */
-  maxCatalogChangesRead: threshold(100_000, -1),
+  maxCatalogChangesRead: threshold(100_000, 0),
   /** Dry runs collect the remote reads and locks of many rows into one request. */
   dryRunPrefetch: fastPath(),
   /** A hash join or a top-N sort filters the scan below it. */

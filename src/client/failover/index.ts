@@ -4,12 +4,8 @@ import type { Io } from '../../io/index.ts'
 import { stateReport } from '../../sql/session-api.ts'
 import { RemoteChannel } from '../connection/remote-channel.ts'
 import { checkOptions } from '../options.ts'
+import type { FailoverOptions } from './failover-options.ts'
 import { FailoverSession } from './failover-session.ts'
-
-export interface FailoverOptions {
-  /** How long after the loss of its connection a session goes on looking for a node. Default 10,000. */
-  readonly timeoutMs?: number
-}
 
 /** Opens a session on any node, with these startup parameters added. */
 export type Connect = (parameters: ReadonlyMap<string, string>) => Promise<RemoteChannel>

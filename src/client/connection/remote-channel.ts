@@ -15,6 +15,7 @@ import { ByteWriter, copyBytes } from '../../encoding/index.ts'
 import type { Io, Socket, Timer } from '../../io/index.ts'
 import { repeat } from '../../io/timers.ts'
 import * as wire from '../../wire/index.ts'
+import type { FrameReader } from '../../wire/pg/frames.ts'
 import { authenticationOk, writeBackendKey, writeParameterStatus, writeReady } from '../../wire/pg/server-messages.ts'
 import type { Host, RemoteAddress } from '../../wire/pg-client/connection-string.ts'
 import { Authenticator, openSocket, startupMessage } from '../../wire/pg-client/remote-socket.ts'
@@ -63,7 +64,7 @@ export class RemoteChannel implements Channel {
   /** Set by `handOver`. */
   #driver: Socket | undefined
   /** Set by `tap`. */
-  #tap: ((frame: wire.FrameReader) => void) | undefined
+  #tap: ((frame: FrameReader) => void) | undefined
   /** Set by `over`, and then the same as `#socket`. */
   #moving: MovingSocket | undefined
   #authenticator: Authenticator | undefined
@@ -142,7 +143,7 @@ export class RemoteChannel implements Channel {
   }
 
   /** Passes all later messages to the caller, who writes to the returned socket. */
-  tap(receive: (frame: wire.FrameReader) => void): Socket {
+  tap(receive: (frame: FrameReader) => void): Socket {
     this.#tap = receive
     return this.#socket
   }

@@ -79,7 +79,7 @@ export function usesOf(tree: unknown, self: number | undefined): Uses {
     else if (!isCoreOid(value.func ?? 0)) uses.functions.add(value.func)
     if (!isCoreOid(value.type ?? 0)) uses.types.add(value.type)
     // A table's entry lists all its columns, and only those that are read count. A descriptor has the same kind, and uses all.
-    const isEntry = (value.kind === 'relation' && value.constraints === undefined) || value.kind === 'returned'
+    const isEntry = (value.kind === 'relation' && !('constraints' in value)) || value.kind === 'returned'
     const unread = isEntry ? value.columns : undefined
     for (const part of Object.values(value)) if (part !== unread) visit(part, inner)
   }

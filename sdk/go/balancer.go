@@ -3,6 +3,7 @@ package latticedb
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -37,6 +38,7 @@ type node struct {
 	pool                                 *pgxpool.Pool
 	active, requests, lastPick, failures int
 	openUntil                            time.Time
+	rejectsTokens                        atomic.Bool
 }
 
 func (n *node) breaker() Breaker {

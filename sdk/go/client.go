@@ -60,8 +60,6 @@ func Connect(ctx context.Context, url string, options Options) (*Client, error) 
 	}
 	config.MaxConns = cmp.Or(options.MaxConnections, 10)
 	config.ConnConfig.ConnectTimeout = cmp.Or(config.ConnConfig.ConnectTimeout, 5*time.Second)
-	params := config.ConnConfig.RuntimeParams
-	params["options"] = "-c lattice.commit_tokens=on " + params["options"]
 	options.Retries = cmp.Or(options.Retries, 10)
 	options.RefreshInterval = cmp.Or(options.RefreshInterval, 5*time.Second)
 	c := &Client{config: config, options: options}
@@ -129,8 +127,25 @@ func (c *Client) pool(n *node) (*pgxpool.Pool, error) {
 		}
 	}
 	conn.Host, conn.Port, conn.Fallbacks = host, uint16(port), own[1:]
+	config.BeforeConnect = func(_ context.Context, next *pgx.ConnConfig) error {
+		if !n.rejectsTokens.Load() {
+			next.RuntimeParams["options"] = "-c lattice.commit_tokens=on " + next.RuntimeParams["options"]
+		}
+		return nil
+	}
 	n.pool, err = pgxpool.NewWithConfig(context.Background(), config)
 	return n.pool, err
+}
+
+// acquireFrom goes without commit tokens if the server is a pooler such as PgBouncer, which rejects their option.
+func acquireFrom(ctx context.Context, n *node, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
+	conn, err := pool.Acquire(ctx)
+	var rejection *pgconn.PgError
+	if errors.As(err, &rejection) && rejection.Code == "08P01" {
+		n.rejectsTokens.Store(true)
+		return pool.Acquire(ctx)
+	}
+	return conn, err
 }
 
 // acquire tries each usable node once.
@@ -147,7 +162,7 @@ func (c *Client) acquire(ctx context.Context) (*node, *pgxpool.Conn, error) {
 			if stat := pool.Stat(); bounded && stat.AcquiredConns() == 0 && c.balancer.hasOther(n, tried) {
 				attempt, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 			}
-			conn, err = pool.Acquire(attempt)
+			conn, err = acquireFrom(attempt, n, pool)
 			cancel()
 			if err == nil {
 				return n, conn, nil

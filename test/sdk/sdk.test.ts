@@ -7,6 +7,7 @@ import { after, before, describe, test } from 'node:test'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { startCuttingProxy } from './cutting-proxy.ts'
 import { build, isInstalled, type Language, languages, run, typescript } from './languages.ts'
+import { hasPgBouncer, startPgBouncer } from './pgbouncer.ts'
 import { checkTransfers, createBank, Scenario } from './scenario.ts'
 
 const chosen = languages.filter(({ name }) => process.env.SDKS?.split(',').includes(name) ?? true)
@@ -61,6 +62,15 @@ describe('on a cluster of three processes', () => {
     for (const language of built) {
       await t.test(language.name, async () => {
         assert.equal(await run(language.command('transfer', direct())), 'balance: 130\n')
+      })
+    }
+  })
+
+  test('they run through PgBouncer', { skip: !hasPgBouncer && 'pgbouncer is not installed' }, async (t) => {
+    await using pooler = await startPgBouncer(portOf(2))
+    for (const language of built) {
+      await t.test(language.name, async () => {
+        assert.equal(await run(language.command('transfer', urlOf(pooler.address))), 'balance: 130\n')
       })
     }
   })

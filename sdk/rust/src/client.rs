@@ -4,12 +4,13 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use deadpool_postgres::{Manager, Object, Pool, Runtime};
+use deadpool_postgres::{ConfigConnectImpl, Manager, ManagerConfig, Object, Pool, Runtime};
 use tokio_postgres::config::Host;
 use tokio_postgres::tls::{MakeTlsConnect, TlsConnect};
 use tokio_postgres::{Config, NoTls, Socket};
 
 use crate::balancer::Balancer;
+use crate::tokens::WithTokens;
 use crate::{Error, NodeStatus};
 
 /// The connect timeout of an advertised address that has never responded, while a seed can take the call.
@@ -88,7 +89,9 @@ impl Client {
         let balancer = Mutex::new(Balancer::new(seeds(&config)?, options.breaker_cooldown));
         let timeout = config.get_connect_timeout().copied().unwrap_or(Duration::from_secs(5));
         let open_pool = Box::new(move |address: &str| {
-            let builder = Pool::builder(Manager::new(node_config(&config, address), tls.clone()));
+            let connect = WithTokens(ConfigConnectImpl { tls: tls.clone() });
+            let manager = Manager::from_connect(node_config(&config, address), connect, ManagerConfig::default());
+            let builder = Pool::builder(manager);
             let builder = builder.max_size(size).runtime(Runtime::Tokio1).create_timeout(Some(timeout));
             builder.build().expect("the runtime is set")
         });
@@ -184,7 +187,7 @@ fn node_config(base: &Config, address: &str) -> Config {
         .keepalives_idle(base.get_keepalives_idle());
     base.get_password().map(|value| config.password(value));
     base.get_dbname().map(|value| config.dbname(value));
-    config.options(format!("-c lattice.commit_tokens=on {}", base.get_options().unwrap_or_default()));
+    base.get_options().map(|value| config.options(value));
     base.get_application_name().map(|value| config.application_name(value));
     base.get_tcp_user_timeout().map(|value| config.tcp_user_timeout(*value));
     base.get_keepalives_interval().map(|value| config.keepalives_interval(value));

@@ -3,6 +3,7 @@
 
 mod balancer;
 mod client;
+mod tokens;
 mod transaction;
 
 pub use balancer::{Breaker, NodeStatus};

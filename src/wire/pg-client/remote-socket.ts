@@ -20,6 +20,7 @@ import {
   writeStartup,
   writeTlsRequest,
 } from '../pg/index.ts'
+import { protocolVersion } from '../pg/protocol.ts'
 import type { Host, RemoteAddress } from './connection-string.ts'
 
 export interface Opened {
@@ -91,7 +92,8 @@ export function startupMessage(out: ByteWriter, address: RemoteAddress): void {
     ['DateStyle', 'ISO'],
     ...address.parameters,
   ])
-  writeStartup(out, parameters)
+  // PgBouncer 1.18 rejects later minor versions instead of negotiating, and the client needs nothing of them.
+  writeStartup(out, parameters, protocolVersion(3, 0))
 }
 
 /** The client's part of authentication. */

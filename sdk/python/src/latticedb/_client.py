@@ -56,7 +56,6 @@ class Client:
         ports = str(params.pop("port", "")).split(",")
         ports = ports * len(hosts) if len(ports) == 1 else ports
         seeds = [f"{f'[{h}]' if ':' in h else h}:{p or 7432}" for h, p in zip(hosts, ports, strict=True)]
-        params["options"] = f"-c lattice.commit_tokens=on {params.get('options', '')}"
         self._params = params
         self._balancer = Balancer(seeds, breaker_cooldown)
         self._max_connections = max_connections
@@ -226,7 +225,10 @@ class Client:
         host, _, port = node.address.rpartition(":")
         conninfo = make_conninfo("", **self._params, host=host.strip("[]"), port=port)
         # A pool reports a refused connection only as a timeout. A direct one fails at once, with the cause.
-        psycopg.connect(conninfo).close()
+        with psycopg.connect(conninfo) as connection:
+            options = connection.info.options  # They may come from PGOPTIONS or a service file.
+        if node.pool is None:
+            conninfo = _with_tokens(conninfo, options)
         timeout = float(self._params["connect_timeout"] or 0) or 30
         with self._balancer.lock:
             node.pool = node.pool or ConnectionPool(
@@ -268,6 +270,19 @@ class _InDoubt(Exception):
         self.token = token
         self.result = result
         self.error = error
+
+
+def _with_tokens(conninfo: str, options: str) -> str:
+    """Turn commit tokens on, unless the server is a pooler such as PgBouncer, which rejects the option."""
+    with_tokens = make_conninfo(conninfo, options=f"-c lattice.commit_tokens=on {options}")
+    try:
+        psycopg.connect(with_tokens).close()
+    except psycopg.OperationalError as error:
+        # libpq gives a failed connection no SQLSTATE.
+        if "unsupported startup parameter" in str(error):
+            return conninfo
+        raise
+    return with_tokens
 
 
 def _checked(value: str, choices: tuple[str, ...]) -> str:

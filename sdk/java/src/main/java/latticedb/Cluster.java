@@ -59,7 +59,6 @@ final class Cluster {
             "user", "lattice",
             "connectTimeout", "5",
             "loginTimeout", "10",
-            "options", "-c lattice.commit_tokens=on",
             "prepareThreshold", "1",
             "tcpKeepAlive", "true"));
   }
@@ -88,8 +87,7 @@ final class Cluster {
       return node.pool;
     }
     String url = "jdbc:postgresql://" + node.address + path;
-    // A pool reports a refused connection only as a timeout. A direct one fails at once.
-    DriverManager.getConnection(url, properties).close();
+    Properties accepted = probe(url);
     synchronized (node) {
       if (closed) {
         throw new SQLNonTransientException("the client is closed", "08003");
@@ -97,7 +95,7 @@ final class Cluster {
       if (node.pool == null) {
         HikariConfig config = new HikariConfig();
         config.setJdbcUrl(url);
-        config.setDataSourceProperties(properties);
+        config.setDataSourceProperties(accepted);
         config.setAutoCommit(false);
         config.setMinimumIdle(0);
         config.setMaximumPoolSize(options.maxConnections());
@@ -108,6 +106,26 @@ final class Cluster {
       }
       return node.pool;
     }
+  }
+
+  /**
+   * Connects once, because a pool reports a refused connection only as a timeout. Returns the
+   * properties that the server accepts: a pooler such as PgBouncer rejects the option for tokens.
+   */
+  private Properties probe(String url) throws SQLException {
+    Properties withTokens = new Properties();
+    withTokens.putAll(properties);
+    withTokens.put("options", "-c lattice.commit_tokens=on");
+    try {
+      DriverManager.getConnection(url, withTokens).close();
+      return withTokens;
+    } catch (SQLException error) {
+      if (!"08P01".equals(error.getSQLState())) {
+        throw error;
+      }
+    }
+    DriverManager.getConnection(url, properties).close();
+    return properties;
   }
 
   /** Refreshes the node list if that is due. Without the view, the known nodes stay. */

@@ -104,6 +104,47 @@ test('a replay never repeats an earlier commit or an outside effect', async (t) 
   assert.equal(await value(balance), 3)
 })
 
+test('a COMMIT after a comment of any form happens once', async (t) => {
+  const { session, cuts, value } = await startGateways(t, accounts)
+  const long = 'x'.repeat(600)
+  for (const [i, comment] of [`/* ${long} */`, `-- ${long}\n`, '/* a /* b */ c */'].entries()) {
+    const pooled = await session()
+    await pooled.query('begin')
+    cuts.response.push('COMMIT')
+    const lost = pooled.query(`update account set n = n + 1 where id = 1; ${comment} commit`)
+    await assert.rejects(lost, { code: '40003', message: /has committed/ })
+    assert.equal(await value(balance), i + 1)
+  }
+})
+
+test('a setting that was committed before a chained block survives, and no other', async (t) => {
+  const { session, crash, value } = await startGateways(t, accounts)
+  const pooled = await session()
+  await pooled.query(`begin; ${pay}; prepare p as select 1; set app.tenant = 'a'; commit and chain`)
+  await pooled.query("set app.tenant = 'b'; set local work_mem = '1MB'")
+  await crash()
+  await pooled.query('rollback')
+  const { rows } = await pooled.query("select current_setting('app.tenant') as a, current_setting('work_mem') as b")
+  assert.deepEqual([rows, await value(balance)], [[{ a: 'a', b: '64MB' }], 1])
+})
+
+test('a block whose COPY failed before its end is not replayed', async (t) => {
+  const { admin, client, crash } = await startGateways(t, accounts)
+  async function* lines(): AsyncGenerator<Buffer> {
+    for (let id = 3; id < 10_000; id++) {
+      yield Buffer.from(`${id}\t0\tx\n`)
+      await admin.query("select pg_cancel_backend(pid) from pg_stat_activity where query like 'copy account%'")
+    }
+  }
+  const db = await client()
+  await db.query('begin')
+  await db.query('savepoint s')
+  await assert.rejects(db.copyIn('copy account from stdin', lines()), { sqlstate: '57014' })
+  await db.query('rollback to s')
+  await crash()
+  await assert.rejects(db.query('commit'), { sqlstate: '08006', detail: /COPY/ })
+})
+
 test('replays and stored results are bounded', async (t) => {
   const { session, crash, cuts, value } = await startGateways(t, accounts)
   const write = 'update account set n = n + 1, note = $1 where id = 1'
@@ -182,6 +223,14 @@ for (const event of ['drain', 'crash'] as const) {
     await db.query('select 1')
   })
 }
+
+test('a session that has turned its reports off does not move with an old state', async (t) => {
+  const { session, crash } = await startGateways(t)
+  const pooled = await session()
+  await pooled.query("set lattice.track_session = off; set app.tenant = '7'")
+  const [[error]] = await Promise.all([once(pooled, 'error'), crash()])
+  assert.deepEqual([error.code, error.message.includes('track_session')], ['08003', true])
+})
 
 test('a setting of a commit whose response was lost is an error afterwards', async (t) => {
   const { session, cuts } = await startGateways(t, accounts)

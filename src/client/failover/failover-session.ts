@@ -241,8 +241,11 @@ export class FailoverSession implements MovingSocket {
     }
     writeFrame(this.#held, frame)
     if (type === backend.readyForQuery) return this.#complete(link, request, frame.buffer[frame.start] !== idleStatus)
-    if (type === backend.error) request.isInDoubt = readReport(bodyOf(frame)).sqlstate === '40003'
-    if (type === backend.error) this.#isCopying = false
+    if (type === backend.error) {
+      request.isInDoubt = readReport(bodyOf(frame)).sqlstate === '40003'
+      request.isCutCopy ||= this.#isCopying
+      this.#isCopying = false
+    }
     if (type === backend.copyIn) {
       // The server ignores a Sync before the end of the data.
       request.isOpen = !request.isSimple
@@ -345,6 +348,11 @@ export class FailoverSession implements MovingSocket {
   /** Moves an idle session that listens. Both sessions listen for a moment, so that no notification falls between them. */
   async #move(old: ServerLink): Promise<void> {
     if (this.#state.pinned !== null) throw lossOf(this.#state)
+    if (this.#state.channels.length === 0) {
+      // It has stopped listening since the node asked, so its next request can reconnect.
+      old.abort()
+      return this.#lost(old)
+    }
     const merge = new NotificationMerge()
     this.#overlap = { old, merge }
     try {

@@ -43,6 +43,8 @@ export class Request {
   notices = 0
   /** The response has error 40003. */
   isInDoubt = false
+  /** The server has ended its COPY before the last data. */
+  isCutCopy = false
 
   get isRetained(): boolean {
     return this.bytes <= maxReplayBytes

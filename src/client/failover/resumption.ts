@@ -8,7 +8,7 @@
 import { DbError, probe } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import { writeQuery } from '../../wire/index.ts'
-import { beginsOnly, endsBlock, hasOutsideEffects, rollsBackOnly } from '../session/statement-traits.ts'
+import { beginsOnly, hasOutsideEffects, mayEndBlock, rollsBackOnly } from '../session/statement-traits.ts'
 import { type CommitResult, rebuildResponse, resolveCommit, responseLost } from './lost-commit.ts'
 import type { Request, RequestContents } from './request.ts'
 import type { ServerLink } from './server-link.ts'
@@ -66,8 +66,7 @@ export class Resumption {
     this.#rollsBack = isInBlock && isSingle && rollsBackOnly.test(texts[0])
     this.#obstacle = lossOf(state) ?? (this.#rollsBack ? undefined : unreplayable) ?? this.#ownObstacle()
     if (request.outcome !== 'unknown' || !request.isRetained) return
-    const commits = (text: string): boolean =>
-      isInBlock ? text === '' || endsBlock.test(text) : !beginsOnly.test(text)
+    const commits = (text: string): boolean => (isInBlock ? text === '' || mayEndBlock(text) : !beginsOnly.test(text))
     if (texts.some((text) => hasOutsideEffects.test(text))) request.token = ''
     else if (this.#rollsBack || !(continuesPortal || texts.some(commits))) request.outcome = 'none'
   }

@@ -6,7 +6,7 @@ import { createHash, type Hash } from 'node:crypto'
 import { DbError } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import { backend, readReport } from '../../wire/index.ts'
-import { endsBlock, hasOutsideEffects, startsWithBegin } from '../session/statement-traits.ts'
+import { hasOutsideEffects, mayEndBlock, startsWithBegin } from '../session/statement-traits.ts'
 import { maxReplayBytes, type Request } from './request.ts'
 import { bodyOf, type ServerLink, writeFrame } from './server-link.ts'
 
@@ -49,10 +49,12 @@ export class TransactionLog {
    */
   obstacle(prepared: Map<string, string>): DbError | undefined {
     if (this.#bytes > maxReplayBytes) return tooLarge()
+    // If the failure did not recur, the server would wait for the rest of the data.
+    if (this.#entries.some(({ request }) => request.isCutCopy)) return new CannotResume('A COPY in it had failed.')
     const texts = this.#entries.flatMap(({ request }) => request.contents(prepared).texts)
     if (texts.some((text) => hasOutsideEffects.test(text)))
       return new CannotResume('It has called a function whose effects a replay would repeat.')
-    if (this.#bytes > 0 && (!startsWithBegin.test(texts[0] ?? '') || texts.some((text) => endsBlock.test(text))))
+    if (this.#bytes > 0 && (!startsWithBegin.test(texts[0] ?? '') || texts.some(mayEndBlock)))
       return new CannotResume('It began in the same request as an earlier transaction.')
     return undefined
   }

@@ -1,6 +1,6 @@
 /**
  * Recognizes, from its text, SQL that concerns session state. A remote client has no parser, so these are patterns.
- * They only guide routing: whether a transaction block is open is always taken from the session's status.
+ * They guide routing and failover, but whether a transaction block is open is always taken from the session's status.
  */
 
 /** White space and comments of up to `length` characters. */
@@ -31,6 +31,16 @@ export const resetsSettings = only('reset|discard')
 
 /** Contains a statement that ends a transaction block. */
 export const endsBlock = new RegExp(`${start}(?:commit|end|${rollback})\\b`, 'i')
+
+/** A statement begins with a comment that `blank` cannot skip, because it is long or nested. */
+const obscureStart = new RegExp(
+  String.raw`${start}(?:--[^\r\n]{501}|/\*(?:[^*]|\*(?!/)){501}|/\*(?:[^*]|\*(?!/)){0,500}?/\*)`,
+)
+
+/** As `endsBlock`, but true in case of doubt. Exactly-once replay relies on it. */
+export function mayEndBlock(text: string): boolean {
+  return /\b(?:commit|end|rollback|abort)\b/i.test(text) && (endsBlock.test(text) || obscureStart.test(text))
+}
 
 export const startsWithBegin = new RegExp(`${first}(?:${begin})\\b`, 'i')
 export const beginsOnly = only(begin)

@@ -1,30 +1,34 @@
 /** The threads that a server starts by itself change no result. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { knobs } from '../../../src/base/index.ts'
+import { open } from '../../../src/client/index.ts'
+import { createPool } from '../../../src/client/pg.ts'
 import { Scheduler, Task } from '../../../src/io/index.ts'
 import { withKnobs } from '../../knobs/configurations.ts'
 import { until } from '../../wait.ts'
 import { reached, server } from './server.ts'
 
 const memory = { total: '16GiB' }
+const eagerMoves = { minMovedMicros: 0, threadDemandMicros: 0, maxMovedMicros: 1e9, movedBatchBytes: 256 }
 
-test('a moved query has its session, its snapshot and its errors', async (t) => {
-  await using s = await server(
-    { minMovedMicros: 0, threadDemandMicros: 0, maxMovedMicros: 1e9, movedBatchBytes: 256 },
-    { memory },
-  )
-  await s.admin.query(`create role app login; create type mood as enum ('ok', 'sad');
-    create table t with (autovacuum_enabled = false) as select n, n % 4 tenant, n / 7.0 part, 'sad'::mood m, jsonb_build_object('n', n) doc from generate_series(1, 3000) n;
-    grant all on t to app; alter table t enable row level security; create policy own on t using (tenant = current_setting('app.tenant')::int);
-    create function same(int) returns int stable language plpgsql as 'begin return $1; end'`)
-  const app = await s.connect('app')
-  // Every query competes with others, and its first slice is over at once.
+/** Every query competes with others, and its first slice is over at once. */
+function contend(t: TestContext): void {
   t.mock.method(Scheduler.prototype, 'isContended', () => true)
   const { sliceEnd } = Task.prototype
   t.mock.method(Task.prototype, 'sliceEnd', function (now) {
     return this.usedMicros === 0 ? 0 : sliceEnd.call(this, now)
   })
+}
+
+test('a moved query has its session, its snapshot and its errors', async (t) => {
+  await using s = await server(eagerMoves, { memory })
+  await s.admin.query(`create role app login; create type mood as enum ('ok', 'sad');
+    create table t with (autovacuum_enabled = false) as select n, n % 4 tenant, n / 7.0 part, 'sad'::mood m, jsonb_build_object('n', n) doc from generate_series(1, 3000) n;
+    grant all on t to app; alter table t enable row level security; create policy own on t using (tenant = current_setting('app.tenant')::int);
+    create function same(int) returns int stable language plpgsql as 'begin return $1; end'`)
+  const app = await s.connect('app')
+  contend(t)
   await app.query("begin isolation level repeatable read; set local app.tenant = 1; set local timezone = 'Asia/Tokyo'")
   await until('a thread', 120_000, () => reached('movedQueries', () => app.query('select sum(n) from t')))
   await s.admin.query('delete from t where n > 2000')
@@ -70,6 +74,31 @@ test('a moved query has its session, its snapshot and its errors', async (t) => 
     return worker.ended.then(() => Object.getPrototypeOf(worker.calls).call.call(worker.calls, 'pullQuery', ''))
   })
   assert.equal(await app.one('select max(n) from t'), 1997)
+})
+
+test('a long query of createPool moves, although its session has commit tokens', async (t) => {
+  await using s = await server(eagerMoves, { memory })
+  await s.admin.query('create table t with (autovacuum_enabled = false) as select generate_series(1, 3000) n')
+  await using db = await open(`postgres://lattice@127.0.0.1:${s.admin.port}/lattice`)
+  const pool = createPool(db)
+  const app = await pool.connect()
+  const token = async () => (await app.query('show lattice.commit_token')).rows[0]['lattice.commit_token']
+  const report = async () =>
+    assert.deepEqual((await app.query('select sum(n) from t where n > $1', [0])).rows, [{ sum: '4501500' }])
+  contend(t)
+  await until('a thread', 120_000, () => reached('movedQueries', report))
+  const first = await token()
+  await app.query('insert into t values (0)')
+  for (const command of ['begin', 'commit']) {
+    await app.query(command)
+    assert.equal(
+      await reached('movedQueryReturned', async () => assert.equal(await reached('movedQueries', report), 1)),
+      0,
+    )
+  }
+  assert.equal((await app.query('select lattice_commit_outcome($1) as done', [first])).rows[0].done, true)
+  app.release()
+  await pool.end()
 })
 
 test('sessions spread to workers and return, in the middle of their transactions', async () => {

@@ -10,6 +10,8 @@ import type { PreparedStatement } from '../statements/prepared-statement.ts'
 /** They end with the transaction, even without LOCAL. */
 const transactionModes = /^transaction_(isolation|read_only|deferrable)$/
 
+const untracked = 'lattice.track_session off'
+
 /** Names the state that cannot move to another session, if there is any. */
 function pinnedBy(session: CommandContext): string | null {
   const { temporarySchema, catalog } = session
@@ -43,21 +45,26 @@ export class StateReports {
   send(report: (name: string, value: string) => void): void {
     const session = this.#session
     if (session.options.isCopy) return
-    const isIdle = !session.block.isExplicit
-    session.commitTokens.refresh(isIdle)
+    session.commitTokens.refresh(!session.block.isExplicit)
     const token = session.commitTokens.text
     if (token !== this.#token) report(tokenReport, (this.#token = token))
-    if (!session.cachedSettings.tracksState) return
-    const changes = this.#changes(isIdle)
+    const changes = session.cachedSettings.tracksState ? this.#changes() : this.#lastChange()
     if (changes !== undefined) report(stateReport, JSON.stringify(changes))
   }
 
-  #changes(isIdle: boolean): SessionReport | undefined {
+  /** Tells a client that has had reports that its copy of the state will be out of date. */
+  #lastChange(): SessionReport | undefined {
+    if (this.#settingsRevision < 0 || this.#pinned === untracked) return undefined
+    return { pinned: (this.#pinned = untracked) }
+  }
+
+  #changes(): SessionReport | undefined {
     const { settings, notifications, statements } = this.#session
     let changes: SessionReport | undefined
-    if (isIdle && settings.revision !== this.#settingsRevision) {
+    // A request may commit a setting and then begin another block.
+    if (settings.revision !== this.#settingsRevision) {
       this.#settingsRevision = settings.revision
-      const values = [...settings.save().values].filter(([name]) => !transactionModes.test(name))
+      const values = [...settings.committed()].filter(([name]) => !transactionModes.test(name))
       const text = JSON.stringify(values)
       if (text !== this.#settings) changes = { settings: values }
       this.#settings = text

@@ -300,7 +300,7 @@ interface Undo {
 export type SavedSettings = Record<'values' | 'initial', ReadonlyMap<string, string>>
 
 export class Settings {
-  /** Rises whenever `save` may return something else. */
+  /** Rises whenever `save` or `committed` may return something else. */
   revision = 0
   #values = new Map<string, string>()
   #initial = new Map<string, string>()
@@ -455,6 +455,16 @@ export class Settings {
     return this.#undo.length
   }
 
+  /** Returns the values that a rollback of the transaction would leave. */
+  committed(): Map<string, string> {
+    const values = new Map(this.#values)
+    for (const { key, before } of this.#undo.toReversed()) {
+      if (before === undefined) values.delete(key)
+      else values.set(key, before)
+    }
+    return values
+  }
+
   /** The names that the transaction has set without LOCAL. */
   lastingChanges(): string[] {
     return this.#undo.filter(({ local }) => !local).map(({ key }) => key)
@@ -482,6 +492,7 @@ export class Settings {
     if (this.#undo.length === 0) return
     const undo = this.#undo
     this.#undo = []
+    this.revision++
     for (let i = undo.length - 1; i >= 0; i--) {
       if (!undo[i].local) continue
       const later = undo.slice(i + 1).some((u) => u.key === undo[i].key && !u.local)

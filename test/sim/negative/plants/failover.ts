@@ -98,7 +98,23 @@ export const failoverPlants: readonly Plant[] = [
     'replay-of-chained-commit',
     'A replay repeats the commit before a chained transaction.',
     /never repeats/,
-    edit(log, 'texts.some((text) => endsBlock.test(text))', 'false'),
+    edit(log, 'texts.some(mayEndBlock)', 'false'),
+  ),
+  client(
+    'replay-of-commented-commit',
+    'A COMMIT after a long or nested comment is sent again without asking for its outcome.',
+    /after a comment/,
+    edit('client/session/statement-traits.ts', 'obscureStart.test(text)', 'false'),
+  ),
+  client(
+    'moved-without-chained-settings',
+    'A session loses the settings of a commit whose request began another block.',
+    /before a chained block/,
+    edit(
+      reports,
+      'settings.revision !== this.#settingsRevision',
+      'settings.revision !== this.#settingsRevision && !this.#session.block.isExplicit',
+    ),
   ),
   client(
     'replay-unbounded',

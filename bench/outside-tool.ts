@@ -8,6 +8,8 @@ export interface Result {
   readonly workload: string
   readonly perSecond: number
   readonly p99Ms: number
+  /** Transactions of all kinds for each second of the servers' CPU. */
+  readonly perCpuSecond?: number
 }
 
 const pairs: Readonly<Record<string, readonly [ours: SystemName, peer: SystemName]>> = {
@@ -33,9 +35,12 @@ export async function compareSystems(
     const [theirs, own] = [await run(peerName), await run(name)]
     const row = (label: string, ours: number, peer: number, unit: string): void =>
       report.row({ bench, row: `${name} ${label}`, ours, peer, peerName, unit, higherIsBetter: unit === '/s' })
-    for (const [i, { workload, perSecond, p99Ms }] of own.results.entries()) {
+    for (const [i, { workload, perSecond, p99Ms, perCpuSecond }] of own.results.entries()) {
       row(workload, perSecond, theirs.results[i].perSecond, '/s')
       row(`${workload} p99`, p99Ms, theirs.results[i].p99Ms, 'ms')
+      // PostgreSQL's standbys are not counted, so only single servers compare.
+      if (perCpuSecond !== undefined && name === 'standalone')
+        row('transactions by server CPU time', perCpuSecond, theirs.results[i].perCpuSecond!, '/s')
     }
     row('peak memory', own.peakMiB, theirs.peakMiB, 'MiB')
   }

@@ -22,7 +22,7 @@ export interface System extends AsyncDisposable {
   leasesLost?(): Promise<number>
   /** Starts `peakMiB` again from the memory in use now. */
   resetPeak(): void
-  /** Of all nodes. For PostgreSQL: of the primary's running processes. */
+  /** Of all nodes. For PostgreSQL: of the primary's processes, including those that have ended. */
   cpuSeconds(): number
   /** Of the nodes' main threads, which order their commits. 0 for PostgreSQL. */
   mainThreadSeconds(): number
@@ -48,10 +48,10 @@ export async function startSystem(name: SystemName, args: readonly string[] = []
 
 type Started = Pick<System, 'urls' | 'leasesLost' | 'peakMiB' | 'resetPeak' | 'cpuSeconds' | 'mainThreadSeconds'>
 
-/** Returns the CPU seconds that the processes have used. */
+/** Returns the CPU seconds that the processes have used, with their children that have ended. */
 export function cpuSeconds(...pids: number[]): number {
   const fields = pids.map((pid) => readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1].split(' '))
-  return fields.reduce((ticks, one) => ticks + Number(one[11]) + Number(one[12]), 0) / 100
+  return fields.flatMap((one) => one.slice(11, 15)).reduce((sum, ticks) => sum + Number(ticks), 0) / 100
 }
 
 function kibibytes(pid: number, file: string, field: string): number {
@@ -121,7 +121,18 @@ function postgres(name: SystemName, directory: string, cleanup: AsyncDisposableS
     urls: [`postgres://postgres@127.0.0.1:${postgresPort}/postgres`],
     peakMiB: sample,
     resetPeak: () => void (peak = 0),
-    cpuSeconds: () => cpuSeconds(pid, ...children()),
+    cpuSeconds(): number {
+      // A backend that ends meanwhile would be missing, or counted twice.
+      for (;;) {
+        const listed = children()
+        try {
+          const seconds = cpuSeconds(pid, ...listed)
+          if (String(children()) === String(listed)) return seconds
+        } catch (error) {
+          if (String(children()) === String(listed)) throw error
+        }
+      }
+    },
     mainThreadSeconds: () => 0,
   }
 }

@@ -13,13 +13,17 @@ const options = new Options(process.argv.slice(2))
 const seconds = options.number('seconds', 20)
 const warehouses = options.number('warehouses', 2)
 
-await compareSystems('tpcc', options, async ({ url }) => {
+await compareSystems('tpcc', options, async ({ url, cpuSeconds }) => {
   const run = (...args: string[]): Promise<string> => tpcc(url, warehouses, options.number('threads', 8), ...args)
   await run('prepare', '--no-check', '--retry-count=0')
   await psql(url, ['analyze'])
   await run('run', `--time=${Math.ceil(seconds / 3)}s`)
+  const before = cpuSeconds()
   const output = await run('run', `--time=${seconds}s`)
+  const usedSeconds = cpuSeconds() - before
+  const counts = [...output.matchAll(/\[Summary\] .* Count: (\d+)/g)].map(([, count]) => Number(count))
+  const perCpuSecond = counts.reduce((sum, count) => sum + count, 0) / usedSeconds
   assert.match(await run('check'), new RegExp(`check warehouse ${warehouses} `))
   const p99Ms = figure(output, /\[Summary\] NEW_ORDER .* 99th\(ms\): ([\d.]+)/)
-  return [{ workload: 'new orders', perSecond: figure(output, /tpmC: ([\d.]+)/) / 60, p99Ms }]
+  return [{ workload: 'new orders', perSecond: figure(output, /tpmC: ([\d.]+)/) / 60, p99Ms, perCpuSecond }]
 })

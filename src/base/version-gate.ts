@@ -94,6 +94,7 @@ export const since = {
   replacedStorages: 5,
   resumableCopies: 5,
   retakenLocks: 5,
+  storedLabels: 5,
 } as const
 
 /** Returns the newest disk formats that a node writes at a cluster version. */

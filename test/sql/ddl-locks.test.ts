@@ -11,9 +11,6 @@ const strongModes = ['ShareUpdateExclusive', 'Share', 'ShareRowExclusive', 'Excl
   (mode) => `${mode}Lock`,
 )
 
-/** The documented difference (COMPAT.md), as "FORM: RELATION". */
-const stronger = /rename value .*: moods$/
-
 /** Returns the strongest mode, from 1, in which each form locks each relation. */
 async function locksAt(config: pg.ClientConfig, version: number): Promise<Map<string, number>> {
   const client = new pg.Client(config)
@@ -50,7 +47,7 @@ for (const version of [15, 18] as const)
           { stream: () => cluster.socket(nodes), user: 'lattice', database: 'lattice' },
           version,
         )
-        const differing = [...expected].filter(([name, level]) => actual.get(name) !== level && !stronger.test(name))
+        const differing = [...expected].filter(([name, level]) => actual.get(name) !== level)
         assert.deepEqual(
           differing.map(([name, level]) => `${name}: ${actual.get(name)}, not ${level}`),
           [],

@@ -1,9 +1,11 @@
-/** ALTER TYPE … RENAME VALUE: rows hold labels, so none may slip in with the old one. */
+/** ALTER TYPE … RENAME VALUE beside readers, writers and other nodes. */
 import assert from 'node:assert/strict'
 import { after, beforeEach, test } from 'node:test'
-import { DbError } from '../../src/base/index.ts'
+import type { QueryConfig } from 'pg'
+import { DbError, lastRelease } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
 import { simCluster } from '../../src/testing/index.ts'
+import { sessions, start } from '../sim/transactions/sessions.ts'
 
 const db = await open(':memory:')
 after(() => db.close())
@@ -49,9 +51,89 @@ test('defaults, checks and views go on with the new label', async () => {
   assert.deepEqual((await db.query('select * from glad')).rows, [{ id: 2, is_bad: true }])
 })
 
-test('a node that has not heard of the new label writes no row with the old one', async () => {
+test('labels can be swapped and used again, in prepared statements, functions and every output', async () => {
+  await db.script(`create index on people (m); insert into people values (1, 'bad'), (2, 'good');
+    create table split (m mood) partition by list (m); create table worse partition of split for values in ('bad');
+    create function shown(one mood) returns text language plpgsql as $$ declare own mood := one; begin return own; end $$`)
+  const find = async (label: string) =>
+    (
+      await db.query(
+        `select id, m, array[m]::text as list, to_jsonb(p) ->> 'm' as json, shown(m), convert_from(enum_send(m), 'utf8') as sent
+          from people p where m = $1`,
+        [label],
+      )
+    ).rows
+  const row = (id: number, m: string) => [{ id, m, list: `{${m}}`, json: m, shown: m, sent: m }]
+  assert.deepEqual(await find('bad'), row(1, 'bad'))
+  await db.script(`alter type mood rename value 'bad' to 'x'; alter type mood rename value 'good' to 'bad';
+    alter type mood rename value 'x' to 'sad'`)
+  await db.script("alter type mood add value 'good'")
+  await db.script("insert into people values (3, 'good'); insert into split values ('sad')")
+  for (const [i, label] of ['sad', 'bad', 'good'].entries()) assert.deepEqual(await find(label), row(i + 1, label))
+  await assert.rejects(find('x'), code('invalid_text_representation'))
+  await assert.rejects(db.query("insert into split values ('bad')"), code('check_violation'))
+  assert.deepEqual(await db.sql`select enum_range(null::mood)::text as labels`, [{ labels: '{sad,bad,good}' }])
+  await db.script('drop table split')
+})
+
+for (const nodes of [1, 3])
+  test(`a rename neither waits for the table's users nor blocks them, on ${nodes} nodes`, async (t) => {
+    const cluster = await start(t, `${schema}; create index on people (m)`, {}, nodes)
+    const [ddl, writer, reader] = await sessions(cluster, 1, nodes, nodes)
+    for (const client of [ddl, writer, reader]) await client.query("set lock_timeout = '1s'")
+    const find = async (label: string, binary = false) => {
+      const text = 'select m, id from people where m = $1 order by id'
+      const { rows } = await reader.query({ name: `find ${binary}`, text, values: [label], binary } as QueryConfig)
+      return rows.map(({ id, m }) => `${id} ${m}`)
+    }
+    await writer.query("insert into people values (1, 'good')")
+    await writer.query("begin; insert into people values (2, 'bad')")
+    await ddl.query(`begin; ${rename}; alter type mood rename value 'good' to 'bad'`)
+    for (const binary of [false, true]) assert.deepEqual(await find('good', binary), ['1 good'])
+    await writer.query('insert into people values (3)')
+    await ddl.query('commit')
+    await writer.query("insert into people values (4, 'bad'), (5, default); commit")
+    for (const binary of [false, true]) {
+      assert.deepEqual(await find('sad', binary), ['2 sad', '3 sad', '5 sad'])
+      assert.deepEqual(await find('bad', binary), ['1 bad', '4 bad'])
+    }
+  })
+
+test('a node that has not heard of a rename keeps the meaning of its labels', async () => {
   await using cluster = await simCluster({ nodes: 3, seed: 31, callTimeout: '90s' })
   await cluster.connect(1).script(schema)
+  const leader = await cluster.leaderOf('people')
+  const [here, there] = [1, 2, 3].filter((n) => n !== leader)
+  cluster.partition([here], [there])
+  await using tx = await cluster.connect(there).begin()
+  await tx.query("insert into people values (1, 'bad')")
+  await cluster.connect(here).query(rename)
+  await tx.commit()
+  cluster.heal()
+  for (const node of [1, 2, 3])
+    assert.deepEqual((await cluster.connect(node).query('select * from people')).rows, [{ id: 1, m: 'sad' }])
+})
+
+test('a program names the renamed labels, so that a node with others declines it', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 32 })
+  const rows =
+    "insert into people select i, case i when 1 then 'bad' else 'good' end::mood from generate_series(1, 50) i"
+  await cluster
+    .connect(1)
+    .script(`create type mood as enum ('bad', 'good'); create table people (id int primary key, m mood); ${rows}`)
+  const leader = await cluster.leaderOf('people')
+  const gateway = cluster.connect((leader % 3) + 1)
+  await gateway.query('alter system set lattice.read_leases = off')
+  await cluster.advance('10s')
+  await using tx = await gateway.begin()
+  await tx.script(`${rename}; alter type mood rename value 'good' to 'bad'`)
+  assert.deepEqual((await tx.query("select count(*) from people where m = 'bad'")).rows, [{ count: 49 }])
+})
+
+test('during a rolling upgrade rows are rewritten, and no node writes the old label', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 31, callTimeout: '90s' })
+  await cluster.connect(1).script(schema)
+  for (const node of [1, 2, 3]) cluster.opened(node).opened.store.versionGate.version = lastRelease.clusterVersion
   const leader = await cluster.leaderOf('people')
   const [here, there] = [1, 2, 3].filter((n) => n !== leader)
   cluster.partition([here], [there])

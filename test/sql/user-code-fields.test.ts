@@ -52,6 +52,7 @@ const runsAs: Readonly<Record<string, 'owner' | 'caller' | 'none'>> = {
   'TypeDescriptor.check': 'owner',
   'TypeDescriptor.default': 'owner',
   'TypeDescriptor.notNullConstraint': 'none',
+  'TypeDescriptor.stored': 'none',
 }
 
 /** Lists the fields with an expression, a query or a function's OID, and those whose names the previous release lacks. */

@@ -4,8 +4,10 @@ import { fastPath, threshold } from './knob.ts'
 export const executorKnobs = {
   /** A statement's later constraint checks and AFTER triggers are packed into blocks outside the heap. */
   maxUnpackedChecks: threshold(65_536, 0, 3),
-  /** REFRESH … CONCURRENTLY replaces the storage of a larger view, because deleted keys stay in memory until the commit. */
+  /** REFRESH … CONCURRENTLY replaces a view's storage if more rows change, because deleted keys stay in memory until the commit. */
   maxInPlaceRefreshRows: threshold(100_000, 2),
+  /** Rows store a longer enum label as another text, as after a rename. No label exceeds the default. */
+  maxStoredLabelLength: threshold(63, 0),
   checkBlockBytes: threshold(256 * 1024, 128, 1),
   /** A statement of a large transaction sends its further changes of an index to an external sorter after this many bytes. */
   minSortedChangeBytes: threshold(32 * 1024, 40, 1e9),
@@ -155,6 +157,7 @@ export const executorProbes = [
   'unchangedStorages',
   'sortedIndexChanges',
   'inPlaceRefresh',
+  'refreshByDifference',
   'dryRunPrefetch',
   'runtimeFilters',
   'indexOnlyScans',

@@ -18,6 +18,7 @@ import {
 } from '../../sql/session-api.ts'
 import { nulInText } from '../../sql/types/string/client-text.ts'
 import type { Type, Value } from '../../sql/types/type.ts'
+import { presentType } from '../../sql/types/user-types.ts'
 import type { FieldInfo, Message } from '../client.ts'
 import { RowMaker } from '../values/rows.ts'
 import { formatValue, parserOf } from '../values/values.ts'
@@ -251,7 +252,7 @@ export class EmbeddedChannel implements Channel {
     }
     return this.#session.bind(
       prepared,
-      values.map((value, i) => this.#value(value, types[i])),
+      values.map((value, i) => this.#value(value, presentType(types[i], this.#session.types))),
     )
   }
 

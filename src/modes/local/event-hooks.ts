@@ -39,6 +39,7 @@ export const eventHooks: TableHooks = {
     return false
   },
   checkChange: checkBridgedChange,
+  replicatesAsText: isBridged,
   optionsSet: bridge,
   ownerChanged: transferEventDatabase,
   dropping: recordEventOwners,

@@ -211,7 +211,7 @@ export class Pgoutput {
       out.utf8(this.#binary ? 'b' : 't')
       const at = out.length
       out.u32(0)
-      if (this.#binary) table.types[number - 1].encode(value, out)
+      if (this.#binary) table.types[number - 1].encode(value, out, true)
       else table.types[number - 1].writeText(value, out, this.#types)
       out.u32At(at, out.length - at - 4)
     }

@@ -383,7 +383,13 @@ export interface TypeDescriptor extends Named {
   /** Always includes PUBLIC, so it decides only who may grant. */
   readonly acl?: readonly string[]
   readonly array: number
-  readonly labels?: readonly { readonly oid: number; readonly label: string; readonly order: number }[]
+  readonly labels?: readonly {
+    readonly oid: number
+    readonly label: string
+    readonly order: number
+    /** The text in rows, if it differs from the label. */
+    readonly stored?: string
+  }[]
   readonly base?: number
   /** Of a domain that declares one. */
   readonly collation?: number

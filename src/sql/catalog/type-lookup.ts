@@ -63,10 +63,7 @@ export class CatalogTypes implements TypeLookup {
     const facts = { oid: d.oid, name: d.name, array: d.array }
     switch (d.form) {
       case 'enum':
-        return enumType(
-          facts,
-          d.labels!.map((l) => ({ oid: l.oid, order: l.order, label: l.label })),
-        )
+        return enumType(facts, d.labels!)
       case 'domain':
         return domainType(facts, this.type(d.base!), d.typmod ?? -1)
       case 'array':

@@ -243,7 +243,7 @@ export class RowWriterText {
       }
       const at = out.length
       out.u32(0)
-      this.#types[i].encode(v, out)
+      this.#types[i].encode(v, out, true)
       out.u32At(at, out.length - at - 4)
     }
   }

@@ -2,7 +2,7 @@
 
 import type { ExecuteStmt } from '@pgsql/types'
 import { DbError, END, knobs, probe, ROW, type Step, YIELD } from '../../base/index.ts'
-import { exclusive } from '../../transaction/index.ts'
+import { exclusive, keyText } from '../../transaction/index.ts'
 import { commonCollation, typeCollation } from '../bind/collation.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { bindSelectNode } from '../bind/select.ts'
@@ -12,6 +12,7 @@ import { collationName, defaultCollation, sameOrder } from '../catalog/collation
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { runChecks } from '../execute/constraints/checks.ts'
 import { Execution, suspended } from '../execute/execution.ts'
+import type { TableAccess } from '../execute/tables.ts'
 import type { Node } from '../parse/parser.ts'
 import { makePlan } from '../plan/plan.ts'
 import type { Query, Target } from '../query.ts'
@@ -43,6 +44,9 @@ import { saved } from './table/constraints.ts'
 import { replacedStoragesOf } from './table/older-snapshots.ts'
 import { emptyTable, newTable } from './table/tables.ts'
 import { sharedTableHooks, storageReplaced, tableCreated, tableDefiners } from './table-hooks.ts'
+import { type RowSink, ViewDifference } from './view-difference.ts'
+
+type Steps = Generator<Step, void, void>
 
 export const viewCommands: CommandTable = {
   ViewStmt: { transactional: 'inside', writes: true, run: createView },
@@ -267,15 +271,26 @@ export function fill(
   query: Query,
   source: Omit<Source, 'node'>,
 ): Generator<Step, number, void> {
-  const write = () => writeRows(session, table, query, source)
+  const write = () => runQuery(session, query, source, () => rowsInto(session, table))
   return table.relkind === 'm' ? asOwner(session, table.owner, write) : write()
 }
 
-function* writeRows(
+function rowsInto(session: DdlContext, table: RelationDescriptor): RowSink {
+  const { writer, x } = writerFor(session, table)
+  return (row) => {
+    const key = writer.keyOf(x, row)
+    if (!writer.appendable) return relay(session, x, insertRow(writer, x, row, key, undefined))
+    if (!writer.append(x, row, key)) writer.put(x, row, key)
+    return undefined
+  }
+}
+
+/** @param openSink is called once the query has its locks and its snapshot */
+function* runQuery(
   session: DdlContext,
-  table: RelationDescriptor,
   query: Query,
   { text, parameters, values }: Omit<Source, 'node'>,
+  openSink: () => RowSink,
 ): Generator<Step, number, void> {
   const plan = makePlan(session.bindContext(text, parameters), query, session.tables, session.tableRows)
   const planned = session.catalog
@@ -283,7 +298,7 @@ function* writeRows(
   relyOnWritten(session, plan)
   const tx = session.transaction()
   if (tx.isolation === 'read committed') tx.startStatement('again')
-  const { writer, x: writing } = writerFor(session, table)
+  const sink = openSink()
   const x = new Execution(plan.registers, values, tx, session)
   x.transitions = session.procedures.transitions
   plan.builder.running = x
@@ -307,10 +322,8 @@ function* writeRows(
       yield step
       continue
     }
-    const row: Value[] = plan.outputs.map((o) => x.r[o])
-    const key = writer.keyOf(writing, row)
-    if (!writer.appendable) yield* relay(session, writing, insertRow(writer, writing, row, key, undefined))
-    else if (!writer.append(writing, row, key)) writer.put(writing, row, key)
+    const writing = sink(plan.outputs.map((o) => x.r[o]))
+    if (writing !== undefined) yield* writing
     rows++
     if (session.sliceSpent) yield YIELD
   }
@@ -328,33 +341,60 @@ function* refresh(session: DdlContext, node: any, text: string): Command {
     yield* method.refresh(session, view, node.skipData === true)
     return { tag: 'REFRESH MATERIALIZED VIEW' }
   }
-  const isReplaced = !node.concurrent || node.skipData || !(yield* deleteInPlace(session, view))
-  if (isReplaced) {
-    const replacedStorages = replacedStoragesOf(session, view, view)
-    emptyTable(session, { ...view, replacedStorages, unpopulated: node.skipData === true }, false)
-    yield* storageReplaced(session, [view])
-  }
-  if (!node.skipData) yield* fill(session, session.catalog.relationOf(view.oid), view.view!, sent(node, text))
-  // Readers use the old storage until here.
-  if (isReplaced && node.concurrent) yield* lockRelation(session, view.oid)
-  return { tag: 'REFRESH MATERIALIZED VIEW' }
-}
-
-/** Deletes a materialized view's rows, so that older snapshots still see them. Returns false if it needs new storage instead. */
-function* deleteInPlace(session: DdlContext, view: RelationDescriptor): Generator<Step, boolean, void> {
   const access = session.tables.access(session.catalog, view)
   // Without a unique index, `fill` is a bulk load. A lasting snapshot would conflict with the rows of a later refresh.
   const hasKey = access.indexes.some(({ info }) => info.unique)
-  if (view.unpopulated || !hasKey || session.transaction().isolation !== 'read committed') return false
+  const isReadCommitted = session.transaction().isolation === 'read committed'
+  if (node.concurrent && !node.skipData && !view.unpopulated && hasKey && isReadCommitted)
+    yield* refreshInPlace(session, access, sent(node, text))
+  else {
+    yield* replaceStorage(session, view, node.skipData === true)
+    if (!node.skipData) yield* fill(session, session.catalog.relationOf(view.oid), view.view!, sent(node, text))
+  }
+  // Readers use the old storage until here.
+  if (session.catalog.relationOf(view.oid).storage !== view.storage) yield* lockRelation(session, view.oid)
+  return { tag: 'REFRESH MATERIALIZED VIEW' }
+}
+
+function* replaceStorage(session: DdlContext, view: RelationDescriptor, unpopulated: boolean): Steps {
+  emptyTable(session, { ...view, replacedStorages: replacedStoragesOf(session, view, view), unpopulated }, false)
+  yield* storageReplaced(session, [view])
+}
+
+/** Deletes and inserts rows, which blocks no reader. If the transaction cannot hold the changes, it replaces the storage instead. */
+function* refreshInPlace(session: DdlContext, access: TableAccess, source: Source): Steps {
+  const view = access.descriptor
   let rows = 0
   yield* forEachRow(session, access, () => void rows++, undefined, knobs.maxInPlaceRefreshRows + 1, [])
-  if (rows > knobs.maxInPlaceRefreshRows) return false
-  probe('inPlaceRefresh')
+  // A small view is written whole, and so keeps the order of its query.
+  if (rows <= knobs.maxInPlaceRefreshRows) {
+    probe('inPlaceRefresh')
+    yield* deleteRows(session, access)
+    return void (yield* fill(session, session.catalog.relationOf(view.oid), view.view!, source))
+  }
+  const difference = new ViewDifference(session, access)
+  try {
+    yield* asOwner(session, view.owner, () => runQuery(session, view.view!, source, () => difference.add))
+    const changes = yield* difference.changes()
+    if (changes !== undefined) probe('refreshByDifference')
+    yield* changes === undefined ? replaceStorage(session, view, false) : deleteRows(session, access, changes.deleted)
+    yield* asOwner(session, view.owner, () =>
+      difference.replay(rowsInto(session, session.catalog.relationOf(view.oid)), changes?.inserted),
+    )
+  } finally {
+    difference.close()
+  }
+}
+
+/** @param only the rows' keys, as `keyText` */
+function deleteRows(session: DdlContext, access: TableAccess, only?: ReadonlySet<string>): Steps {
+  const view = access.descriptor
   // Raises the schema fence.
   saved(session, { ...view })
-  yield* asOwner(session, view.owner, () => {
+  return asOwner(session, view.owner, () => {
     const { writer, x } = writerFor(session, view)
-    return forEachRow(session, access, (key, values) => relay(session, x, writer.delete(x, key, values)))
+    return forEachRow(session, access, (key, values) =>
+      only?.has(keyText(key, 0, key.length)) === false ? undefined : relay(session, x, writer.delete(x, key, values)),
+    )
   })
-  return true
 }

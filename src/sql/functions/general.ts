@@ -34,7 +34,7 @@ function enumOf(site: CallSite, context: TypeContext): EnumType {
 }
 
 function checkNonEmpty(type: EnumType): void {
-  if (type.labels.length === 0) {
+  if (type.values.length === 0) {
     throw new DbError('object_not_in_prerequisite_state', `enum ${type.name} contains no values`)
   }
 }
@@ -42,8 +42,8 @@ function checkNonEmpty(type: EnumType): void {
 function rangeOf(type: EnumType, from: string | null, to: string | null): SqlArray {
   const low = from === null ? Number.NEGATIVE_INFINITY : type.orderOf(from)
   const high = to === null ? Number.POSITIVE_INFINITY : type.orderOf(to)
-  const labels = type.labels.filter(({ order }) => order >= low && order <= high).map(({ label }) => label)
-  return arrayOf(type.oid, labels)
+  const values = type.values.filter((value) => type.orderOf(value) >= low && type.orderOf(value) <= high)
+  return arrayOf(type.oid, values)
 }
 
 /** A version 4 uuid from 16 random bytes. */
@@ -68,14 +68,14 @@ export const generalMakers: Record<string, FunctionMaker> = {
     const type = enumOf(site, context)
     return () => {
       checkNonEmpty(type)
-      return type.labels[0].label
+      return type.values[0]
     }
   },
   enum_last: (site, context) => {
     const type = enumOf(site, context)
     return () => {
       checkNonEmpty(type)
-      return type.labels[type.labels.length - 1].label
+      return type.values.at(-1)
     }
   },
   pg_typeof: (site) => {

@@ -54,7 +54,7 @@ const send: FunctionMaker = ({ argTypes }, { types }) => {
   const type = types.type(argTypes[0])
   return (value) => {
     const out = new ByteWriter(16)
-    type.encode(value, out)
+    type.encode(value, out, true)
     return out.copy()
   }
 }

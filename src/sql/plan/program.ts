@@ -8,6 +8,7 @@
  * session/database/programs.ts decodes it.
  */
 import { formats } from '../../base/index.ts'
+import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
 import { hashCode } from '../functions/hash.ts'
@@ -19,6 +20,8 @@ export interface ProgramCode<Body> {
   readonly database: number
   /** A node whose descriptor has another digest declines the program. */
   readonly tables: readonly (readonly [oid: number, digest: string])[]
+  /** Set if an enum label has been renamed. Constants name labels, so a node with another digest declines the program. */
+  readonly labels?: string
   /** The types of $1, $2, … */
   readonly types: readonly number[]
   readonly body: Body
@@ -36,6 +39,18 @@ export function digestOf(table: RelationDescriptor): string {
   return digests.get(table)!
 }
 
+const labelDigests = new WeakMap<object, string | undefined>()
+
+export function labelDigestOf(catalog: Catalog): string | undefined {
+  const version = catalog.enumVersion ?? catalog
+  if (!labelDigests.has(version)) {
+    const renamed = [...catalog.types()].flatMap(({ labels = [] }) => labels.filter((one) => one.stored !== undefined))
+    const text = JSON.stringify(renamed.sort((a, b) => a.oid - b.oid))
+    labelDigests.set(version, renamed.length === 0 ? undefined : String(hashCode.hashtextextended(text, 0)))
+  }
+  return labelDigests.get(version)
+}
+
 /** @param values the parts of the body that the gateway evaluates. They become $1, $2, … */
 export function encodeProgram<Body>(
   scope: PlanScope,
@@ -48,14 +63,17 @@ export function encodeProgram<Body>(
   for (const e of values.keys())
     parameters.set(e, { kind: 'param', number: types.push(e.type), type: e.type, typmod: e.typmod })
   const tables = read.map((table) => [table.oid, digestOf(table)] as const)
-  const code: ProgramCode<Body> = { database: scope.builder.context.names.catalog.databaseOid, tables, types, body }
+  const { context } = scope.builder
+  const { catalog } = context.names
+  const code: ProgramCode<Body> = { database: catalog.databaseOid, tables, labels: labelDigestOf(catalog), types, body }
+  const plannedTypes = types.map((oid) => context.types.types.type(oid))
   const head = `${programPrefix}${JSON.stringify(code, (_, part) => parameters.get(part) ?? part)},\n`
   const evals = [...values.values()]
   return (x) => {
     const plain = plainContext(x.types)
     const texts = evals.map((evaluate, i) => {
       const value = evaluate(x)
-      return value === null ? null : plain.types.type(types[i]).format(value, plain)
+      return value === null ? null : plannedTypes[i].format(value, plain)
     })
     return `${head}${JSON.stringify(texts)}]`
   }

@@ -62,7 +62,7 @@ export abstract class BaseType implements Type {
 
   abstract parse(text: string, typmod: number, context: TypeContext): Value
   abstract format(value: Value, context: TypeContext): string
-  abstract encode(value: Value, out: ByteWriter): void
+  abstract encode(value: Value, out: ByteWriter, forClient?: boolean): void
   abstract decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): Value
 
   store(value: Value, out: ByteWriter): void {

@@ -146,8 +146,11 @@ export interface Type {
   format(value: Value, context: TypeContext): string
   /** Appends the text form; the same bytes as `format` in UTF-8, without a string where that is quicker. */
   writeText(value: Value, out: ByteWriter, context: TypeContext): void
-  /** The binary send format, which row format 1 also stores for kind 'bytes'. No length prefix. */
-  encode(value: Value, out: ByteWriter): void
+  /**
+   * The binary send format, which row format 1 also stores for kind 'bytes'. No length prefix.
+   * @param forClient whether a client reads the bytes. It gets an enum's present label in place of the stored text.
+   */
+  encode(value: Value, out: ByteWriter, forClient?: boolean): void
   /** The form in row format 2 and in temporary files. `decode` reads both. */
   store(value: Value, out: ByteWriter): void
   /**

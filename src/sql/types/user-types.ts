@@ -1,15 +1,16 @@
 /**
  * Types that users make: enums and domains. Composite types are in record.ts, arrays in array.ts.
  *
- * An enum's value is its label; its place in the order is a number that stays when labels are added between others, and
- * that is what keys hold.
+ * An enum's value is the text that rows store. It starts as the label, and stays when the label is renamed. Keys hold its
+ * sort order, which stays when labels are added.
  * Not here: domain constraints' expressions (the executor checks them; `check` is where it hooks in).
  */
 import { DbError } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import { BaseType, type TypeFacts } from './base-type.ts'
 import { keyFloat64 } from './key-encoding.ts'
-import { decodeUtf8, utf8Length } from './string/code-points.ts'
+import { firstUserOid } from './oids.ts'
+import { decodeUtf8 } from './string/code-points.ts'
 import type { Type, TypeContext, Value } from './type.ts'
 
 export interface EnumLabel {
@@ -17,54 +18,68 @@ export interface EnumLabel {
   /** pg_enum.enumsortorder. */
   readonly order: number
   readonly label: string
+  /** The value, if it differs from the label. Invariant: unique within the enum. */
+  readonly stored?: string
 }
+
+export const enumValue = ({ stored, label }: EnumLabel): string => stored ?? label
 
 export class EnumType extends BaseType {
   /** In sort order. */
-  readonly labels: readonly EnumLabel[]
+  readonly values: readonly string[]
   readonly #order = new Map<string, number>()
-  /** The bytes of the first labels. */
+  readonly #valueByLabel = new Map<string, string>()
+  /** Undefined while every value is its label. */
+  readonly #labelByValue: Map<string, string> | undefined
+  /** The bytes of the first values. */
   readonly #encoded: readonly Uint8Array[]
 
+  /** @param labels of two with the same value, the later one is shown */
   constructor(facts: TypeFacts, labels: readonly EnumLabel[]) {
     super(facts, 'bytes')
-    this.labels = [...labels].sort((a, b) => a.order - b.order)
-    this.#encoded = this.labels.slice(0, 32).map(({ label }) => Buffer.from(label))
-    for (const { label, order } of labels) this.#order.set(label, order)
+    this.values = [...labels].sort((a, b) => a.order - b.order).map(enumValue)
+    this.#encoded = this.values.slice(0, 32).map((value) => Buffer.from(value))
+    if (labels.some(({ stored }) => stored !== undefined)) this.#labelByValue = new Map()
+    for (const one of labels) {
+      this.#order.set(enumValue(one), one.order)
+      this.#valueByLabel.set(one.label, enumValue(one))
+      this.#labelByValue?.set(enumValue(one), one.label)
+    }
   }
 
-  /** Raises invalid_text_representation for a label the enum does not have. */
-  orderOf(label: string): number {
-    const order = this.#order.get(label)
-    if (order === undefined) {
-      throw new DbError('invalid_text_representation', `invalid input value for enum ${this.name}: "${label}"`)
-    }
-    return order
+  /** Raises invalid_text_representation for a value that the enum does not have. */
+  orderOf(value: string): number {
+    return this.#order.get(value) ?? this.#reject(value)
+  }
+
+  #reject(text: string): never {
+    throw new DbError('invalid_text_representation', `invalid input value for enum ${this.name}: "${text}"`)
   }
 
   parse(text: string): string {
-    if (utf8Length(text) >= 64 || !this.#order.has(text)) this.orderOf(text)
-    return text
+    return this.#valueByLabel.get(text) ?? this.#reject(text)
   }
 
   format(value: string): string {
-    return value
+    return this.#labelByValue?.get(value) ?? value
   }
 
-  encode(value: string, out: ByteWriter): void {
-    out.utf8(value)
+  encode(value: string, out: ByteWriter, forClient = false): void {
+    out.utf8(forClient ? this.format(value) : value)
   }
 
-  decode(bytes: Uint8Array, start: number, end: number): string {
+  decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): string {
+    if (client !== undefined) return this.parse(decodeUtf8(bytes, start, end))
     const encoded = this.#encoded
-    // The label's own string is returned, whose hash is known.
+    // The value's own string is returned, whose hash is known.
     search: for (let i = 0; i < encoded.length; i++) {
-      const label = encoded[i]
-      if (label.length !== end - start) continue
-      for (let at = 0; at < label.length; at++) if (label[at] !== bytes[start + at]) continue search
-      return this.labels[i].label
+      const known = encoded[i]
+      if (known.length !== end - start) continue
+      for (let at = 0; at < known.length; at++) if (known[at] !== bytes[start + at]) continue search
+      return this.values[i]
     }
-    return this.parse(decodeUtf8(bytes, start, end))
+    const value = decodeUtf8(bytes, start, end)
+    return this.#order.has(value) ? value : this.#reject(value)
   }
 
   override compare(a: string, b: string): number {
@@ -78,6 +93,11 @@ export class EnumType extends BaseType {
   override skipKey(_bytes: Uint8Array, start: number): number {
     return start + 8
   }
+}
+
+/** Returns a prepared statement's parameter type as it is now: an enum in it may have other labels. */
+export function presentType(type: Type, { types }: TypeContext): Type {
+  return type.oid < firstUserOid ? type : types.type(type.oid)
 }
 
 /** A domain: its base type with a modifier and, when given, a check of each value (null included). */
@@ -113,8 +133,8 @@ export class DomainType extends BaseType {
     this.baseType.writeText(value, out, context)
   }
 
-  encode(value: Value, out: ByteWriter): void {
-    this.baseType.encode(value, out)
+  encode(value: Value, out: ByteWriter, forClient = false): void {
+    this.baseType.encode(value, out, forClient)
   }
 
   override store(value: Value, out: ByteWriter): void {

@@ -11,6 +11,7 @@ import { DbError } from '../../base/index.ts'
 import type { Prepared } from '../../sql/session-api.ts'
 import { decodeText } from '../../sql/types/string/client-text.ts'
 import type { Type, TypeContext, Value } from '../../sql/types/type.ts'
+import { presentType } from '../../sql/types/user-types.ts'
 import type { BodyReader } from './body.ts'
 import { binaryFormat } from './protocol.ts'
 
@@ -67,10 +68,11 @@ export function readParameters(
     }
     const start = body.skip(length)
     const format = formats.length === 0 ? 0 : formats.length === 1 ? formats[0] : formats[i]
+    const type = presentType(types[i], context)
     values[i] =
       format === binaryFormat
-        ? readBinary(body, types[i], start, start + length, i, context)
-        : readText(body.buffer, types[i], start, start + length, context)
+        ? readBinary(body, type, start, start + length, i, context)
+        : readText(body.buffer, type, start, start + length, context)
   }
   return values
 }

@@ -70,7 +70,7 @@ export class RowShape {
       if (manner === integer) writeInteger(value, out)
       else if (manner === string) out.utf8(value)
       else if (manner === otherText) this.#types[i].writeText(value, out, context)
-      else this.#types[i].encode(value, out)
+      else this.#types[i].encode(value, out, true)
       out.u32At(at, out.length - at - 4)
     }
     out.u32At(start + 1, out.length - start - 1)

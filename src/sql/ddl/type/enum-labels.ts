@@ -1,24 +1,39 @@
 /**
- * ALTER TYPE … RENAME VALUE. Rows and definitions hold labels as texts, so those with the old one are written anew. Meanwhile
- * the enum has both labels at one place, and either can be read.
+ * The labels of enums. Rows keep the text that a label had at first, so RENAME VALUE changes only the catalog and locks no table.
  *
- * Nobody uses the tables from before they are read until the new label is known; on nodes that cannot be told, the tables'
- * fences see to it.
- *
- * Not here: new labels (types.ts).
+ * Stream tables, bridges and nodes of the previous release know only the label. For them the tables are locked and rewritten.
  */
 
-import { DbError, type Step } from '../../../base/index.ts'
+import { DbError, knobs, type Step, since } from '../../../base/index.ts'
 import { accessExclusive } from '../../../transaction/index.ts'
-import type { PartitionBound, RelationDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
+import type { Descriptor, PartitionBound, RelationDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
 import { partitionKeyOf } from '../../catalog/partitions.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
-import type { Value } from '../../types/type.ts'
+import { type EnumLabel, enumValue } from '../../types/user-types.ts'
 import { type DdlContext, lockRelation } from '../context.ts'
 import { saved } from '../table/constraints.ts'
 import { forgetStatisticsOf } from '../table/statistics.ts'
 import { rewriteWith } from '../table/table-rewrite.ts'
+import { hooksOf } from '../table-hooks.ts'
 import { convertDefinitions, convertedText, converting, holding, typesHolding } from './stored-values.ts'
+
+function relabelled({ oid, order }: Pick<EnumLabel, 'oid' | 'order'>, label: string, value: string): EnumLabel {
+  return value === label ? { oid, label, order } : { oid, label, order, stored: value }
+}
+
+/** Returns the label itself, unless a renamed label still stores that text. */
+function freeValue(labels: readonly EnumLabel[], label: string, oid: number): string {
+  let value = label
+  while (labels.some((other) => enumValue(other) === value)) value += `#${oid}`
+  return value
+}
+
+export function newLabel(session: DdlContext, others: readonly EnumLabel[], label: string, order: number): EnumLabel {
+  const oid = session.newOid()
+  const isMasked =
+    label.length > knobs.maxStoredLabelLength && session.database.store.versionGate.allows(since.storedLabels)
+  return relabelled({ oid, order }, label, freeValue(others, isMasked ? `#${oid}` : label, oid))
+}
 
 export function* renameLabel(
   session: DdlContext,
@@ -35,42 +50,56 @@ export function* renameLabel(
   const tables = session.catalog
     .mentioning('relation', typesHolding(session, type.oid))
     .filter((r) => 'rm'.includes(r.relkind) && held(r).length > 0)
+  for (const table of tables) requireCapability(table, 'rewrite', 'renaming a label of its enum')
   const { catalog } = session
-  for (const table of tables) {
-    requireCapability(table, 'rewrite', 'renaming a label of its enum')
-    yield* lockRelation(session, table.oid, accessExclusive, catalog)
-  }
-  const renamed = { ...old, label: to }
+  const rewrites =
+    !session.database.store.versionGate.allows(since.storedLabels) ||
+    tables.some((table) => hooksOf(table).some((hooks) => hooks.replicatesAsText?.(table)))
+  if (rewrites) for (const table of tables) yield* lockRelation(session, table.oid, accessExclusive, catalog)
+  const renamed = relabelled(old, to, rewrites ? freeValue(labels, to, old.oid) : enumValue(old))
+  // While the definitions are converted, both labels can be read and the new one is written.
   session.change('type', type.oid, { ...type, labels: [...labels, renamed] })
-  const convert = converting(session, type.oid, (label) => (label === from ? to : label))
+  const convert = converting(session, type.oid, (value) => (value === enumValue(old) ? enumValue(renamed) : value))
   const text = (oid: number, value: string) => (holds(oid) ? convertedText(session, convert, oid, value) : value)
-  convertDefinitions(session, type.oid, convert, (node) =>
-    typeof node?.missing === 'string' ? { ...node, missing: text(node.type, node.missing) } : node,
+  // A write that was planned with the old label stores the same value.
+  const save = (d: Descriptor): void =>
+    d.kind === 'relation' && !rewrites
+      ? session.catalogWriter.changeUnfenced(d.oid, d)
+      : session.change(d.kind, d.oid, d)
+  convertDefinitions(
+    session,
+    type.oid,
+    convert,
+    (node) => (typeof node?.missing === 'string' ? { ...node, missing: text(node.type, node.missing) } : node),
+    save,
   )
   for (const r of session.catalog.mentioning('relation', typesHolding(session, type.oid)))
     if (r.partitioning !== undefined && partitionKeyOf(r).some((k) => holds(k.expr.type)))
-      convertBounds(session, r, text)
+      withConvertedBounds(session, r, text).forEach(save)
   for (const { oid } of tables) {
-    const table = saved(session, { ...session.catalog.relationOf(oid) })
-    const row = (values: Value[]) => values.map((v, i) => convert(table.columns[i].type, v))
-    // Even if no row has the label, an older snapshot's rows may.
-    yield* rewriteWith(session, table, table, row)
+    if (rewrites) {
+      const table = saved(session, { ...session.catalog.relationOf(oid) })
+      // Even if no row has the label, an older snapshot's rows may.
+      yield* rewriteWith(session, table, table, (values) => values.map((v, i) => convert(table.columns[i].type, v)))
+    }
+    const table = session.catalog.relationOf(oid)
     for (const c of held(table)) forgetStatisticsOf(session, table, c.number)
   }
   session.change('type', type.oid, { ...type, labels: labels.map((l) => (l === old ? renamed : l)) })
 }
 
-function convertBounds(
+function withConvertedBounds(
   session: DdlContext,
   parent: RelationDescriptor,
   text: (type: number, value: string) => string,
-): void {
+): RelationDescriptor[] {
   const key = partitionKeyOf(parent)
   const one = <T>(value: T | string, i: number) => (typeof value === 'string' ? text(key[i].expr.type, value) : value)
   const converted = (b: PartitionBound): PartitionBound => {
     if (b.kind === 'list') return { ...b, values: b.values.map((v) => one(v, 0)) }
     return b.kind === 'range' ? { ...b, from: b.from.map(one), to: b.to.map(one) } : b
   }
-  for (const part of parent.partitioning!.parts.map((oid) => session.catalog.relationOf(oid)))
-    saved(session, { ...part, partitionOf: { parent: parent.oid, bound: converted(part.partitionOf!.bound) } })
+  return parent
+    .partitioning!.parts.map((oid) => session.catalog.relationOf(oid))
+    .map((part) => ({ ...part, partitionOf: { parent: parent.oid, bound: converted(part.partitionOf!.bound) } }))
 }

@@ -4,6 +4,7 @@
  *
  * Not here: the changes (stored-rows.ts, enum-labels.ts).
  */
+import type { Descriptor } from '../../catalog/descriptors.ts'
 import { SqlArray } from '../../types/container/array.ts'
 import { SqlMultirange } from '../../types/container/multirange.ts'
 import { type Bound, SqlRange } from '../../types/container/range.ts'
@@ -87,6 +88,7 @@ export function convertDefinitions(
   held: number,
   convert: Conversion,
   other: (node: any, of: { readonly name: string }) => unknown,
+  save = (next: Descriptor): void => session.change(next.kind, next.oid, next),
 ): void {
   const { catalog } = session
   const holds = holding(session, held)
@@ -102,6 +104,6 @@ export function convertDefinitions(
         ? { ...node, text: convertedText(session, convert, node.type, node.text) }
         : other(node, d),
     )
-    if (JSON.stringify(next) !== text) session.change(d.kind, d.oid, next)
+    if (JSON.stringify(next) !== text) save(next)
   }
 }

@@ -33,7 +33,7 @@ import { saved } from '../table/constraints.ts'
 import { refuseTwice } from '../table/inheritance.ts'
 import { rowExpression } from '../table/table-rewrite.ts'
 import { nameNotNull, namesNotNull } from './domain-not-null.ts'
-import { renameLabel } from './enum-labels.ts'
+import { newLabel, renameLabel } from './enum-labels.ts'
 import { createRange } from './range-types.ts'
 import { holding, typesHolding } from './stored-values.ts'
 
@@ -85,7 +85,7 @@ function* createEnum(session: DdlContext, node: any): Command {
     owner: session.role,
     schema,
     array,
-    labels: labels.map((label, i) => ({ oid: session.newOid(), label, order: i + 1 })),
+    labels: labels.map((label, i) => newLabel(session, [], label, i + 1)),
   }))
   return { tag: 'CREATE TYPE' }
 }
@@ -134,7 +134,7 @@ function* alterEnum(session: DdlContext, node: any): Command {
   }
   session.change('type', type.oid, {
     ...type,
-    labels: [...labels, { oid: session.newOid(), label: node.newVal, order }],
+    labels: [...labels, newLabel(session, labels, node.newVal, order)],
   })
   return { tag: 'ALTER TYPE' }
 }

@@ -5,6 +5,7 @@ import { SqlMultirange } from '../../types/container/multirange.ts'
 import { type Bound, SqlRange } from '../../types/container/range.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import type { TypeLookup, Value } from '../../types/type.ts'
+import { enumValue } from '../../types/user-types.ts'
 
 export function presentValues(
   past: Catalog,
@@ -15,8 +16,8 @@ export function presentValues(
     const type = past.type(oid)
     if (type === undefined || value === null) return value
     if (type.labels !== undefined) {
-      const stored = type.labels.find(({ label }) => label === value)!
-      return present.type(oid)!.labels!.find((label) => label.oid === stored.oid)!.label
+      const stored = type.labels.find((label) => enumValue(label) === value)!
+      return enumValue(present.type(oid)!.labels!.find((label) => label.oid === stored.oid)!)
     }
     if (type.relation !== undefined) return record(type.relation, value as SqlRecord)
     const inner = (item: Value): Value => convert(type.element ?? type.base ?? type.subtype ?? type.range!, item)

@@ -4,7 +4,7 @@
  */
 import { knobs, TextCache } from '../../../base/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
-import { digestOf, type ProgramCode, programPrefix } from '../../plan/program.ts'
+import { digestOf, labelDigestOf, type ProgramCode, programPrefix } from '../../plan/program.ts'
 import type { Database } from './database.ts'
 
 export type Compiler<Body, Compiled> = (code: ProgramCode<Body>, catalog: Catalog) => Compiled
@@ -17,7 +17,7 @@ export class Programs {
     this.#database = database
   }
 
-  /** Returns undefined for another release's program, and if this node defines a table differently. */
+  /** Returns undefined for another release's program, and if this node defines a table or an enum label differently. */
   decode<Body, Compiled>(text: string, compile: Compiler<Body, Compiled>): Compiled | undefined {
     if (!text.startsWith(programPrefix)) return undefined
     const code: ProgramCode<Body> = JSON.parse(text)[1]
@@ -26,7 +26,7 @@ export class Programs {
     const agrees = code.tables.every(
       ([oid, digest]) => catalog.relation(oid) && digestOf(catalog.relationOf(oid)) === digest,
     )
-    return agrees ? compile(code, catalog) : undefined
+    return agrees && code.labels === labelDigestOf(catalog) ? compile(code, catalog) : undefined
   }
 
   /**

@@ -145,8 +145,8 @@ export class ArrayType extends BaseType {
     return formatArray(value, this.elementType, context)
   }
 
-  encode(value: SqlArray, out: ByteWriter): void {
-    encodeArray(value, this.elementType, out)
+  encode(value: SqlArray, out: ByteWriter, forClient = false): void {
+    encodeArray(value, this.elementType, out, forClient)
   }
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): SqlArray {
@@ -189,7 +189,7 @@ export class ArrayType extends BaseType {
   }
 }
 
-function encodeArray(value: SqlArray, element: Type, out: ByteWriter): void {
+function encodeArray(value: SqlArray, element: Type, out: ByteWriter, forClient: boolean): void {
   out.u32(value.dimensions.length)
   out.u32(value.items.includes(null) ? 1 : 0)
   out.u32(element.oid)
@@ -204,7 +204,7 @@ function encodeArray(value: SqlArray, element: Type, out: ByteWriter): void {
     }
     const at = out.length
     out.u32(0)
-    element.encode(item, out)
+    element.encode(item, out, forClient)
     out.u32At(at, out.length - at - 4)
   }
 }

@@ -101,12 +101,12 @@ export class MultirangeType extends BaseType {
     return `{${ranges.map((range) => this.range.format(range, context)).join(',')}}`
   }
 
-  encode({ ranges }: SqlMultirange, out: ByteWriter): void {
+  encode({ ranges }: SqlMultirange, out: ByteWriter, forClient = false): void {
     out.u32(ranges.length)
     for (const range of ranges) {
       const at = out.length
       out.u32(0)
-      this.range.encode(range, out)
+      this.range.encode(range, out, forClient)
       out.u32At(at, out.length - at - 4)
     }
   }

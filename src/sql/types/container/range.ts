@@ -162,7 +162,7 @@ export class RangeType extends BaseType {
     return `${lower.inclusive ? '[' : '('}${text(lower)},${text(upper)}${upper.inclusive ? ']' : ')'}`
   }
 
-  encode({ empty, lower, upper }: SqlRange, out: ByteWriter): void {
+  encode({ empty, lower, upper }: SqlRange, out: ByteWriter, forClient = false): void {
     if (empty) {
       out.u8(flags.empty)
       return
@@ -177,7 +177,7 @@ export class RangeType extends BaseType {
       if (value === null) continue
       const at = out.length
       out.u32(0)
-      this.subtype.encode(value, out)
+      this.subtype.encode(value, out, forClient)
       out.u32At(at, out.length - at - 4)
     }
   }

@@ -113,7 +113,7 @@ export class RecordType extends BaseType {
     return formatRecord(value, context)
   }
 
-  encode(value: SqlRecord, out: ByteWriter): void {
+  encode(value: SqlRecord, out: ByteWriter, forClient = false): void {
     out.u32(value.values.length)
     for (let i = 0; i < value.values.length; i++) {
       const item = value.values[i]
@@ -124,7 +124,7 @@ export class RecordType extends BaseType {
       }
       const at = out.length
       out.u32(0)
-      value.types[i].encode(item, out)
+      value.types[i].encode(item, out, forClient)
       out.u32At(at, out.length - at - 4)
     }
   }

@@ -573,10 +573,12 @@ export interface Modify {
   readonly returning: readonly Target[] | undefined
   /** What views that are written through ask of the new row, over the target; NULL is no. */
   readonly checks?: readonly { readonly view: string; readonly test: Expr }[]
-  /** For each `security_barrier` view that is written through, the innermost first: how many of WHERE's first conjuncts are behind it. */
+  /** For each `security_barrier` view that is written through, the innermost first: how many of the first conjuncts of WHERE, or of MERGE's ON, are behind it. */
   readonly barriers?: readonly number[]
   /** MERGE: the first clause that fits a row says what becomes of it. */
   readonly merge?: readonly MergeClause[]
+  /** MERGE: the target is a view whose INSTEAD OF triggers carry out the actions. */
+  readonly mergesByTriggers?: true
 }
 export interface MergeClause {
   /** Whether the target has a row. */

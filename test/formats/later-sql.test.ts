@@ -23,6 +23,8 @@ const contents = {
     ['delete from room', '23503'],
     ["select has_type_privilege('ann', 'mood', 'usage with grant option')", true],
     ["select count(*)::int from pg_default_acl where defaclobjtype = 'T'", 1],
+    ["select seen::text from letter where p = 'open'", '{open,sent}'],
+    ['insert into shift values (null, null)', '23P01'],
     ['alter table final drop constraint draft_n_not_null', undefined],
   ],
 } as const
@@ -67,6 +69,7 @@ const gated = [
   'create function f() returns int begin atomic merge into t using (select) s on true when matched then delete returning n; end',
   'create procedure p() begin atomic merge into t using (select) s on true when not matched by source then delete; end',
   'create view v as table t; create procedure p() begin atomic merge into v using (select) s on true when matched then delete; end',
+  'create view v as table t; create procedure p() begin atomic merge into v using (select) s on true when matched then do nothing; end',
   'create text search configuration c (copy = simple)',
   'create text search dictionary d (template = simple)',
 ]
@@ -80,6 +83,7 @@ const released = [
   'create view v as select * from pg_constraint, pg_auth_members',
   'create function f() returns int begin atomic merge into t using (select) s on true when matched then delete; delete from t returning n; end',
   "select json_value('1', '$')",
+  "create type e as enum ('a'); create table u (e e default 'a'); alter type e rename value 'a' to 'b'",
 ]
 
 test('new definitions wait until the upgrade is finalized', async (t) => {

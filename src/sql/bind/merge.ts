@@ -26,7 +26,15 @@ import { bindReturning } from './returning.ts'
 import { type NamespaceItem, QueryScope, repeated } from './scope.ts'
 import { bindWhere, emptyQuery } from './select.ts'
 import { spread } from './target.ts'
-import { isBarrier, notUpdatable, type OpenedView, obstacle, openView, type ViewEvent } from './view-target.ts'
+import {
+  hasInstead,
+  notUpdatable,
+  type OpenedView,
+  obstacle,
+  openView,
+  type ViewEvent,
+  viewedRelation,
+} from './view-target.ts'
 import { bindWith } from './with.ts'
 
 const viewEvents: Readonly<Record<string, ViewEvent>> = {
@@ -100,7 +108,9 @@ export function bindMerge(context: BindContext, parent: QueryScope | undefined, 
       conflict: undefined,
       returning,
       merge,
+      mergesByTriggers: relation.relkind === 'v' || undefined,
       checks: checksOf(view),
+      barriers: view?.barriers,
     },
   }
 }
@@ -112,26 +122,29 @@ function refuseRules({ name, rules }: RelationDescriptor): void {
     })
 }
 
-/** Opens an automatically updatable view. */
-function openForMerge(context: BindContext, view: RelationDescriptor, clauses: readonly MergeWhenClause[]): OpenedView {
+/** Returns undefined if the view's INSTEAD OF triggers carry out all actions. */
+function openForMerge(
+  context: BindContext,
+  view: RelationDescriptor,
+  clauses: readonly MergeWhenClause[],
+): OpenedView | undefined {
   const { catalog } = context.names
   const events = clauses.flatMap(({ commandType }) => viewEvents[commandType!] ?? [])
-  const refuseUnsupported = (one: RelationDescriptor): void => {
+  const untriggered = (one: RelationDescriptor) => events.filter((event) => !hasInstead(catalog, one, event))
+  if (untriggered(view).length === 0) return undefined
+  for (let one = view; one.relkind === 'v' && untriggered(one).length > 0; one = viewedRelation(catalog, one)) {
     refuseRules(one)
-    if (isBarrier(one) || catalog.triggersOf(one.oid).some((t) => t.timing === 'instead'))
-      throw new DbError('feature_not_supported', `cannot execute MERGE on relation "${one.name}"`, {
-        detail: 'This operation is not supported for views with INSTEAD OF triggers or security_barrier.',
-        hint: 'Use INSERT, UPDATE and DELETE.',
+    for (const event of untriggered(one)) {
+      const detail = obstacle(catalog, one, event)
+      if (detail !== undefined) throw notUpdatable(one, event, detail, true)
+    }
+    if (untriggered(one).length < events.length)
+      throw new DbError('feature_not_supported', `cannot merge into view "${one.name}"`, {
+        detail: 'MERGE is not supported for views with INSTEAD OF triggers for some actions but not all.',
+        hint: 'To enable merging into the view, either provide a full set of INSTEAD OF triggers or drop the existing INSTEAD OF triggers.',
       })
   }
-  refuseUnsupported(view)
-  for (const event of events.length > 0 ? events : (['delete'] as const)) {
-    const detail = obstacle(catalog, view, event)
-    if (detail !== undefined) throw notUpdatable(view, event, detail, true)
-  }
-  const opened = openView(catalog, view, events[0] ?? 'delete')
-  for (const one of [...opened.views, opened.table]) refuseUnsupported(one)
-  return opened
+  return openView(catalog, view, events[0])
 }
 
 function checkReachable(clauses: readonly MergeWhenClause[]): void {

@@ -19,8 +19,9 @@ import { boolOid } from '../types/oids.ts'
 import { coerce } from './coerce.ts'
 import type { BindContext } from './context.ts'
 import { spend } from './effort.ts'
+import { relationColumns } from './from.ts'
 import { defaultOf } from './modify.ts'
-import { isQuery, raise } from './scope.ts'
+import { ifPresent, isQuery, isTargetVersion, raise } from './scope.ts'
 import { emptyQuery } from './select.ts'
 import { conjunction, substitute } from './view-target.ts'
 
@@ -219,7 +220,7 @@ class Row {
     const query = this.#query
     const alone = query.from.length + query.ctes.length === 0 && query.where === undefined && !query.hasSrf
     const made = alone ? this.#inPlace(action, condition) : this.#joined(action, condition)
-    return { ...made, modify: { ...made.modify!, returning: this.#returning(made, mayReturn) } }
+    return this.#withReturning(made, mayReturn)
   }
 
   #inPlace(action: Query, condition: Expr | undefined): Query {
@@ -261,16 +262,41 @@ class Row {
     return within(made, (q) => ({ ...q, entries: [...q.entries, entry], from: [...q.from, node] }))
   }
 
-  /** What the statement returns, from what the rule's own RETURNING says of the relation's columns. */
-  #returning({ modify }: Query, mayReturn: boolean): Modify['returning'] {
-    const asked = this.#query.modify.returning
-    const given = modify!.returning
-    if (asked === undefined || given === undefined || !mayReturn) return undefined
-    if (others(asked, this.#query.modify.target))
-      throw new DbError('feature_not_supported', 'RETURNING through a rule can read only the modified relation')
+  /** Gives the action the statement's RETURNING, in which the rule's own list stands for the relation's columns. */
+  #withReturning(action: Query, mayReturn: boolean): Query {
+    const { returning: asked, target } = this.#query.modify
+    const modify = action.modify!
+    const given = modify.returning
+    if (asked === undefined || given === undefined || !mayReturn)
+      return { ...action, modify: { ...modify, returning: undefined } }
     let at = 0
     const columns = this.#relation.columns.map((c) => (c.dropped ? this.#default(c) : given[at++].expr))
-    return substitute(asked, this.#query.modify.target, columns, this.#relation)
+    const written = this.#context.names.catalog.relationOf(modify.relation)
+    const entries = [...action.entries]
+    // The statement's entries get numbers that the action does not use, so that no substitution meets another's result.
+    const offset = entries.length + this.#query.entries.length
+    let returning = mapOwnVars(asked, (v) => {
+      if (v.entry !== target && !isTargetVersion(this.#query.entries[v.entry]))
+        throw new DbError('feature_not_supported', 'RETURNING through a rule can read only the modified relation')
+      return { ...v, entry: v.entry + offset }
+    })
+    const present = (e: Expr, entry: number): Expr => (e.kind === 'var' && e.entry === entry ? e : ifPresent(e, entry))
+    for (const [i, e] of this.#query.entries.entries()) {
+      if (i !== target && !isTargetVersion(e)) continue
+      // OLD and NEW are those of the table that the action writes.
+      const entry =
+        e.kind === 'returned'
+          ? entries.push({ ...e, type: written.rowType, columns: relationColumns(written) }) - 1
+          : modify.target
+      const moved = mapOwnVars(columns, (v) => (v.entry === modify.target ? { ...v, entry } : v))
+      returning = mapOwnVars(returning, (v) => {
+        if (v.entry !== i + offset) return v
+        if (v.column < 0) return { ...v, entry }
+        const value = substitute<Expr>({ ...v, up: 0 }, v.entry, moved, this.#relation)
+        return raise(i === target ? value : present(value, entry), v.up)
+      })
+    }
+    return { ...action, entries, modify: { ...modify, returning } }
   }
 }
 
@@ -290,13 +316,16 @@ function within(action: Query, change: (host: Query) => Query): Query {
   return { ...action, entries: action.entries.map((e) => (e === entry ? { ...entry, query } : e)) }
 }
 
-/** Whether a list reads other entries of its query than the one. */
-function others(tree: unknown, entry: number): boolean {
-  const visit = (node: any, level: number): boolean =>
-    node !== null &&
-    typeof node === 'object' &&
-    ((node.kind === 'var' && node.up === level && node.entry !== entry) ||
-      Object.keys(node).some((key) => visit(node[key], isQuery(key, node[key]) ? level + 1 : level)))
+/** Replaces a tree's references to the entries of its own query, also in subqueries. */
+function mapOwnVars<T>(tree: T, replace: (v: Expr & { kind: 'var' }) => Expr): T {
+  const visit = (node: any, level: number): any => {
+    if (node === null || typeof node !== 'object') return node
+    if (Array.isArray(node)) return node.map((item) => visit(item, level))
+    if (node.kind === 'var' && node.up === level) return replace(node)
+    return Object.fromEntries(
+      Object.entries(node).map(([key, part]) => [key, visit(part, isQuery(key, part) ? level + 1 : level)]),
+    )
+  }
   return visit(tree, 0)
 }
 

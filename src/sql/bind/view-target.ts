@@ -124,6 +124,12 @@ export function takesValues(
   return tableColumn(openView(catalog, relation, 'update'), column) !== undefined
 }
 
+/** For a view without an obstacle. */
+export function viewedRelation(catalog: Catalog, { view }: RelationDescriptor): RelationDescriptor {
+  const { entry } = view!.from[0] as FromNode & { kind: 'entry' }
+  return catalog.relationOf((view!.entries[entry] as Entry & { kind: 'relation' }).relation)
+}
+
 /** For a view without an obstacle. @param cascaded whether a view above checks for those below it, too. */
 export function openView(catalog: Catalog, view: RelationDescriptor, event: ViewEvent, cascaded = false): OpenedView {
   const q = view.view!

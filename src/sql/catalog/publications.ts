@@ -54,5 +54,9 @@ export function replicaIdentityIndex(catalog: Catalog, table: RelationDescriptor
   if (replicaIdentity !== 'd' && replicaIdentity !== 'i') return undefined
   return table.indexes
     .map((oid) => catalog.relationOf(oid))
-    .find(({ index }) => (replicaIdentity === 'd' ? index!.primary : index!.replicaIdentity))
+    .find(({ oid, index }) => {
+      if (replicaIdentity === 'i') return index!.replicaIdentity
+      if (index!.withoutOverlaps !== 'p') return index!.primary
+      return !table.constraints.some((c) => c.index === oid && c.deferrable)
+    })
 }

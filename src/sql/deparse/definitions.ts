@@ -143,7 +143,7 @@ export function constraintText(s: DeparseContext, r: RelationDescriptor, c: Cons
       break
     default: {
       const index = c.index === undefined ? undefined : s.catalog.relation(c.index)?.index
-      const distinct = index?.nullsNotDistinct && c.type === 'u' ? ' NULLS NOT DISTINCT' : ''
+      const distinct = index?.nullsNotDistinct && type === 'u' ? ' NULLS NOT DISTINCT' : ''
       out = `${type === 'p' ? 'PRIMARY KEY' : 'UNIQUE'}${distinct} (${columnList(r, c.columns)}${index?.withoutOverlaps ? ' WITHOUT OVERLAPS' : ''})`
       if (index !== undefined && index.include.length > 0) out += ` INCLUDE (${columnList(r, index.include)})`
     }

@@ -135,7 +135,10 @@ class Check {
         for (const c of rights.catalog.relationOf(index).index!.columns) if (c.column > 0) read.add(c.column)
       const written = writtenBy(modify, command)
       // A MERGE that only does nothing still reads its target.
-      return this.#ask({ relation, rights, read, reads: written.letters === '' || undefined, ...written }, false)
+      const need = this.#ask({ relation, rights, read, reads: written.letters === '' || undefined, ...written }, false)
+      // Unlike INSERT, a MERGE that only inserts scans the view.
+      if (modify.mergesByTriggers && written.letters === 'a') this.#open(need, false)
+      return need
     })
     const levels = [...outer, { needs: own, read: new Set<string>() }]
     const level = (up: number) => levels[levels.length - 1 - up]
@@ -185,7 +188,8 @@ class Check {
   /** What a statement writes by way of a view, by the columns that the view has. */
   #askView({ modify, command }: Query, { relation: oid, read }: WrittenView, rights: Rights): void {
     const relation = rights.catalog.relationOf(oid)
-    const { columns } = openView(rights.catalog, relation, command as ViewEvent)
+    const event = modify!.merge?.find((clause) => clause.command !== 'nothing')?.command ?? command
+    const { columns } = openView(rights.catalog, relation, event as ViewEvent)
     const { letters, inserted, updated } = writtenBy(modify!, command)
     const shown = (numbers: readonly number[]) =>
       numbers.map((n) => columns.findIndex((e) => e.kind === 'var' && e.column === n) + 1)

@@ -56,3 +56,17 @@ grant select, insert, update, delete, truncate, references, trigger on log to an
 alter default privileges grant maintain on tables to ann;
 create domain amount as int constraint given not null check (value > 0);
 comment on constraint given on domain amount is 'always';
+create table shift (post int, during int4range, unique nulls not distinct (post, during without overlaps));
+insert into shift values (null, '[1,2)'), (null, null);
+create table rate (id int not null, during int4range not null, constraint rate_key unique (id, during without overlaps));
+alter table rate replica identity using index rate_key;
+create view shifts as select distinct post from shift;
+create function skip() returns trigger language plpgsql as 'begin return null; end';
+create trigger skip instead of delete on shifts for each row execute function skip();
+create view rates as select id as k from rate;
+create rule u as on update to rates do instead update rate set id = new.k where id = old.k returning id;
+create type phase as enum ('draft', 'sent');
+create table letter (p phase default 'draft', seen phase[]);
+insert into letter values ('draft', '{draft,sent}');
+alter type phase rename value 'draft' to 'open';
+alter type phase add value 'draft';

@@ -188,13 +188,11 @@ function* addKey(
     }
   if (node.without_overlaps) {
     const info = temporalKey(session, table, columns, primary ? 'p' : 'u')
-    if (node.nulls_not_distinct)
-      throw new DbError('feature_not_supported', 'NULLS NOT DISTINCT is not supported with WITHOUT OVERLAPS')
     return yield* createExclusion(
       session,
       table,
       name,
-      { ...info, include },
+      { ...info, include, nullsNotDistinct: node.nulls_not_distinct === true },
       { deferrable: node.deferrable === true, deferred: node.initdeferred === true },
     )
   }

@@ -22,7 +22,10 @@ export function chooseIndex(
 function checkIdentityIndex({ catalog }: DdlContext, table: RelationDescriptor, name: string | undefined): void {
   const info = table.indexes.map((oid) => catalog.relationOf(oid)).find((index) => index.name === name)?.index
   if (info === undefined) return
-  if (!info.unique) throw new DbError('wrong_object_type', `cannot use non-unique index "${name}" as replica identity`)
+  if (!info.unique && info.withoutOverlaps === undefined)
+    throw new DbError('wrong_object_type', `cannot use non-unique index "${name}" as replica identity`)
+  if (info.withoutOverlaps && table.constraints.some((c) => c.oid === info.constraint && c.deferrable))
+    throw new DbError('feature_not_supported', `cannot use non-immediate index "${name}" as replica identity`)
   const kind = info.predicate ? 'partial' : info.columns.some(({ column }) => column === 0) ? 'expression' : undefined
   if (kind) throw new DbError('feature_not_supported', `cannot use ${kind} index "${name}" as replica identity`)
   const nullable = info.columns.map(({ column }) => table.columns[column - 1]).find(({ notNull }) => !notNull)

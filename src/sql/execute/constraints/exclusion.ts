@@ -53,10 +53,12 @@ export const guardMark = 0xff
 const digestMark = 0xfe
 /** Format: shorter prefixes are never replaced by their digest, so that a search for them reads one span. */
 const minDigestedBytes = 1024
+/** Format: only a key with NULLS NOT DISTINCT has NULLs in its entries. */
+const nullLength = -1
 const nothing = new Uint8Array(0)
 const scratch = new ByteWriter(64)
 
-/** The values that a row has in the index; undefined when it is left out: by the predicate, or by a NULL. */
+/** The values that a row has in the index; undefined when it is left out: by the predicate, or by a distinct NULL. */
 export function excludedValues(
   x: Execution,
   writer: RowWriter,
@@ -77,7 +79,7 @@ export function excludedValues(
       `empty WITHOUT OVERLAPS value found in column "${period}" in relation "${name}"`,
     )
   }
-  return values.some((v) => v === null || v === undefined) ? undefined : values
+  return !e.access.info.nullsNotDistinct && values.some((v) => v === null || v === undefined) ? undefined : values
 }
 
 /** Writes the prefix, which is the storage id and the columns compared by =, to `scratch`. Returns its length. */
@@ -139,7 +141,8 @@ export function putExcluded(
   out.range(key, 4, key.length)
   values.forEach((value, i) => {
     const at = out.length
-    out.u32(0)
+    out.u32(nullLength)
+    if (value === null) return
     typeAt(e, i).encode(value, out)
     out.u32At(at, out.length - at - 4)
   })
@@ -282,8 +285,8 @@ export function readExcluded(table: TableAccess, index: IndexAccess, bytes: Uint
   key.writeUInt32BE(table.descriptor.storage)
   const values = index.codec.columns.map(({ type }) => {
     const length = readI32(bytes, at)
-    at += 4 + length
-    return type.decode(bytes, at - length, at)
+    at += 4 + Math.max(0, length)
+    return length === nullLength ? null : type.decode(bytes, at - length, at)
   })
   return { key, values }
 }

@@ -50,7 +50,8 @@ function* overlappingEntries(
         const { count, slabs, slab, valueStart } = cursor.batch
         for (let i = 0; i < count; i++) {
           const entry = readExcluded(table, index, slabs[slab[i]].bytes, valueStart[i])
-          if (overlap(type, entry.values.at(-1), values.at(-1))) found.push(entry)
+          const period = entry.values.at(-1)
+          if (period !== null && overlap(type, period, values.at(-1))) found.push(entry)
         }
         if (x.spent) yield YIELD
       }

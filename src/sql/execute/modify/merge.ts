@@ -58,16 +58,51 @@ export class Merge extends Modify<MergeOptions> {
     return false
   }
 
-  /** Each kind of change once. */
   protected events() {
-    const all = this.options.actions.flatMap(({ event, columns }) => (event === undefined ? [] : [{ event, columns }]))
-    return (['insert', 'update', 'delete'] as const).flatMap((event) => {
-      const alike = all.filter((a) => a.event === event)
-      return alike.length === 0 ? [] : [{ event, columns: alike.flatMap((a) => a.columns) }]
-    })
+    return eventsOf(this.options.actions)
   }
 
   describe(): NodeDescription {
     return changeOf('Merge', relationOf(this.options.writer.options.access.descriptor))
   }
+}
+
+export interface ViewMergeOptions extends ModifyOptions, Pick<MergeOptions, 'action'> {
+  /** The view's. */
+  readonly name: string
+  /** Whether the view has a row. */
+  readonly isMatched: Eval
+  readonly actions: readonly Omit<MergeAction, 'found'>[]
+}
+
+/** MERGE into a view with INSTEAD OF triggers. Its rows have no keys, so one may be affected twice, as in PostgreSQL. */
+export class ViewMerge extends Modify<ViewMergeOptions> {
+  *write(x: Execution): Writing<boolean> {
+    const { actions, action } = this.options
+    const isMatched = (yield* patiently(x, this.options.isMatched)) === true
+    for (const { matched, condition, event, writer } of actions) {
+      if (matched !== isMatched) continue
+      if (condition !== undefined && (yield* patiently(x, condition)) !== true) continue
+      if (writer === undefined) return false
+      if (action !== undefined) x.r[action] = actionNames[event!]
+      return yield* writer.write(x)
+    }
+    return false
+  }
+
+  protected events() {
+    return eventsOf(this.options.actions)
+  }
+
+  describe(): NodeDescription {
+    return changeOf('Merge', { kind: 'Relation', name: this.options.name })
+  }
+}
+
+/** Returns each kind of change once. */
+function eventsOf(actions: readonly Pick<MergeAction, 'event' | 'columns'>[]) {
+  return (['insert', 'update', 'delete'] as const).flatMap((event) => {
+    const alike = actions.filter((a) => a.event === event)
+    return alike.length === 0 ? [] : [{ event, columns: alike.flatMap((a) => a.columns) }]
+  })
 }

@@ -6,7 +6,16 @@
 import { DbError, knobs } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
 import { spend } from '../../bind/effort.ts'
-import { conjuncts, forEachChild, forEachQueryExpr, forEachSubquery, mapVars, raise, rowKey } from '../../bind/scope.ts'
+import {
+  conjuncts,
+  forEachChild,
+  forEachQueryExpr,
+  forEachSubquery,
+  mapVars,
+  raise,
+  repeated,
+  rowKey,
+} from '../../bind/scope.ts'
 import { isBarrier } from '../../bind/view-target.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { Rights } from '../../catalog/privileges.ts'
@@ -230,9 +239,14 @@ function samplePath({ scope, entry }: Rel, { percent, seed, method }: Sample, pa
 function hidingConditions(scope: PlanScope, index: number, table: RelationDescriptor): Expr[][] {
   const policies = table.rowSecurity === true ? rowConditions(scope, index, table).flatMap(conjuncts) : []
   scope.policies.push(...policies)
-  const { modify, where } = scope.query
+  const {
+    modify,
+    where,
+    from: [first],
+  } = scope.query
+  const guarded = () => (modify!.merge && first.kind === 'join' ? conjuncts(first.on).map(repeated) : conjuncts(where))
   const ends = modify?.target === index ? (modify.barriers ?? []) : []
-  const views = ends.map((end, i) => conjuncts(where).slice(ends[i - 1], end))
+  const views = ends.map((end, i) => guarded().slice(ends[i - 1], end))
   return [policies, ...views].filter((tests) => tests.length > 0)
 }
 

@@ -25,19 +25,20 @@ export function compileExclusion(scope: PlanScope, table: RelationDescriptor, in
     const { collation } = info.columns[i]
     const operand: Expr = { ...typed, kind: 'collate', collation, arg: { ...typed, kind: 'casevalue' } }
     const code = callable(scope, row.code, [types[i], types[i]], row.result, -1, { args: [operand, operand] })
-    return (a: unknown, b: unknown) => code(a, b, context.types) === true
+    return (a: unknown, b: unknown) => (a === null || b === null ? a === b : code(a, b, context.types) === true)
   })
   const columns = operators.map((_, i) => i)
   const equal = columns.filter((i) => operators[i] === '=')
   const others = columns.filter((i) => operators[i] !== '=')
   const type = others.length === 1 && operators[others[0]] === '&&' ? typeOf(scope, types[others[0]]) : undefined
   const deferrable = table.constraints.find((c) => c.index === descriptor.oid)?.deferrable === true
+  const mayBeNull = info.nullsNotDistinct && !table.columns[info.columns.at(-1)!.column - 1].notNull
   return {
     ...index,
     order: [...equal, ...others],
     equal: equal.length,
     holds,
-    apart: type instanceof RangeType && !deferrable ? type : undefined,
+    apart: type instanceof RangeType && !deferrable && !mayBeNull ? type : undefined,
     deferrable,
   }
 }

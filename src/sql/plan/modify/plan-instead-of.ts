@@ -2,19 +2,22 @@
 
 import { DbError } from '../../../base/index.ts'
 import { defaultOf } from '../../bind/modify.ts'
+import { isPresent } from '../../bind/scope.ts'
+import { substitute, type ViewEvent } from '../../bind/view-target.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { Eval } from '../../execute/execution.ts'
 import { InsteadOf } from '../../execute/modify/instead-of.ts'
+import { ViewMerge } from '../../execute/modify/merge.ts'
 import type { Expr, Modify } from '../../query.ts'
 import { compile } from '../expressions/compile.ts'
 import { Rel, setRel } from '../joins/rel.ts'
 import { type Planned, planFrom } from '../plan-query.ts'
 import type { PlanScope } from '../scope.ts'
+import { actionRegister, conditionOf } from './plan-merge.ts'
 import { returningOf } from './plan-modify.ts'
 import { compileTriggers } from './plan-triggers.ts'
 
 export function planInsteadOf(scope: PlanScope, modify: Modify, view: RelationDescriptor): Planned {
-  const event = scope.query.command as 'insert' | 'update' | 'delete'
   if (modify.checks !== undefined)
     throw new DbError(
       'feature_not_supported',
@@ -31,12 +34,28 @@ export function planInsteadOf(scope: PlanScope, modify: Modify, view: RelationDe
     const { number: column, type, typmod } = c
     return { kind: 'var', up: 0, entry: modify.target, column, type, typmod }
   })
-  const given = new Map(scope.query.targets.map((t, i) => [modify.columns[i], on(t.expr)]))
-  if (event === 'insert') {
-    setRel(scope, modify.target, new Rel(scope, modify.target, -1))
-    for (const c of view.columns) if (!given.has(c.number)) given.set(c.number, on(defaultOf(scope.builder.context, c)))
+  const changeOf = (event: ViewEvent, numbers: readonly number[], exprs: readonly Expr[]) => {
+    const given = new Map(exprs.map((e, i) => [numbers[i], on(e)]))
+    for (const c of event === 'insert' ? view.columns : [])
+      if (!given.has(c.number)) given.set(c.number, on(defaultOf(scope.builder.context, c)))
+    const old = event === 'insert' ? undefined : columns.map(on)
+    return { event, old, columns: [...given.keys()], values: [...given.values()] }
   }
-  const old = event === 'insert' ? undefined : columns.map(on)
+  const { command, targets } = scope.query
+  const assigned = targets.map((t) => t.expr)
+  const change = command === 'merge' ? undefined : changeOf(command as ViewEvent, modify.columns, assigned)
+  if (command === 'insert') setRel(scope, modify.target, new Rel(scope, modify.target, -1))
+  // The join null-extends the view only for a NOT MATCHED clause.
+  const isMatched: Eval = modify.merge?.some((c) => !c.matched) ? on(isPresent(modify.target)) : () => true
+  const clauses = (modify.merge ?? []).map((clause) => {
+    const condition = conditionOf(scope.query, clause)
+    return {
+      matched: clause.matched,
+      condition: condition && on(condition),
+      columns: clause.columns,
+      own: clause.command === 'nothing' ? undefined : changeOf(clause.command, clause.columns, clause.values),
+    }
+  })
   // What is returned is the row that the triggers have made, not the one that was found.
   const rowRegisters = columns.map((c) => {
     const register = scope.builder.allocate()
@@ -45,20 +64,28 @@ export function planInsteadOf(scope: PlanScope, modify: Modify, view: RelationDe
   })
   const { computations, outputs, versions } = returningOf(
     scope,
-    modify.returning,
+    // A reference to the whole row must read those registers too.
+    substitute(modify.returning, modify.target, columns, view),
     (column) => rowRegisters[column - 1] ?? scope.builder.allocate(),
   )
-  const operator = new InsteadOf(from.operator, {
+  // RETURNING may read other tables of the statement.
+  for (const register of [...outputs, ...(computations ?? []).flatMap((c) => [...c.uses])]) uses.add(register)
+  const common = {
     name: view.name,
-    event,
     triggers: compileTriggers(scope.builder, view),
     returning: computations,
     versions,
     rowRegisters,
     uses,
-    old,
-    columns: [...given.keys()],
-    values: [...given.values()],
+  }
+  const insteadOf = (own: NonNullable<typeof change>) => new InsteadOf(from.operator, { ...common, ...own })
+  if (change !== undefined) return { operator: insteadOf(change), outputs, rows: from.rows }
+  const actions = clauses.map(({ own, ...clause }) => ({ ...clause, event: own?.event, writer: own && insteadOf(own) }))
+  const operator = new ViewMerge(from.operator, {
+    ...common,
+    isMatched,
+    actions,
+    action: actionRegister(scope),
   })
   return { operator, outputs, rows: from.rows }
 }

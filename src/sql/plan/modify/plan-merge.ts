@@ -37,7 +37,7 @@ function presenceOf(node: FromNode): Expr[] {
 }
 
 /** Returns a clause's condition, with a test for the source row if the join keeps target rows that have none. */
-function conditionOf(
+export function conditionOf(
   { from: [join], modify }: Query,
   { matched, withoutSource, condition }: MergeClause,
 ): Expr | undefined {
@@ -45,6 +45,12 @@ function conditionOf(
   const hasSource: Expr = { kind: 'or', args: presenceOf(join.left), ...booleanType }
   const test: Expr = withoutSource ? { kind: 'not', arg: hasSource, ...booleanType } : hasSource
   return condition === undefined ? test : conjunction([test, condition])
+}
+
+/** Returns the register of MERGE_ACTION(), if RETURNING reads it. */
+export function actionRegister(scope: PlanScope): number | undefined {
+  const entry = scope.query.entries.findIndex((e) => e.kind === 'returned' && e.holds === 'action')
+  return entry < 0 ? undefined : scope.register(entry, 1)
 }
 
 export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess): Planned {
@@ -140,8 +146,7 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
     }
   }
   const actions = modify.merge!.map(actionOf)
-  const entry = scope.query.entries.findIndex((e) => e.kind === 'returned' && e.holds === 'action')
-  const action = entry < 0 ? undefined : scope.register(entry, 1)
+  const action = actionRegister(scope)
   const presence = registerOf(scope, modify.target, rowPresence)
   return { operator: new Merge(from.operator, { ...common, key, actions, action, presence }), outputs, rows: from.rows }
 }

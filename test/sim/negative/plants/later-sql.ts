@@ -1,4 +1,4 @@
-/** Planted bugs in the SQL of PostgreSQL 16 to 18. */
+/** Planted bugs in the SQL of PostgreSQL 16 to 18, and in DDL that runs beside readers. */
 import type { Plant } from '../plant.ts'
 
 export const laterSqlPlants: readonly Plant[] = [
@@ -31,6 +31,42 @@ export const laterSqlPlants: readonly Plant[] = [
     wishes: {},
     test: 'test/sql/scripts/scripts.test.ts',
     guards: /pg18-returning/,
+  },
+  {
+    name: 'merge-passes-barrier',
+    breaks: 'MERGE shows a function the rows that a security_barrier view hides.',
+    edits: [{ file: 'sql/bind/merge.ts', find: 'barriers: view?.barriers', replace: 'barriers: undefined' }],
+    wishes: {},
+    test: 'test/sql/scripts/scripts.test.ts',
+    guards: /pg18-triggered-views/,
+  },
+  {
+    name: 'merge-reads-view-unchecked',
+    breaks: "A MERGE that only inserts reads a view's tables without its owner's privileges.",
+    edits: [{ file: 'sql/plan/query-privileges.ts', find: 'modify.mergesByTriggers &&', replace: 'false &&' }],
+    wishes: {},
+    test: 'test/sql/scripts/scripts.test.ts',
+    guards: /pg18-triggered-views/,
+  },
+  {
+    name: 'program-with-other-labels',
+    breaks: 'A leaseholder filters by enum labels that the gateway has renamed.',
+    edits: [
+      { file: 'sql/session/database/programs.ts', find: ' && code.labels === labelDigestOf(catalog)', replace: '' },
+    ],
+    wishes: {},
+    test: 'test/sql/rename-label.test.ts',
+    guards: /a program names the renamed labels/,
+  },
+  {
+    name: 'refresh-loses-unchanged-rows',
+    breaks: 'A concurrent refresh deletes rows that have not changed, and does not insert them again.',
+    edits: [
+      { file: 'sql/ddl/view-difference.ts', find: 'unmatched.pop() === undefined', replace: 'unmatched.length === 0' },
+    ],
+    wishes: {},
+    test: 'test/sim/transactions/concurrent-refresh.test.ts',
+    guards: /a large view with few changes/,
   },
   {
     name: 'later-definitions-skip-gate',

@@ -4,8 +4,11 @@ import { after, beforeEach, test } from 'node:test'
 import type { QueryConfig } from 'pg'
 import { DbError, lastRelease } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
+import { programPrefix } from '../../src/sql/plan/program.ts'
+import type { Database } from '../../src/sql/session/database/database.ts'
 import { simCluster } from '../../src/testing/index.ts'
 import { sessions, start } from '../sim/transactions/sessions.ts'
+import { splitCluster } from './distributed/cluster.ts'
 
 const db = await open(':memory:')
 after(() => db.close())
@@ -114,20 +117,25 @@ test('a node that has not heard of a rename keeps the meaning of its labels', as
     assert.deepEqual((await cluster.connect(node).query('select * from people')).rows, [{ id: 1, m: 'sad' }])
 })
 
-test('a program names the renamed labels, so that a node with others declines it', async () => {
-  await using cluster = await simCluster({ nodes: 3, seed: 32 })
-  const rows =
-    "insert into people select i, case i when 1 then 'bad' else 'good' end::mood from generate_series(1, 50) i"
-  await cluster
-    .connect(1)
-    .script(`create type mood as enum ('bad', 'good'); create table people (id int primary key, m mood); ${rows}`)
-  const leader = await cluster.leaderOf('people')
-  const gateway = cluster.connect((leader % 3) + 1)
-  await gateway.query('alter system set lattice.read_leases = off')
-  await cluster.advance('10s')
-  await using tx = await gateway.begin()
-  await tx.script(`${rename}; alter type mood rename value 'good' to 'bad'`)
-  assert.deepEqual((await tx.query("select count(*) from people where m = 'bad'")).rows, [{ count: 49 }])
+test('a node declines a fragment that was planned with other labels', async () => {
+  await using cluster = await splitCluster(
+    [
+      ...schema.replace(/ default .*/, ')').split(';'),
+      "insert into people select i, case i when 1 then 'bad' else 'good' end::mood from generate_series(1, 50) i",
+      'alter database lattice set lattice.distributed_execution = on',
+    ],
+    [['people'], ['people', 25]],
+  )
+  const gateway = cluster.connect(4)
+  const [{ database }] = await gateway.sql`select oid::int as database from pg_database where datname = 'lattice'`
+  const earlier = `${programPrefix}${JSON.stringify({ database, tables: [], types: [], body: null })},\n[]]`
+  const isAccepted = () => (cluster.opened(1).database as Database).programs.decode(earlier, () => true) === true
+  assert.ok(isAccepted())
+  await gateway.script(`${rename}; alter type mood rename value 'good' to 'bad'`)
+  assert.ok(!isAccepted())
+  const query = "select m, count(*)::int from people where m = 'bad' group by m"
+  assert.deepEqual((await gateway.query(query)).rows, [{ m: 'bad', count: 49 }])
+  assert.match(JSON.stringify((await gateway.query(`explain analyze ${query}`)).rows), /Node \d: rows/)
 })
 
 test('during a rolling upgrade rows are rewritten, and no node writes the old label', async () => {

@@ -66,8 +66,9 @@ begin; merge into joined j using feed f on j.id = f.id when not matched then ins
 reset role; drop owned by filler; reassign owned by viewer to current_user; drop owned by viewer; drop role filler, viewer;
 
 create function leak(int) returns bool language plpgsql cost 0.0001 as $$ begin if $1 = 4 then raise 'saw a hidden row'; end if; return true; end $$;
-create function is_open(bool) returns bool language plpgsql cost 10000 as $$ begin return not $1; end $$;
-create view guarded with (security_barrier) as select id, n from item where is_open(hidden) and id in (select generate_series(1, 9)) with check option; create view over_guarded as select * from guarded where leak(n);
+create view guarded with (security_barrier) as select id, n from item where id in (select generate_series(1, 9)) and not exists (select from item o where o.id = item.id and o.hidden) with check option; create view over_guarded as select * from guarded where leak(n);
+
+begin; merge into guarded g using feed f on g.id = f.id and 1 / (g.n - 4) < 9 when matched then delete; rollback;
 
 begin; with m as (merge into guarded g using feed f on leak(g.n) and g.id = f.id when matched then update set n = 0 returning g.id) select * from m order by 1; rollback;
 

@@ -50,13 +50,13 @@ export const laterSqlPlants: readonly Plant[] = [
   },
   {
     name: 'program-with-other-labels',
-    breaks: 'A leaseholder filters by enum labels that the gateway has renamed.',
+    breaks: "A node reads a fragment's constants by other enum labels than the gateway.",
     edits: [
       { file: 'sql/session/database/programs.ts', find: ' && code.labels === labelDigestOf(catalog)', replace: '' },
     ],
     wishes: {},
     test: 'test/sql/rename-label.test.ts',
-    guards: /a program names the renamed labels/,
+    guards: /declines a fragment/,
   },
   {
     name: 'refresh-loses-unchanged-rows',

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { type NodeProcess, startNode } from '../test/cluster/node-process.ts'
 import { ProcessCluster } from '../test/cluster/process-cluster.ts'
+import { checkOutPrevious } from '../test/recovery/previous-release.ts'
 import { postgresPort, startPostgres, startStandbys } from './postgres.ts'
 
 export type SystemName = 'standalone' | 'postgresql' | 'three-nodes' | 'postgresql-quorum'
@@ -31,17 +32,29 @@ export interface System extends AsyncDisposable {
 /**
  * @param args flags for each LatticeDB node
  * @param cacheMiB the block cache, or shared_buffers
+ * @param release the commit of an earlier release, to run instead of this checkout
  */
-export async function startSystem(name: SystemName, args: readonly string[] = [], cacheMiB?: number): Promise<System> {
+export async function startSystem(
+  name: SystemName,
+  args: readonly string[] = [],
+  cacheMiB?: number,
+  release?: string,
+): Promise<System> {
   await using cleanup = new AsyncDisposableStack()
   const directory = mkdtempSync(join(tmpdir(), `bench-${name}-`))
   chmodSync(directory, 0o755)
   cleanup.defer(() => rmSync(directory, { recursive: true, force: true }))
   const config = join(directory, 'config.json')
   if (cacheMiB !== undefined) writeFileSync(config, JSON.stringify({ memory: { cache: `${cacheMiB}MiB` } }))
+  const launcher = release === undefined ? undefined : checkOutPrevious(release, directory)
   const started = name.startsWith('postgresql')
     ? postgres(name, directory, cleanup, cacheMiB === undefined ? [] : [`shared_buffers=${cacheMiB}MB`])
-    : await lattice(name, directory, cacheMiB === undefined ? args : [...args, '--config', config], cleanup)
+    : await lattice(
+        name,
+        directory,
+        { args: cacheMiB === undefined ? args : [...args, '--config', config], launcher },
+        cleanup,
+      )
   const owned = cleanup.move()
   return { name, url: started.urls[0], ...started, [Symbol.asyncDispose]: () => owned.disposeAsync() }
 }
@@ -65,17 +78,17 @@ function kibibytes(pid: number, file: string, field: string): number {
 async function lattice(
   name: SystemName,
   directory: string,
-  args: readonly string[],
+  options: { readonly args: readonly string[]; readonly launcher: string | undefined },
   cleanup: AsyncDisposableStack,
 ): Promise<Started> {
   let nodes: NodeProcess[]
   if (name === 'standalone') {
-    nodes = [await startNode(join(directory, 'data'), { args })]
+    nodes = [await startNode(join(directory, 'data'), options)]
     cleanup.defer(async () => void (await nodes[0].end('SIGKILL')))
   } else {
     const cluster = new ProcessCluster(directory)
     cleanup.defer(() => cluster.end())
-    await cluster.form(3, () => ({ args }))
+    await cluster.form(3, () => options)
     const leader = await cluster.leader(1)
     nodes = [1, 2, 3].map((step) => cluster.node(((leader + step - 1) % 3) + 1))
   }

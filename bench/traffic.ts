@@ -1,12 +1,13 @@
 /**
  * `npm run bench:traffic`: the latency of a web application's requests beside long work, at an eighth of PostgreSQL's capacity.
  *
- *   node bench/run.ts traffic [--only tracker,invoicing,heap,memory] [--systems standalone,three-nodes] [--beside REGEXP]
+ *   node bench/run.ts traffic [--only tracker,invoicing,release,heap,memory] [--systems standalone,three-nodes] [--beside REGEXP]
  *                             [--rounds 3] [--seconds 3] [--warm 12] [--without KNOB] [--stalls] [--seed 1]
  */
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { lastRelease } from '../src/base/index.ts'
 import { tracker, type WebApplication } from './apps/tracker.ts'
 import { Options, Report } from './report.ts'
 import { record } from './results.ts'
@@ -96,14 +97,40 @@ async function measure(name: string, kind: SystemName, postgres: Load, rate: num
     for (const row of (await load.admin.query(stalls)).rows) report.note(Object.values(row).join(' | '))
 }
 
-const parts = options.text('only')?.split(',') ?? [...Object.keys(applications), 'heap', 'memory']
+/** The report's own speed, here and in the last release, which gave it as much of the thread as it took. */
+async function compareReports(name: string, rate: number): Promise<void> {
+  await using system = await startSystem('standalone')
+  await using released = await startSystem('standalone', [], undefined, lastRelease.commit)
+  const application = applications[name]
+  const loads = [await Load.deploy(system, application), await Load.deploy(released, application)]
+  const neighbour = neighbours(application.report, scratch.path)['a report']
+  for (const load of loads) {
+    await load.saturate(seconds)
+    for (const requests of [0, rate]) await load.pace(seconds, requests, neighbour)
+  }
+  await rounds(name, async () => {
+    const pairs: Pair[] = []
+    for (const requests of [0, rate]) {
+      const [ours, theirs] = [
+        await loads[0].pace(seconds, requests, neighbour),
+        await loads[1].pace(seconds, requests, neighbour),
+      ]
+      const row = requests === 0 ? 'the report alone' : 'the report beside requests'
+      pairs.push([row, 'ms', ours.neighbourMs, lastRelease.commit, theirs.neighbourMs])
+    }
+    return pairs
+  })
+}
+
+const parts = options.text('only')?.split(',') ?? [...Object.keys(applications), 'release', 'heap', 'memory']
 for (const name of parts.filter((part) => part in applications)) {
   await using peer = await startSystem('postgresql')
   const postgres = await Load.deploy(peer, applications[name])
   const rate = (await postgres.saturate(seconds)) / 8
   report.note(`${name}: ${rate.toFixed(0)} requests a second`)
-  for (const kind of (options.text('systems') ?? 'standalone,three-nodes').split(','))
+  for (const kind of (options.text('systems') ?? 'standalone,three-nodes').split(',').filter(Boolean))
     await measure(name, kind as SystemName, postgres, rate)
+  if (parts.includes('release')) await compareReports(name, rate)
 }
 if (parts.includes('heap')) await connectionHeap(report, scratch.path)
 if (parts.includes('memory')) await memoryMix(report, scratch.path, options.number('seed', 1), 10 * seconds, chosen)

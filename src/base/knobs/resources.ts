@@ -20,6 +20,8 @@ export const resourceKnobs = {
   maxPlanCacheBytes: threshold(96 * 1024 * 1024, 64 * 1024, 1024 * 1024),
   /** Further plans that a statement keeps for concurrent executions. */
   maxPlanCopies: threshold(256, 0, 1),
+  /** A session that has called a routine this often keeps its copy. */
+  sharedRoutineCalls: threshold(256, 0, 2),
   /** A statement reserves memory in steps of this size, and gets the first without asking. */
   memoryQuantumBytes: threshold(64 * 1024, 16),
   /** A longer message or row is charged to its session, and an idle session keeps no copy of it. */
@@ -57,6 +59,7 @@ export const resourceKnobs = {
 }
 
 export const resourceProbes = [
+  'sharedRoutines',
   'rowBatchSplit',
   'movedQueries',
   'movedQueryReturned',

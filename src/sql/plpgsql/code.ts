@@ -10,6 +10,7 @@ import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import { parse } from '../parse/parser.ts'
 import { identifier } from '../parse/plpgsql/clauses.ts'
 import type { Routine } from '../parse/plpgsql/parser.ts'
+import type { PlanContext } from '../session/statements/plan-context.ts'
 import { recordOid } from '../types/oids.ts'
 import type { Frame } from './frame.ts'
 import { Places, type Queries } from './queries.ts'
@@ -32,9 +33,16 @@ export class Code {
   /** The catalog in which `#types` were looked up. */
   #catalog: Catalog | undefined
 
-  constructor(block: Routine) {
+  constructor(block: Routine, borrower?: PlanContext) {
     this.block = block
-    this.places = new Places(block.variablesFirst)
+    this.places = new Places(block.variablesFirst, borrower)
+  }
+
+  /** Whether a cursor or generated code ties it to the session that has run it. */
+  get refersToSession(): boolean {
+    if (this.places.hasOpenedCursor) return true
+    for (const region of this.#loops.values()) if (region.isReady) return true
+    return false
   }
 
   regionOf(loop: object): Region {

@@ -1,6 +1,6 @@
 /**
- * How a session calls PL/pgSQL: DO blocks, functions, triggers. The text of each is read once, and its plans are kept,
- * as long as the function is the same; a trigger's for each table apart, since NEW and OLD are the table's rows.
+ * How a session calls PL/pgSQL: DO blocks, functions and triggers. routine-cache.ts keeps their plans, a trigger's for
+ * each table apart, since NEW and OLD are the table's rows.
  *
  * What a call runs are statements within the one that calls: that goes on as if nothing had happened since.
  */
@@ -17,11 +17,10 @@ import { UserCalls } from '../execute/user-calls.ts'
 import { parse } from '../parse/parser.ts'
 import { parseBlock } from '../parse/plpgsql/parser.ts'
 import { requireExecute } from '../plan/query-privileges.ts'
-import type { RoutineContext } from '../session/contexts.ts'
+import type { CommandContext, RoutineContext } from '../session/contexts.ts'
 import type { ProcedureResult, Variables } from '../session/modules.ts'
 import { columnNames } from '../session/portals/call-portal.ts'
 import { requirePresent } from '../session/portals/plan-locks.ts'
-import { type CacheEntry, use } from '../session/statements/plan-store.ts'
 import { Effects } from '../session/transaction/statement-undo.ts'
 import { SqlArray } from '../types/container/array.ts'
 import { type CompositeType, SqlRecord } from '../types/container/record.ts'
@@ -43,6 +42,7 @@ import { Level } from './context.ts'
 import { Frame } from './frame.ts'
 import { Interpreter, outputs } from './interpreter.ts'
 import { type Answer, Places, Queries, type Running } from './queries.ts'
+import { RoutineCache } from './routine-cache.ts'
 
 /** Calls within calls, at most: each takes room on the stack. */
 const maxDepth = 100
@@ -63,8 +63,6 @@ const triggerVariables: readonly (readonly [name: string, type: number])[] = [
 ]
 const triggerNames = ['new', 'old', ...triggerVariables.map(([name]) => name)]
 const triggerTypes = triggerVariables.map(([, type]) => type)
-/** Estimate: the heap of a routine with its plans. */
-const codeBytesPerCharacter = 300
 const triggerScope = {}
 const noValues: readonly Value[] = []
 
@@ -75,11 +73,7 @@ function resultOf(f: FunctionDescriptor, values: readonly Value[], frame: Frame)
 
 export class Procedures {
   readonly #session: RoutineContext
-  readonly #codes = new WeakMap<
-    FunctionDescriptor,
-    Map<number, { readonly entry: CacheEntry<Code>; readonly table: number }>
-  >()
-  #parsed = 0
+  readonly #routines: RoutineCache
   #depth = 0
   #evaluation: Execution | undefined
   readonly #held = new Set<Call>()
@@ -93,8 +87,9 @@ export class Procedures {
     () => new Effects(this.#session),
   )
 
-  constructor(session: RoutineContext) {
+  constructor(session: CommandContext) {
     this.#session = session
+    this.#routines = new RoutineCache(session)
   }
 
   /** Where the session is in routines, a line for each step; '' outside of them. */
@@ -170,14 +165,15 @@ export class Procedures {
   }
 
   *#procedure(f: FunctionDescriptor, args: readonly Value[], level: Level): Running<ProcedureResult> {
-    const code = this.#codeOf(f, 0)
-    const frame = this.#frameOf(f, args, code)
-    yield* this.#inside(new Interpreter(this.#session, code, frame, f.args.length, f, level).run())
-    return resultOf(
-      f,
-      outputsOf(f).map((at) => frame.values[at]),
-      frame,
-    )
+    const routine = this.#routines.enter(f, 0)
+    try {
+      const frame = this.#frameOf(f, args, routine.code!)
+      yield* this.#inside(new Interpreter(this.#session, routine.code!, frame, f.args.length, f, level).run())
+      const values = outputsOf(f).map((at) => frame.values[at])
+      return resultOf(f, values, frame)
+    } finally {
+      this.#routines.leave(routine)
+    }
   }
 
   /** A procedure in SQL: the last statement's row is the result. */
@@ -322,8 +318,8 @@ export class Procedures {
 
   /** See `ExecutionSession`. `args` may have further items. */
   compute(f: FunctionDescriptor, args: readonly Value[]): Value | undefined {
-    // The first call parses the body, and raises its errors.
-    const code = use(this.#codes.get(f)?.get(0)?.entry)
+    // The first calls borrow the code, and raise the body's errors.
+    const code = this.#routines.own(f)
     if (code === undefined) return undefined
     const session = this.#session
     const { whole } = code
@@ -351,10 +347,17 @@ export class Procedures {
   }
 
   *#call(f: FunctionDescriptor, args: readonly Value[], level: Level): Running<Value> {
-    const code = this.#codeOf(f, 0)
-    const frame = this.#frameOf(f, args, code)
-    const interpreter = new Interpreter(this.#session, code, frame, f.args.length, f, level)
-    const hasReturned = yield* this.#inside(interpreter.run())
+    const routine = this.#routines.enter(f, 0)
+    let frame: Frame
+    let interpreter: Interpreter
+    let hasReturned: boolean
+    try {
+      frame = this.#frameOf(f, args, routine.code!)
+      interpreter = new Interpreter(this.#session, routine.code!, frame, f.args.length, f, level)
+      hasReturned = yield* this.#inside(interpreter.run())
+    } finally {
+      this.#routines.leave(routine)
+    }
     interpreter.memory?.release()
     if (f.returnsSet) return interpreter.rows
     if (f.args.some((a) => a.mode === 'o' || a.mode === 'b')) return outputs(f, frame)
@@ -377,8 +380,6 @@ export class Procedures {
 
   *#trigger(f: FunctionDescriptor, call: TriggerCall, level: Level): Running<SqlRecord | null> {
     const { trigger, table, rowType } = call
-    // What a name means may depend on the trigger.
-    const code = this.#codeOf(f, table.oid, call.transitions === undefined ? table.oid : trigger.oid)
     const values: Value[] = [
       call.new,
       call.old,
@@ -396,7 +397,9 @@ export class Procedures {
     ]
     const types = [table.rowType, table.rowType, ...triggerTypes]
     const frame = new Frame(this.#session, triggerScope, triggerNames, types, values)
-    const interpreter = new Interpreter(this.#session, code, frame, 2, f, level)
+    // What a name means may depend on the trigger.
+    const routine = this.#routines.enter(f, table.oid, call.transitions === undefined ? table.oid : trigger.oid)
+    const interpreter = new Interpreter(this.#session, routine.code!, frame, 2, f, level)
     this.triggerDepth++
     try {
       if (!(yield* this.#inside(interpreter.run())))
@@ -406,6 +409,7 @@ export class Procedures {
         )
     } finally {
       this.triggerDepth--
+      this.#routines.leave(routine)
     }
     level.doing = 'during function exit'
     return trigger.perRow ? this.#returnedRow(interpreter.result, rowType) : null
@@ -430,35 +434,6 @@ export class Procedures {
             : `Returned type ${from} does not match expected type ${to} in column ${wrong + 1}.`,
       },
     )
-  }
-
-  #codeOf(f: FunctionDescriptor, table: number, key = table): Code {
-    let codes = this.#codes.get(f)
-    if (codes === undefined) {
-      codes = new Map()
-      this.#codes.set(f, codes)
-    }
-    let code = use(codes.get(key)?.entry)
-    if (code === undefined) {
-      const { catalog } = this.#session
-      const { store, scopes } = this.#session.statementCache
-      for (const [oid, kept] of codes) {
-        if (catalog.relation(kept.table) !== undefined) continue
-        codes.delete(oid)
-        store.evict(kept.entry)
-      }
-      // Earlier releases stored functions without checking their RETURN statements, and those must still run.
-      code = new Code(parseBlock(f.body, f.prokind === 'p' ? { kind: 'procedure', set: false } : undefined))
-      const entry = store.set(
-        scopes.privatePrefix,
-        String(this.#parsed++),
-        code,
-        codeBytesPerCharacter * f.body.length,
-        catalog,
-      )
-      codes.set(key, { entry, table })
-    }
-    return code
   }
 
   /** A level deeper: the statement that calls goes on afterwards as if nothing had happened. */

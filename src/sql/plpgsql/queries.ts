@@ -32,6 +32,7 @@ import { withKeys } from '../session/portals/current-row.ts'
 import { type Cursor, openCursor } from '../session/portals/cursor.ts'
 import { lockedPlan } from '../session/portals/plan-locks.ts'
 import { runPlan } from '../session/portals/run-plan.ts'
+import type { PlanContext } from '../session/statements/plan-context.ts'
 import { bindQueryNode, isPlanned, isQuery } from '../session/statements/statements.ts'
 import { SqlRecord } from '../types/container/record.ts'
 import type { Type, Value } from '../types/type.ts'
@@ -93,9 +94,14 @@ export class Places {
   readonly cursors = new Map<string, Place>()
   /** Whether names mean variables before they mean columns. */
   readonly variablesFirst: boolean
+  /** Set if sessions take turns with the plans. */
+  readonly borrower: PlanContext | undefined
+  /** A cursor's plan may outlive the call. */
+  hasOpenedCursor = false
 
-  constructor(variablesFirst = false) {
+  constructor(variablesFirst = false, borrower?: PlanContext) {
     this.variablesFirst = variablesFirst
+    this.borrower = borrower
   }
 }
 
@@ -229,6 +235,7 @@ export class Queries {
 
   /** OPEN: rows are read as they are fetched. */
   *cursor(text: string, scroll: boolean | undefined, using?: Using): Running<Cursor> {
+    this.#places.hasOpenedCursor = true
     const place = using === undefined ? placeIn(this.#places.cursors, text) : read(text)
     const kind = place.node === undefined ? 'EmptyStmt' : Object.keys(place.node)[0]
     const values = using === undefined ? [...this.#frame.values] : using.map((u) => u.value)
@@ -258,7 +265,7 @@ export class Queries {
     records: { at: number; row: SqlRecord }[],
   ): BindContext {
     return {
-      ...this.#session.bindContext(text, this.#parameters(using, records)),
+      ...(this.#places.borrower ?? this.#session).bindContext(text, this.#parameters(using, records)),
       transitions: this.#level.transitions,
     }
   }
@@ -301,9 +308,9 @@ export class Queries {
     forCursor = false,
   ): Plan {
     if (!this.#isCurrent(place, wanted)) place.plans.clear()
-    const known = place.plans.find(values, isKept)
-    if (known !== undefined && !known.busy) return known
     const session = this.#session
+    const known = place.plans.find(values, isKept, session)
+    if (known !== undefined && !known.busy) return known
     const records: { at: number; row: SqlRecord }[] = []
     const context = this.#context(place.text, using, records)
     let query = place.query ?? bindQueryNode(context, place.node!)
@@ -317,7 +324,9 @@ export class Queries {
     }
     if (forCursor) query = withKeys(session.catalog, query)
     context.parameters.values = values
-    const plan = makePlan(context, query, session.tables, session.tableRows)
+    const { borrower } = this.#places
+    const plan = makePlan(context, query, (borrower?.source ?? session).tables, (borrower ?? session).tableRows)
+    plan.builder.borrower = borrower
     if (known === undefined && isKept(plan)) place.plans.add(plan)
     place.scope = this.#frame.scope
     place.wanted = wanted

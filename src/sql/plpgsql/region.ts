@@ -31,8 +31,8 @@ export class Region {
   #role = 0
   #settings = 0
 
-  /** Counts a call or an iteration. Returns true if it is time to `install` code. */
-  warm(session: RoutineContext): boolean {
+  /** Counts calls or iterations. Returns true if it is time to `install` code. */
+  warm(session: RoutineContext, count = 1): boolean {
     const { catalog, role } = session
     const settings = session.statementCache.scopes.settingsVersion
     if (catalog !== this.#catalog || role !== this.#role || settings !== this.#settings) {
@@ -43,7 +43,9 @@ export class Region {
       this.#isCompiled = false
       this.#heat = 0
     }
-    return knobs.compiledRoutines && !this.#isCompiled && this.#heat++ >= session.settings.planning.compileThreshold
+    if (!knobs.compiledRoutines || this.#isCompiled) return false
+    this.#heat += count
+    return this.#heat > session.settings.planning.compileThreshold
   }
 
   install(generated: Generated | undefined): void {

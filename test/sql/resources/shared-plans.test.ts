@@ -101,3 +101,47 @@ test('cached plans let go of an old catalog', async () => {
   s.io.threads!.collectGarbage()
   assert.equal(catalog.deref(), undefined)
 })
+
+const routine = (name, body, returns = 'text') =>
+  `create function ${name}() returns ${returns} language plpgsql as $$ begin ${body}; end $$`
+
+test('sessions take turns with the plans of a routine, which serve the caller', async () => {
+  await using s = await server()
+  await s.admin.query(`create table t (who text, note text); create table audit (note text);
+    ${routine('note', "new.note := pg_backend_pid(); insert into audit values (new.who || current_setting('app.name')); return new", 'trigger')};
+    create trigger note before insert on t for each row execute function note()`)
+  const visit = async (name) => {
+    const client = await s.connect()
+    await client.query(`set app.name = ${name}`)
+    assert.equal(await client.one('insert into t values ($1) returning note', [name]), String(client.processID))
+    await client.query('set search_path = pg_catalog')
+  }
+  assert.equal(await reached('sharedRoutines', () => visit('ann')), 0)
+  assert.equal(await reached('sharedRoutines', () => visit('bob')), 1)
+  // The next borrower plans again.
+  await s.admin.query('create table other ()')
+  await visit('cy')
+  assert.equal(await s.admin.one("select string_agg(note, ' ' order by note) from audit"), 'annann bobbob cycy')
+})
+
+test('a routine that has created a temporary table stays with its session', async () => {
+  await using s = await server()
+  await s.admin.query(`create table t as select 1 n;
+    create procedure p(own bool, inout seen int) language plpgsql as $$ begin
+      if own then create temp table t as select 2 n; commit; end if; seen := (select n from t); end $$`)
+  const [a, b] = [await s.connect(), await s.connect()]
+  assert.deepEqual([await a.one('call p(true, 0)'), await b.one('call p(false, 0)')], [2, 1])
+  assert.equal(await a.one('call p(false, 0)'), 2)
+})
+
+test('a routine that has opened a cursor stays with its session', async () => {
+  await using s = await server()
+  await s.admin.query(`create function c() returns refcursor language plpgsql as $$ declare c refcursor := 'c'; begin
+    open c for execute 'select pg_backend_pid() from generate_series(1, 2)'; return c; end $$`)
+  const clients = [await s.connect(), await s.connect()]
+  const open = async () => {
+    for (const client of clients) await client.query('begin; select c()')
+  }
+  assert.equal(await reached('sharedRoutines', open), 0)
+  for (const client of clients) assert.equal(await client.one('fetch c'), client.processID)
+})

@@ -39,6 +39,7 @@ export interface CacheScope {
   /** By text, and the parameter types that the client gave. */
   readonly prepared: string
   readonly templates: string
+  readonly routines: string
 }
 
 /** Numbers are never reused, so a forgotten one only costs a planning. */
@@ -102,7 +103,7 @@ export class CacheScopes {
     const known = this.#scope
     if (known?.role === role && known.settings === settings && known.isShared === isShared) return known
     const key = `${isShared ? '' : this.privatePrefix}${databaseOid} ${role} ${settings} `
-    const [simple, normalized, prepared, templates] = ['s', 'n', 'p', 't'].map((kind) => key + kind)
-    return (this.#scope = { key, isShared, role, settings, simple, normalized, prepared, templates })
+    const [simple, normalized, prepared, templates, routines] = ['s', 'n', 'p', 't', 'r'].map((kind) => key + kind)
+    return (this.#scope = { key, isShared, role, settings, simple, normalized, prepared, templates, routines })
   }
 }

@@ -26,7 +26,11 @@ export class PlanStore {
 
   /** All values of a group have one type. */
   get<T>(group: string, key: string): T | undefined {
-    return use(this.#groups.get(group)?.get(key) as CacheEntry<T> | undefined)
+    return use(this.entry<T>(group, key))
+  }
+
+  entry<T>(group: string, key: string): CacheEntry<T> | undefined {
+    return this.#groups.get(group)?.get(key) as CacheEntry<T> | undefined
   }
 
   set<T>(group: string, key: string, value: T, bytes: number, catalog?: Catalog): CacheEntry<T> {

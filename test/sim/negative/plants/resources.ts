@@ -58,6 +58,36 @@ export const resourcePlants: readonly Plant[] = [
     guards: /its borrower/,
   },
   {
+    name: 'routine-keeps-first-session',
+    breaks: 'A shared routine reads the session that planned it.',
+    edits: [{ file: 'sql/plpgsql/routine-cache.ts', find: 'code.places.borrower!.session = session', replace: '' }],
+    wishes: {},
+    test: 'test/sql/resources/shared-plans.test.ts',
+    guards: /take turns/,
+  },
+  {
+    name: 'routine-crosses-temporary-schemas',
+    breaks: 'A routine is shared with a plan on a temporary table.',
+    edits: [
+      {
+        file: 'sql/plpgsql/routine-cache.ts',
+        find: ' && this.#session.statementCache.scopes.current.isShared',
+        replace: '',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/resources/shared-plans.test.ts',
+    guards: /temporary table stays/,
+  },
+  {
+    name: 'routine-lent-under-cursor',
+    breaks: 'A routine is shared while its cursor is open.',
+    edits: [{ file: 'sql/plpgsql/routine-cache.ts', find: '!code!.refersToSession && ', replace: '' }],
+    wishes: {},
+    test: 'test/sql/resources/shared-plans.test.ts',
+    guards: /cursor stays/,
+  },
+  {
     name: 'long-work-starves',
     breaks: 'Long work waits as long as short statements arrive.',
     edits: [{ file: 'io/scheduler.ts', find: ' && credit < 0', replace: '' }],

@@ -70,6 +70,7 @@ export function tooManyUnread(): DbError {
 export const tokenReport = 'lattice.commit_token'
 export const stateReport = 'lattice.session_state'
 export const drainReport = 'lattice.draining'
+export const affinityReport = 'lattice.preferred_node'
 
 /** The changes of a session's state since its last report. */
 export interface SessionReport {

@@ -38,6 +38,8 @@ export interface OwnedTransaction extends Transaction {
   readonly isMirrored: boolean
   /** On a worker thread: the current statement would have been faster on the ordering thread. */
   readonly prefersOrderingThread?: boolean
+  /** In a cluster: the node at which it last waited for a row lock, or 0. */
+  readonly contendedNode?: number
 
   declare(intent: Intent): void
   /** 'uncertain' until the snapshot is chosen and no read can restart the statement. 'stale' after `boundStaleness`. */

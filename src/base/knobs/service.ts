@@ -176,6 +176,7 @@ export const serviceKnobs = {
 }
 
 export const serviceProbes = [
+  'lockAffinityFound',
   'copyPiece',
   'copyRestarted',
   'copyResumed',

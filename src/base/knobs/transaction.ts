@@ -75,8 +75,10 @@ export const transactionKnobs = {
   fetchBytes: threshold(4 * 1024 * 1024, 256, 8192),
   /** The reads, scans or locks of one fetch. */
   fetchItems: threshold(16_384, 4, 64),
-  /** How long the record of an installed transaction waits to share a Raft round. */
-  deferRecordMs: threshold(200, 1, 900),
+  /** How long a joint commit waits to share its settlement with others. */
+  settlementDelayMs: threshold(200, 1, 900),
+  /** Joint commits in one settlement. */
+  settlementCommits: threshold(256, 1, 3),
   /** A request that waits at a live leaseholder is sent again after this time. */
   liveRequestMs: threshold(120_000, 6_000),
   /** The size of a lock release. The transport would let a later request for the same lock overtake a larger one. */
@@ -107,11 +109,15 @@ export const transactionKnobs = {
   largeCommitBytes: threshold(1024 * 1024, 4096, 65_536),
   /** A larger write set goes to a temporary file. */
   spilledWritesBytes: threshold(128 * 1024 * 1024, 65_536),
+  /** The transactions of a session from which it learns where its locks are contended. */
+  affinityTransactions: threshold(32, 4),
+  /** Such windows without a wait, after which the session may go to any node again. */
+  affinityCalmWindows: threshold(16, 2),
   /** Commits over several partitions in one round. */
   parallelCommits: fastPath(),
   /** A one-phase commit also checks the other partitions of its leaseholder, and cached schema fences. */
   onePhaseChecks: fastPath(),
-  /** A node that has all staged shares of a transaction shows its rows. */
+  /** Joint commits: a node that has all shares of a transaction shows its rows. */
   earlyInstall: fastPath(),
   /** A short autocommit write reads the local replica, and its commit is the only request. */
   optimisticRuns: fastPath(),
@@ -180,11 +186,13 @@ export const transactionProbes = [
   'releaseRepeated',
   'rowLockLost',
   'rowLockRetaken',
+  'settlementInterrupted',
   'snapshotMoved',
   'snapshotStaysUncertain',
   'stagedCommitAborted',
   'stagedCommitRecovered',
   'stagedIntervalsDisjoint',
+  'storedShareInstalled',
   'tableLockLoaded',
   'tableLockRequestRepeated',
   'twoPhaseCommit',

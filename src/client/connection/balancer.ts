@@ -6,6 +6,7 @@
 import { DbError } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { Backoff } from '../../io/timers.ts'
+import { affinityReport } from '../../sql/session-api.ts'
 import type { Host, RemoteAddress } from '../../wire/pg-client/connection-string.ts'
 import type { NodeStatus } from '../client.ts'
 import { warnOnce } from '../options.ts'
@@ -38,12 +39,16 @@ interface Node {
   serving: boolean
   /** Open sessions, and those being opened. */
   sessions: number
+  /** Sessions that have ended on other nodes, and whose successors should open here. */
+  expected: number
   requests: number
   /** Consecutive refused or lost connections. */
   failures: number
   readonly cooldown: Backoff
   openUntilMs: number
 }
+
+const isHealthy = ({ serving, failures }: Node): boolean => serving && failures === 0
 
 function parseHost(address: string): Host | undefined {
   const [, host, port] = /^\[?(.+?)\]?:(\d+)$/.exec(address) ?? []
@@ -57,6 +62,8 @@ export class Balancer {
   readonly #cooldownMs: number
   readonly #nodes = new Map<string, Node>()
   readonly #nodeOf = new WeakMap<Channel, Node>()
+  /** The sessions that were opened on a node because their predecessors' locks were contended there. */
+  readonly #attracted = new WeakSet<Channel>()
   #nextRefreshMs = 0
   #refreshing: Promise<void> | undefined
 
@@ -77,16 +84,25 @@ export class Balancer {
     const next = (): Node | undefined =>
       this.#pick(tried) ?? (insists ? [...this.#nodes.values()].find((node) => !tried.includes(node)) : undefined)
     let failure = new DbError('connection_failure', 'no node is available: all circuit breakers are open')
-    for (let node = (address && this.#nodes.get(address)) || next(); node !== undefined; node = next()) {
+    const expecting = address === undefined && login !== undefined ? this.#takeExpected() : undefined
+    for (let node = expecting ?? ((address && this.#nodes.get(address)) || next()); node !== undefined; node = next()) {
       tried.push(node)
       try {
-        return await this.#connectTo(node, login)
+        const channel = await this.#connectTo(node, login)
+        if (node === expecting) this.#attracted.add(channel)
+        return channel
       } catch (error) {
         if (!(error instanceof DbError) || !error.retryable) throw error
         failure = error
       }
     }
     throw failure
+  }
+
+  #takeExpected(): Node | undefined {
+    const node = [...this.#nodes.values()].find((one) => one.expected > 0 && isHealthy(one))
+    if (node !== undefined) node.expected--
+    return node
   }
 
   addressOf(channel: Channel): string | undefined {
@@ -96,15 +112,26 @@ export class Balancer {
   /** Whether one more session on the node keeps the sessions balanced. */
   hasRoom(address: string): boolean {
     const node = this.#nodes.get(address)
-    return node?.serving === true && node.failures === 0 && node.sessions <= (this.#pick([])?.sessions ?? 0)
+    return node !== undefined && isHealthy(node) && node.sessions <= (this.#pick([])?.sessions ?? 0)
   }
 
-  /** Call when a session has completed a request. Returns true if another node should have the session instead. */
-  completed(channel: Channel): boolean {
-    const node = this.#nodeOf.get(channel.connection ?? channel)!
+  /**
+   * Call when a session has completed a request. Returns true if another node should have the session instead.
+   * @param stays the caller keeps the session in any case
+   */
+  completed(channel: Channel, stays = false): boolean {
+    const connection = (channel.connection ?? channel) as RemoteChannel
+    const node = this.#nodeOf.get(connection)!
     node.requests++
     node.failures = 0
     void this.refresh().catch(() => {})
+    if (stays) return false
+    const address = connection.settings.get(affinityReport)
+    const preferred = address === undefined && this.#attracted.has(connection) ? node : this.#nodes.get(address ?? '')
+    if (preferred !== undefined && isHealthy(preferred)) {
+      if (preferred !== node) preferred.expected++
+      return preferred !== node
+    }
     const best = this.#pick([])
     return best?.serving === true && (!node.serving || node.sessions > best.sessions + 1)
   }
@@ -156,6 +183,7 @@ export class Balancer {
       seed,
       serving: true,
       sessions: 0,
+      expected: 0,
       requests: 0,
       failures: 0,
       cooldown: new Backoff(this.#cooldownMs, maxCooldownFactor * this.#cooldownMs),

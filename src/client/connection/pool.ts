@@ -93,7 +93,7 @@ export class Pool {
   /** Gives a session back. One that is lost, still in a transaction or on an overloaded node is closed. */
   release(channel: Channel): void {
     const usable = !channel.broken && channel.status === 'I' && !this.#closed
-    if (!usable || (this.#balancer?.completed(channel) && channel !== this.#preferred)) {
+    if (!usable || this.#balancer?.completed(channel, channel === this.#preferred)) {
       this.#all.delete(channel)
       if (!channel.broken) void channel.close()
       this.#replace()

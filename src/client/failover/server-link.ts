@@ -2,7 +2,7 @@
 import { DbError } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import type { Clock, Socket } from '../../io/index.ts'
-import { drainReport, type SessionReport, stateReport, tokenReport } from '../../sql/session-api.ts'
+import { affinityReport, drainReport, type SessionReport, stateReport, tokenReport } from '../../sql/session-api.ts'
 import { BodyReader, backend, type FrameReader, readReport } from '../../wire/index.ts'
 import type { RemoteChannel } from '../connection/remote-channel.ts'
 
@@ -132,6 +132,7 @@ export class ServerLink {
     const [name, value] = [body.cstring(), body.cstring()]
     if (name === stateReport) this.#reports.push(JSON.parse(value))
     else if (name === tokenReport) [this.token, this.tokenMicros] = [value, this.#clock.monotonicMicros()]
+    else if (name === affinityReport) this.channel.settings.set(name, value)
     else if (name !== drainReport) return false
     else if ((this.drain = value) === 'move') this.#events.changed()
     return true

@@ -15,6 +15,7 @@ import type { PlanBuilder } from '../plan/scope.ts'
 import type { ConnectOptions, Portal, SqlSession } from '../session-api.ts'
 import type { LatestStatement } from './activity.ts'
 import type { Database } from './database/database.ts'
+import type { LockAffinity } from './failover/lock-affinity.ts'
 import type { SessionTokens } from './failover/session-tokens.ts'
 import type { RoutineRuntime } from './modules.ts'
 import type { SessionPortals } from './portals/portals.ts'
@@ -112,6 +113,7 @@ export interface Waiting extends Shared<'memory' | 'task' | 'running' | 'blocker
 export interface TransactionAccess extends Shared<'relyOn' | 'requireWritable' | 'participants'> {
   readonly block: TransactionBlock
   readonly commitTokens: SessionTokens
+  readonly lockAffinity: LockAffinity
   readonly asOf: AsOf
   readonly deferred: DeferredChecks
   /** Returns the current transaction, and begins one if there is none. */

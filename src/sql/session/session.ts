@@ -43,6 +43,7 @@ import { Casts } from './casts.ts'
 import type { ClientSession, CommandContext } from './contexts.ts'
 import type { Database } from './database/database.ts'
 import { DiskSpill } from './database/spill-files.ts'
+import { LockAffinity } from './failover/lock-affinity.ts'
 import { SessionTokens } from './failover/session-tokens.ts'
 import { StateReports } from './failover/state-reports.ts'
 import { SessionMemory } from './memory/session-memory.ts'
@@ -132,6 +133,7 @@ export class Session implements SqlSession, CommandContext {
   readonly advisory = new SessionAdvisoryLocks(this)
   readonly effects: EffectLog = new EffectLog(this)
   readonly commitTokens: SessionTokens = new SessionTokens(this)
+  readonly lockAffinity: LockAffinity = new LockAffinity()
   readonly #reports: StateReports = new StateReports(this)
   isSeeded = false
 

@@ -91,6 +91,10 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     return (this.#locks ??= new GatewayLocks(this))
   }
 
+  get contendedNode(): number {
+    return this.#locks?.contendedNode ?? 0
+  }
+
   get snapshot(): Timestamp {
     return this.current.at
   }

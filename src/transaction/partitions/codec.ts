@@ -107,7 +107,7 @@ const leaseId = struct<LeaseId>({ partition: varint, generation: varint, term: v
 
 export const lockAnswer: Codec<LockAnswer> = {
   write(out, a) {
-    out.u8(a.lease !== undefined ? 2 : a.granted ? 1 : 0)
+    out.u8(a.lease !== undefined ? (a.hasWaited ? 3 : 2) : a.granted ? 1 : 0)
     if (a.lease !== undefined) leaseId.write(out, a.lease)
     out.u32(a.node)
     out.i64(a.at)
@@ -117,12 +117,13 @@ export const lockAnswer: Codec<LockAnswer> = {
   },
   read(from) {
     const status = from.u8()
-    const lease = status === 2 ? leaseId.read(from) : undefined
+    const lease = status >= 2 ? leaseId.read(from) : undefined
     const node = from.u32()
     const at = from.i64()
     const since = from.i64()
     const timestamp = from.i64()
-    return { granted: status > 0, node, lease, at, since, timestamp, value: optionalBlock.read(from) }
+    const value = optionalBlock.read(from)
+    return { granted: status > 0, node, lease, hasWaited: status === 3, at, since, timestamp, value }
   },
 }
 

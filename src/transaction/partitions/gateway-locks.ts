@@ -40,6 +40,8 @@ export class GatewayLocks {
   last: LockAnswer | undefined
   /** It has waited for a row that another transaction changed, so others are likely to be waiting for it. */
   holdsHotRow = false
+  /** The node at which it last waited for another transaction's lock or commit, or 0. */
+  contendedNode = 0
   /** The number of requests that it has made for one lock. */
   singleRequests = 0
   #requestMicros = 0
@@ -172,6 +174,7 @@ export class GatewayLocks {
     }
     const answer = pending.get(name, ask, 'lock')?.value
     if (answer?.granted) this.holdsHotRow ||= answer.at - answer.timestamp < store.host.now() - this.#requestMicros
+    if (answer?.hasWaited) this.contendedNode = answer.node
     if (answer === undefined || answer.at > 0 || policy !== 'wait') return answer
     // Spare locks were taken out of turn. Holding them while waiting could deadlock.
     this.releaseSpare()

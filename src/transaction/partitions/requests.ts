@@ -126,6 +126,8 @@ export interface LockAnswer {
   readonly node: number
   /** The lease that granted the lock. Undefined until the cluster version allows retaking locks. */
   readonly lease: LeaseId | undefined
+  /** Another transaction had the row first. Reported only with a lease. */
+  readonly hasWaited?: boolean
   /** Nothing was committed to the key after `timestamp` up to `at`; whatever follows is above `at`. 0 if another transaction has the lock. */
   readonly at: Timestamp
   /** Since when the owner has had a lock on the row without a break. */

@@ -102,6 +102,7 @@ export class RowLocks {
     const { key, mode, policy } = request
     const name = ownerName(request.owner)
     const text = keyText(key, 0, key.length)
+    let hasWaited = false
     for (;;) {
       // The transaction ended or its gateway left during the wait, so nobody would release the lock.
       if (this.#owners.get(name) !== owner) throw gatewayDown()
@@ -118,6 +119,7 @@ export class RowLocks {
         if (policy === 'nowait') throw rowLockNotAvailable()
         if (policy === 'skip') return notGranted(this.#host.nodeId)
         await blocking.ready()
+        hasWaited = true
         continue
       }
       if (request.ifExists && owner.waiting?.lock.key !== text) {
@@ -136,6 +138,7 @@ export class RowLocks {
           const wait = owner.waiting!
           await wait.promise
           if (wait.error !== undefined && owner.waiting !== wait) throw wait.error
+          hasWaited = true
           continue
         }
       } else if (!this.#rows.tryAcquire(owner, text, mode)) {
@@ -144,13 +147,19 @@ export class RowLocks {
       }
       const since = this.#hold(owner, text, mode, this.#host.clock.next())
       const found = this.#host.engine.found()
-      const answer = this.#lockAnswer(replica, key, found, since)
+      const answer = this.#lockAnswer(replica, key, found, since, hasWaited)
       if (answer !== undefined) return answer
       await found.ready()
     }
   }
 
-  #lockAnswer(replica: PartitionReplica, key: Uint8Array, found: Found, since: Timestamp): LockAnswer | undefined {
+  #lockAnswer(
+    replica: PartitionReplica,
+    key: Uint8Array,
+    found: Found,
+    since: Timestamp,
+    hasWaited = false,
+  ): LockAnswer | undefined {
     const step = this.#host.engine.get(key, maxTimestamp, found)
     if (step === WAIT) return undefined
     const value = step === ROW ? copyOf(found.slab.bytes, found.valueStart, found.valueEnd) : undefined
@@ -158,6 +167,7 @@ export class RowLocks {
       granted: true,
       node: this.#host.nodeId,
       lease: this.namesLeases() ? this.leaseOf(replica) : undefined,
+      hasWaited,
       at: this.#host.clock.next(),
       since,
       timestamp: found.timestamp,

@@ -2,7 +2,7 @@
  * Session state tracking: the session tells its client, in ParameterStatus messages, everything that the client needs to
  * open an equal session on another node. docs/reference/failover.md specifies the messages.
  */
-import { type SessionReport, stateReport, tokenReport } from '../../session-api.ts'
+import { affinityReport, type SessionReport, stateReport, tokenReport } from '../../session-api.ts'
 import type { CommandContext } from '../contexts.ts'
 import type { NamedStatements } from '../statements/named-statements.ts'
 import type { PreparedStatement } from '../statements/prepared-statement.ts'
@@ -32,6 +32,7 @@ export function changesSessionState(session: CommandContext): boolean {
 export class StateReports {
   readonly #session: CommandContext & { readonly statements: NamedStatements }
   #token = ''
+  #preferredNode: number | undefined
   #settingsRevision = -1
   #settings = ''
   #channelsRevision = 0
@@ -48,6 +49,11 @@ export class StateReports {
     session.commitTokens.refresh(!session.block.isExplicit)
     const token = session.commitTokens.text
     if (token !== this.#token) report(tokenReport, (this.#token = token))
+    const { node } = session.lockAffinity
+    if (node !== this.#preferredNode && session.database.cluster !== undefined) {
+      this.#preferredNode = node
+      report(affinityReport, session.database.cluster.nodes().find(({ nodeId }) => nodeId === node)?.sqlAddress ?? '')
+    }
     const changes = session.cachedSettings.tracksState ? this.#changes() : this.#lastChange()
     if (changes !== undefined) report(stateReport, JSON.stringify(changes))
   }

@@ -140,6 +140,7 @@ export class TransactionBlock {
     if (committed && this.tx !== undefined) this.noteSeen(Math.max(this.tx.snapshot, this.tx.commitTimestamp))
     if (committed) session.effects.clear()
     session.commitTokens.endTransaction(this.tx)
+    if (this.tx !== undefined && session.cachedSettings.tracksState) session.lockAffinity.noteTransaction(this.tx)
     this.tx = undefined
     session.timeouts.endTransaction()
     session.asOf.leave()

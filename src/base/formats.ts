@@ -68,8 +68,8 @@ export const formats = {
   catalog: { title: 'catalog', current: 5, oldest: 1, media: ['disk', 'peer'] },
   /** The CATALOG file of a cluster node. Its descriptors have the catalog format. */
   catalogCopy: { title: 'catalog copy', current: 1, oldest: 1, media: ['disk'] },
-  /** Version 2 adds merges, 3 staged prepares, and 4 their installation. */
-  partitionLog: { title: 'partition log entry', current: 4, oldest: 1, media: ['disk', 'peer'] },
+  /** Version 2 adds merges, 3 staged prepares, 4 their installation, and 5 joint commits. */
+  partitionLog: { title: 'partition log entry', current: 5, oldest: 1, media: ['disk', 'peer'] },
   /** Replica records, prepares, commit records and chunks under storage id 0. Version 2 adds the merge state, 3 staged prepares, and 4 those without rows. */
   partitionState: { title: 'partition state', current: 4, oldest: 1, media: ['disk', 'peer'] },
   /** The reserves of identifiers and the accepted addresses of nodes. */

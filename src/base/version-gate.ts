@@ -61,7 +61,9 @@ export const lastRelease = {
   commit: '486debbc',
   clusterVersion: 4,
   /** Where its VERSIONS file differs from this release's. */
-  diskFormats: { indexEntries: 2, catalog: 4, job: 2, subscription: 1 } as Readonly<Record<string, number>>,
+  diskFormats: { indexEntries: 2, catalog: 4, job: 2, partitionLog: 4, subscription: 1 } as Readonly<
+    Record<string, number>
+  >,
   unknownFormats: ['commitRecord'],
 } as const
 
@@ -90,6 +92,7 @@ export const since = {
   commitTokens: 5,
   concurrentIndexDrops: 5,
   exclusionDigests: 5,
+  jointCommits: 5,
   postgres18Definitions: 5,
   replacedStorages: 5,
   resumableCopies: 5,

@@ -1,4 +1,4 @@
-/** Writes installed commits without records, in an SSTable and in the log: `node test/formats/installed-fixture.ts next`. */
+/** Writes joint commits, of which one is settled, in an SSTable and in the log: `node test/formats/installed-fixture.ts next`. */
 import { simCluster } from '../../src/testing/index.ts'
 import { readSimDisk, recordDisks, saveFixture } from './archive.ts'
 
@@ -9,7 +9,9 @@ await db.script('create table t (k int primary key, v int); insert into t select
 await cluster.splitAt('t', 10)
 for (const at of [0, 1]) await cluster.transferPartition(at, 1)
 await cluster.advance('2s')
-cluster.opened(1).opened.store.resolution.record = () => new Promise(() => {})
+await db.query('update t set v = 9 where k in (1, 11)')
+await cluster.advance('300ms')
+cluster.opened(1).opened.store.leaseholder.settlement.add = () => {}
 await db.query('update t set v = 7 where k in (1, 11)')
 await db.query('update t set v = 1 where k in (1, 11)')
 await cluster.advance('20ms')

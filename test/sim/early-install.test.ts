@@ -1,6 +1,7 @@
-/** A node that has applied all staged shares of a transaction shows its rows, before any record is written. */
+/** Joint commits: a node that has all shares of a transaction shows its rows, and later entries settle many at once. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { probeCounts, setKnobs } from '../../src/base/index.ts'
 import { type SimCluster, simCluster } from '../../src/testing/index.ts'
 import { countTrips } from '../sql/gateway/count-trips.ts'
 import { recover } from './operations/quorum-loss.ts'
@@ -29,7 +30,10 @@ async function prepare(cluster: SimCluster) {
 const start = async () => prepare(await simCluster({ nodes: 3 }))
 
 function neverRecord(cluster: SimCluster) {
-  for (const node of cluster.nodes) storeOf(cluster, node).resolution.record = () => new Promise<never>(() => {})
+  for (const node of cluster.nodes) {
+    storeOf(cluster, node).leaseholder.settlement.add = () => {}
+    storeOf(cluster, node).resolution.record = () => new Promise<never>(() => {})
+  }
 }
 
 /** The node's replica of key 11 ignores Raft messages until this is disposed of. */
@@ -61,6 +65,97 @@ test('a commit over two partitions of one leader takes one write of the log, and
   for (const node of cluster.nodes) assert.deepEqual(preparesAt(cluster, node), [])
 })
 
+test('a commit takes one entry in each partition, and replicas store its rows once', async () => {
+  await using cluster = await start()
+  const entries = () => replicasAt(cluster, 1).reduce((sum, { raft }) => sum + raft.lastIndex, 0)
+  const before = entries()
+  probeCounts.clear()
+  for (let i = 0; i < 40; i++) await cluster.connect(1 + (i % 3)).query(write)
+  await cluster.advance('300ms')
+  assert.ok(entries() - before <= 2 * 40 + 16, `${entries() - before} entries`)
+  // The simulated network sometimes delivers the two commit indexes apart.
+  const stored = probeCounts.get('storedShareInstalled') ?? 0
+  assert.equal(probeCounts.get('earlyInstall'), 3 * 2 * 40 - stored)
+  assert.ok(stored <= 24, `${stored} of 240 shares were stored with their rows`)
+})
+
+test('a share is not installed while another is logged but uncommitted', async () => {
+  await using cluster = await start()
+  using _2 = stall(cluster, 2)
+  using _3 = stall(cluster, 3)
+  void cluster
+    .connect(1)
+    .query(write)
+    .catch(() => {})
+  await cluster.advance('50ms')
+  assert.deepEqual(
+    preparesAt(cluster, 1).map((one) => one.isInstalled),
+    [false],
+  )
+})
+
+test('a replica that lacks the other share has the rows before the prepare is settled', async () => {
+  await using cluster = await start()
+  {
+    using _ = stall(cluster, 3)
+    await cluster.connect(1).query(write)
+    await cluster.advance('700ms')
+    assert.deepEqual(preparesAt(cluster, 3), [])
+  }
+  await cluster.advance('1s')
+  await cluster.transferPartition(0, 3)
+  assert.deepEqual(await values(cluster, 3), [1, 1])
+})
+
+/** Commits `write`, and returns its record. */
+async function commitOnce(cluster: SimCluster) {
+  await cluster.connect(1).query(write)
+  const [{ transaction, timestamp, anchor }] = preparesAt(cluster, 1)
+  return { transaction, timestamp, anchor }
+}
+
+async function outcomeOf(cluster: SimCluster, { transaction, timestamp, anchor }) {
+  const asked = storeOf(cluster, 2).resolution.settle(transaction, anchor, timestamp - 1)
+  return (await Promise.all([asked, cluster.advance('2s')]))[0]
+}
+
+test('a commit that only the other partition has settled is not aborted', async () => {
+  await using cluster = await start()
+  const record = await commitOnce(cluster)
+  const anchor = storeOf(cluster, 1).host.replicaFor(record.anchor)!
+  const { propose } = anchor
+  let proposals = 0
+  anchor.propose = (...args) => ++proposals > 1 || propose.apply(anchor, args)
+  await cluster.advance('400ms')
+  Reflect.deleteProperty(anchor, 'propose')
+  assert.equal(preparesAt(cluster, 1).length, 1)
+  await cluster.crash(1)
+  assert.equal(await outcomeOf(cluster, record), record.timestamp)
+})
+
+test('the outcome of a settled commit survives a restart', async () => {
+  await using cluster = await start()
+  const record = await commitOnce(cluster)
+  await cluster.advance('400ms')
+  for (const node of cluster.nodes) await cluster.connect(node).query('checkpoint')
+  for (const node of cluster.nodes) await cluster.crash(node)
+  await Promise.all(cluster.nodes.map((node) => cluster.restart(node)))
+  assert.equal(await outcomeOf(cluster, record), record.timestamp)
+})
+
+test('a commit record ends a joint commit whose lease has moved', async (t) => {
+  setKnobs({ settlementDelayMs: 900 })
+  t.after(() => setKnobs())
+  await using cluster = await start()
+  probeCounts.clear()
+  await cluster.connect(1).query(write)
+  await cluster.transferPartition(1, 2)
+  await cluster.advance('2s')
+  assert.equal(probeCounts.get('settlementInterrupted'), 1)
+  for (const node of cluster.nodes) assert.deepEqual(preparesAt(cluster, node), [])
+  assert.deepEqual(await values(cluster, 3), [1, 1])
+})
+
 test('a share is not installed while another is missing', async () => {
   await using cluster = await start()
   using _ = stall(cluster, 3)
@@ -70,11 +165,12 @@ test('a share is not installed while another is missing', async () => {
   assert.deepEqual([installed(2), installed(3)], [[true, true], [false]])
 })
 
-for (const [name, leader] of [
-  ['the same leader', 1],
-  ['the next leader', 2],
+for (const [name, leader, keys] of [
+  ['write of the same leader', 1, '1'],
+  ['write of the next leader', 2, '1'],
+  ['joint commit', 1, '1, 12'],
 ] as const)
-  test(`a replica that lacks the other share orders the rows before a later write of ${name}`, async () => {
+  test(`a replica that lacks the other share orders the rows before a later ${name}`, async () => {
     await using cluster = await start()
     {
       using _ = stall(cluster, 3)
@@ -82,7 +178,8 @@ for (const [name, leader] of [
       await cluster.connect(1).query(write)
       await cluster.advance('20ms')
       await cluster.transferPartition(0, leader)
-      await cluster.connect(1).query('update t set v = 5 where k = 1')
+      await cluster.connect(1).query(`update t set v = 5 where k in (${keys})`)
+      await cluster.connect(1).query('update t set v = 5 where k = 2')
       await cluster.advance('20ms')
       void storeOf(cluster, 3).engine.flush()
       await cluster.advance('50ms')
@@ -92,7 +189,7 @@ for (const [name, leader] of [
     assert.deepEqual(await values(cluster, 3), [5, 1])
   })
 
-test('a leader whose install entry was lost with its term logs it again', async () => {
+test('a leader whose announcement was lost with its term logs it again', async () => {
   await using cluster = await start()
   neverRecord(cluster)
   await cluster.connect(1).query(write)
@@ -103,7 +200,7 @@ test('a leader whose install entry was lost with its term logs it again', async 
   assert.equal([...state.prepared.values()][0].isAnnounced, true)
 })
 
-test('a split does not wait for the deferred record', async () => {
+test('a split does not wait for the delay of the settlement', async () => {
   await using cluster = await start()
   await cluster.connect(1).query(write)
   const began = cluster.now
@@ -121,6 +218,22 @@ test('recovery after quorum loss discards installed rows whose other share is lo
     await cluster.connect(1).query(write)
     await cluster.connect(1).query('update t set v = 5 where k = 2')
     await cluster.advance('100ms')
+    for (const node of cluster.nodes) await cluster.crash(node)
+    await recover(scenario, [3])
+    await cluster.restart(3)
+    assert.deepEqual(await values(cluster, 3), [0, 0])
+  })
+  assert.deepEqual(violations, [])
+})
+
+test('recovery after quorum loss discards settled rows whose other share is lost', async () => {
+  const { violations } = await runScenario({ seed: '1' }, async (scenario) => {
+    const { cluster } = scenario
+    await cluster.boot()
+    await prepare(cluster)
+    stall(cluster, 3)
+    await cluster.connect(1).query(write)
+    await cluster.advance('700ms')
     for (const node of cluster.nodes) await cluster.crash(node)
     await recover(scenario, [3])
     await cluster.restart(3)

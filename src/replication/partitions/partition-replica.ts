@@ -187,6 +187,10 @@ export class PartitionReplica {
     return this.isReadable && this.applied >= this.#changeIndex && !this.merging
   }
 
+  localReplicaOf(partition: number): PartitionReplica | undefined {
+    return this.#host.replicas.get(partition)
+  }
+
   newLoadSampler(): LoadSampler {
     return new LoadSampler(() => this.#host.idle.touch(this))
   }

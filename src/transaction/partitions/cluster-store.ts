@@ -115,6 +115,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
         this.resolution.background(this.routing.ask(handoverOperation, key, request))
     }
     this.leaseholder.locks.namesLeases = () => this.versionGate.allows(since.retakenLocks)
+    this.leaseholder.pending.allowsJointCommits = () => this.versionGate.allows(since.jointCommits)
     this.leaseholder.handover.recall = (route) => this.#recallLocks(route)
     this.leaseholder.handover.onRecall = (route) => {
       this.host.lifecycle.learn(route)
@@ -139,7 +140,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
   }
 
   stop(): void {
-    this.resolution.recordDeferred()
+    this.leaseholder.settlement.flush()
     void this.#sweep.stop()
     void this.#detector.task.stop()
   }

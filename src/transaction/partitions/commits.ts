@@ -187,14 +187,17 @@ export class Commits {
   async resolve(request: ResolveRequest): Promise<void> {
     for (;;) {
       const replica = this.#at.leases.serving(request.key, request.timestamp)
-      const { transaction, timestamp } = request
+      const { transaction } = request
       const { prepared, chunks } = this.#at.machine.state(replica)
+      const share = prepared.get(transaction)
+      // An installed share has committed, although recovery finds no share in a partition that has settled it.
+      const timestamp = share?.isInstalled ? share.timestamp : request.timestamp
       this.#at.holds.release(transaction)
       if (timestamp === 0 && !prepared.has(transaction) && chunks.has(transaction)) {
         await this.outcome({ transaction, key: request.key, fence: true })
         return
       }
-      if (!prepared.has(transaction)) {
+      if (share === undefined) {
         const turn = timestamp === 0 ? this.#preparing.get(transaction) : undefined
         if (turn === undefined) return
         turn.givenUp = true
@@ -204,10 +207,10 @@ export class Commits {
         continue
       }
       // In a two-phase commit, the anchor's leaseholder moves its clock past the commit timestamp before the commit point.
-      const { anchor, timestamp: preparedAt, staging } = prepared.get(transaction)!
+      const { anchor, timestamp: preparedAt, staging } = share
       if (staging || this.#at.leases.serves(anchor, 0) === undefined)
         this.#at.leases.uncertainty.noteCommit(preparedAt, timestamp)
-      const entry = encodeEntry(kindResolve, replica.partition.generation, resolveEntry, request)
+      const entry = encodeEntry(kindResolve, replica.partition.generation, resolveEntry, { transaction, timestamp })
       if ((await this.#at.pending.propose(replica, entry, transaction, timestamp, [])) !== 'stale') return
     }
   }

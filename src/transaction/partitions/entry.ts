@@ -9,6 +9,8 @@
  *   forget    u8 21 │ u32 generation │ i64 transaction │ block anchor                every participant has resolved
  *   stage     u8 23 │ as prepare, with block key │ i64 valid to │ u16 n │ n × block key before the write set
  *   install   u8 24 │ u32 generation │ i64 transaction                               its staged rows have committed
+ *   joint     u8 25 │ u32 generation │ announced │ siblings │ the fields of stage    a share of a joint commit
+ *   settle    u8 26 │ u32 generation │ announced │ settled                           ends joint commits (settlement.ts)
  *
  * The anchor is the first key that the transaction wrote; its partition holds the commit record. The keys of a record
  * say where the other prepares are: addressed by key, they follow splits. Entries of an older generation are refused
@@ -33,6 +35,8 @@ export const kindForget = 21
 export const kindChunk = 22
 export const kindStage = 23
 export const kindInstall = 24
+export const kindJoint = 25
+export const kindSettle = 26
 
 /** The length of an entry's kind and generation. A write entry's write set follows them. */
 export const writeHeader = 5
@@ -61,7 +65,7 @@ export interface PrepareEntry {
   readonly writes: Uint8Array
 }
 
-/** A prepare of a parallel commit. Its write set may be empty. A stored one has none after its install entry. */
+/** A prepare of a parallel commit. Its write set may be empty. A stored one has none once it is installed. */
 export interface StageEntry extends PrepareEntry {
   readonly staging: {
     /** Addresses the share. */
@@ -73,7 +77,19 @@ export interface StageEntry extends PrepareEntry {
   }
 }
 
-export type AnyPrepare = PrepareEntry & Partial<StageEntry>
+export interface JointHeader {
+  /** Earlier joint commits in this partition that have committed. Their rows precede this entry's. */
+  readonly announced: readonly number[]
+  /** Where the leader has logged the transaction's other shares. */
+  readonly siblings: readonly { readonly partition: number; readonly index: number }[]
+}
+
+export interface SettleEntry extends Pick<JointHeader, 'announced'> {
+  /** Joint commits that all their partitions have announced. Their prepares are deleted. */
+  readonly settled: readonly { readonly transaction: number; readonly timestamp: Timestamp }[]
+}
+
+export type AnyPrepare = PrepareEntry & Partial<StageEntry> & { readonly joint?: JointHeader }
 
 export interface RecordEntry {
   readonly transaction: number
@@ -85,14 +101,20 @@ export interface RecordEntry {
 
 // The fields after an entry's header. Stored prepares and records, and the record and forget requests, have the same layouts.
 export const prepareEntry = struct<PrepareEntry>({ transaction: i64, gateway: u32, anchor: block, writes: rest })
-export const stageEntry = struct<StageEntry>({
+const stageFields = {
   transaction: i64,
   gateway: u32,
   anchor: block,
   staging: struct({ key: ownBlock, validTo: i64, participants: listOf(ownBlock, u16) }),
   writes: rest,
+}
+export const stageEntry = struct<StageEntry>(stageFields)
+const jointEntry = struct<StageEntry & { readonly joint: JointHeader }>({
+  joint: struct({ announced: listOf(i64), siblings: listOf(struct({ partition: u32, index: i64 })) }),
+  ...stageFields,
 })
 export const resolveEntry = struct({ transaction: i64, timestamp: i64 })
+export const settleEntry = struct<SettleEntry>({ announced: listOf(i64), settled: listOf(resolveEntry) })
 export const anchorEntry = struct({ transaction: i64, anchor: block })
 export const recordEntry = struct<RecordEntry>({
   transaction: i64,
@@ -120,18 +142,41 @@ export function encodePrepare({ partition }: PartitionReplica, request: PrepareR
 }
 
 /** Stamps the entry's write set, and returns the entry. */
-export function encodeStage({ partition }: PartitionReplica, fields: StageEntry, at: Timestamp): Uint8Array {
-  const { writes } = fields
+export function encodeStage(
+  { partition: { generation } }: PartitionReplica,
+  fields: StageEntry,
+  at: Timestamp,
+  joint: JointHeader | undefined,
+): Uint8Array {
+  const { transaction, gateway, anchor, staging, writes } = fields
   stampSet(new DataView(writes.buffer, writes.byteOffset, writes.length), 0, at)
-  return encodeEntry(kindStage, partition.generation, stageEntry, fields, writes.length)
+  if (joint === undefined) return encodeEntry(kindStage, generation, stageEntry, fields, writes.length)
+  const all = { joint, transaction, gateway, anchor, staging, writes }
+  return encodeEntry(kindJoint, generation, jointEntry, all, writes.length)
+}
+
+/** Returns one settle entry, or before the upgrade is finalized an install entry for each transaction. */
+export function encodeAnnouncement(
+  { partition: { generation } }: PartitionReplica,
+  installed: readonly { readonly transaction: number }[],
+  isFinalized: boolean,
+): Uint8Array[] {
+  const announced = installed.map(({ transaction }) => transaction)
+  if (isFinalized) return [encodeEntry(kindSettle, generation, settleEntry, { announced, settled: [] })]
+  return announced.map((transaction) => encodeEntry(kindInstall, generation, i64, transaction))
 }
 
 export function isPrepare(payload: Uint8Array): boolean {
-  return payload[0] === kindPrepare || payload[0] === kindStage
+  return payload[0] === kindPrepare || payload[0] === kindStage || payload[0] === kindJoint
 }
 
 export function decodePrepare(payload: Uint8Array): AnyPrepare {
+  if (payload[0] === kindJoint) return decodeEntry(jointEntry, payload)
   return payload[0] === kindStage ? decodeEntry(stageEntry, payload) : decodeEntry(prepareEntry, payload)
+}
+
+export function generationOf(payload: Uint8Array): number {
+  return ((payload[1] << 24) | (payload[2] << 16) | (payload[3] << 8) | payload[4]) >>> 0
 }
 
 export function decodeEntry<T>(codec: Codec<T>, payload: Uint8Array): T {

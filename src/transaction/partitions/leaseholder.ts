@@ -18,6 +18,7 @@ import type { MachineEvents, TransactionMachine } from './machine.ts'
 import { PendingWrites } from './pending-writes.ts'
 import { ReadHolds } from './read-holds.ts'
 import { RowLocks } from './row-locks.ts'
+import { Settlement } from './settlement.ts'
 import { Staging } from './staging.ts'
 
 export class Leaseholder implements MachineEvents {
@@ -32,6 +33,7 @@ export class Leaseholder implements MachineEvents {
   readonly handover: LockHandover
   readonly holds: ReadHolds
   readonly staging: Staging = new Staging(this)
+  readonly settlement: Settlement = new Settlement(this)
   readonly hotRows: HotRows = new HotRows(this)
   readonly validator: CommitValidator
   readonly large: LargeCommits
@@ -75,7 +77,7 @@ export class Leaseholder implements MachineEvents {
 
   quiescent(replica: PartitionReplica): boolean {
     // A split or merge is waiting.
-    this.staging.resolution.recordDeferred()
+    this.settlement.flush()
     return this.pending.flightsOf(replica).length === 0
   }
 

@@ -11,10 +11,12 @@ import {
   kindForget,
   kindRecord,
   kindResolve,
+  kindSettle,
   kindWrite,
   type RecordEntry,
   recordEntry,
   resolveEntry,
+  settleEntry,
   writeHeader,
 } from './entry.ts'
 import type { PartitionState } from './partition-state.ts'
@@ -53,6 +55,8 @@ export async function readLogEvidence(
   const records: RecordEntry[] = []
   /** Only the record of a commit is deleted. */
   const deleted = new Set<number>()
+  /** Of the staged transactions that are anchored here. */
+  const participantsOf = new Map<number, readonly Uint8Array[]>()
   const [from, to] = [Math.max(1, log.firstIndex(stream)), log.lastIndex(stream)]
   if (from <= to)
     await log.read(stream, from, to, ({ payload }) => {
@@ -64,9 +68,17 @@ export async function readLogEvidence(
       else if (payload[0] === kindRecord) records.push(decodeEntry(recordEntry, new Uint8Array(payload)))
       else if (payload[0] === kindForget) deleted.add(decodeEntry(anchorEntry, payload).transaction)
       else if (isPrepare(payload)) {
-        const { transaction, anchor, writes } = decodePrepare(payload)
+        const { transaction, anchor, staging, writes } = decodePrepare(payload)
         evidence.anchors.set(transaction, new Uint8Array(anchor))
+        const participants = staging?.participants.map((key) => new Uint8Array(key))
+        if (participants?.length) participantsOf.set(transaction, participants)
         noteWrites(writes)
+      } else if (payload[0] === kindSettle) {
+        for (const { transaction, timestamp } of decodeEntry(settleEntry, payload).settled) {
+          evidence.commits.set(transaction, timestamp)
+          const [anchor, participants] = [evidence.anchors.get(transaction), participantsOf.get(transaction)]
+          if (participants) evidence.records.set(transaction, { transaction, timestamp, anchor: anchor!, participants })
+        }
       } else if (payload[0] === kindResolve) {
         const { transaction, timestamp } = decodeEntry(resolveEntry, payload)
         if (timestamp > 0) evidence.commits.set(transaction, timestamp)

@@ -6,7 +6,8 @@
  *   prepare   the writes, or what names chunks, under one addressed key       ─┐ resolve: rows at the commit timestamp,
  *   record    the commit record, and what the anchor's partition had prepared  ├─ or nothing; the addressed key goes
  *   stage     a prepare of a parallel commit                                   │
- *   install   a staged prepare's rows (early-install.ts)                       │
+ *   joint     the same, mostly installed at once (early-install.ts)            │
+ *   settle    the rows of joint commits; later their addressed keys go         │
  *   fence     "aborted" for a transaction that nothing here knows             ─┘
  *
  * A record is accepted only while its anchor's prepare stands: whoever gave the transaction up has taken that away
@@ -35,26 +36,31 @@ import { type Engine, visitAll, writeSetOf } from '../../storage/index.ts'
 import { NodeHistory } from '../feed/node-history.ts'
 import { applyInSlices } from '../sliced-apply.ts'
 import { Chunked, chunkEntry, chunkKey, decodePointer, isPointer } from './chunks.ts'
-import { joinSets, type LocalShare, StagedShares, withoutRows } from './early-install.ts'
+import { committedSiblings, Installer, joinSets, noRows } from './early-install.ts'
 import {
   type AnyPrepare,
   anchorEntry,
   decodeEntry,
   decodePrepare,
+  generationOf,
   isPrepare,
   kindChunk,
   kindFence,
   kindForget,
   kindInstall,
+  kindJoint,
   kindPrepare,
   kindRecord,
   kindResolve,
+  kindSettle,
   kindStage,
   kindWrite,
   prepareEntry,
   type RecordEntry,
   recordEntry,
   resolveEntry,
+  type SettleEntry,
+  settleEntry,
   stageEntry,
   writeHeader,
 } from './entry.ts'
@@ -85,10 +91,10 @@ export class TransactionMachine implements PartitionMachine {
   readonly #states = new Map<PartitionReplica, PartitionState>()
   readonly #empty = new Uint8Array(12)
   readonly #chunkSet = new WriteSetBuilder()
-  readonly #staged = new StagedShares()
+  readonly #installer: Installer
   events!: MachineEvents
   /** False while entries that may be uncommitted are applied, as recovery after quorum loss does. */
-  installsEarly: boolean = knobs.earlyInstall
+  installsEarly = true
   /** Set by that recovery: collects the transactions whose prepares its replay aborts. */
   abortedPrepares: Set<number> | undefined
 
@@ -97,6 +103,7 @@ export class TransactionMachine implements PartitionMachine {
     this.#clock = clock
     this.#io = io
     this.history = new NodeHistory(io, engine, () => clock.last)
+    this.#installer = new Installer(engine, this.history.recent, this.prepared)
   }
 
   #now(): number {
@@ -153,6 +160,7 @@ export class TransactionMachine implements PartitionMachine {
     }
     const prepared = new Prepared(entry, chunked, this.#now())
     state.prepared.set(transaction, prepared)
+    if (prepared.isInstalled) state.unannounced.add(prepared)
     return prepared
   }
 
@@ -175,9 +183,13 @@ export class TransactionMachine implements PartitionMachine {
         state.recent.decode(merged.outcomes, index)
         state.recent.raiseMarks(merged.timestamp)
       }
-      if (entry === undefined || entry.transactionId === 0 || entry.payload.length === 0) continue
+      if (entry?.kind !== entryData) continue
       const { payload, transactionId } = entry
       if (payload[0] < firstMachineKind || generationOf(payload) !== generations[index - first]) continue
+      if (payload[0] === kindSettle)
+        for (const one of decodeEntry(settleEntry, payload).settled)
+          state.recent.note(one.transaction, one.timestamp, index)
+      if (transactionId === 0) continue
       if (isPrepare(payload)) prepared.add(transactionId)
       else if (state.outcome(transactionId) === undefined) {
         const timestamp = decisionOf(payload, prepared.has(transactionId))
@@ -198,9 +210,12 @@ export class TransactionMachine implements PartitionMachine {
         return this.#applyChunk(replica, payload, index)
       case kindPrepare:
       case kindStage:
+      case kindJoint:
         return this.#applyPrepare(replica, payload, index)
       case kindInstall:
-        return this.#applyInstall(replica, decodeEntry(i64, payload), index)
+        return this.#applySettle(replica, { announced: [decodeEntry(i64, payload)], settled: [] }, index)
+      case kindSettle:
+        return this.#applySettle(replica, decodeEntry(settleEntry, payload), index)
       case kindResolve: {
         const { transaction, timestamp } = decodeEntry(resolveEntry, payload)
         return this.#resolve(replica, transaction, timestamp, undefined, index)
@@ -461,45 +476,53 @@ export class TransactionMachine implements PartitionMachine {
 
   #applyPrepare(replica: PartitionReplica, payload: Uint8Array, index: number): Applied {
     const state = this.state(replica)
+    const installer = this.#installer
     const e = decodePrepare(payload)
-    const first = e.staging?.key ?? firstKeyOf(e.writes)
-    if (state.outcome(e.transaction) !== undefined || state.hasOtherShare(e.transaction, first))
-      return this.#skip(replica, index, 0)
-    const prepared = this.#prepare(state, e)
-    if (prepared === undefined) return this.#dropChunks(replica, state, e.transaction, index)
+    const { transaction, gateway, anchor, staging, joint } = e
+    if (joint !== undefined) installer.announce(state, joint.announced)
+    const first = staging?.key ?? firstKeyOf(e.writes)
+    if (state.outcome(transaction) !== undefined || state.hasOtherShare(transaction, first)) {
+      installer.apply(replica, index)
+      return 0
+    }
+    const siblings = joint && this.installsEarly ? committedSiblings(replica, e, this.#states) : undefined
+    const prepared = this.#prepare(state, siblings ? { transaction, gateway, anchor, staging, writes: noRows } : e)
+    if (prepared === undefined) return this.#dropChunks(replica, state, transaction, index)
     this.#clock.observe(prepared.timestamp)
-    const committed =
-      this.installsEarly && payload.length < knobs.slicedEntryBytes ? this.#staged.add({ replica, prepared }) : []
-    const set = new WriteSetBuilder()
-    set.put(prepareKey(prepared), payload.subarray(writeHeader))
-    // Below its later versions, which reach up to the commit timestamp: an equal one would change a Raft snapshot in flight.
-    this.#install(committed, set.finish(prepared.timestamp - (prepared.staging ? 2 : 1)), replica, index)
+    if (siblings !== undefined) {
+      probe('earlyInstall')
+      installer.addRows(e.writes, prepared.timestamp)
+      for (const share of siblings) installer.install(share)
+    }
+    if (staging !== undefined) installer.store(prepared)
+    else {
+      const set = new WriteSetBuilder()
+      set.put(prepareKey(prepared), payload.subarray(writeHeader))
+      // Below its deletion, which may be at the commit timestamp.
+      installer.add(set.finish(prepared.timestamp - 1))
+    }
+    installer.apply(replica, index)
     this.prepared.add(prepared)
     return prepared.timestamp
   }
 
-  #applyInstall(replica: PartitionReplica, transaction: number, index: number): Applied {
+  #applySettle(replica: PartitionReplica, { announced, settled }: SettleEntry, index: number): Applied {
     const state = this.state(replica)
-    const prepared = state.prepared.get(transaction)
-    if (prepared === undefined || prepared.isAnnounced) return this.#skip(replica, index, 0)
-    this.#install(prepared.isInstalled ? [] : [{ replica, prepared }], withoutRows(prepared), replica, index)
-    prepared.isAnnounced = true
-    state.unannounced.delete(transaction)
-    return 0
-  }
-
-  /** Applies an entry of `by` that makes the shares' rows visible, and then writes `last`. */
-  #install(shares: readonly LocalShare[], last: Uint8Array, by: PartitionReplica, index: number): void {
-    if (shares.length === 0) return this.#engine.apply(last, by.stream, index)
-    probe('earlyInstall')
-    const task = this.#engine.beginApply([...shares.map(({ prepared }) => prepared.writes), last], by.stream, index)
-    while (!task.step(Number.MAX_SAFE_INTEGER));
-    for (const { replica, prepared } of shares) {
-      this.history.recent.record(prepared.writes, prepared.timestamp)
-      this.prepared.delete(prepared)
-      prepared.markInstalled()
-      this.state(replica).unannounced.add(prepared.transaction)
+    this.#installer.announce(state, announced)
+    const ends = new WriteSetBuilder()
+    let newest = 0
+    for (const { transaction, timestamp } of settled) {
+      const prepared = state.prepared.get(transaction)
+      if (prepared === undefined) continue
+      assert(prepared.isInstalled, 'a joint commit is announced before it is settled')
+      ends.delete(prepareKey(prepared))
+      newest = Math.max(newest, timestamp)
+      state.recent.note(transaction, timestamp, index)
+      this.#drop(state, prepared)
     }
+    if (newest > 0) this.#installer.add(ends.finish(newest))
+    this.#installer.apply(replica, index)
+    return 0
   }
 
   /** Ends a prepared transaction here; with `record`, its outcome becomes known to all. */
@@ -571,8 +594,7 @@ export class TransactionMachine implements PartitionMachine {
 
   #drop(state: PartitionState, prepared: Prepared): void {
     state.prepared.delete(prepared.transaction)
-    state.unannounced.delete(prepared.transaction)
-    this.#staged.delete(prepared)
+    state.unannounced.delete(prepared)
     this.prepared.delete(prepared)
     prepared.end()
   }
@@ -680,10 +702,6 @@ function firstKeyOf(writes: Uint8Array): Uint8Array {
   const read = new WriteSetReader(writes)
   read.next()
   return writes.subarray(read.keyStart, read.keyEnd)
-}
-
-function generationOf(payload: Uint8Array): number {
-  return ((payload[1] << 24) | (payload[2] << 16) | (payload[3] << 8) | payload[4]) >>> 0
 }
 
 function setTimestamp(set: Uint8Array): Timestamp {

@@ -38,9 +38,11 @@ export class Prepared extends Undecided {
   keys: readonly string[]
   /** When this node learnt of it; monotonic. */
   readonly sinceMicros: number
-  /** Its install entry is applied: the stored prepare has no rows, and later writes to its keys may follow. */
-  isAnnounced: boolean
-  /** The term in which this node proposed its install entry, or 0. A later term may have dropped that entry. */
+  /** The stored prepare has no rows, because they are installed. */
+  isStoredWithoutRows: boolean
+  /** This process has applied an entry that announces its commit, so every replica installs it before later writes. */
+  isAnnounced = false
+  /** The term in which this node proposed that entry, or 0. A later term may have dropped it. */
   announcedTerm = 0
 
   constructor(
@@ -52,8 +54,8 @@ export class Prepared extends Undecided {
     this.transaction = transaction
     this.gateway = gateway
     this.anchor = anchor.slice()
-    this.isAnnounced = writes.length === 0
-    this.writes = this.isAnnounced ? noWrites : writes.slice()
+    this.isStoredWithoutRows = writes.length === 0
+    this.writes = this.isStoredWithoutRows ? noWrites : writes.slice()
     this.chunked = chunked
     this.staging = staging
     this.sinceMicros = sinceMicros
@@ -89,8 +91,8 @@ export function commitTimestampOf(shares: readonly Validity[]): Timestamp {
 
 export class PartitionState {
   readonly prepared = new Map<number, Prepared>()
-  /** The transactions that were installed here, and whose install entry is not applied yet. */
-  readonly unannounced = new Set<number>()
+  /** The prepares that are installed here and not announced. */
+  readonly unannounced = new Set<Prepared>()
   readonly records = new Map<number, RecordEntry>()
   /** Chunks of transactions that are neither prepared nor committed yet. */
   readonly chunks = new Map<number, Chunked>()

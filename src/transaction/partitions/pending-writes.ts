@@ -3,14 +3,14 @@
  * applied, prepared transactions (prepared-keys.ts), and large commits from their registration to their end.
  */
 import { probe, type Timestamp } from '../../base/index.ts'
-import { i64 } from '../../encoding/codec.ts'
 import type { Host, Outcome, PartitionReplica } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { keyText } from '../buffer/key-text.ts'
 import type { Chunked } from './chunks.ts'
-import { encodeEntry, isPrepare, kindFence, kindInstall, kindWrite } from './entry.ts'
+import { encodeAnnouncement, isPrepare, kindFence, kindJoint, kindWrite } from './entry.ts'
 import type { Applied, TransactionMachine } from './machine.ts'
 import { Misrouted, OutcomeUnknown } from './misrouted.ts'
+import type { Prepared } from './partition-state.ts'
 import type { PreparedKeys } from './prepared-keys.ts'
 import type { AttemptId } from './requests.ts'
 
@@ -75,8 +75,11 @@ class Proposal extends Flight<readonly string[]> {
 }
 
 const ignore = (): void => {}
+const none: readonly never[] = []
 
 export class PendingWrites {
+  /** Whether the cluster version has joint and settle entries. */
+  allowsJointCommits: () => boolean = () => false
   readonly #host: Pick<Host, 'now'>
   readonly #machine: TransactionMachine
   readonly #prepared: PreparedKeys
@@ -138,13 +141,17 @@ export class PendingWrites {
     return this.#prepared.among(chunked)
   }
 
-  /** Replicates an entry; its keys are in flight until it is applied. Throws Misrouted, statement_completion_unknown. */
+  /**
+   * Replicates an entry; its keys are in flight until it is applied. Throws Misrouted, statement_completion_unknown.
+   * @param announced the prepares that the entry announces. For a joint entry, all of `toAnnounce`
+   */
   propose(
     replica: PartitionReplica,
     payload: Uint8Array,
     transaction: number,
     timestamp: Timestamp,
     keys: readonly string[],
+    announced: readonly Prepared[] = none,
   ): Promise<Applied> {
     return new Promise((done, fail) => {
       const flight = new Proposal(transaction, timestamp, keys, replica)
@@ -157,11 +164,13 @@ export class PendingWrites {
         else fail(new OutcomeUnknown())
       }
       const force = keys.length === 0
-      const mayFollow = (payload[0] !== kindWrite && !isPrepare(payload)) || this.#announce(replica, force)
+      const writesRows = payload[0] === kindWrite || isPrepare(payload)
+      const mayFollow = !writesRows || payload[0] === kindJoint || this.#announce(replica, force)
       if (!mayFollow || !replica.propose(payload, transaction, end, force)) {
         fail(new Misrouted(undefined))
         return
       }
+      for (const one of announced) one.announcedTerm = replica.raft.term
       flight.index = replica.raft.lastIndex
       this.#inFlight.add(flight)
       if (payload[0] === kindFence) this.#fences.add(flight)
@@ -176,16 +185,19 @@ export class PendingWrites {
     return recent.get(transaction) === 0 || (started !== undefined && started <= recent.abortMark)
   }
 
+  /** Returns the prepares that are installed here, and that no entry of this term announces. */
+  toAnnounce(replica: PartitionReplica): readonly Prepared[] {
+    const { unannounced } = this.#machine.state(replica)
+    return unannounced.size === 0 ? none : [...unannounced].filter((one) => one.announcedTerm !== replica.raft.term)
+  }
+
   /** Logs the early installations here, so that every replica has their rows before it applies a later write. */
   #announce(replica: PartitionReplica, force: boolean): boolean {
-    const { unannounced, prepared } = this.#machine.state(replica)
-    for (const transaction of unannounced) {
-      const one = prepared.get(transaction)!
-      if (one.announcedTerm === replica.raft.term) continue
-      const entry = encodeEntry(kindInstall, replica.partition.generation, i64, transaction)
+    const installed = this.toAnnounce(replica)
+    if (installed.length === 0) return true
+    for (const entry of encodeAnnouncement(replica, installed, this.allowsJointCommits()))
       if (!replica.propose(entry, 0, ignore, force)) return false
-      one.announcedTerm = replica.raft.term
-    }
+    for (const one of installed) one.announcedTerm = replica.raft.term
     return true
   }
 

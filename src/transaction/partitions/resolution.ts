@@ -1,5 +1,5 @@
 /** The steps that end a commit over several partitions: its record, the resolution of its prepares, and fencing. */
-import { DbError, knobs, type Timestamp } from '../../base/index.ts'
+import { DbError, type Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import type { RecordEntry } from './entry.ts'
 import { OutcomeUnknown } from './misrouted.ts'
@@ -9,7 +9,6 @@ import { forgetOperation, outcomeOperation, type Routing, recordOperation, resol
 export class Resolution {
   readonly #io: Io
   readonly #routing: Routing
-  readonly #deferred: RecordEntry[] = []
 
   constructor(io: Io, routing: Routing) {
     this.#io = io
@@ -27,16 +26,6 @@ export class Resolution {
     }
     this.background(this.finish({ ...record, timestamp }))
     return timestamp
-  }
-
-  /** As `record`, but later and in the background: for a transaction whose rows are visible on all replicas without it. */
-  defer(record: RecordEntry): void {
-    if (this.#deferred.push(record) === 1)
-      this.#io.tasks.after(knobs.deferRecordMs, () => this.recordDeferred()).unref?.()
-  }
-
-  recordDeferred(): void {
-    for (const record of this.#deferred.splice(0)) this.background(this.record(record))
   }
 
   /** Resolves the other participants, and then deletes the record. A timestamp of 0 aborts them. */

@@ -2,12 +2,12 @@
  * The leaseholder's side of parallel commits (docs/protocols.md): it stages all of a transaction's shares that it leads in
  * one step, and as the anchor's leaseholder it recovers the outcome from the staged prepares.
  */
-import { maxTimestamp, probe, type Timestamp } from '../../base/index.ts'
+import { knobs, maxTimestamp, probe, type Timestamp } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'
 import type { PartitionReplica } from '../../replication/index.ts'
 import { compareKeys } from '../../storage/index.ts'
 import { conflict } from '../transaction.ts'
-import { encodeStage, keysOf } from './entry.ts'
+import { encodeStage, keysOf, type RecordEntry } from './entry.ts'
 import type { Leaseholder } from './leaseholder.ts'
 import { Misrouted, OutcomeUnknown } from './misrouted.ts'
 import { commitTimestampOf, type Prepared } from './partition-state.ts'
@@ -102,34 +102,43 @@ export class Staging {
       if (checks !== share.checks) commits.fences.noteUse(replica, validTo)
     const held = parts.map(({ checks }) => checks)
     if (validTo > timestamp) holds.add(transaction, held, validTo)
+    const isSole = staged.length > participants.length
+    const isSmall = staged.every(({ share }) => (share.writes?.length ?? 0) < knobs.slicedEntryBytes)
+    const isJoint = knobs.earlyInstall && isSole && isSmall && validTo === timestamp && pending.allowsJointCommits()
+    const positions = staged.map(({ replica }) => ({
+      partition: replica.partition.id,
+      index: replica.raft.lastIndex + 1,
+    }))
     const results = await Promise.allSettled(
-      staged.map(({ share: { key, writes = new WriteSetBuilder().finish(0) }, written, replica }) => {
+      staged.map(({ share: { key, writes = new WriteSetBuilder().finish(0) }, written, replica }, i) => {
         const staging = { key, validTo, participants: compareKeys(key, anchor) === 0 ? participants : [] }
-        const entry = encodeStage(replica, { transaction, gateway: owner.node, anchor, staging, writes }, timestamp)
-        return pending.propose(replica, entry, transaction, timestamp, written)
+        const installed = isJoint ? pending.toAnnounce(replica) : []
+        const announced = installed.map((one) => one.transaction)
+        const joint = isJoint ? { announced, siblings: positions.toSpliced(i, 1) } : undefined
+        const fields = { transaction, gateway: owner.node, anchor, staging, writes }
+        const entry = encodeStage(replica, fields, timestamp, joint)
+        return pending.propose(replica, entry, transaction, timestamp, written, installed)
       }),
     )
     if (results.some((one) => (one.status === 'fulfilled' ? one.value !== timestamp : !isUnknown(one.reason))))
       return notStaged
     if (results.some(({ status }) => status === 'rejected')) throw new OutcomeUnknown()
-    if (staged.length > participants.length) {
-      const record = { transaction, timestamp, anchor, participants }
-      if (this.#isInstalledEverywhere(transaction, staged)) this.resolution.defer(record)
-      else this.resolution.background(this.resolution.record(record))
+    if (isSole) {
+      this.#finish({ transaction, timestamp, anchor, participants }, staged)
       locks.releaseCommitted(owner)
     }
     return { timestamp, validTo }
   }
 
-  /** Whether this node has installed all shares, and every other replica's node can do so too. */
-  #isInstalledEverywhere(transaction: number, parts: readonly Part[]): boolean {
-    const nodes = parts[0].replica.nodes().join()
-    return parts.every(
-      ({ replica }) =>
-        !replica.removed &&
-        replica.nodes().join() === nodes &&
-        this.#at.machine.state(replica).prepared.get(transaction)?.isInstalled,
-    )
+  /** Ends a transaction that has committed with all its shares here. */
+  #finish(record: RecordEntry, parts: readonly Part[]): void {
+    const { machine, settlement } = this.#at
+    const shares = parts.flatMap(({ replica }) => {
+      const prepared = replica.removed ? undefined : machine.state(replica).prepared.get(record.transaction)
+      return prepared?.isInstalled ? { replica, prepared } : []
+    })
+    if (shares.length === parts.length) settlement.add({ record, shares })
+    else this.resolution.background(this.resolution.record(record))
   }
 
   /** Returns the validity of a staged share. If there is none, a later one will have a timestamp above `request.above`. */
@@ -162,7 +171,7 @@ export class Staging {
     }
     if (!fence) return undecided
     probe('stagedCommitAborted')
-    // A share is also missing once it is resolved. The record then precedes this abort, which changes nothing.
+    // A share is also missing once it is resolved or settled. The record or announcement then precedes this abort, and prevails.
     await this.#at.commits.resolve({ transaction, timestamp: 0, key: anchor })
     const outcome = await this.#at.commits.outcome({ transaction, key: anchor, fence })
     if (outcome === 0)

@@ -3,7 +3,7 @@ import { knobs, type Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
 import { entryData, type PartitionReplica } from '../../replication/index.ts'
 import { isPointer } from './chunks.ts'
-import { decodePrepare, isPrepare, keysOf, kindStage, kindWrite, writeHeader } from './entry.ts'
+import { decodePrepare, isPrepare, keysOf, kindPrepare, kindWrite, writeHeader } from './entry.ts'
 
 interface Writes {
   readonly timestamp: Timestamp
@@ -42,7 +42,7 @@ function writesAt({ window }: PartitionReplica, index: number): Writes {
   let writes = decoded.get(payload)
   if (writes !== undefined) return writes
   const set = payload[0] === kindWrite ? payload.subarray(writeHeader) : decodePrepare(payload).writes
-  if (payload[0] === kindStage && new WriteSetReader(set).count === 0) return noWrites
+  if (payload[0] !== kindWrite && payload[0] !== kindPrepare && new WriteSetReader(set).count === 0) return noWrites
   const isLarge = set.length > knobs.unappliedEntryBytes || isPointer(set, 0)
   writes = { timestamp: new WriteSetReader(set).timestamp, keys: isLarge ? undefined : keysOf(set, 0).keys }
   decoded.set(payload, writes)

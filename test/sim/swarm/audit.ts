@@ -160,11 +160,13 @@ async function dump({ node, replica }: Copy, storages: ReadonlySet<number>): Pro
   const versions: DumpedVersion[] = []
   for (const span of [spanOf(replica.partition), addressedSpan(replica.partition)])
     await versionsOf(engine, span, versions)
-  // A replica with a full disk discards aborted chunks, with their deletions. A chunk that is left on one replica still differs.
-  const isChunk = (key: string) => key.startsWith('0000000001') && markOf(Buffer.from(key, 'hex')) === 'chunk'
-  const deletedChunks = new Set(versions.flatMap(({ key, value }) => (value === undefined && isChunk(key) ? key : [])))
-  const kept = versions.filter(({ key }) => {
-    if (deletedChunks.has(key)) return false
+  const deleted = new Set(versions.flatMap(({ key, value }) => (value === undefined ? key : [])))
+  const kept = versions.filter(({ key, value }) => {
+    const mark = key.startsWith('0000000001') && deleted.has(key) && markOf(Buffer.from(key, 'hex'))
+    // A replica with a full disk discards aborted chunks, with their deletions. A chunk that is left on one replica still differs.
+    if (mark === 'chunk') return false
+    // Only a replica that could not install a staged prepare at once has stored its rows. The deletion is the same on all.
+    if (mark === 'stage' && value !== undefined) return false
     const storage = Number.parseInt(key.slice(0, 8), 16)
     return storage < firstTable || storages.has(storage)
   })

@@ -2,6 +2,7 @@
 import type { Edit, Plant } from '../plant.ts'
 
 const staging = 'transaction/partitions/staging.ts'
+const settlement = 'transaction/partitions/settlement.ts'
 const handover = 'transaction/partitions/lock-handover.ts'
 
 export const guardedBy =
@@ -46,18 +47,65 @@ export const parallelCommitPlants: readonly Plant[] = [
   }),
   install('partly-staged-installed', 'A share is installed although another is missing.', /another is missing/, {
     file: 'transaction/partitions/early-install.ts',
-    find: 'participants.every(shareAt)',
-    replace: 'participants',
+    find: 'found === joint!.siblings.length',
+    replace: 'true',
   }),
-  install('install-not-logged', 'A write overtakes the installed rows on another replica.', /the same leader/, {
-    file: 'transaction/partitions/pending-writes.ts',
-    find: 'of unannounced)',
-    replace: 'of [])',
+  install(
+    'uncommitted-sibling-counts',
+    'A share is installed on the word of an uncommitted entry.',
+    /but uncommitted/,
+    {
+      file: 'transaction/partitions/early-install.ts',
+      find: 'index > raft.commit',
+      replace: 'index > raft.lastIndex',
+    },
+  ),
+  install(
+    'joint-share-announces-nothing',
+    'A joint commit overtakes installed rows on another replica.',
+    /later joint/,
+    {
+      file: staging,
+      find: 'installed.map((one) => one.transaction)',
+      replace: '[]',
+    },
+  ),
+  install(
+    'settled-before-announced',
+    'A prepare is deleted on a replica that has not installed its rows.',
+    /before the prepare is settled/,
+    { file: settlement, find: 'pending.toAnnounce(replica)', replace: '[]' },
+    { file: settlement, find: 'shares.every(({ prepared }) => prepared.isAnnounced)', replace: 'true' },
+  ),
+  install('settled-share-aborts', 'Recovery reads a settled share as a missing one.', /is not aborted/, {
+    file: 'transaction/partitions/commits.ts',
+    find: 'share?.isInstalled ? share.timestamp : request.timestamp',
+    replace: 'request.timestamp',
   }),
-  install('lost-install-forgotten', 'A leader relies on an install entry of an earlier term.', /logs it again/, {
+  install('settlement-unread-at-start', 'A restart forgets the outcomes of settled commits.', /survives a restart/, {
+    file: 'transaction/partitions/machine.ts',
+    find: 'if (payload[0] === kindSettle)',
+    replace: 'if (false)',
+  }),
+  install('recovery-ignores-settlement', 'Recovery after quorum loss keeps half of a settled commit.', /settled rows/, {
+    file: 'transaction/partitions/log-evidence.ts',
+    find: 'payload[0] === kindSettle',
+    replace: 'false',
+  }),
+  install(
+    'install-not-logged',
+    'A write overtakes the installed rows on another replica.',
+    /write of the same leader/,
+    {
+      file: 'transaction/partitions/pending-writes.ts',
+      find: 'installed.length === 0',
+      replace: 'true',
+    },
+  ),
+  install('lost-install-forgotten', 'A leader relies on an announcement of an earlier term.', /logs it again/, {
     file: 'transaction/partitions/pending-writes.ts',
-    find: 'one.announcedTerm === replica.raft.term',
-    replace: 'one.announcedTerm > 0',
+    find: 'one.announcedTerm !== replica.raft.term',
+    replace: 'one.announcedTerm === 0',
   }),
   guardedBy('test/sql/distributed/failures.test.ts')(
     'barrier-ignores-prepares',
@@ -69,7 +117,7 @@ export const parallelCommitPlants: readonly Plant[] = [
       replace: 'for (const span of [])',
     },
   ),
-  install('recovery-keeps-installed', 'Recovery after quorum loss keeps half of a commit.', /quorum loss/, {
+  install('recovery-keeps-installed', 'Recovery after quorum loss keeps half of a commit.', /discards installed rows/, {
     file: 'node/recovery/consistent-cut.ts',
     find: '!(await hasInstalled(survivor.engine, prepared))',
     replace: 'true',

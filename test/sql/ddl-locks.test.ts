@@ -92,6 +92,50 @@ for (const nodes of [1, 3]) {
     )
   })
 
+  test(`ATTACH PARTITION blocks only statements that can reach the default partition, on ${nodes} nodes`, async () => {
+    await using cluster = await simCluster({ nodes, seed: 5 })
+    const [ddl, app, other] = [cluster.connect(1), cluster.connect(nodes), cluster.connect(nodes)]
+    await ddl.script(`create table p (k int, n int, at timestamptz default now()) partition by list (k);
+      create table p1 partition of p for values in (1, 2) partition by range (at);
+      create table recent partition of p1 for values from ('2000-01-01') to (maxvalue);
+      create table rest partition of p default; create table loose (like p); insert into p values (1, 0), (3, 0), (9, 0)`)
+    for (const db of [ddl, app, other]) await db.query("set lock_timeout = '1s'")
+    const pruned: [string, unknown[]?][] = [
+      ['select n from p where k = 1'],
+      ['select n from p where k = $1 for update', [1]],
+      ['select n from p where k in (1, 2)'],
+      ['insert into p (k, n) values ($1, 1)', [2]],
+      ['update p set n = n + 1 where k = $1', [1]],
+      ['delete from p where k = 2 and n = 7'],
+    ]
+    await using open = await app.begin()
+    for (const [text, values] of pruned) await open.query(text, values)
+    await using attach = await ddl.begin()
+    await attach.script(`with moved as (delete from rest where k = 3 returning *) insert into loose table moved;
+      alter table p attach partition loose for values in (3)`)
+    for (const [text, values] of pruned) await open.query(text, values)
+    for (const [text, values] of [
+      ['table p'],
+      ['select n from p where k = $1', [3]],
+      ['select n from p where k = 1 union all select n from p where k = 9'],
+      ['select n from p where k = 1 union all select n from rest where false'],
+      ['select n from p where k = (select 3)'],
+      ['insert into p (k) values ($1)', [3]],
+      ['insert into p (k) select generate_series(2, 3)'],
+      ['update p set k = 9 where k = 2'],
+      ['merge into p using (select) s on k = 2 when not matched then insert (k) values (9)'],
+    ] as typeof pruned)
+      await assert.rejects(other.query(text, values), { code: 'lock_not_available' }, text)
+    const waiting = other.query('insert into p (k, n) values ($1, 5)', [3])
+    await attach.commit()
+    await waiting
+    await open.commit()
+    assert.deepEqual(
+      await app.sql`select count(*), (select count(*) from loose) as moved, max(n) filter (where k = 1) from p`,
+      [{ count: 6, moved: 2, max: 2 }],
+    )
+  })
+
   test(`foreign key checks that race with the commit of online DDL do not fail, on ${nodes} nodes`, async () => {
     await using cluster = await simCluster({ nodes, seed: 4 })
     const ddl = cluster.connect(1)

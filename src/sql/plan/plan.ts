@@ -31,6 +31,8 @@ export interface Plan {
   readonly locks: readonly { readonly key: string; readonly mode: number }[]
   /** Tables across foreign keys, which an UPDATE locks only once it changes a key. */
   readonly related: readonly number[]
+  /** The default partitions among `locks` that an execution need not lock unless it can reach one (partition-reach.ts). */
+  readonly prunable: ReadonlySet<number>
   readonly command: Query['command']
   readonly writes: boolean
   /** It reads tables, and locks no row. */
@@ -50,6 +52,8 @@ export interface Plan {
   busy: boolean
 }
 
+const noTables: ReadonlySet<number> = new Set()
+
 export function makePlan(
   context: BindContext,
   query: Query,
@@ -60,7 +64,7 @@ export function makePlan(
 ): Plan {
   if (!isBounded()) return bounded(context, () => makePlan(context, query, tables, rows, explained, setUpFragment))
   const { catalog, rights } = context.names
-  const { locks, related, guarded } = lockList(query, catalog)
+  const { locks, related, prunable, guarded } = lockList(query, catalog)
   if ((guarded || !rights.superuser) && context.replicated === undefined) checkRights(rights, query)
   if (thread.isWorker && !locks.every(({ key }) => isPlainlyStored(catalog.relation(Number(key)))))
     requireOrderingThread()
@@ -89,6 +93,7 @@ export function makePlan(
     fields: fieldsOf(context, query, planned.outputs),
     locks,
     related,
+    prunable,
     command: query.command,
     estimatedRows: planned.rows,
     writes: locks.some((l) => l.mode === rowExclusive),
@@ -140,13 +145,17 @@ export function fieldsOf(context: BindContext, query: Query, outputs: readonly n
 export function lockList(
   query: Query,
   catalog: Catalog,
-): { readonly locks: { key: string; mode: number }[]; readonly related: number[]; readonly guarded: boolean } {
+): Pick<Plan, 'related' | 'prunable' | 'guarded'> & { readonly locks: { key: string; mode: number }[] } {
   let guarded = false
   const modes = new Map<number, number>()
-  const add = (oid: number, mode: number): void => {
+  const required = new Set<number>()
+  /** @param use 'entry' if the query names the table, and 'default' from its default partition down */
+  const add = (oid: number, mode: number, use?: 'entry' | 'default'): void => {
     if (oid < 16384) return
     modes.set(oid, Math.max(mode, modes.get(oid) ?? 0))
-    for (const part of catalog.relation(oid)?.partitioning?.parts ?? []) add(part, mode)
+    if (use !== 'default') required.add(oid)
+    for (const part of catalog.relation(oid)?.partitioning?.parts ?? [])
+      add(part, mode, use && catalog.relation(part)?.partitionOf?.bound.kind === 'default' ? 'default' : use)
   }
   const seen = new Set<string>()
   const secured = new Set<number>()
@@ -193,7 +202,7 @@ export function lockList(
       const locked = lockedWhole.has(q) || q.marks.some((m) => m.entries.includes(i))
       if (locked && e.kind === 'subquery') lockedWhole.add(e.query)
       if (e.kind !== 'relation' || systemRelation(e.relation) !== undefined) return
-      add(e.relation, q.modify?.target === i ? rowExclusive : locked ? rowShare : accessShare)
+      add(e.relation, q.modify?.target === i ? rowExclusive : locked ? rowShare : accessShare, 'entry')
       const relation = catalog.relation(e.relation)
       if (relation?.heirs !== undefined && !e.only)
         for (const { oid } of withHeirs(catalog, relation).slice(1)) {
@@ -224,5 +233,8 @@ export function lockList(
     visitQuery(q)
     if (rule !== undefined && catalog.role(catalog.relationOf(rule.relation).owner)?.superuser !== true) guarded = true
   }
-  return { locks: [...modes].map(([oid, mode]) => ({ key: String(oid), mode })), related: [...related], guarded }
+  // A cascade may write a related table, and relies on the statement's lock if that lists it.
+  const prunable = [...modes.keys()].filter((oid) => !required.has(oid) && !related.has(oid))
+  const locks = [...modes].map(([oid, mode]) => ({ key: String(oid), mode }))
+  return { locks, related: [...related], prunable: prunable.length === 0 ? noTables : new Set(prunable), guarded }
 }

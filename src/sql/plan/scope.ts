@@ -22,6 +22,7 @@ import { RowWidths } from './cost/row-widths.ts'
 import type { FragmentInputs } from './distributed/fragment-inputs.ts'
 import type { Node } from './expressions/compile.ts'
 import type { Assumption } from './parameter-values.ts'
+import type { PartitionReach } from './partition-reach.ts'
 
 /**
  * As long as the objects that the statement names are the same; while nothing at all has changed in the catalog, since it
@@ -84,6 +85,8 @@ export class PlanBuilder {
   /** In a cluster: it calls a volatile function that does more than generate a value. */
   hasEffects = false
   callsNextval = false
+  /** One for each scan of a partitioned table, and for each write that routes rows. */
+  readonly partitionReaches: PartitionReach[] = []
   /** For EXPLAIN. */
   readonly widths: RowWidths | undefined
   /** Tables of at least so many rows are read in batches where their conditions allow it. */

@@ -17,6 +17,8 @@ export interface KeyCondition {
   readonly list: boolean
   /** Whether the value is known while planning. */
   readonly constant: boolean
+  /** Whether it is known before the statement takes its locks. */
+  readonly isFixed: boolean
 }
 
 export function keyTests(x: Execution, conditions: readonly KeyCondition[]): KeyTest[] {

@@ -1,4 +1,6 @@
 /** The operators that write to a table whose rows are in several: one of each kind for every one of those. */
+import { defaultOf } from '../../bind/modify.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { ancestorsOf, leavesOf } from '../../catalog/partitions.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
 import { MemberChange, type MemberWriters, PartitionInsert } from '../../execute/modify/member-change.ts'
@@ -6,6 +8,8 @@ import { type ChangeOptions, type ConflictAction, Delete, Insert, Update } from 
 import { PartitionRouter, readByKey } from '../../execute/modify/partition-router.ts'
 import type { Computation } from '../../execute/operators/basic.ts'
 import type { TableAccess } from '../../execute/tables.ts'
+import type { Expr } from '../../query.ts'
+import { isFixed } from '../partition-reach.ts'
 import type { Member } from '../paths/members.ts'
 import { keyCompiler } from '../paths/partition-key.ts'
 import type { PlanScope } from '../scope.ts'
@@ -23,6 +27,20 @@ function cells(scope: PlanScope, count: number): { registers: number[]; values: 
 function routerOf(scope: PlanScope, { descriptor }: TableAccess): PartitionRouter {
   const { context } = scope.builder
   return new PartitionRouter(context.names.catalog, descriptor, context.types, keyCompiler(scope.builder))
+}
+
+/** Returns the columns that route an INSERT's rows, if their values are fixed and no level is partitioned by an expression. */
+function fixedKeyColumns(
+  { query, builder: { context } }: PlanScope,
+  { descriptor }: TableAccess,
+  leaves: readonly RelationDescriptor[],
+): ReadonlySet<number> | undefined {
+  if (query.command !== 'insert') return undefined
+  const levels = new Set(leaves.flatMap((leaf) => ancestorsOf(context.names.catalog, leaf)))
+  const columns = new Set([...levels].flatMap(({ partitioning }) => partitioning!.columns))
+  const sourceOf = (column: number): Expr =>
+    query.targets[query.modify!.columns.indexOf(column)]?.expr ?? defaultOf(context, descriptor.columns[column - 1])
+  return [...columns].every((column) => column > 0 && isFixed(context, sourceOf(column))) ? columns : undefined
 }
 
 export function partitionInsert(
@@ -43,9 +61,16 @@ export function partitionInsert(
   const leaves = leavesOf(builder.context.names.catalog, access.descriptor)
   const tables = leaves.map((leaf) => builder.tableAccess(leaf.oid))
   const inserts = new Map(tables.map((t) => [t.descriptor.oid, insertInto(t, cellValues)]))
+  const router = routerOf(scope, access)
+  const keyColumns = fixedKeyColumns(scope, access, leaves)
+  builder.partitionReaches.push((x) => {
+    if (keyColumns === undefined) return leaves
+    const row = values.map((value, i) => (keyColumns.has(i + 1) ? value!(x) : null))
+    return [router.leafOf(x, row)]
+  })
   return new PartitionInsert(input, {
     table: access.descriptor,
-    router: routerOf(scope, access),
+    router,
     on: 'Insert',
     event: [
       { event: 'insert' },
@@ -82,6 +107,7 @@ export function memberChange(
   const decides = tables.some(({ options }) => options.triggers?.has('before', 'update'))
   const assigns = columns.some((c) => keys.includes(c))
   const moves = command === 'update' && descriptor.partitioning !== undefined && (assigns || decides)
+  if (moves) scope.builder.partitionReaches.push(() => tables.map(({ table }) => table))
   const given = cells(scope, moves ? descriptor.columns.length : 0)
   const parts = tables.map(({ table, options }): [number, MemberWriters] => {
     const leave = new Delete(input, { ...options, moves })

@@ -25,6 +25,7 @@ import { compile } from '../expressions/compile.ts'
 import { conjunctionText, exprText } from '../expressions/expr-text.ts'
 import { type IndexRequest, indexPlanners, type NearestFirst } from '../index-planner.ts'
 import { type Condition, type Rel, readsAround } from '../joins/rel.ts'
+import { isFixed } from '../partition-reach.ts'
 import { remoteWork } from '../remote-program.ts'
 import type { PlanScope } from '../scope.ts'
 import { exclusionPaths } from './exclusion-path.ts'
@@ -312,7 +313,15 @@ export function keyConditions(rel: Rel, conditions: readonly Condition[], key: K
       const { eval: value, constant } = compileBound(b)
       // What is converted may depend on the session's time zone.
       const known = constant !== undefined && b.convert === undefined
-      return { part: exprKey(key.expr), strategy: b.strategy, value, list: b.list === true, constant: known }
+      const fixed = b.convert === undefined && isFixed(rel.scope.builder.context, b.value)
+      return {
+        part: exprKey(key.expr),
+        strategy: b.strategy,
+        value,
+        list: b.list === true,
+        constant: known,
+        isFixed: fixed,
+      }
     }),
   )
 }

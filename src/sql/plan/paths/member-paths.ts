@@ -54,6 +54,11 @@ function append(rel: Rel, parts: Parts, pruning: AppendOptions['pruning']): Oper
       return [oid, built(path)]
     }),
   )
+  const all = parts.map(([oid]) => ({ oid }))
+  const fixed = pruning?.conditions.filter((c) => c.isFixed) ?? []
+  rel.scope.builder.partitionReaches.push((x) =>
+    fixed.length === 0 ? all : pruning!.router.leavesFor(keyTests(x, fixed)).filter(({ oid }) => scans.has(oid)),
+  )
   const [only] = scans.values()
   if (scans.size === 1 && (pruning?.conditions ?? []).every((c) => c.constant)) return only
   const source = rel.scope.source(rel.entry)

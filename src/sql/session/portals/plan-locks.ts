@@ -3,8 +3,10 @@
 import { DbError, type Step, WAIT } from '../../../base/index.ts'
 import { accessShare, rowExclusive } from '../../../transaction/index.ts'
 import { readOnlyStandby } from '../../../transaction/store.ts'
+import { Execution, suspended } from '../../execute/execution.ts'
 import { admitStatement } from '../../execute/participant.ts'
 import type { Plan } from '../../plan/plan.ts'
+import type { Value } from '../../types/type.ts'
 import type { StatementContext } from '../contexts.ts'
 import { hasImportedSnapshot } from '../transaction/snapshot-import.ts'
 
@@ -60,6 +62,26 @@ export function requirePresent(session: StatementContext, filter: string | undef
 }
 
 /** The transaction's work relies on the definitions of the tables that the plan writes to, as they are known now. */
-export function relyOnWritten(session: StatementContext, plan: Plan): void {
-  for (const { key, mode } of plan.locks) if (mode >= rowExclusive) session.relyOn(Number(key))
+export function relyOnWritten(session: StatementContext, plan: Plan, locks = plan.locks): void {
+  for (const { key, mode } of locks) if (mode >= rowExclusive) session.relyOn(Number(key))
+}
+
+/** Returns the plan's locks, without those of default partitions if the values cannot reach any. */
+export function locksFor(session: StatementContext, plan: Plan, values: readonly Value[]): Plan['locks'] {
+  const { locks, prunable, builder } = plan
+  if (prunable.size === 0 || builder.isDistributed) return locks
+  const x = new Execution(plan.registers, values, session.transaction(), session)
+  builder.running = x
+  try {
+    for (const reset of plan.resets) reset(x)
+    if (builder.partitionReaches.some((reach) => reach(x).some(({ oid }) => prunable.has(oid)))) return locks
+    return locks.filter(({ key }) => !prunable.has(Number(key)))
+  } catch (error) {
+    // The execution raises it in its turn.
+    if (error instanceof DbError || error === suspended) return locks
+    throw error
+  } finally {
+    builder.running = undefined
+    x.release()
+  }
 }

@@ -23,7 +23,7 @@ import { boundStaleness } from '../transaction/staleness.ts'
 import { Effects } from '../transaction/statement-undo.ts'
 import { type MovedQuery, tryMove } from './moved-query.ts'
 import { commitOptimistically, isLoneWrite, needsNormalRun } from './optimistic-run.ts'
-import { relyOnWritten, requirePresentPolicies, requireWritable } from './plan-locks.ts'
+import { locksFor, relyOnWritten, requirePresentPolicies, requireWritable } from './plan-locks.ts'
 
 const tags = { select: 'SELECT', insert: 'INSERT 0', update: 'UPDATE', delete: 'DELETE', merge: 'MERGE' }
 
@@ -83,6 +83,8 @@ export class QueryPortal implements Portal {
   /** The client's row limit is reached, but the snapshot has still to be taken. */
   #isPausing = false
   #lock = 0
+  /** The plan's table locks that this execution needs. */
+  #locks: Plan['locks'] | undefined
   #waited = false
   #isAnalyzed = false
   #optimistic = false
@@ -266,6 +268,7 @@ export class QueryPortal implements Portal {
         // What was waited for may have changed the tables, and lead to others.
         this.#waited = false
         this.#lock = 0
+        this.#locks = undefined
         this.#renew()
       }
       this.#start(maxRows)
@@ -405,8 +408,8 @@ export class QueryPortal implements Portal {
   #lockTables(): Step {
     const session = this.#session
     const tx = session.block.open()
-    const { locks } = this.#plan!
     requireWritable(session, this.#plan!)
+    const locks = (this.#locks ??= locksFor(session, this.#plan!, this.#values))
     while (this.#lock < locks.length) {
       const lock = locks[this.#lock]
       const step = tx.lockTable(lock.key, lock.mode)
@@ -429,7 +432,7 @@ export class QueryPortal implements Portal {
     else if (session.cachedSettings.maxStaleness > 0 && !plan.writes) boundStaleness(session, plan.locks)
     session.systemRows.refresh()
     const tx = session.block.open()
-    relyOnWritten(session, plan)
+    relyOnWritten(session, plan, this.#locks)
     if (this.#timing?.analyzes) this.#timing.analyze(plan)
     const x = new Execution(plan.registers, this.#values, tx, session)
     x.startSlice()

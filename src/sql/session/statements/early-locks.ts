@@ -72,7 +72,8 @@ function locksOf(session: Planning, text: string): Plan['locks'] | undefined {
     return bounded(context, () => {
       const query = bindQueryNode(context, first.node)
       checkRights(session.rights, query)
-      return lockList(query, session.catalog).locks
+      const { locks, prunable } = lockList(query, session.catalog)
+      return locks.filter(({ key }) => !prunable.has(Number(key)))
     })
   } catch (error) {
     if (error instanceof DbError) return /^undefined_|^insufficient_privilege/.test(error.code) ? undefined : []

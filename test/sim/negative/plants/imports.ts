@@ -107,6 +107,13 @@ export const importPlants: readonly Plant[] = [
     /race with the commit of online DDL.*3 nodes/,
   ),
   planted(
+    'row-moves-into-unlocked-partition',
+    'An UPDATE of the partition key does not lock the default partition.',
+    { file: 'sql/plan/modify/member-change-plan.ts', find: 'if (moves) scope', replace: 'if (false) scope' },
+    'test/sql/ddl-locks.test.ts',
+    /ATTACH PARTITION blocks only.*1 nodes/,
+  ),
+  planted(
     'foreign-key-spares-partitions',
     'A new foreign key or trigger does not lock the partitions that it concerns.',
     { file: 'sql/ddl/table/lock-levels.ts', find: 'withParts(session.catalog, table)', replace: '[{ oid: table }]' },

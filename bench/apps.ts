@@ -4,7 +4,7 @@
  *
  *   node bench/run.ts apps [--only NAME[,NAME]] [--case REGEXP] [--rounds 3] [--json]
  *
- * `writes` and `catalog` report the servers' CPU time. `--seconds` is the length of a round of `queue` or `pg-boss`, and `--case-ms` the time for which a case repeats in each round.
+ * `writes`, `builds` and `catalog` report the servers' CPU time. `--seconds` is the length of a round of `queue` or `pg-boss`, and `--case-ms` the time for which a case repeats in each round.
  */
 
 import { builds } from './apps/builds.ts'
@@ -31,7 +31,7 @@ const applications: Record<string, () => Promise<void>> = {
   captured: () => compareCases('captured', captured, options, report),
   events: () => compareCases('events', events(5_000_000), options, report),
   'events-128': () => compareCases('events, 128 MiB', events(5_000_000), options, report, { cacheMiB: 128 }),
-  builds: () => compareCases('builds', builds, options, report),
+  builds: () => compareCases('builds', builds, options, report, { isCpu: true }),
   writes: () => compareCases('writes', writes, options, report, { isCpu: true }),
   'writes-cluster': () =>
     compareCases('writes, three nodes', writes, options, report, { system: 'three-nodes', isCpu: true }),

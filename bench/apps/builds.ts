@@ -10,6 +10,8 @@ export const builds: Case[] = [
         array[g % 50, 50 + g % 1000, 2000 + g % 7], jsonb_build_object('color', 'c' || g % 20, 'size', g % 300)
       from generate_series(1, 1000000) g`,
   },
+  // PostgreSQL's parallel workers would end before their CPU time is read.
+  { name: 'one process', untimed: true, sql: 'set max_parallel_maintenance_workers = 0' },
   { name: 'vacuum', untimed: true, sql: 'vacuum analyze' },
   { name: 'checkpoint', untimed: true, sql: 'checkpoint' },
   { name: 'B-tree on an integer', once: true, sql: 'create index on item (maker)' },

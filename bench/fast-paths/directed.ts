@@ -20,6 +20,9 @@ const statements: Record<string, Case['sql']> = {
   'top ten of a join':
     'select p.id, m.price from parcel p join product m on m.category = p.route order by weight limit 10',
   'head of a drained queue': 'select id from task order by id limit 1',
+  'GIN build': 'begin; create index on parcel using gin ((array[depot, route])); rollback',
+  'cascading DELETE': 'begin; delete from bin; rollback',
+  'UPDATE of all rows': 'update piece set weight = weight + 1',
   'INSERT of many rows': (i) =>
     `insert into ledger select n, n from generate_series(${i * 20_000}, ${i * 20_000 + 19_999}) n`,
 }
@@ -32,6 +35,9 @@ export const directed: Case[] = [
       create table parcel (id int primary key, depot int, route int, weight int, label text);
       insert into parcel select n, n % 97, n % 101, hashint4(n) % 100000, md5(n::text) from generate_series(1, 100000) n;
       create index on parcel (depot); create index on parcel (route); analyze parcel;
+      create table bin (id int primary key); insert into bin select generate_series(0, 9999);
+      create table piece (id int primary key, bin int references bin on delete cascade, weight int);
+      insert into piece select n, n * 7919 % 10000, 0 from generate_series(1, 250000) n; create index on piece (bin);
       create table ledger (id int primary key, amount int);
       create table task (id int primary key); insert into task select generate_series(1, 50000)`,
   },

@@ -46,6 +46,9 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
         automaticIndex: 'subquery without an index (directed)',
         runtimeFilters: 'top ten of a join (directed)',
         deadSpans: 'head of a drained queue (directed)',
+        postingLists: 'GIN build (directed)',
+        keyBatches: 'cascading DELETE (directed)',
+        overlyingLoads: 'UPDATE of all rows (directed)',
         bulkInsert: 'INSERT of many rows (directed)',
       },
       clinic: {
@@ -68,6 +71,7 @@ export const readLeases = 'lattice.read_leases'
 export const counted: Readonly<Record<string, readonly [Unit, Scenario]>> = {
   [readLeases]: ['round trips', { request: 'show' }],
   dryRunPrefetch: ['round trips', { request: 'mine', readLeases: false }],
+  lockRuns: ['bytes', { request: 'all remarks', projects: 50 }],
   scanPushdown: ['bytes', { request: 'filtered count', readLeases: false }],
   heavyReads: ['bytes', { request: 'remarks by person', projects: 50, readLeases: false }],
   distributedPlans: ['bytes', { request: 'remarks by person', projects: 120, nodes: 4 }],

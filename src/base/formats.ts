@@ -62,7 +62,7 @@ export const formats = {
 
   /** Write sets, row tuples, keys, index entries and sequence values. Version 2 adds binary jsonb, out-of-line values and INCLUDE columns. */
   rows: { title: 'row', current: 2, oldest: 1, media: ['disk', 'peer'] },
-  /** The entries of spatial indexes, and of hash indexes that store hashes. Version 2 adds ranges by length and collation keys, and 3 digests in exclusion keys. */
+  /** The entries of spatial indexes, and of hash indexes that store hashes. Version 2 adds ranges by length and collation keys, and 3 digests in exclusion keys and posting lists. */
   indexEntries: { title: 'index entry', current: 3, oldest: 1, media: ['disk', 'peer'] },
   /** Descriptors as JSON, with their bound queries and statistics. Version 3 adds publications, stream tables and system settings, 4 privileges on built-in functions, collations and extension members, and 5 `emptiedStorage`, `replacedStorages`, text search objects and the definitions of PostgreSQL 18. */
   catalog: { title: 'catalog', current: 5, oldest: 1, media: ['disk', 'peer'] },

@@ -59,6 +59,17 @@ export interface EntryBatch {
 /** The column kinds of a time-series table, by row layout id. */
 export type ColumnarShape = readonly (readonly ColumnKind[])[]
 
+/** How an SSTable's blocks are built. */
+export interface TableFormat {
+  readonly codec: Codec
+  /** Codecs by storage id, which take precedence over `codec`. */
+  readonly overrides?: ReadonlyMap<number, Codec>
+  /** The storage ids that are stored by column. Only read if `overrides` is set. */
+  readonly shapes?: ReadonlyMap<number, ColumnarShape>
+  /** A block is closed once it has this size. Bytes. */
+  readonly blockBytes: number
+}
+
 /** One column of a `ColumnBlock`. The arrays hold `maxColumnarEntries`, and `bounds` one more. */
 export interface ColumnVector {
   /** Fixed-width values, with NaN for one that a double does not hold; or dictionary codes. Arbitrary for NULL. */
@@ -135,12 +146,15 @@ export interface Engine extends Resealable {
    */
   beginApply(writeSets: readonly Uint8Array[], stream: number, index: number): ApplyTask
   /**
-   * Turns a sorted write set of one storage id into an SSTable segment, and takes over its buffer. Returns the write set
-   * if the engine has other versions in its span. Absent in engines without SSTables.
+   * Returns the format for SSTable segments of a span within one storage id. Undefined if the engine has other versions there,
+   * and the commit is better applied to the memtable. Absent in engines without SSTables.
    */
-  segmentOf?(writeSet: Uint8Array, span: Span): Promise<Uint8Array>
+  segmentFormat?(
+    span: Span,
+    commit: { readonly bytes: number; readonly entries: number },
+  ): Promise<TableFormat | undefined>
   /**
-   * Adds those of a large commit's segments as SSTables that meet no other version, and yields all other parts for
+   * Adds a large commit's segments as SSTables where that pays, and yields all other parts for
    * `beginApply`, whose rules hold. Parts that include a segment are in key order. Absent in engines without SSTables.
    */
   load?(parts: AsyncIterable<Uint8Array>, timestamp: Timestamp, cancelled: () => boolean): AsyncIterable<Uint8Array>

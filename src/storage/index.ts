@@ -17,6 +17,7 @@ export { inspectStorage, type StorageProblem, type StorageReport, type TableRepo
 export { compareKeys, inSpan, maxKeyBytes } from './key-order.ts'
 export { type Codec, codecs } from './lsm/codec.ts'
 export { maxColumnarEntries } from './lsm/columnar/number-codec.ts'
+export { buildSegment } from './lsm/compaction/build.ts'
 export { type CompactionStrategy, compactionStrategies } from './lsm/compaction/strategy.ts'
 export { type LsmEngine, openEngine } from './lsm/lsm-engine.ts'
 export type { LsmOptions } from './lsm/lsm-options.ts'
@@ -28,7 +29,16 @@ export { openStorage, type Storage, type StorageOptions } from './open-storage.t
 export { snapshotTooOld } from './retention.ts'
 export { checkEngineName, type EngineChoice, openSelectedEngine, selectEngine } from './select-engine.ts'
 export { ExternalSorter, type SortSpace } from './sort/external-sorter.ts'
+export {
+  buildParts,
+  deletionTag,
+  findRepeats,
+  type RangeRepeats,
+  repeatsJob,
+  type SortedWrites,
+} from './sort/range-jobs.ts'
 export { RunMerge } from './sort/run-merge.ts'
+export { RunRanges } from './sort/run-ranges.ts'
 export { sortedOffsets } from './sort/sort-records.ts'
 export { RunCursor, recordHeader, type SortedRun } from './sort/sorted-run.ts'
 export { SpillFile, type SpillSpace, slabOf } from './sort/spill-file.ts'

@@ -1,6 +1,6 @@
 export type { SpillSpace } from '../storage/index.ts'
 export * from './batched-access.ts'
-export { compareRanges } from './buffer/key-table.ts'
+export { compareRanges, KeyTable } from './buffer/key-table.ts'
 export { keyText, textKey } from './buffer/key-text.ts'
 export * from './buffer/overlay.ts'
 export { OwnWrites } from './buffer/own-writes.ts'

@@ -77,6 +77,17 @@ export class Prefetcher<Task extends SlicedTask> {
     return ROW
   }
 
+  /** See `BatchedAccess.lockRun`. Call it between windows. */
+  *lockRun(task: Task, keys: readonly Uint8Array[], mode: number, ifUnchanged: boolean): Generator<Step, number, void> {
+    const steps = this.#tx.run.mode === 'normal' ? this.#tx.batch!.lockRun?.(keys, mode, ifUnchanged) : undefined
+    for (let step = steps?.next(); step !== undefined; step = steps!.next()) {
+      if (step.done) return step.value
+      task.blocker = this.#tx.blocker
+      yield step.value
+    }
+    return 0
+  }
+
   /** Ends the window and releases the locks that it did not use. */
   finish(): void {
     this.#prefetching?.return()

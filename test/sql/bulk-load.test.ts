@@ -186,7 +186,7 @@ test('a large load becomes SSTables without a flush or a compaction, and the cha
 })
 
 test('one node builds the blocks of a load, and each replica gives them the commit timestamp', async (t) => {
-  const segmentOf = t.mock.method(LsmEngine.prototype, 'segmentOf').mock
+  const segmentFormat = t.mock.method(LsmEngine.prototype, 'segmentFormat').mock
   const beginning = t.mock.method(ClusterStore.prototype, 'begin').mock
   await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m' })
   const db = cluster.connect(gateway)
@@ -202,7 +202,7 @@ test('one node builds the blocks of a load, and each replica gives them the comm
       where level = 5 and start_relation like '%${name}' group by node_id`)
     assert.deepEqual(rows.flatMap(Object.values), [4000, 4000, 4000], name)
   }
-  assert.equal(new Set(segmentOf.calls.map((call) => call.this)).size, 1)
+  assert.equal(new Set(segmentFormat.calls.map((call) => call.this)).size, 1)
   const counts = 'select (select count(*)::int from plain) a, (select count(*)::int from series) b'
   assert.deepEqual(await one(db, counts), [4000, 4000])
   await db.transaction(async (tx) => {
@@ -210,10 +210,10 @@ test('one node builds the blocks of a load, and each replica gives them the comm
     assert.deepEqual(await one(tx, counts), [0, 0])
   })
 
-  segmentOf.resetCalls()
+  segmentFormat.resetCalls()
   for (const call of beginning.calls) (call.this as ClusterStore).versionGate.version = formats.cluster.oldest
   await load('early')
-  assert.equal(segmentOf.callCount(), 0, 'the previous release cannot read a segment')
+  assert.equal(segmentFormat.callCount(), 0, 'the previous release cannot read a segment')
 })
 
 test('progress shows while a command runs, and a cancelled one leaves nothing', async (t) => {

@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setKnobs } from '../../src/base/index.ts'
+import { RunMerge } from '../../src/storage/index.ts'
 import { LsmEngine } from '../../src/storage/lsm/lsm-engine.ts'
+import { Memtable } from '../../src/storage/lsm/memtable.ts'
 import { simCluster } from '../../src/testing/index.ts'
 import { KeyTable } from '../../src/transaction/buffer/key-table.ts'
 import { LockTable } from '../../src/transaction/index.ts'
@@ -122,4 +124,49 @@ test('large statements block, and are blocked by, exactly the rows that they sha
   await s.admin.query('begin isolation level repeatable read; select from part limit 1')
   await a.query('update part set k = 5 where id = 1999')
   assert.equal(await s.admin.one('delete from part'), '40001')
+})
+
+test('a commit that would fill the memtable goes to level 0, above the versions that it replaces', async (t) => {
+  await using s = await server({ ...small, maxMemtableBytes: 1 << 17 })
+  await s.admin.query(`${schema(3000)}; set enable_seqscan = off`)
+  const old = await s.connect()
+  await old.query('begin isolation level repeatable read')
+  const before = await old.one(`${totals} k >= 0`)
+  await s.admin.query('update part set k = 5 where id % 100 = 1')
+  const inserted = t.mock.method(Memtable.prototype, 'apply').mock
+  for (const sql of ['update part set k = 2000 + id % 9', 'delete from part where id % 10 > 0']) {
+    assert.ok((await reached('overlyingLoads', () => s.admin.query(sql))) > 0, sql)
+    assert.equal(await s.admin.one('select count(*)::int from part where id in (10, 101, 201) and k < 2000'), 0)
+    await checkIndexes(s.admin.one, sql)
+  }
+  const entries = inserted.calls.reduce((sum, call) => sum + call.arguments[2], 0)
+  assert.ok(entries < 2000, `${entries} entries in the memtable`)
+  assert.equal(await s.admin.one('select count(*)::int from part'), 300)
+  assert.equal(await old.one(`${totals} k >= 0`), before)
+})
+
+test('workers merge the entries of an index build, and find a duplicate at any boundary of their ranges', async (t) => {
+  await using s = await server({
+    largeCommitBytes: 4096,
+    sortedRunBlockBytes: 256,
+    leanSortBufferBytes: 16_384,
+    minWorkerSortBytes: 0,
+  })
+  await s.admin.query(
+    'create table t (id int primary key, k int); insert into t select g, g * 7919 % 3001 from generate_series(1, 3000) g',
+  )
+  const merged = t.mock.method(RunMerge.prototype, 'advance').mock
+  assert.equal(await reached('workerMerges', () => s.admin.query('create unique index on t (k)')), 1)
+  assert.ok(merged.callCount() < 10, `${merged.callCount()} entries were merged on the main thread`)
+  assert.equal(await s.admin.one('set enable_seqscan = off; select count(*)::int from t where k > 1000'), 2000)
+
+  // Each block has one entry, and each range one block.
+  setKnobs({ sortedRunBlockBytes: 1 })
+  s.database.store.largeBytes = 4
+  await s.admin.query(
+    'create table few (id int primary key, k int); insert into few values (1, 1), (2, 2), (3, 2), (4, 3)',
+  )
+  await assert.rejects(s.admin.query('alter table few add unique (k) deferrable'), {
+    detail: 'Key (k)=(2) is duplicated.',
+  })
 })

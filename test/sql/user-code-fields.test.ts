@@ -33,6 +33,7 @@ const runsAs: Readonly<Record<string, 'owner' | 'caller' | 'none'>> = {
   'IndexColumn.expr': 'owner',
   'IndexColumn.locale': 'none',
   'IndexColumn.pivots': 'none',
+  'IndexInfo.postingLists': 'none',
   'IndexInfo.predicate': 'owner',
   'IndexInfo.withoutOverlaps': 'none',
   'MembershipOptions.role': 'none',

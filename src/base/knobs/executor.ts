@@ -2,6 +2,28 @@
 import { fastPath, threshold } from './knob.ts'
 
 export const executorKnobs = {
+  /** Consecutive foreign key checks and cascading deletes run as one sorted batch. */
+  keyBatches: fastPath(),
+  /** Fewer checks run one by one. */
+  minKeyBatchChecks: threshold(64, 2, 1),
+  /** The same where locks need requests. Prefetching takes fewer round trips, but more CPU. */
+  minRemoteKeyBatchChecks: threshold(2048, 2, 1),
+  /** A larger cascade into a table that is itself referenced runs row by row. */
+  maxReferencedCascadeRows: threshold(262_144, 50),
+  /** Requests after which a merge with keys on another node gives up, unless they have served many keys. */
+  maxSparseLookupRequests: threshold(8, 100, 0),
+  /** Once a statement has queued this many checks, it queues each parent key only once. */
+  minDistinctParentChecks: threshold(32, 0, 1e9),
+  /** The memory for those keys. */
+  maxQueuedParentBytes: threshold(4 << 20, 200),
+  /** In a cluster, one request locks many rows without returning their versions. */
+  lockRuns: fastPath(),
+  /** A statement locks this many rows by prefetching first, which reaches all leaseholders in one round trip. */
+  rowsBeforeLockRuns: threshold(1024, 0, 2),
+  /** Rows that need more runs than this are locked by prefetching. */
+  maxLockRunsPerWindow: threshold(4, 3, 1),
+  /** Rows that a batch of foreign key checks locks with one request. */
+  maxLockRunRows: threshold(1024, 3),
   /** A statement's later constraint checks and AFTER triggers are packed into blocks outside the heap. */
   maxUnpackedChecks: threshold(65_536, 0, 3),
   /** REFRESH … CONCURRENTLY replaces a view's storage if more rows change, because deleted keys stay in memory until the commit. */
@@ -135,6 +157,14 @@ export const executorKnobs = {
   maxPairwiseTokens: threshold(12, 1),
   /** Postings that are read at once. */
   maxPostingBatch: threshold(1024, 2),
+  /** The build of an inverted index stores posting lists. */
+  postingLists: fastPath(),
+  /** A build of fewer rows writes loose entries, so that later writes need not look for lists. */
+  minListedRows: threshold(1024, 1),
+  /** The size at which a chunk of a posting list ends. A seek decodes half a chunk. */
+  postingChunkBytes: threshold(256, 8, 1),
+  /** Chunks that are read at once. */
+  maxChunkBatch: threshold(64, 2, 1),
   /** Rounds before an intersection reorders its posting lists. */
   postingTrialRounds: threshold(24, 1),
   /** Entries that an index scan reads at once, after its first batches. */
@@ -150,7 +180,12 @@ export const executorKnobs = {
 }
 
 export const executorProbes = [
+  'distinctParentChecks',
+  'keyBatchAbandoned',
+  'keyBatches',
+  'lockRuns',
   'packedChecks',
+  'postingLists',
   'catalogChangesRead',
   'catalogReadWhole',
   'setLocks',

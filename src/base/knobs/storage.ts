@@ -4,6 +4,10 @@ import { fastPath, threshold } from './knob.ts'
 export const storageKnobs = {
   /** Scans remember and skip spans of deleted keys. */
   deadSpans: fastPath(),
+  /** A commit that would fill much of a memtable is added to level 0 as SSTables. */
+  overlyingLoads: fastPath(),
+  /** That share of a memtable. Smaller commits would cause more compactions than the memtable does. */
+  minOverlyingShare: threshold(0.5, 0.001),
   /** Block size of an external sort's runs. */
   sortedRunBlockBytes: threshold(128 * 1024, 256),
   /** The largest buffer of an external sort. */
@@ -14,6 +18,10 @@ export const storageKnobs = {
   minWorkerSortBytes: threshold(128 * 1024, 2048),
   /** Unsorted buffers at which the producer waits. */
   maxQueuedSortBytes: threshold(32 << 20, 4096),
+  /** A commit merges a storage's staged keys on workers if they fill this many of its parts. */
+  minWorkerMergeParts: threshold(1, 0.01, 1e9),
+  /** Ranges of an external sort that workers merge concurrently. */
+  maxMergingRanges: threshold(3, 1),
   /** Shorter ranges are sorted by insertion. */
   minRadixRecords: threshold(24, 2),
   /** Blocks of a spill file that are cached, besides two for each run. */
@@ -118,4 +126,4 @@ export const storageKnobs = {
   level1Bytes: threshold(64 << 20, 1 << 16),
 }
 
-export const storageProbes = ['deadSpans'] as const
+export const storageProbes = ['deadSpans', 'overlyingLoads', 'workerMerges'] as const

@@ -223,6 +223,8 @@ export interface IndexInfo {
   readonly method: string
   /** Set on hash indexes that store hashes, and on spatial indexes. Without it both are B-trees. */
   readonly version?: 2
+  /** Set by the build of an inverted index that has stored posting lists. */
+  readonly postingLists?: true
   readonly constraint?: number
   /** CLUSTER ON and REPLICA IDENTITY USING INDEX have named it. */
   readonly clustered?: boolean

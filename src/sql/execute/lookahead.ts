@@ -29,6 +29,8 @@ export interface LookaheadOptions {
   quota?(): number
   /** Rows to add to the first window. */
   extraRows?(): number
+  /** Set if each row's work locks the key in this register, and waits for no other lock. */
+  readonly rowLock?: { readonly register: number; readonly mode: number } | undefined
 }
 
 export class Lookahead extends Operator {
@@ -46,8 +48,12 @@ export class Lookahead extends Operator {
   /** The next row to return, or -1 while the window fills. */
   #at = -1
   #windows = 0
+  /** The rows of all windows so far. */
+  #passed = 0
   /** The execution's counters when the window began to fill. */
   #callsBefore: Pick<Execution, 'volatileCalls' | 'tableCalls'> | undefined
+  /** Set while the window's rows are being locked. */
+  #locking: DryRun | undefined
   #ended = false
   #stopped = false
   /** The input's error, raised after the rows before it. */
@@ -77,7 +83,7 @@ export class Lookahead extends Operator {
   open(x: Execution): void {
     this.#clear()
     this.#prefetcher = x.tx.prefetcher(this.#prefetch)
-    this.#windows = 0
+    this.#windows = this.#passed = 0
     this.#ended = false
     this.#stopped = false
     this.#failure = undefined
@@ -124,6 +130,12 @@ export class Lookahead extends Operator {
       this.#at = 0
       this.#windows++
       prefetcher.start(this.#count * work.length, this.#options.quota?.())
+      this.#locking = this.#lockRows(x, prefetcher)
+    }
+    if (this.#locking !== undefined) {
+      const { done, value } = this.#locking.next()
+      if (!done) return value
+      this.#locking = undefined
     }
     const step = prefetcher.before(x, this.#at * work.length)
     if (step !== ROW) return step
@@ -160,6 +172,20 @@ export class Lookahead extends Operator {
     if (this.#count > 0) return ROW
     if (this.#failure !== undefined) throw this.#failure
     return END
+  }
+
+  #lockRows(x: Execution, prefetcher: Prefetcher<Execution>): DryRun | undefined {
+    const { rowLock } = this.#options
+    const before = this.#passed
+    this.#passed += this.#count
+    if (rowLock === undefined || before < knobs.rowsBeforeLockRuns) return undefined
+    const at = this.#registers!.indexOf(rowLock.register)
+    return prefetcher.lockRun(
+      x,
+      this.#rows.slice(0, this.#count).map((row) => row[at]),
+      rowLock.mode,
+      true,
+    )
   }
 
   #read(x: Execution): Step {
@@ -202,7 +228,7 @@ export class Lookahead extends Operator {
 
   #clear(): void {
     this.#prefetcher?.finish()
-    this.#callsBefore = undefined
+    this.#callsBefore = this.#locking = undefined
     this.#count = 0
     if (this.#draws.length > 0) this.#draws = []
     this.#bytes = 0

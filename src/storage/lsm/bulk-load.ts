@@ -1,9 +1,9 @@
 /**
  * Applies the segments of a large commit (table-segment.ts): joins them into SSTables, which one manifest edit adds.
  *
- * A segment is loaded only if the engine has no version between its ends. It then needs no flush and no compaction: the
- * tables that merely enclose it are split around it, and it goes to a deep level. All other keys are handed back for the
- * memtable. So are the loaded ones if the disk fails, because a committed entry has to be applied.
+ * If the engine has no version between a segment's ends, it needs no flush and no compaction: the tables that merely enclose
+ * it are split around it, and it goes to a deep level. Other segments go to overlying-load.ts. Write sets are handed back for
+ * the memtable. So are the loaded keys if the disk fails, because a committed entry has to be applied.
  */
 import { DbError, knobs, maxTimestamp, ROW, storageOfKey, successor, type Timestamp, WAIT } from '../../base/index.ts'
 import { copyOf, WriteSetBuilder } from '../../encoding/index.ts'
@@ -14,6 +14,7 @@ import { BlockCache } from './block-cache.ts'
 import { codecs } from './codec.ts'
 import { joinSegments } from './compaction/build.ts'
 import type { LsmSettings } from './lsm-options.ts'
+import { OverlyingLoad } from './overlying-load.ts'
 import { openTable } from './table-file.ts'
 import { metaOf, type TableMeta } from './table-meta.ts'
 import { addEntries, decodeSegment, isSegment } from './table-segment.ts'
@@ -29,8 +30,11 @@ export interface LoadHost {
   readonly set: TableSet
   readonly settings: LsmSettings
   readonly arenas: Arenas
-  /** Adds the tables to `loadLevel`, unless cancelled. Returns false if it could not. */
-  install(tables: readonly TableMeta[], spans: readonly Span[]): Promise<boolean>
+  /**
+   * Adds the tables, unless cancelled. Returns false if it could not.
+   * @param vacant their spans, if those have no other versions. They then go to `loadLevel`, and otherwise to level 0
+   */
+  install(tables: readonly TableMeta[], vacant?: readonly Span[]): Promise<boolean>
 }
 
 /** The segments of one future SSTable, one after the other in an arena. */
@@ -82,16 +86,19 @@ export class BulkLoad {
 
   /** See `Engine.load`. */
   async *run(parts: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
+    const overlying = new OverlyingLoad(this.#host, this.#timestamp)
     try {
       for await (const part of parts) {
         const isLoaded = isSegment(part) && !this.#failed && (await this.#add(part))
         if (!isLoaded) await this.#endSpan()
         yield* this.#left.splice(0)
-        if (!isLoaded) yield part
+        if (!isLoaded) yield* isSegment(part) && !this.#failed ? await overlying.add(part) : [part]
         if (this.#cancelled()) return
       }
+      yield* await overlying.finish()
       yield* this.#finish()
     } finally {
+      overlying.close()
       await Promise.all(this.#building)
       if (!this.#host.io.dead) await this.#host.set.discard(this.#tables.map(({ number }) => number))
     }

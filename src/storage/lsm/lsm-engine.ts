@@ -37,9 +37,8 @@ import { Retention } from '../retention.ts'
 import { Arenas } from './arenas.ts'
 import { engineTask } from './background.ts'
 import { BlockCache } from './block-cache.ts'
-import { BulkLoad, isVacant, loadLevel } from './bulk-load.ts'
+import { BulkLoad, isVacant, type LoadHost, loadLevel } from './bulk-load.ts'
 import type { Codec } from './codec.ts'
-import { buildSegment } from './compaction/build.ts'
 import { flushMemtable } from './compaction/flush.ts'
 import { Compactor } from './compactor.ts'
 import { DeadSpans } from './dead-spans.ts'
@@ -52,10 +51,12 @@ import { LsmVersionWriter } from './lsm-version-writer.ts'
 import { Memtable } from './memtable.ts'
 import { MemtableFeed } from './memtable-feed.ts'
 import { boundView } from './order.ts'
+import { type CommitSize, mayOverlie } from './overlying-load.ts'
 import { SharedBlocks } from './shared-blocks.ts'
 import { SkipCounter } from './skip-counter.ts'
 import { SourcePool } from './source-pool.ts'
 import { estimateLiveKeys, estimateSpan, splitKeys } from './span-estimates.ts'
+import type { TableFormat } from './table-builder.ts'
 import { TableFeed } from './table-feed.ts'
 import { TableIntegrity } from './table-integrity.ts'
 import { metaOf, type TableMeta } from './table-meta.ts'
@@ -215,36 +216,40 @@ export class LsmEngine implements Engine {
     return task
   }
 
-  async segmentOf(writeSet: Uint8Array, span: Span): Promise<Uint8Array> {
-    if (!(await isVacant(this, span))) return writeSet
-    const format = this.#set.format(codecOf(this.#settings, loadLevel), this.#settings.blockBytes)
-    return this.#io.tasks.cpu(buildSegment, { writeSet, format }, [writeSet.buffer])
+  async segmentFormat(span: Span, commit: CommitSize): Promise<TableFormat | undefined> {
+    if (!mayOverlie(this.#settings, commit, span) && !(await isVacant(this, span))) return undefined
+    return this.#set.format(codecOf(this.#settings, loadLevel), this.#settings.blockBytes)
   }
 
   load(parts: AsyncIterable<Uint8Array>, timestamp: Timestamp, cancelled: () => boolean): AsyncIterable<Uint8Array> {
     const settings = this.#settings
     if (settings.holdFlush || settings.ballast?.full) return parts
-    const install = (tables: readonly TableMeta[], spans: readonly Span[]): Promise<boolean> =>
-      this.#install(tables, spans, cancelled)
+    const install: LoadHost['install'] = (tables, vacant) => this.#install(tables, vacant, cancelled)
     const host = { io: this.#io, engine: this, set: this.#set, settings, arenas: this.#loadArenas, install }
     return new BulkLoad(host, timestamp, () => this.#closed || cancelled()).run(parts)
   }
 
   /** See `LoadHost.install`. */
-  async #install(tables: readonly TableMeta[], spans: readonly Span[], cancelled: () => boolean): Promise<boolean> {
+  async #install(
+    tables: readonly TableMeta[],
+    vacant: readonly Span[] | undefined,
+    cancelled: () => boolean,
+  ): Promise<boolean> {
     // Tables must never hold an entry while an earlier one is only in the log.
     const flushed = await Promise.race([this.#flushWhatIs(), this.#diskFilled.promise])
     if (!flushed || this.#closed) return false
     let isAdded = false
+    const age = this.#set.newFile()
     this.#lastWrites.noteTables(tables)
     const change = (version: Version): SetChange => {
       if (cancelled()) return {}
       isAdded = true
-      const { removed, added } = excise(metasOf(version), spans)
+      if (vacant === undefined) return { added: tables.map((meta) => ({ level: 0, meta: { ...meta, age } })) }
+      const { removed, added } = excise(metasOf(version), vacant)
       return { removed, added: [...added, ...tables.map((meta) => ({ level: loadLevel, meta }))] }
     }
     try {
-      await this.#set.edit(change, () => this.#dead.invalidate(spans))
+      await this.#set.edit(change, () => this.#dead.invalidate(vacant ?? tables))
     } catch (error) {
       if (error instanceof DbError) return false
       throw error

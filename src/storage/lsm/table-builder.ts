@@ -9,7 +9,7 @@
 import { crc32 } from 'node:zlib'
 import { formats, largeValueMark, nodeLocalSpaces, storageIds, storageOfKey, type Timestamp } from '../../base/index.ts'
 import { copyOf, putSafe } from '../../encoding/index.ts'
-import type { ColumnarShape } from '../engine.ts'
+import type { ColumnarShape, TableFormat } from '../engine.ts'
 import { BlockBuilder, blockEntries } from './block.ts'
 import {
   type Codec,
@@ -37,15 +37,7 @@ const columnarVersion = 5
 /** A block that will be stored by column is closed at this many times the size of a row block. */
 const columnarBlockFactor = 32
 
-export interface TableFormat {
-  readonly codec: Codec
-  /** Codecs by storage id, which take precedence over `codec`. */
-  readonly overrides?: ReadonlyMap<number, Codec>
-  /** The storage ids that are stored by column. Only read if `overrides` is set. */
-  readonly shapes?: ReadonlyMap<number, ColumnarShape>
-  /** A block is closed once it has this size. Bytes. */
-  readonly blockBytes: number
-}
+export type { TableFormat }
 
 export interface TableImage {
   readonly bytes: Uint8Array

@@ -16,6 +16,7 @@
 import { DbError, knobs, type MemoryBudget, probe, ROW, storageOfKey, thread } from '../../base/index.ts'
 import { copyBytes, type WriteSetBuilder } from '../../encoding/index.ts'
 import {
+  deletionTag,
   ExternalSorter,
   maxKeyBytes,
   type Slab,
@@ -27,7 +28,7 @@ import {
 import { growInts, noInts } from './columns.ts'
 import { KeyTable } from './key-table.ts'
 import { fullRun, type KeyWalk, SortedKeys } from './sorted-keys.ts'
-import { deletionTag, StagedWrites } from './staged-writes.ts'
+import { StagedWrites } from './staged-writes.ts'
 
 const minSlabBytes = 16 * 1024
 const maxSlabBytes = 1024 * 1024
@@ -109,8 +110,9 @@ const noStorages = new Map<number, StorageWrites>()
 
 /** Versions are identified by numbers; -1 means none. */
 export class Overlay {
-  /** Bytes written, superseded versions included. */
+  /** Bytes and entries written, superseded versions included. */
   bytes = 0
+  entries = 0
   readonly #policy: SpillPolicy
   readonly #ceiling: WriteCeiling | undefined
   #storages = noStorages
@@ -280,6 +282,7 @@ export class Overlay {
     writes.hasValues ||= value !== undefined
     this.#at += length
     this.bytes += length
+    this.entries++
     return true
   }
 
@@ -309,6 +312,7 @@ export class Overlay {
       staged.open.add(key, keyLength, value, valueStart, valueEnd, Math.max(0, tag))
       staged.hasNewKeys = writes.hasValues = true
       this.bytes += length
+      this.entries++
       return true
     }
     if (staged !== undefined) {
@@ -346,6 +350,7 @@ export class Overlay {
       staged.open.add(key, keyLength, value ?? key, start, end, value === undefined ? deletionTag : 0)
       writes.hasValues ||= value !== undefined
       this.bytes += length
+      this.entries++
       return
     }
     const version = this.#next
@@ -371,6 +376,7 @@ export class Overlay {
     staged.seal()
     staged.hasNewKeys = true
     this.bytes += sorter.bytes
+    this.entries += sorter.count
   }
 
   #stagedOf(writes: StorageWrites): StagedWrites {

@@ -45,6 +45,12 @@ export class OwnWrites implements OverlayEntry {
       : new OwnWrites(overlay, storage, before, walk, staged)
   }
 
+  /** As `open`, for all of a storage's writes that are not staged. */
+  static unstaged(overlay: Overlay, storage: number): OwnWrites | undefined {
+    const walk = overlay.walk(storage)
+    return walk && new OwnWrites(overlay, storage, Number.POSITIVE_INFINITY, walk)
+  }
+
   /** Sets the fields to the current key's newest version: ROW, END, or WAIT for `ready()`. */
   current(): Step {
     const walk = this.#walk

@@ -2,6 +2,7 @@
 import {
   END,
   knobs,
+  type MemoryAccount,
   ROW,
   type Step,
   since,
@@ -14,30 +15,26 @@ import {
 } from '../../base/index.ts'
 import { copyOf, WriteSetBuilder } from '../../encoding/index.ts'
 import type { Io, Tasks } from '../../io/index.ts'
-import type { Engine } from '../../storage/index.ts'
+import { buildSegment, type Engine, type SortedWrites } from '../../storage/index.ts'
 import { compareRanges } from './key-table.ts'
 import { addToWriteSet, type Overlay } from './overlay.ts'
 import { OwnWrites } from './own-writes.ts'
+import { stagedParts } from './staged-parts.ts'
 
-export interface SortedWrites {
-  /** The first and the last key. */
-  readonly low: Uint8Array
-  readonly high: Uint8Array
-  /** A write set or an SSTable segment, without a timestamp. */
-  readonly writes: Uint8Array
-}
+export type { SortedWrites }
 
 /** Workers build segments while the next keys are merged. */
 const maxBuilding = 4
 
-interface Store {
+export interface PartStore {
   readonly io: Io
   readonly engine: Engine
   readonly versionGate: VersionGate
   readonly largeBytes: number
+  readonly memory: MemoryAccount
 }
 
-type BoundaryAfter = (key: Uint8Array) => Uint8Array | undefined
+export type BoundaryAfter = (key: Uint8Array) => Uint8Array | undefined
 
 class Pieces {
   readonly set = new WriteSetBuilder()
@@ -83,33 +80,53 @@ class Pieces {
   }
 }
 
-export function pieceBytesOf({ largeBytes }: Store): number {
+export function pieceBytesOf({ largeBytes }: PartStore): number {
   return Math.floor((largeBytes * 3) / 4)
 }
 
 /** @param boundaryAfter returns the exclusive upper bound for a piece that starts at a key */
 export async function* sortedWrites(
   overlay: Overlay,
-  store: Store,
+  store: PartStore,
   boundaryAfter?: BoundaryAfter,
 ): AsyncGenerator<SortedWrites, void, void> {
-  const { engine, io, versionGate } = store
+  const targetBytes = pieceBytesOf(store)
+  const storages = [...overlay.storages()].sort((a, b) => a - b)
+  let from = 0
+  for (const [i, storage] of storages.entries()) {
+    if ((overlay.staged(storage)?.bytes ?? 0) < knobs.minWorkerMergeParts * targetBytes) continue
+    yield* mergedHere(overlay, storages.slice(from, i), store, boundaryAfter)
+    yield* stagedParts(overlay, storage, store, targetBytes, takesSegments(store, storage), boundaryAfter)
+    from = i + 1
+  }
+  yield* mergedHere(overlay, storages.slice(from), store, boundaryAfter)
+}
+
+function takesSegments({ versionGate }: PartStore, storage: number): boolean {
+  return storage >= storageIds.firstUser && versionGate.allows(since.segments)
+}
+
+/** For storages whose keys are mostly in the overlay, which only this thread can read. */
+async function* mergedHere(
+  overlay: Overlay,
+  storages: readonly number[],
+  store: PartStore,
+  boundaryAfter: BoundaryAfter | undefined,
+): AsyncGenerator<SortedWrites, void, void> {
+  const { engine, io } = store
   const targetBytes = pieceBytesOf(store)
   const building: Promise<SortedWrites>[] = []
+  const tasks = io.scheduler.paced('preparing a large commit')
   let loadedStorage = -1
-  for await (const piece of writeSets(
-    overlay,
-    io.scheduler.paced('preparing a large commit'),
-    targetBytes,
-    boundaryAfter,
-  )) {
+  for await (const piece of writeSets(overlay, storages, tasks, targetBytes, boundaryAfter)) {
     const { low, high, writes } = piece
     const storage = storageOfKey(low)
     const isLarge = storage === loadedStorage || 4 * writes.length >= targetBytes
-    const isTable = storage >= storageIds.firstUser && storage === storageOfKey(high)
-    if (isLarge && isTable && versionGate.allows(since.segments) && engine.segmentOf !== undefined) {
+    const mayLoad = isLarge && storage === storageOfKey(high) && takesSegments(store, storage)
+    const format = mayLoad ? await engine.segmentFormat?.({ start: low, end: successor(high) }, overlay) : undefined
+    if (format !== undefined) {
       loadedStorage = storage
-      const built = engine.segmentOf(writes, { start: low, end: successor(high) })
+      const built = io.tasks.cpu(buildSegment, { writeSet: writes, format }, [writes.buffer])
       building.push(built.then((segment) => ({ low, high, writes: segment })))
       // The error is thrown when the segment's turn comes.
       building.at(-1)!.catch(() => {})
@@ -125,13 +142,14 @@ export async function* sortedWrites(
 /** A storage with many writes shares no write set with the next one, nor, if it is staged, with the one before. */
 async function* writeSets(
   overlay: Overlay,
+  storages: readonly number[],
   tasks: Pick<Tasks, 'yield'>,
   targetBytes: number,
   boundaryAfter: BoundaryAfter | undefined,
 ): AsyncGenerator<SortedWrites, void, void> {
   const pieces = new Pieces(targetBytes, boundaryAfter)
   let wasFull = false
-  for (const storage of [...overlay.storages()].sort((a, b) => a - b)) {
+  for (const storage of storages) {
     if (pieces.set.count > 0 && (wasFull || overlay.staged(storage) !== undefined)) yield pieces.take()
     wasFull = false
     const own = OwnWrites.open(overlay, storage)

@@ -6,6 +6,7 @@
 import { END, ROW, type Step, successor, WAIT } from '../../base/index.ts'
 import {
   compareKeys,
+  deletionTag,
   type ExternalSorter,
   RunCursor,
   RunMerge,
@@ -13,9 +14,6 @@ import {
   type Span,
 } from '../../storage/index.ts'
 import { compareRanges } from './key-table.ts'
-
-/** The tag of a record that deletes its key. */
-export const deletionTag = 0xffff_ffff
 
 export function isDeletion(record: RunCursor): boolean {
   return record.tag === deletionTag
@@ -143,6 +141,13 @@ export class StagedWrites {
   scan(span: Span, before: number, reverse: boolean): StagedScan | undefined {
     const sorters = this.#readable(span, before).map(({ sorter }) => sorter)
     return sorters.length === 0 ? undefined : new StagedScan(sorters, span, reverse)
+  }
+
+  /** Ends the last batch, and returns the runs of all. */
+  async runs(): Promise<SortedRun[]> {
+    this.seal()
+    for (const { sorter } of this.#batches) while (sorter.pending !== undefined) await sorter.pending
+    return this.#batches.flatMap(({ sorter }) => sorter.runs)
   }
 
   /** Drops the batches that follow the overlay's version `mark`. */

@@ -118,6 +118,21 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     if (this.tails !== undefined && timestamp > (this.tailOf(key)?.at ?? maxTimestamp)) this.#unlocked.locked.add(text)
   }
 
+  /** Whether `lockRow` asks the leaseholder for the key's lock. */
+  isLockedByRequest(key: Uint8Array): boolean {
+    return !this.#hasReadStale && !this.isMade(key) && this.tailOf(key) === undefined
+  }
+
+  /** Records a lock of a run (lock-runs.ts). Returns its id, or -1 if the transaction has held it before. */
+  noteRunLock(key: Uint8Array, mode: number, at: Timestamp): number {
+    const { rowLocks } = this
+    const id = rowLocks.large ? rowLocks.internKey(key, key.length) : rowLocks.intern(this.text(key))
+    if (rowLocks.mode(id) >= mode) return -1
+    this.#keepHistory(at)
+    this.noteLock(id, mode, at)
+    return id
+  }
+
   protected nextStatement(): void {
     this.current.reads.keep()
     if (this.isolation === 'read committed' && this.statement > 1) this.current = new Snapshot(this)
@@ -288,7 +303,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
       this.fixSnapshot(true) === WAIT
     )
       return -1
-    return this.locks.latest(key, since, false)?.timestamp ?? -1
+    return this.locks.runs?.newest(key) || (this.locks.latest(key, since, false)?.timestamp ?? -1)
   }
 
   protected scanSnapshot(span: Span, reverse: boolean, program: ScanProgram | undefined): EngineCursor {

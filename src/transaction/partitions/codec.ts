@@ -62,7 +62,7 @@ const policies = ['wait', 'nowait', 'skip'] as const
 
 export const span = struct<Span>({ start: block, end: maybe(block) })
 export const spanChecks = listOf(struct<SpanCheck>({ start: block, end: maybe(block), at: i64 }))
-const ownerId = struct<OwnerId>({ node: u32, session: i64 })
+export const ownerId = struct<OwnerId>({ node: u32, session: i64 })
 
 const policy: Codec<LockRequest['policy']> = {
   write: (out, value) => out.u8(policies.indexOf(value)),
@@ -103,7 +103,7 @@ export const readAnswer: Codec<ReadAnswer> = {
   },
 }
 
-const leaseId = struct<LeaseId>({ partition: varint, generation: varint, term: varint })
+export const leaseId = struct<LeaseId>({ partition: varint, generation: varint, term: varint })
 
 export const lockAnswer: Codec<LockAnswer> = {
   write(out, a) {

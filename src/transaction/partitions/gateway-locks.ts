@@ -12,6 +12,7 @@ import type { LockPolicy } from '../transaction.ts'
 import { ByteCache } from './byte-cache.ts'
 import type { Page } from './cluster-cursor.ts'
 import type { ClusterTransaction } from './cluster-transaction.ts'
+import type { GatewayRuns } from './gateway-runs.ts'
 import { LockLeases } from './lock-leases.ts'
 import type { WantedLock } from './request-batch.ts'
 import { type LockAnswer, type LockRequest, latestTimestamp, type Version } from './requests.ts'
@@ -32,6 +33,7 @@ export class GatewayLocks {
   /** Nodes that may hold row locks of the transaction. */
   readonly nodes = new Set<number>()
   readonly leases: LockLeases
+  runs: GatewayRuns | undefined
   /** How many more locks the current batch may acquire. */
   quota: number | undefined
   /** Rises when spare locks are released. */
@@ -102,6 +104,7 @@ export class GatewayLocks {
 
   /** @param ifExists see `LockRequest` */
   lock(key: Uint8Array, mode: number, policy: LockPolicy, ifExists?: boolean): Step {
+    if (this.runs?.holds(key, mode)) return ROW
     const transaction = this.#transaction
     const { rowLocks, run } = transaction
     const text = transaction.text(key)
@@ -217,6 +220,7 @@ export class GatewayLocks {
 
   /** Turns a held lock into a spare one. */
   release(text: string, mode: number, last: boolean): void {
+    this.runs?.forget()
     const answer = this.#heldVersion(text, undefined)
     this.#forgetVersion(text)
     this.#spare.set(text, { mode, answer })
@@ -244,6 +248,11 @@ export class GatewayLocks {
       this.noteLeaderOf(key)
     }
     store.routing.release(this.nodes, { owner, keys })
+  }
+
+  /** Call before the keys are locked again. */
+  cancelReleases(keys: readonly Uint8Array[]): void {
+    if (this.#released !== undefined) for (const key of keys) this.#released.delete(this.#transaction.text(key))
   }
 
   /** Repeats recent releases at `node`, or else at the keys' present leaseholders. */

@@ -6,6 +6,7 @@ import { type BatchedAccess, deferred, type WantedFetch, type WantedScan } from 
 import type { ByteCache } from './byte-cache.ts'
 import { type Page, pageName } from './cluster-cursor.ts'
 import type { ClusterTransaction } from './cluster-transaction.ts'
+import { GatewayRuns } from './gateway-runs.ts'
 import type { BatchRequest, LockItem, ScanItem } from './requests.ts'
 import { batchOperation, nearBatchOperation } from './routing.ts'
 import { firstScannedKey } from './scan-part.ts'
@@ -106,6 +107,12 @@ export class RequestBatch implements BatchedAccess {
 
   endLocking(): void {
     this.#transaction.locks.end()
+  }
+
+  lockRun(keys: readonly Uint8Array[], mode: number, ifUnchanged: boolean): Generator<Step, number, void> {
+    const { locks } = this.#transaction
+    locks.runs ??= new GatewayRuns(this.#transaction)
+    return locks.runs.lock(keys, mode, ifUnchanged)
   }
 
   forgetScans(): void {

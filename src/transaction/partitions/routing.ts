@@ -45,6 +45,7 @@ import { anchorEntry, recordEntry } from './entry.ts'
 import { feedRequest, feedResponse, serveClock, serveHistory, serveWatch } from './feed-service.ts'
 import { clockReading } from './leased-spans.ts'
 import type { Leaseholder } from './leaseholder.ts'
+import { lockRunRequest, lockRunResponse, serveLockRun } from './lock-runs.ts'
 import { Misrouted, OutcomeUnknown, Regroup } from './misrouted.ts'
 import { barrierRequest, barrierResponse, serveBarrier } from './read-barrier.ts'
 import type { ReleaseRequest } from './requests.ts'
@@ -122,6 +123,7 @@ export const unlockOperation = operation(28, unlockRequest, flag, (at, r) => at.
 export const clockOperation = operation(29, maybe(block), clockReading, (at, key) => at.leasedSpans.read(key))
 export const retakeOperation = operation(30, retakeRequest, retakeResponse, (at, r) => at.handover.retake(r))
 export const recallOperation = operation(31, block, nothing, (at, route) => at.handover.onRecall(decodeRoute(route)))
+export const lockRunOperation = operation(40, lockRunRequest, lockRunResponse, serveLockRun)
 const releaseOperation = operation(11, releaseRequest, nothing, (at, r) => at.locks.release(r))
 
 /** A node that holds every lease appends its clock to these responses, which saves the reader a clock round. */

@@ -87,6 +87,20 @@ export class RowLocks {
     return this.#lockAnswer(replica, key, this.#found, this.#hold(owner, text, mode, this.#host.clock.next()))
   }
 
+  /** Grants a lock unless another conflicts. The caller has checked the lease and the pending writes. */
+  tryLock(owner: LockOwner, key: Uint8Array, mode: number, now: Timestamp): boolean {
+    const locks = this.#held.get(owner)
+    if (locks?.large && this.grants === undefined && this.#rows.isUncontested(owner, key)) {
+      const id = locks.internKey(key, key.length)
+      locks.set(id, Math.max(mode, locks.mode(id)), locks.mode(id) < 0 ? now : locks.timestamp(id))
+      return true
+    }
+    const text = keyText(key, 0, key.length)
+    if (!this.#rows.tryAcquire(owner, text, mode)) return false
+    this.#hold(owner, text, mode, now)
+    return true
+  }
+
   /** Throws lock_not_available, deadlock_detected, Misrouted. */
   async lock(request: LockRequest): Promise<LockAnswer> {
     const owner = this.of(request.owner)

@@ -64,3 +64,11 @@ update item set shelf = shelf + 1 where id < 20
 delete from item where id between 10 and 500
 
 select count(*), sum(shelf), sum(length(note)) from item
+
+create table rack (id int primary key); insert into rack select generate_series(0, 9); create table tool (id int primary key, rack int references rack on delete cascade, tags int[]); create index on tool (rack); insert into tool select n, n % 10, array[n % 3] from generate_series(1, 60) n
+
+delete from rack where id < 5
+
+create index on tool using gin (tags)
+
+select count(*) from tool where tags @> '{1}'

@@ -193,7 +193,7 @@ export function indexDescriptor(
     indexes: [],
     rowType: 0,
     // What was chosen of an index is not of those that are made like it.
-    index: { ...info, build: undefined, clustered: undefined, replicaIdentity: undefined },
+    index: { ...info, build: undefined, postingLists: undefined, clustered: undefined, replicaIdentity: undefined },
   }
 }
 
@@ -346,7 +346,9 @@ function* fillEntries(
   const progress = new Progress(session.transaction(), 'create_index', 'CREATE INDEX', table.oid)
   progress.index = oid
   progress.enter('building index: scanning table', Math.round(session.catalog.statistics(table.oid)?.rows ?? 0))
-  const entries = new SortedBuild(session)
+  const terms = unordered instanceof TermWriter ? unordered : undefined
+  const mayList = replicationOf(table) === 'consensus' && session.database.store.versionGate.allows(since.postingLists)
+  const entries = new SortedBuild(session, terms, mayList)
   const index = unordered?.index ?? compiled
   const { columns, include } = index.access.info
   const key = new ByteWriter(64)
@@ -355,6 +357,10 @@ function* fillEntries(
       const unique = writer.writeEntryKey(x, index, values, row, 0, row.length)
       const value = writer.entryValue(x, index, values, row)
       if (unique >= 0) entries.add(writer.entryKey, value.slab, 0, value.length, unique)
+    } else if (terms !== undefined) {
+      key.reset()
+      key.raw(row)
+      if (terms.includes(x, writer, values)) entries.addTerms(x, values, key.slab, 4, row.length)
     } else
       for (const entry of unordered.entries(x, writer, values, row)) {
         key.reset()
@@ -369,15 +375,19 @@ function* fillEntries(
   }
   const only = index.needsRegisters ? undefined : [...columns.map((c) => c.column), ...include]
   try {
-    if (only !== undefined && (unordered === undefined || unordered instanceof TermWriter)) {
+    if (only !== undefined && (unordered === undefined || terms !== undefined)) {
       const cursor = session.transaction().cursor(rowSpan(before), { latest: 'locked' })
       const largeValues = new LargeValueReader(session.transaction(), session, access, 'latest', only, false)
-      const source = { x, access, writer, index, terms: unordered }
+      const source = { x, access, writer, index }
       yield* forEachBatch(session, cursor, largeValues, (batch) => entries.addBatch(batch, source, progress))
     } else yield* forEachRow(session, access, addRow, undefined, undefined, only)
     const repeated = yield* entries.write(progress)
     if (repeated !== undefined)
       yield* duplicated(session, writer, x, compiled.access, writer.rowKey(repeated, 0, repeated.length))
+    const built = session.catalog.relationOf(oid)
+    const postingLists = entries.hasLists || undefined
+    if (postingLists !== built.index!.postingLists)
+      session.change('relation', oid, { ...built, index: { ...built.index!, postingLists } })
   } finally {
     entries.close()
     progress.end()

@@ -3,6 +3,7 @@
  */
 import { ByteWriter } from '../../../encoding/index.ts'
 import type { Slab } from '../../../storage/index.ts'
+import type { EntrySink, TermSink, TermWriter } from '../../execute/modify/index-writer.ts'
 import { compareText } from '../../types/string/code-points.ts'
 
 const termBytes = 96
@@ -14,7 +15,29 @@ interface List {
   last: number
 }
 
+/** Makes an entry of each posting. */
+export function looseEntries(out: EntrySink): TermSink {
+  let key: ByteWriter
+  let prefixLength = 0
+  let slab: Slab
+  return {
+    begin(prefix, rows) {
+      key = prefix
+      prefixLength = prefix.length
+      slab = rows
+    },
+    add(start, end) {
+      key.length = prefixLength
+      key.words(slab, start, end)
+      out.add(key, slab, start, end)
+    },
+    end() {},
+  }
+}
+
 export class PostingLists {
+  /** Includes the rows that were drained. */
+  rowCount = 0
   /** The key suffixes of the rows, each after its u16 length. */
   readonly #rows = new ByteWriter(1 << 12)
   readonly #lists = new Map<string, List>()
@@ -29,6 +52,7 @@ export class PostingLists {
 
   /** The following terms are this row's. */
   beginRow(slab: Slab, suffixStart: number, suffixEnd: number): void {
+    this.rowCount++
     this.#row = this.#rows.length
     this.#rows.u16(suffixEnd - suffixStart)
     this.#rows.words(slab, suffixStart, suffixEnd)
@@ -49,24 +73,23 @@ export class PostingLists {
     else list.last = this.#postings[list.last + 1] = at
   }
 
-  /** Visits all entries in order, and yields after every thousand. The lists are empty afterwards. */
-  *drain(
-    beginTerm: (term: string) => void,
-    visit: (slab: Slab, suffixStart: number, suffixEnd: number) => void,
-  ): Generator<void, void, void> {
+  /** Passes all postings on in order, and yields after every thousand. The lists are empty afterwards. */
+  *drain(terms: TermWriter, sink: TermSink): Generator<void, void, void> {
     const { slab } = this.#rows
+    const { view } = slab
     const postings = this.#postings
     const visitFrom = (first: number, count: number): number => {
       let at = first
       for (; at >= 0 && count-- > 0; at = postings[at + 1])
-        visit(slab, postings[at] + 2, postings[at] + 2 + slab.view.getUint16(postings[at]))
+        sink.add(postings[at] + 2, postings[at] + 2 + view.getUint16(postings[at]))
       return at
     }
-    let terms = 0
+    let count = 0
     for (const term of [...this.#lists.keys()].sort(compareText)) {
-      beginTerm(term)
+      sink.begin(terms.prefixOf(term), slab)
       for (let at = this.#lists.get(term)!.first; (at = visitFrom(at, 1024)) >= 0; ) yield
-      if (++terms % 64 === 0) yield
+      sink.end()
+      if (++count % 64 === 0) yield
     }
     this.#lists.clear()
     this.#rows.reset()

@@ -1,19 +1,22 @@
 /** Fills a new index from an external sort of its entries, which also finds the duplicates of a unique one. */
 
-import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { END, knobs, type MemoryAccount, probe, ROW, type Step, sameBytes, WAIT, YIELD } from '../../../base/index.ts'
 import { type ByteWriter, copyOf } from '../../../encoding/index.ts'
 import {
-  compareAt,
   type EntryBatch,
   ExternalSorter,
+  findRepeats,
+  type RangeRepeats,
   type RunCursor,
   RunMerge,
+  RunRanges,
+  repeatsJob,
   type Slab,
 } from '../../../storage/index.ts'
 import { requireKeyLength } from '../../../transaction/index.ts'
 import { awaited } from '../../execute/awaited.ts'
 import type { Execution } from '../../execute/execution.ts'
-import type { TermWriter } from '../../execute/modify/index-writer.ts'
+import type { EntrySink, TermSink, TermWriter } from '../../execute/modify/index-writer.ts'
 import type { CompiledIndex, RowWriter } from '../../execute/modify/row-writer.ts'
 import type { Progress } from '../../execute/progress.ts'
 import type { TableAccess } from '../../execute/tables.ts'
@@ -22,31 +25,39 @@ import { UuidType } from '../../types/string/bytea.ts'
 import { TextType } from '../../types/string/text.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { ValueSlice } from '../../types/value-slice.ts'
-import { PostingLists } from './posting-lists.ts'
+import { looseEntries, PostingLists } from './posting-lists.ts'
 
 type Steps<T = void> = Generator<Step, T, void>
 
-/** An index without expressions or a predicate, and the table that it is built from. */
-interface PlainSource {
+/** An index, and the table that it is built from. */
+interface Source {
   readonly x: Execution
   readonly access: TableAccess
   readonly writer: RowWriter
   readonly index: CompiledIndex
-  /** Undefined for a B-tree. */
-  readonly terms: TermWriter | undefined
 }
 
-export class SortedBuild {
+export class SortedBuild implements EntrySink {
+  /** Whether the entries are posting lists. Final after `write`. */
+  hasLists = false
   readonly #session: DdlContext
   readonly #sorter: ExternalSorter
   readonly #postings = new PostingLists()
-  #terms: TermWriter | undefined
+  readonly #postingMemory: MemoryAccount
+  readonly #terms: TermWriter | undefined
+  readonly #mayList: boolean
+  #sink: TermSink | undefined
   #hasUniqueKeys = false
   #isAdopted = false
 
-  constructor(session: DdlContext) {
+  /** @param mayList every reader of the table knows posting lists */
+  constructor(session: DdlContext, terms: TermWriter | undefined, mayList: boolean) {
+    const { store } = session.transaction()
     this.#session = session
-    this.#sorter = new ExternalSorter(session.transaction().store)
+    this.#terms = terms
+    this.#mayList = mayList && knobs.postingLists && terms?.listWriter !== undefined
+    this.#sorter = new ExternalSorter(store)
+    this.#postingMemory = store.memory.child(store.memory.limit / 8)
     // A command that is cancelled while it waits is not resumed.
     session.block.open().onEnd(() => this.close())
   }
@@ -59,18 +70,14 @@ export class SortedBuild {
   }
 
   /** Adds the entries of a batch of rows to an index on plain columns, without copying the rows' keys. */
-  *addBatch(batch: EntryBatch, source: PlainSource, progress: Progress): Steps<boolean> {
+  *addBatch(batch: EntryBatch, source: Source, progress: Progress): Steps<boolean> {
     for (let from = 0; from < batch.count; ) {
       // A row may have thousands of terms.
-      const to = source.terms === undefined ? batch.count : Math.min(batch.count, from + 64)
-      if (source.terms === undefined) this.#addEntries(batch, source)
-      else this.#addTerms(batch, from, to, source, source.terms)
+      const to = this.#terms === undefined ? batch.count : Math.min(batch.count, from + 64)
+      if (this.#terms === undefined) this.#addEntries(batch, source)
+      else this.#addTermsOf(batch, from, to, source)
       progress.done += to - from
       from = to
-      const postings = this.#postings
-      this.#terms = source.terms
-      if (!postings.hasFewTerms || postings.bytes > this.#session.transaction().store.memory.limit / 8)
-        yield* this.#drain()
       const waiting = this.catchUp()
       if (waiting !== undefined) yield* waiting
       if (this.#session.sliceSpent) yield YIELD
@@ -78,46 +85,50 @@ export class SortedBuild {
     return true
   }
 
-  *#drain(): Steps {
-    let key: ByteWriter
-    let prefixLength = 0
-    const beginTerm = (term: string): void => {
-      key = this.#terms!.prefixOf(term)
-      prefixLength = key.length
+  *#drain(isLast: boolean): Steps {
+    const terms = this.#terms
+    if (terms === undefined) return
+    if (this.#sink === undefined) {
+      this.hasLists = this.#mayList && (!isLast || this.#postings.rowCount >= knobs.minListedRows)
+      if (this.hasLists) probe('postingLists')
+      this.#sink = this.hasLists ? terms.listWriter!(this) : looseEntries(this)
     }
-    const add = (slab: Slab, start: number, end: number): void => {
-      key.length = prefixLength
-      key.words(slab, start, end)
-      this.add(key, slab, start, end)
-    }
-    for (const _ of this.#postings.drain(beginTerm, add)) {
-      const waiting = this.catchUp()
-      if (waiting !== undefined) yield* waiting
+    for (const _ of this.#postings.drain(terms, this.#sink)) {
+      const { backlog } = this.#sorter
+      if (backlog !== undefined) yield* awaited(this.#session, backlog)
       if (this.#session.sliceSpent) yield YIELD
     }
+    this.#postingMemory.resize(0)
   }
 
-  #addTerms(batch: EntryBatch, from: number, to: number, { x, access, index }: PlainSource, terms: TermWriter): void {
+  #addTermsOf(batch: EntryBatch, from: number, to: number, { x, access, index }: Source): void {
     const { slabs, keyStart, keyEnd, valueStart } = batch
     const { columns } = index.access.info
     const values: Value[] = new Array(access.types.length).fill(null)
-    let i = from
-    let slab = slabs[0]
-    const addTerm = (term: Value): void => {
-      if (typeof term === 'string') return this.#postings.add(term)
-      const key = terms.prefixOf(term)
-      key.words(slab, keyStart[i] + 4, keyEnd[i])
-      this.add(key, slab, keyStart[i] + 4, keyEnd[i])
-    }
-    for (; i < to; i++) {
-      slab = slabs[batch.slab[i]]
+    for (let i = from; i < to; i++) {
+      const slab = slabs[batch.slab[i]]
       for (const { column } of columns) values[column - 1] = access.read(column, slab.bytes, slab.view, valueStart[i])
-      this.#postings.beginRow(slab, keyStart[i] + 4, keyEnd[i])
-      terms.forEachTerm(x, values, addTerm)
+      this.addTerms(x, values, slab, keyStart[i] + 4, keyEnd[i])
     }
   }
 
-  #addEntries(batch: EntryBatch, { x, access, writer, index }: PlainSource): void {
+  /** Adds a row that satisfies the predicate. If an expression is suspended, it has added nothing. */
+  addTerms(x: Execution, values: readonly Value[], slab: Slab, suffixStart: number, suffixEnd: number): void {
+    const terms = this.#terms!
+    const all = terms.termsOf(x, values)
+    this.#postings.beginRow(slab, suffixStart, suffixEnd)
+    for (let i = 0; i < all.length; i++) {
+      const term = all[i]
+      if (typeof term === 'string') this.#postings.add(term)
+      else {
+        const key = terms.prefixOf(term)
+        key.words(slab, suffixStart, suffixEnd)
+        this.add(key, slab, suffixStart, suffixEnd)
+      }
+    }
+  }
+
+  #addEntries(batch: EntryBatch, { x, access, writer, index }: Source): void {
     const { slabs, keyStart, keyEnd, valueStart } = batch
     const { info, codec } = index.access
     const { current, positions } = access
@@ -152,6 +163,10 @@ export class SortedBuild {
 
   /** Returns the steps to take before more entries are added, if there are any. */
   catchUp(): Steps | undefined {
+    if (this.#terms !== undefined) {
+      this.#postingMemory.resize(this.#postings.bytes)
+      if (!this.#postings.hasFewTerms || this.#postingMemory.isExhausted) return this.#drain(false)
+    }
     const { backlog } = this.#sorter
     return backlog && awaited(this.#session, backlog)
   }
@@ -160,13 +175,13 @@ export class SortedBuild {
   *write(progress: Progress): Steps<Uint8Array | undefined> {
     const sorter = this.#sorter
     const tx = this.#session.transaction()
-    yield* this.#drain()
+    yield* this.#drain(true)
     progress.enter('building index: sorting live tuples', sorter.count)
     sorter.finish()
     while (sorter.pending !== undefined) yield* awaited(this.#session, sorter.pending)
     progress.enter('building index: loading tuples in tree', sorter.count)
-    const duplicate = this.#hasUniqueKeys ? yield* this.#merge(progress, differsFromLast()) : undefined
-    if (duplicate !== undefined) return copyOf(duplicate.slab.bytes, duplicate.keyEnd, duplicate.valueEnd)
+    const duplicate = this.#hasUniqueKeys ? yield* this.#findDuplicate(progress) : undefined
+    if (duplicate !== undefined) return duplicate
     const isLarge = sorter.bytes > tx.store.largeBytes
     const first = yield* this.#merge(progress, ({ slab, keyStart, keyEnd, valueEnd }) => {
       tx.put(copyOf(slab.bytes, keyStart, keyEnd), slab.bytes, keyEnd, valueEnd)
@@ -175,6 +190,34 @@ export class SortedBuild {
     if (first !== undefined) tx.overlay.adopt(sorter, tx.statement)
     this.#isAdopted = first !== undefined
     return undefined
+  }
+
+  /** Workers merge the runs range by range. Returns the value of the first entry that repeats a unique prefix. */
+  *#findDuplicate(progress: Progress): Steps<Uint8Array | undefined> {
+    const session = this.#session
+    const { io, largeBytes } = session.transaction().store
+    const ranges = new RunRanges(this.#sorter.runs)
+    const searches: Promise<RangeRepeats>[] = []
+    let previous: Uint8Array = new Uint8Array(0)
+    for (;;) {
+      const start = yield* awaited(session, ranges.firstKey())
+      if (start !== undefined) {
+        const range = yield* awaited(session, ranges.take(ranges.endAfter(start, 4 * largeBytes)))
+        const isSmall = range.records.length < knobs.minWorkerSortBytes
+        const search = isSmall
+          ? Promise.resolve(repeatsJob(range, () => {}))
+          : io.tasks.cpu(findRepeats, range, [range.records.buffer])
+        // The error is thrown when the range's turn comes.
+        search.catch(() => {})
+        if (searches.push(search) < knobs.maxMergingRanges) continue
+      }
+      if (searches.length === 0) return undefined
+      const { first, last, isRepeated, count } = yield* awaited(session, searches.shift()!)
+      if (previous.length > 0 && sameBytes(previous, first.prefix)) return first.value
+      if (isRepeated) return last.value
+      previous = last.prefix
+      progress.done += count
+    }
   }
 
   /** Visits the entries in order. Returns the one for which `visit` returned false. */
@@ -191,6 +234,7 @@ export class SortedBuild {
   }
 
   close(): void {
+    this.#postingMemory.close()
     if (!this.#isAdopted) this.#sorter.close()
   }
 }
@@ -198,19 +242,4 @@ export class SortedBuild {
 /** Whether a `ValueSlice` of a stored value can stand for it. A collation or a subtype has keys of its own. */
 function takesSlices({ encode, encodeKey }: Type): boolean {
   return [TextType.prototype, UuidType.prototype].some((type) => encode === type.encode && encodeKey === type.encodeKey)
-}
-
-/** Returns a test of whether an entry's unique prefix differs from that of the entry before it. */
-function differsFromLast(): (record: RunCursor) => boolean {
-  let last: Slab | undefined
-  let lastStart = 0
-  let lastTag = 0
-  return ({ slab, keyStart, tag }) => {
-    const differs =
-      tag === 0 || tag !== lastTag || compareAt(slab.view, keyStart, tag, last!.view, lastStart, tag) !== 0
-    last = slab
-    lastStart = keyStart
-    lastTag = tag
-    return differs
-  }
 }

@@ -12,6 +12,7 @@ import type { Type, Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import { isDry } from '../speculation.ts'
 import { RowSerializer } from '../spill.ts'
+import { type BatchedCheck, KeyBatch, type KeyCheck, mayBatch } from './key-batch.ts'
 
 type Checking = Generator<Step, void, void>
 
@@ -23,6 +24,9 @@ export interface Check {
   block?: CheckBlock
   /** Its deferrable constraint, until the end of the statement has decided whether to defer it. */
   deferrable?: Deferrable | undefined
+  /** Set if a batch may run it. */
+  batched?: KeyCheck | undefined
+  values?: readonly Value[]
 }
 
 /** A check of one row. All that differs between rows is in `values`. */
@@ -31,6 +35,7 @@ export interface RowCheck {
   readonly constraint: Deferrable | undefined
   readonly values: readonly Value[]
   readonly prefetches: boolean
+  readonly batched?: KeyCheck | undefined
   run(x: Execution, values: readonly Value[]): Checking
   /** The types of the values, and a name shared by the checks whose `run` does the same. */
   shape(): { readonly name: string; readonly types: readonly Type[] }
@@ -48,9 +53,11 @@ export function queueCheck(x: Execution, row: RowCheck): void {
   x.afterStatement.push(check)
 }
 
-function checkOf({ run, prefetches }: RowCheck, values: readonly Value[]): Check {
+function checkOf({ run, prefetches, batched }: RowCheck, values: readonly Value[]): Check {
   const check: Check = (x) => run(x, values)
   check.prefetches = prefetches
+  check.batched = batched
+  check.values = values
   return check
 }
 
@@ -143,6 +150,8 @@ export function* runChecks(x: Execution): Checking {
 function* runQueue(x: Execution, queue: (Check | undefined)[]): Checking {
   let window: Check[] = []
   let item = 0
+  /** The checks below this position have been considered for a batch. */
+  let batchEnd = 0
   const dryRun = (y: Execution, i: number): Checking => window[i](y)
   const prefetcher = x.tx.prefetcher({ locking: true, dryRun })
   try {
@@ -152,6 +161,18 @@ function* runQueue(x: Execution, queue: (Check | undefined)[]): Checking {
       const check = queue[i]
       if (check === undefined) continue
       if (x.spent) yield YIELD
+      if (check.batched !== undefined && i >= batchEnd) {
+        batchEnd = i + 1
+        while (batchEnd < end && queue[batchEnd]?.batched !== undefined) batchEnd++
+        if (mayBatch(x, batchEnd - i)) {
+          prefetcher?.finish()
+          item = window.length
+          if (yield* new KeyBatch(x, queue.slice(i, batchEnd) as BatchedCheck[], prefetcher).run()) {
+            queue.fill(undefined, i, batchEnd)
+            continue
+          }
+        }
+      }
       if (prefetcher !== undefined && check.prefetches) {
         if (item === window.length) {
           window = queue

@@ -3,6 +3,8 @@
  * child has it, or takes its children along (CASCADE, SET NULL, SET DEFAULT).
  *
  * Checks run when the statement ends, or at commit when deferred. They read newest versions, own writes included.
+ *
+ * Not here: running many checks as one sorted batch (key-batch.ts).
  */
 
 import { DbError, knobs, ROW, sameBytes, WAIT } from '../../../base/index.ts'
@@ -29,6 +31,7 @@ import { checkedInput } from '../user-calls.ts'
 import { moveIn, moveOut, routeRow } from './cascade-moves.ts'
 import { queueCheck } from './checks.ts'
 import { hasOrphan, isCovered } from './periods.ts'
+import { QueuedParents } from './queued-parents.ts'
 import type { TableTriggers } from './triggers.ts'
 
 export interface Reference {
@@ -96,7 +99,7 @@ function keyValues(columns: readonly number[], values: readonly Value[]): Value[
  * A key of one table's columns in the types of another's, which may differ (bigint and integer, date and timestamp).
  * Undefined when no values of those types equal it.
  */
-function keyAs(
+export function keyAs(
   x: Execution,
   key: readonly Value[],
   from: RelationDescriptor,
@@ -137,13 +140,17 @@ export function checkParentsLater(
   if (descriptor.foreignKeysDisabled || x.session.cachedSettings.isReplica) return
   for (const c of descriptor.constraints) {
     if (c.type !== 'f' || c.notEnforced || (before !== undefined && sameKey(child, c.columns, before, values))) continue
+    const queued = isDry(x) || c.period ? undefined : QueuedParents.of(x)
+    if (queued?.add(x, child, c, values) === false) continue
     queueCheck(x, {
       constraint: c,
+      batched: c.period ? undefined : { kind: 'parent', table: child, constraint: c },
       values: keyValues(c.columns, values),
       prefetches: true,
       run: (y, key) => checkRemaining(y, descriptor, c, key),
       shape: () => ({ name: `parent ${c.oid}`, types: c.columns.map((n) => child.types[n - 1]) }),
     })
+    queued?.noteQueued(x)
   }
 }
 
@@ -164,7 +171,7 @@ function* checkRemaining(x: Execution, child: RelationDescriptor, c: Constraint,
 }
 
 /** Locks a table across a foreign key, with its partitions. An UPDATE has not locked it beforehand (plan/plan.ts). */
-function* lockRelated(x: Execution, table: number, mode: number): Writing {
+export function* lockRelated(x: Execution, table: number, mode: number): Writing {
   if (isDry(x)) return
   while (x.tx.lockTable(String(table), mode) === WAIT) {
     x.blocker = x.tx.blocker
@@ -174,7 +181,11 @@ function* lockRelated(x: Execution, table: number, mode: number): Writing {
 }
 
 /** The table as it is now, if it still has the constraint. */
-function tableWith(x: Execution, table: RelationDescriptor, { oid }: Constraint): RelationDescriptor | undefined {
+export function tableWith(
+  x: Execution,
+  table: RelationDescriptor,
+  { oid }: Constraint,
+): RelationDescriptor | undefined {
   const now = x.session.catalog.relation(table.oid)
   return now === table || now?.constraints.some((c) => c.oid === oid) ? now : undefined
 }
@@ -323,9 +334,14 @@ export function checkChildrenLater(
     // An equal key satisfies NO ACTION. The other actions also follow a change of spelling.
     if (values !== undefined && (onUpdate === 'a' ? sameKey : identicalKey)(parent, columns, before, values)) continue
     const deleted = values === undefined
+    const action = deleted ? onDelete : onUpdate
+    const kind = action === 'a' || action === 'r' ? 'no child' : deleted && action === 'c' ? 'cascade' : undefined
+    const { child, constraint } = ref
     queueCheck(x, {
       // Only NO ACTION may be put off to the commit.
-      constraint: (deleted ? onDelete : onUpdate) === 'a' ? ref.constraint : undefined,
+      constraint: action === 'a' ? constraint : undefined,
+      batched:
+        kind === undefined || constraint.period ? undefined : { kind, table: parent, child, constraint, writerOf },
       values: [...keyValues(columns, before), ...keyValues(columns, values ?? [])],
       prefetches: true,
       run: (y, keys) =>
@@ -405,7 +421,7 @@ function* parentChanged(
   triggers.finish(x, event)
 }
 
-function statementTriggers(x: Execution, ref: Reference, writerOf: WriterOf): TableTriggers | undefined {
+export function statementTriggers(x: Execution, ref: Reference, writerOf: WriterOf): TableTriggers | undefined {
   return cascadeWriter(x, declaringTable(x, ref).oid, writerOf).options.triggers
 }
 

@@ -1,6 +1,7 @@
 /** Maintenance of the indexes that are not ordered. row-writer.ts maintains the ordered ones, which enforce uniqueness. */
 
 import { ByteWriter } from '../../../encoding/index.ts'
+import type { Slab } from '../../../storage/index.ts'
 import { keyText } from '../../../transaction/index.ts'
 import { isDeleteOnly } from '../../catalog/descriptors.ts'
 import type { Value } from '../../types/type.ts'
@@ -22,6 +23,8 @@ export interface IndexWriter {
   /** Also runs in dry runs, where it may read but must not write. `after.key` is `before.key` unless the key changed. */
   update(x: Execution, table: RowWriter, before: RowVersion, after: RowVersion): Writing
   delete(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): void
+  /** Replaces `delete` in an index that has to read first. Also runs in dry runs. */
+  deleteWaiting?(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): Writing
 }
 
 /** Maintains an index whose entries follow from the row alone. The value of each entry is the row key suffix. */
@@ -40,10 +43,15 @@ export abstract class EntryWriter implements IndexWriter {
     return (exprs[i] === undefined ? row[access.info.columns[i].column - 1] : exprs[i](x, row)) ?? null
   }
 
-  entries(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): Uint8Array[] {
+  /** Whether the row satisfies the predicate. The index's expressions can be evaluated afterwards. */
+  includes(x: Execution, table: RowWriter, row: readonly Value[]): boolean {
     const { predicate, needsRegisters } = this.index
     if (needsRegisters) table.load(x, row)
-    return predicate === undefined || predicate(x, row) === true ? this.entriesOf(x, row, key) : []
+    return predicate === undefined || predicate(x, row) === true
+  }
+
+  entries(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): Uint8Array[] {
+    return this.includes(x, table, row) ? this.entriesOf(x, row, key) : []
   }
 
   insert(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array, isNew = false): void {
@@ -52,10 +60,15 @@ export abstract class EntryWriter implements IndexWriter {
   }
 
   *update(x: Execution, table: RowWriter, before: RowVersion, { row, key }: RowVersion): Writing {
-    if (isDry(x)) return
+    if (!isDry(x))
+      this.replace(x, this.entries(x, table, before.row, before.key), this.entries(x, table, row, key), key)
+  }
+
+  /** Writes the difference between a row's entries. */
+  protected replace(x: Execution, before: readonly Uint8Array[], after: readonly Uint8Array[], key: Uint8Array): void {
     const text = (entry: Uint8Array): string => keyText(entry, 0, entry.length)
-    const stale = new Map(this.entries(x, table, before.row, before.key).map((entry) => [text(entry), entry]))
-    for (const entry of this.entries(x, table, row, key))
+    const stale = new Map(before.map((entry) => [text(entry), entry]))
+    for (const entry of after)
       if (!stale.delete(text(entry)) && !isDeleteOnly(this.index.access.info)) x.tx.put(entry, key, 4, key.length)
     for (const entry of stale.values()) x.tx.delete(entry)
   }
@@ -66,7 +79,20 @@ export abstract class EntryWriter implements IndexWriter {
 }
 
 /** Returns the distinct terms that a non-NULL value of an index column is filed under. */
-export type Terms = (value: Value, column: number) => Iterable<Value>
+export type Terms = (value: Value, column: number) => readonly Value[]
+
+/** Takes the entries of an index build. */
+export interface EntrySink {
+  add(key: ByteWriter, value: Slab, valueStart: number, valueEnd: number): void
+}
+
+/** Turns the rows of each term, which come in key order, into entries. */
+export interface TermSink {
+  /** @param rows holds the key suffixes that `add` names */
+  begin(prefix: ByteWriter, rows: Slab): void
+  add(suffixStart: number, suffixEnd: number): void
+  end(): void
+}
 
 /**
  * Maintains an index with one entry per term and row. A term has the first of the method's `keyTypes`.
@@ -83,21 +109,24 @@ export class TermWriter extends EntryWriter {
   }
 
   protected entriesOf(x: Execution, row: readonly Value[], key: Uint8Array): Uint8Array[] {
-    const entries: Uint8Array[] = []
-    this.forEachTerm(x, row, (term) => {
+    return this.termsOf(x, row).map((term) => {
       const entry = this.prefixOf(term)
       entry.range(key, 4, key.length)
-      entries.push(entry.copy())
+      return entry.copy()
     })
-    return entries
   }
 
-  /** Visits a row's terms. It ignores the predicate. */
-  forEachTerm(x: Execution, row: readonly Value[], visit: (term: Value) => void): void {
+  /** Defined if a build may store posting lists. It then sets `IndexInfo.postingLists`. */
+  listWriter?(out: EntrySink): TermSink
+
+  /** Returns a row's terms. It ignores the predicate. */
+  termsOf(x: Execution, row: readonly Value[]): readonly Value[] {
+    let terms: readonly Value[] | undefined
     for (let i = 0; i < this.index.access.info.columns.length; i++) {
       const value = this.columnValue(x, row, i)
-      if (value !== null) for (const term of this.#terms(value, i)) visit(term)
+      if (value !== null) terms = terms?.concat(this.#terms(value, i)) ?? this.#terms(value, i)
     }
+    return terms ?? []
   }
 
   /** Returns the key of a term's entries without their suffix, in a writer that the next call reuses. */

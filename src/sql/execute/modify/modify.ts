@@ -12,7 +12,7 @@ import { checkChildrenLater, checkParentsLater, type WriterOf } from '../constra
 import type { RowKeeper, TableTriggers, TriggerEvent } from '../constraints/triggers.ts'
 import { type Eval, type Execution, evaluate, type NodeDescription, Operator, patiently } from '../execution.ts'
 import { readFoundRow } from '../large-values.ts'
-import { Lookahead } from '../lookahead.ts'
+import { Lookahead, type LookaheadOptions } from '../lookahead.ts'
 import type { Computation } from '../operators/basic.ts'
 import { IndexScan } from '../scan/index-scan.ts'
 import { relationOf } from '../scan/scan.ts'
@@ -22,6 +22,7 @@ import { markMoved } from './moved-rows.ts'
 import { concurrent, isBacklogged, latest, newest } from './row-locks.ts'
 import { copyRow, type RowVersions } from './row-versions.ts'
 import type { RowWriter, Writing } from './row-writer.ts'
+import { locksOtherKeys } from './write-inputs.ts'
 
 export interface ModifyOptions {
   readonly writer?: RowWriter
@@ -100,9 +101,18 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
     this.#returned = Number.POSITIVE_INFINITY
     if (x.tx.isRemote() && this.#rows === this.input && this.options.writer?.locks !== false) {
       const single = this.options.writer?.locksSeveralKeys
-      this.#rows = new Lookahead(this.input, { kind: 'write', single, work: [(y) => this.#dryRun(y)] })
+      this.#rows = new Lookahead(this.input, {
+        kind: 'write',
+        single,
+        rowLock: this.rowLock(),
+        work: [(y) => this.#dryRun(y)],
+      })
     }
     this.#rows.open(x)
+  }
+  /** See `LookaheadOptions.rowLock`. */
+  protected rowLock(): LookaheadOptions['rowLock'] {
+    return undefined
   }
   *#dryRun(x: Execution): Writing {
     if (!(yield* this.write(x))) return
@@ -351,12 +361,27 @@ export interface ChangeOptions extends WriteOptions {
   /** UPDATE: the columns assigned, and their values. */
   readonly columns: readonly number[]
   readonly values: readonly Eval[]
+  /** Set if no expression of the statement calls code that may lock. */
+  readonly isSelfContained?: boolean
+}
+
+/** @param assigned undefined for a deletion */
+function onlyRowLock(options: ChangeOptions, mode: number, assigned?: readonly number[]): LookaheadOptions['rowLock'] {
+  const { isSelfContained, triggers, writer, key } = options
+  const hasTriggers = triggers?.has('before', assigned === undefined ? 'delete' : 'update')
+  return isSelfContained && !hasTriggers && !locksOtherKeys(writer.options, assigned)
+    ? { register: key, mode }
+    : undefined
 }
 
 export class Update extends Write<ChangeOptions> {
   constructor(input: Operator, options: ChangeOptions) {
     super(input, options)
     lockAsFound(input, forNoKeyUpdate)
+  }
+
+  protected override rowLock(): LookaheadOptions['rowLock'] {
+    return onlyRowLock(this.options, forNoKeyUpdate, this.options.columns)
   }
 
   /** @param decided the locked row as BEFORE triggers have left it, where they have run already */
@@ -419,6 +444,10 @@ export class Delete extends Write<ChangeOptions> {
   constructor(input: Operator, options: ChangeOptions) {
     super(input, options)
     lockAsFound(input, forUpdate)
+  }
+
+  protected override rowLock(): LookaheadOptions['rowLock'] {
+    return onlyRowLock(this.options, forUpdate)
   }
 
   *write(x: Execution): Writing<boolean> {

@@ -44,28 +44,9 @@ import type { IndexWriter } from './index-writer.ts'
 import { markMoved } from './moved-rows.ts'
 import { type LargeValues, RowEncoder, type RowFormat } from './row-encoder.ts'
 import { latest, latestEntry, lock, newest } from './row-locks.ts'
+import { assignsAny, type Inputs, isUnconstrained, unchanged } from './write-inputs.ts'
 
 export type Writing<T = void> = Generator<Step, T, void>
-
-/** The attribute numbers that an index or a generated column is computed from. 0 is the whole row. */
-export type Inputs = readonly number[]
-
-/** Values that an update has not assigned are the same objects. */
-function unchanged(inputs: Inputs, before: readonly Value[], after: readonly Value[]): boolean {
-  for (let i = 0; i < inputs.length; i++)
-    if (inputs[i] <= 0 || !Object.is(before[inputs[i] - 1], after[inputs[i] - 1])) return false
-  return true
-}
-
-/** Whether the index's entries are written without a look at other rows. */
-function isUnconstrained({ access: { info } }: CompiledIndex): boolean {
-  return !info.unique && !info.deferrable && info.build === undefined
-}
-
-function assignsAny(assigned: readonly number[], column: number, inputs: Inputs): boolean {
-  for (let i = 0; i < assigned.length; i++) if (assigned[i] === column || inputs.includes(assigned[i])) return true
-  return false
-}
 
 export interface CompiledIndex {
   readonly access: IndexAccess
@@ -153,13 +134,21 @@ export class RowWriter {
     this.#format = format
     const { indexes, unordered, exclusions } = options
     this.#suspending = [...indexes, ...unordered.map((w) => w.index), ...exclusions].filter((i) => i.suspends)
-    this.#deletionWaits = this.#suspending.length > 0 || indexes.some(({ access }) => access.info.build !== undefined)
+    this.#deletionWaits =
+      this.#suspending.length > 0 ||
+      indexes.some(({ access }) => access.info.build !== undefined) ||
+      unordered.some((index) => index.deleteWaiting !== undefined)
     this.#secondaryIndexes = new Set([...indexes, ...exclusions].map(({ access }) => access.descriptor.oid))
   }
 
   /** Whether `delete` reads only the columns of keys and indexes. Rows that leave the cluster are published whole. */
   get deletesByKey(): boolean {
     return this.#format === 2
+  }
+
+  /** Whether nothing shows the order in which rows are deleted, and `delete` waits for no other transaction. */
+  get deletesInAnyOrder(): boolean {
+    return this.deletesByKey && !this.#deletionWaits && this.options.triggers === undefined
   }
 
   /** Rows are locked before they are changed. */
@@ -640,8 +629,10 @@ export class RowWriter {
 
   *deleteEntries(x: Execution, key: Uint8Array, values: readonly Value[]): Writing {
     const building = this.options.indexes.filter((i) => i.access.info.build)
-    if (isDry(x) && building.length === 0) return
+    const waiting = this.options.unordered.filter((i) => i.deleteWaiting !== undefined)
+    if (isDry(x) && building.length + waiting.length === 0) return
     if (this.#suspending.length > 0) yield* this.#indexing(x, values)
+    for (const index of waiting) yield* index.deleteWaiting!(x, this, values, key)
     for (const index of building) {
       const entry = this.indexEntry(x, index, values, key)
       if (entry !== undefined && (yield* this.#owns(x, entry, key))) x.tx.delete(entry.key)
@@ -649,14 +640,15 @@ export class RowWriter {
     if (!isDry(x)) this.#deleteEntries(x, key, values, false)
   }
 
-  /** Deletes a row's entries, except those in ordered indexes that are being built. @param goes the row is deleted too */
+  /** Deletes a row's entries, except those that `deleteEntries` waits for. @param goes the row is deleted too */
   #deleteEntries(x: Execution, key: Uint8Array, values: readonly Value[], goes = true): void {
     const { indexes, unordered, exclusions } = this.options
     const isFirst = goes && indexes.length > 0 && isUnwritten(x, key)
     for (let i = 0; i < indexes.length; i++)
       if (!indexes[i].access.info.build && this.writeEntryKey(x, indexes[i], values, key, 0, key.length) >= 0)
         x.tx.delete(this.entryKey.buffer, this.entryKey.length, isFirst)
-    for (let i = 0; i < unordered.length; i++) unordered[i].delete(x, this, values, key)
+    for (let i = 0; i < unordered.length; i++)
+      if (unordered[i].deleteWaiting === undefined) unordered[i].delete(x, this, values, key)
     for (let i = 0; i < exclusions.length; i++) deleteExcluded(x, this, exclusions[i], values, key)
   }
 

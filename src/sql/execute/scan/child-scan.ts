@@ -44,7 +44,7 @@ export class ChildScan {
     this.#table = table
     this.#columns = columns
     this.#key = key
-    this.#index = [table.primary, ...table.indexes].find((i) => i !== undefined && !i.info.build && covers(i, columns))
+    this.#index = childIndex(table, columns)
     x.session.service(UsageCounters).scansOf((this.#index ?? table).descriptor.oid).count++
     this.#cursor = x.tx.cursor(this.#span(), options)
   }
@@ -126,6 +126,11 @@ export class ChildScan {
   close(): void {
     this.#cursor.close()
   }
+}
+
+/** Returns an index whose keys begin with the columns, in any order. */
+export function childIndex(table: TableAccess, columns: readonly number[]): IndexAccess | undefined {
+  return [table.primary, ...table.indexes].find((i) => i !== undefined && !i.info.build && covers(i, columns))
 }
 
 function covers(index: IndexAccess, columns: readonly number[]): boolean {

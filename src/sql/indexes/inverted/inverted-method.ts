@@ -1,10 +1,10 @@
 /** The inverted index method: GIN, and GiST over tsvector, hstore and trigrams. tokens.ts has the layout. */
 
-import { TermWriter } from '../../execute/modify/index-writer.ts'
 import type { IndexMethod } from '../../methods/index-method.ts'
 import { typeOf } from '../../plan/expressions/compile.ts'
 import { hstoreOid, textOid } from '../../types/oids.ts'
 import { invertedPaths } from './inverted-path.ts'
+import { InvertedWriter, ListedWriter } from './inverted-writer.ts'
 import { entryTokens, isInvertedInGist, isScalarInGin, tokensOf } from './tokens.ts'
 
 export const invertedMethod: IndexMethod = {
@@ -31,6 +31,7 @@ export const invertedMethod: IndexMethod = {
       const type = typeOf(scope, column.type)
       return tokensOf(type, column.opclass, type.element === 0 ? undefined : typeOf(scope, type.element))
     })
-    return new TermWriter(index, (value, column) => entryTokens(tokens[column](value), column))
+    const Writer = index.access.info.postingLists ? ListedWriter : InvertedWriter
+    return new Writer(index, (value, column) => entryTokens(tokens[column](value), column))
   },
 }

@@ -9,6 +9,7 @@ import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import type { EngineCursor, Span } from '../../../storage/index.ts'
 import { keyText } from '../../../transaction/index.ts'
 import type { Execution } from '../../execute/execution.ts'
+import type { ChunkReader } from './list-format.ts'
 
 /** The suffix of a row's key. */
 export interface Suffix {
@@ -17,13 +18,25 @@ export interface Suffix {
   end: number
 }
 
-function compare(a: Suffix, bytes: Uint8Array, start: number, end: number): number {
+export function compare(a: Suffix, bytes: Uint8Array, start: number, end: number): number {
   const length = Math.min(a.end - a.start, end - start)
   for (let i = 0; i < length; i++) {
     const difference = a.bytes[a.start + i] - bytes[start + i]
     if (difference !== 0) return difference
   }
   return a.end - a.start - (end - start)
+}
+
+/** A list's first batch has been requested from another node already. */
+export function maySeek(x: Execution, reads: number, target: Suffix): boolean {
+  return target.end > target.start && (reads > 0 || !x.tx.isRemote('read'))
+}
+
+export function keyOf(prefix: Uint8Array, { bytes, start, end }: Suffix): Uint8Array {
+  const key = new Uint8Array(prefix.length + end - start)
+  key.set(prefix)
+  for (let i = start; i < end; i++) key[prefix.length + i - start] = bytes[i]
+  return key
 }
 
 function order(a: Suffix, b: Suffix): number {
@@ -122,7 +135,8 @@ export class TokenPostings extends Postings {
           isDense || x.tx.isRemote('read')
             ? Math.min(knobs.maxPostingBatch, 4 * this.#limit)
             : Math.max(minBatch, this.#limit >> 2)
-      if (target.end > target.start && !this.#endsJustBefore(target)) this.#cursor.seek(this.#keyOf(target))
+      if (maySeek(x, this.reads, target) && !this.#endsJustBefore(target))
+        this.#cursor.seek(keyOf(this.#span.start, target))
       this.#isReading = true
     }
     const step = this.#cursor!.next(this.#limit)
@@ -149,14 +163,6 @@ export class TokenPostings extends Postings {
     )
   }
 
-  #keyOf({ bytes, start, end }: Suffix): Uint8Array {
-    const prefix = this.#span.start
-    const key = new Uint8Array(prefix.length + end - start)
-    key.set(prefix)
-    for (let i = start; i < end; i++) key[prefix.length + i - start] = bytes[i]
-    return key
-  }
-
   close(): void {
     this.#cursor?.close()
   }
@@ -171,9 +177,12 @@ export class PrefixPostings extends Postings {
   #sorted: string[] | undefined
   #at = 0
   #memory = 0
+  readonly #chunk: ChunkReader | undefined
 
-  constructor(span: Span) {
+  /** @param chunk set if the span holds posting lists */
+  constructor(span: Span, chunk?: ChunkReader) {
     super()
+    this.#chunk = chunk
     this.#span = span
   }
 
@@ -181,7 +190,7 @@ export class PrefixPostings extends Postings {
     while (this.#sorted === undefined) {
       if (x.spent) return YIELD
       this.#cursor ??= x.tx.cursor(this.#span)
-      const step = this.#cursor.next()
+      const step = this.#cursor.next(this.#chunk && knobs.maxChunkBatch)
       x.blocker = this.#cursor
       if (step === WAIT) return WAIT
       if (step === END) this.#sorted = [...this.#found].sort()
@@ -196,10 +205,19 @@ export class PrefixPostings extends Postings {
 
   #collect(x: Execution, { batch }: EngineCursor): void {
     this.reads++
-    const before = this.#found.size
-    for (let i = 0; i < batch.count; i++)
-      this.#found.add(keyText(batch.slabs[batch.slab[i]].bytes, batch.valueStart[i], batch.valueEnd[i]))
-    const bytes = (this.#found.size - before) * (64 + batch.valueEnd[0] - batch.valueStart[0])
+    const chunk = this.#chunk
+    let bytes = 0
+    const add = (from: Uint8Array, start: number, end: number): void => {
+      const { size } = this.#found
+      if (this.#found.add(keyText(from, start, end)).size > size) bytes += 64 + end - start
+    }
+    for (let i = 0; i < batch.count; i++) {
+      const slab = batch.slabs[batch.slab[i]]
+      if (chunk === undefined) add(slab.bytes, batch.valueStart[i], batch.valueEnd[i])
+      else
+        for (chunk.open(slab.bytes, batch.valueStart[i], batch.valueEnd[i]); chunk.next(); )
+          add(chunk.bytes, 0, chunk.end)
+    }
     this.#memory += bytes
     x.grow(bytes)
   }

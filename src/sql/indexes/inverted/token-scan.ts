@@ -1,10 +1,13 @@
 /** The keys of the rows that a search finds in an inverted index, in key order. */
 import { knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
-import { prefixEnd, type Span } from '../../../storage/index.ts'
+import { prefixEnd } from '../../../storage/index.ts'
+import type { WantedScan } from '../../../transaction/index.ts'
 import type { Execution, NodeDescription } from '../../execute/execution.ts'
 import { KeyScan, keyScanDescription } from '../../execute/scan/key-scan.ts'
 import type { IndexAccess } from '../../execute/tables.ts'
+import { ChunkReader, chunkPrefix, markSpan } from './list-format.ts'
+import { ListPostings } from './list-postings.ts'
 import { Intersection, KeptSuffix, type Postings, PrefixPostings, TokenPostings, Union } from './postings.ts'
 import type { TokenQuery, TokenSearch } from './token-query.ts'
 
@@ -47,20 +50,30 @@ export class TokenScan extends KeyScan {
   /** The first entries of all tokens are requested from other nodes together. */
   #start(x: Execution): void {
     const { query, isExact } = this.#search(x)
-    const spans: Span[] = []
+    const first: WantedScan[] = []
+    const onDrop = (): void => void (this.isExact = false)
     this.isExact = isExact
     this.#firstBatch = Math.min(knobs.maxPostingBatch, Math.max(16, x.tx.isRemote('read') ? this.rowGoal : 0))
-    this.#postings = this.#postingsOf(query, spans, () => (this.isExact = false))
-    if (spans.length > 1) for (const span of spans) x.tx.want({ span, limit: this.#firstBatch })
+    this.#postings = this.#postingsOf(query, false, first, onDrop)
+    if (this.#index.info.postingLists) {
+      const marks = markSpan(this.#index.descriptor.storage)
+      const listed = this.#postingsOf(query, true, first, onDrop)
+      const current = new Intersection([listed], [new TokenPostings(marks, this.#firstBatch)], undefined, false)
+      first.push({ span: marks, limit: this.#firstBatch })
+      this.#postings = new Union([this.#postings, current])
+    }
+    if (first.length > 1) for (const scan of first) x.tx.want(scan)
   }
 
-  #postingsOf(query: TokenQuery, spans: Span[], onDrop: (() => void) | undefined): Postings {
-    if (query.kind === 'any') return new Union(query.parts.map((part) => this.#postingsOf(part, spans, onDrop)))
+  /** Searches the posting lists or the loose entries. No row has tokens in both. */
+  #postingsOf(query: TokenQuery, inLists: boolean, first: WantedScan[], onDrop: (() => void) | undefined): Postings {
+    if (query.kind === 'any')
+      return new Union(query.parts.map((part) => this.#postingsOf(part, inLists, first, onDrop)))
     if (query.kind === 'all') {
-      const lists = query.parts.map((part) => this.#postingsOf(part, spans, onDrop))
+      const lists = query.parts.map((part) => this.#postingsOf(part, inLists, first, onDrop))
       return new Intersection(
         lists,
-        query.without.map((part) => this.#postingsOf(part, spans, undefined)),
+        query.without.map((part) => this.#postingsOf(part, inLists, first, undefined)),
         onDrop,
         onDrop !== undefined && !this.isExact,
       )
@@ -69,11 +82,13 @@ export class TokenScan extends KeyScan {
     this.#index.codec.start(key)
     this.#index.codec.write(0, query.token, key)
     // A text's key ends with a zero byte.
-    const start = query.kind === 'prefix' ? key.copy().subarray(0, -1) : key.copy()
+    if (query.kind === 'prefix') key.length--
+    const start = inLists ? chunkPrefix(key.copy()) : key.copy()
     const span = { start, end: prefixEnd(start) }
-    if (query.kind === 'prefix') return new PrefixPostings(span)
-    spans.push(span)
-    return new TokenPostings(span, this.#firstBatch)
+    if (query.kind === 'prefix') return new PrefixPostings(span, inLists ? new ChunkReader() : undefined)
+    const limit = inLists ? Math.min(knobs.maxChunkBatch, 1 + (this.#firstBatch >> 5)) : this.#firstBatch
+    first.push({ span, limit })
+    return inLists ? new ListPostings(span, limit) : new TokenPostings(span, limit)
   }
 
   close(x: Execution): void {

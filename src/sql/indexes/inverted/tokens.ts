@@ -1,5 +1,6 @@
 /**
- * Inverted indexes (GIN): what a document, an array, a tsvector or a text is looked up by, as short texts, each an entry of its own.
+ * Inverted indexes (GIN): what a document, an array, a tsvector or a text is looked up by, as short texts. Each is a loose entry,
+ * unless a build has put it into a posting list (list-format.ts).
  *
  *   storage id │ token │ tail of the row's key  →  tail of the row's key
  *

@@ -339,8 +339,10 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   if (!hasMembers) scope.carried = { entry: modify.target, columns: () => carriedColumns(catalog, query, access) }
   const from = planFrom(scope)
   const uses = new Set([key, ...registers])
+  let suspends = false
   const values = query.targets.map((t) => {
     const c = compile(scope, t.expr)
+    suspends ||= c.suspends === true
     for (const u of c.uses) uses.add(u)
     return c.eval
   })
@@ -372,6 +374,7 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
     recheck,
     columns,
     values,
+    isSelfContained: !suspends && !computations?.some((c) => c.suspends),
   })
   const own = () => options(makeWriter(scope, modify.target, access))
   const { command } = query

@@ -19,8 +19,69 @@ const ofSegments = plantsOf('test/sql/bulk-load.test.ts', /one node builds the b
 const ofFlushes = plantsOf('src/storage/lsm/faults.test.ts', /a flush needs no space/)
 const ofChanges = plantsOf('test/sql/set-writes.test.ts', /sorted index changes/)
 const ofBlocking = plantsOf('test/sql/set-writes.test.ts', /large statements block/)
+const ofBatches = plantsOf('test/sql/key-batches.test.ts', /batches give the rows|a batch /)
+const ofRuns = plantsOf('test/sql/key-batches.test.ts', /a lock run stops/)
+const ofMerges = plantsOf('test/sql/set-writes.test.ts', /workers merge the entries/)
+const ofRanges = plantsOf('src/storage/sort/run-ranges.test.ts', /ranges of any size/)
+const ofOverlying = plantsOf('test/sql/set-writes.test.ts', /goes to level 0/)
 
 export const bulkPlants: readonly Plant[] = [
+  ofMerges(
+    'duplicate-between-ranges',
+    'A build accepts a duplicate whose entries two workers have read.',
+    'sql/ddl/index/sorted-build.ts',
+    'previous = last.prefix',
+    '',
+  ),
+  ofRanges(
+    'staged-key-not-hidden',
+    'A commit writes a staged key after the later write that hides it.',
+    'storage/sort/range-jobs.ts',
+    'hides = rank === 0 && ends[0] > 0',
+    '',
+  ),
+  ofBatches(
+    'batch-keeps-later-locks',
+    'A cascade waits for a child while it holds the locks of later ones.',
+    'sql/execute/constraints/key-batch.ts',
+    'x.tx.unlockSince(locks)',
+    '',
+  ),
+  ofBatches(
+    'batch-misses-absent-parent',
+    'A batch accepts a key whose parent lies between two others and is gone.',
+    'sql/execute/scan/merge-lookup.ts',
+    'this.hasMisses ||= !this.#hadEntry(record)',
+    '',
+  ),
+  ofBatches(
+    'batch-reorders-checks',
+    'The checks of deleted children run in the order of their keys.',
+    'sql/execute/constraints/sorted-cascade.ts',
+    'a.position - b.position || a.rank - b.rank',
+    '0',
+  ),
+  ofBatches(
+    'batch-deletes-unseen-child',
+    'A cascade under REPEATABLE READ deletes a row that is newer than its snapshot.',
+    'sql/execute/constraints/sorted-cascade.ts',
+    '? maxTimestamp : tx.snapshot',
+    '? maxTimestamp : maxTimestamp',
+  ),
+  ofRuns(
+    'lock-run-passes-changed-row',
+    'A lock run reports a row as unchanged that a commit has changed.',
+    'transaction/partitions/lock-runs.ts',
+    'const areUnchanged = unchangedSince === 0',
+    'const areUnchanged = unchangedSince >= 0',
+  ),
+  ofOverlying(
+    'overlying-load-below-flush',
+    'The SSTable of a large commit is ordered below the flush that preceded it.',
+    'storage/lsm/lsm-engine.ts',
+    '({ level: 0, meta: { ...meta, age } })',
+    '({ level: 0, meta })',
+  ),
   ofChanges(
     'second-change-staged',
     'The index entries of a row that the transaction has changed before are staged again.',

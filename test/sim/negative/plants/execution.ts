@@ -4,6 +4,28 @@ import type { Plant } from '../plant.ts'
 
 export const executionPlants: readonly Plant[] = [
   {
+    name: 'listed-row-not-marked',
+    breaks: 'A changed row keeps its postings in the lists of an inverted index.',
+    edits: [
+      {
+        file: 'sql/indexes/inverted/inverted-writer.ts',
+        find: 'if (isListed) x.tx.put(',
+        replace: 'if (isListed && fresh.length === 0) x.tx.put(',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/posting-lists.test.ts',
+    guards: /follow changes to listed rows/,
+  },
+  {
+    name: 'listed-row-keeps-common-tokens',
+    breaks: 'An update of a listed row writes only its new tokens, although its mark voids the others.',
+    edits: [{ file: 'sql/indexes/inverted/inverted-writer.ts', find: 'isListed ? [] : stale', replace: 'stale' }],
+    wishes: {},
+    test: 'test/sql/posting-lists.test.ts',
+    guards: /follow changes to listed rows/,
+  },
+  {
     name: 'compiled-logic-forgets-null',
     breaks: 'Generated AND and OR take NULL for a boolean.',
     edits: [
@@ -104,7 +126,7 @@ export const executionPlants: readonly Plant[] = [
     breaks: 'An update skips an index of which only one input stays.',
     edits: [
       {
-        file: 'sql/execute/modify/row-writer.ts',
+        file: 'sql/execute/modify/write-inputs.ts',
         find: 'for (let i = 0; i < inputs.length; i++)',
         replace: 'for (let i = 1; i < inputs.length; i++)',
       },

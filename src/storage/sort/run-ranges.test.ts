@@ -1,0 +1,64 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { setKnobs } from '../../base/index.ts'
+import { ByteWriter, WriteSetReader } from '../../encoding/index.ts'
+import { writeSetOf } from '../lsm/table-segment.ts'
+import { deletionTag, partsJob } from './range-jobs.ts'
+import { RunRanges } from './run-ranges.ts'
+import { SortedRun } from './sorted-run.ts'
+
+const keyOf = (n: number): Buffer => Buffer.from([0, 0, 0x40, 0, n >> 8, n])
+
+function recordsOf(numbers: readonly number[], value: number | undefined): Uint8Array {
+  const out = new ByteWriter()
+  for (const n of numbers) {
+    out.u16(6)
+    out.u32(value === undefined ? 0 : 1)
+    out.u32(value === undefined ? deletionTag : 0)
+    out.raw(keyOf(n))
+    if (value !== undefined) out.u8(value)
+  }
+  return out.copy()
+}
+
+test('ranges of any size yield each key once and in order, and the first run hides the others', async (t) => {
+  setKnobs({ sortedRunBlockBytes: 100 })
+  t.after(() => setKnobs())
+  const all = Array.from({ length: 600 }, (_, n) => n)
+  const runOf = (n: number): number => (n < 100 ? 0 : ((n * n) % 3) + (n > 500 ? 2 : 0))
+  const runs = [0, 1, 2, 3].map((number) => {
+    const run = new SortedRun()
+    run.extend(
+      recordsOf(
+        all.filter((n) => runOf(n) === number),
+        number,
+      ),
+    )
+    return run
+  })
+  for (const [bytes, format] of [
+    [1, undefined],
+    [700, { codec: 'lz4', blockBytes: 256 }],
+    [1e6, undefined],
+  ] as const) {
+    const ranges = new RunRanges(runs)
+    const found: [number, number][] = []
+    for (let start = await ranges.firstKey(); start !== undefined; start = await ranges.firstKey()) {
+      const end = ranges.endAfter(start, bytes)
+      const deleted = all.filter(
+        (n) => n % 7 === 0 && keyOf(n).compare(start) >= 0 && !(end && keyOf(n).compare(end) >= 0),
+      )
+      const range = await ranges.take(end, recordsOf(deleted, undefined))
+      for (const { low, high, writes } of partsJob({ ...range, partBytes: 200, format }, () => {})) {
+        const from = found.length
+        for (const set = new WriteSetReader(writeSetOf(writes)); set.next(); )
+          found.push([256 * set.bytes[set.keyEnd - 2] + set.bytes[set.keyEnd - 1], set.bytes[set.valueStart] ?? -1])
+        assert.deepEqual([Buffer.from(low), Buffer.from(high)], [keyOf(found[from][0]), keyOf(found.at(-1)![0])])
+      }
+    }
+    assert.deepEqual(
+      found,
+      all.map((n) => [n, n % 7 === 0 ? -1 : runOf(n)]),
+    )
+  }
+})

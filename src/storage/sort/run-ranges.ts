@@ -1,0 +1,112 @@
+/** Divides sorted runs by key into ranges that workers can merge. It copies blocks, and reads only the records at each boundary. */
+import type { Slab } from '../engine.ts'
+import { compareKeys } from '../key-order.ts'
+import { compareAt } from '../lsm/order.ts'
+import { RunMerge } from './run-merge.ts'
+import { recordEnd, recordHeader, SortedRun } from './sorted-run.ts'
+import { slabOf } from './spill-file.ts'
+
+/** The records of one range, run after run. */
+export interface RunRange {
+  readonly records: Uint8Array
+  /** The offset after each run. */
+  readonly ends: readonly number[]
+}
+
+interface Position {
+  readonly run: SortedRun
+  block: number
+  offset: number
+  /** The block, once it has been read. */
+  slab: Slab | undefined
+}
+
+export class RunRanges {
+  readonly #positions: Position[]
+  /** The blocks of all runs by their first keys. */
+  readonly #blocks: SortedRun['blocks']
+  #nextBlock = 0
+
+  constructor(runs: readonly SortedRun[]) {
+    this.#positions = runs.map((run) => ({ run, block: 0, offset: 0, slab: undefined }))
+    this.#blocks = runs.flatMap(({ blocks }) => blocks).sort((a, b) => compareKeys(a.firstKey, b.firstKey))
+  }
+
+  /** Returns the lowest key that has not been taken, or undefined at the end. */
+  async firstKey(): Promise<Uint8Array | undefined> {
+    let least: Uint8Array | undefined
+    for (const position of this.#positions) {
+      const { run, block, offset } = position
+      if (block === run.blocks.length) continue
+      const slab = offset === 0 ? undefined : await this.#open(position)
+      const start = offset + recordHeader
+      const key = slab?.bytes.subarray(start, start + slab.view.getUint16(offset)) ?? run.blocks[block].firstKey
+      if (least === undefined || compareKeys(key, least) < 0) least = key
+    }
+    return least && new Uint8Array(least)
+  }
+
+  /** Returns the exclusive end of a range of about `bytes` that begins at the key. Undefined means all the rest. */
+  endAfter(start: Uint8Array, bytes: number): Uint8Array | undefined {
+    const blocks = this.#blocks
+    while (this.#nextBlock < blocks.length && compareKeys(blocks[this.#nextBlock].firstKey, start) < 0)
+      this.#nextBlock++
+    for (let i = this.#nextBlock, sum = 0; i < blocks.length; sum += blocks[i++].length)
+      if (sum >= bytes && compareKeys(blocks[i].firstKey, start) > 0) return blocks[i].firstKey
+    return undefined
+  }
+
+  /** Copies the records below `end`. @param first sorted records that form the first run */
+  async take(end: Uint8Array | undefined, first: Uint8Array = new Uint8Array(0)): Promise<RunRange> {
+    const parts = [first]
+    const ends = [first.length]
+    let length = first.length
+    const bound = end && slabOf(end)
+    for (const position of this.#positions) {
+      const { blocks, lastKey } = position.run
+      while (
+        position.block < blocks.length &&
+        (end === undefined || compareKeys(blocks[position.block].firstKey, end) < 0)
+      ) {
+        const { bytes, view } = await this.#open(position)
+        const size = blocks[position.block].length
+        const isWhole = end === undefined || compareKeys(blocks[position.block + 1]?.firstKey ?? lastKey, end) < 0
+        let at = isWhole ? size : position.offset
+        while (at < size && compareAt(view, at + recordHeader, view.getUint16(at), bound!.view, 0, end!.length) < 0)
+          at = recordEnd(view, at)
+        parts.push(bytes.subarray(position.offset, at))
+        length += at - position.offset
+        position.offset = at
+        if (at < size) break
+        position.block++
+        position.offset = 0
+        position.slab = undefined
+      }
+      ends.push(length)
+    }
+    const records = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer)
+    for (let i = 0, at = 0; i < parts.length; at += parts[i++].length) records.set(parts[i], at)
+    return { records, ends }
+  }
+
+  async #open(position: Position): Promise<Slab> {
+    const { slab, position: offset, length } = position.run.blocks[position.block]
+    position.slab ??= slab ?? (await position.run.file!.load(offset, length))
+    return position.slab
+  }
+}
+
+/** On the worker: returns the merge of a range, and the count of its records. */
+export function mergeOf({ records, ends }: RunRange): { merge: RunMerge; count: number } {
+  const runs = ends.flatMap((end, i) => {
+    const start = ends[i - 1] ?? 0
+    if (end === start) return []
+    const run = new SortedRun()
+    run.extend(records.subarray(start, end))
+    return [run]
+  })
+  return {
+    merge: new RunMerge(runs),
+    count: runs.flatMap(({ blocks }) => blocks).reduce((sum, { count }) => sum + count, 0),
+  }
+}

@@ -8,12 +8,7 @@ import { compareText } from '../../types/string/code-points.ts'
 
 const termBytes = 96
 const postingBytes = 8
-
-/** The first and the last posting of a term. */
-interface List {
-  readonly first: number
-  last: number
-}
+const chunkItems = 8192
 
 /** Makes an entry of each posting. */
 export function looseEntries(out: EntrySink): TermSink {
@@ -35,69 +30,96 @@ export function looseEntries(out: EntrySink): TermSink {
   }
 }
 
+/** Postings are appended in the order of their rows, and grouped by a counting sort. */
 export class PostingLists {
   /** Includes the rows that were drained. */
   rowCount = 0
   /** The key suffixes of the rows, each after its u16 length. */
   readonly #rows = new ByteWriter(1 << 12)
-  readonly #lists = new Map<string, List>()
-  /** Pairs of a position in `#rows` and the term's next posting, or -1. */
-  #postings = new Int32Array(1 << 12)
+  readonly #ids = new Map<string, number>()
+  /** By term id: the number of its postings. */
+  #counts: number[] = []
+  /** For each row: the complement of its position in `#rows`, and then the ids of its terms. */
+  readonly #chunks: Int32Array[] = []
+  #chunk: Int32Array = new Int32Array(0)
+  #at = 0
   #length = 0
-  #row = 0
 
   get bytes(): number {
-    return this.#rows.length + termBytes * this.#lists.size + (postingBytes * this.#length) / 2
+    return this.#rows.length + termBytes * this.#ids.size + postingBytes * this.#length
   }
 
   /** The following terms are this row's. */
   beginRow(slab: Slab, suffixStart: number, suffixEnd: number): void {
     this.rowCount++
-    this.#row = this.#rows.length
+    this.#push(~this.#rows.length)
     this.#rows.u16(suffixEnd - suffixStart)
     this.#rows.words(slab, suffixStart, suffixEnd)
   }
 
   add(term: string): void {
-    const at = this.#length
-    if (at === this.#postings.length) {
-      const grown = new Int32Array(2 * at)
-      grown.set(this.#postings)
-      this.#postings = grown
-    }
-    this.#postings[at] = this.#row
-    this.#postings[at + 1] = -1
-    this.#length += 2
-    const list = this.#lists.get(term)
-    if (list === undefined) this.#lists.set(term, { first: at, last: at })
-    else list.last = this.#postings[list.last + 1] = at
+    let id = this.#ids.get(term)
+    if (id === undefined) this.#ids.set(term, (id = this.#counts.push(0) - 1))
+    this.#counts[id]++
+    this.#push(id)
   }
 
-  /** Passes all postings on in order, and yields after every thousand. The lists are empty afterwards. */
+  #push(item: number): void {
+    if (this.#at === this.#chunk.length) {
+      this.#chunks.push((this.#chunk = new Int32Array(chunkItems)))
+      this.#at = 0
+    }
+    this.#chunk[this.#at++] = item
+    this.#length++
+  }
+
+  /** Passes all postings on in order, and yields after every few thousand. The lists are empty afterwards. */
   *drain(terms: TermWriter, sink: TermSink): Generator<void, void, void> {
     const { slab } = this.#rows
-    const { view } = slab
-    const postings = this.#postings
-    const visitFrom = (first: number, count: number): number => {
-      let at = first
-      for (; at >= 0 && count-- > 0; at = postings[at + 1])
-        sink.add(postings[at] + 2, postings[at] + 2 + view.getUint16(postings[at]))
-      return at
+    const counts = this.#counts
+    const next = new Int32Array(counts.length)
+    for (let id = 1; id < counts.length; id++) next[id] = next[id - 1] + counts[id - 1]
+    const grouped = new Int32Array(this.#length)
+    let row = 0
+    for (const chunk of this.#chunks.splice(0)) {
+      row = distribute(chunk === this.#chunk ? chunk.subarray(0, this.#at) : chunk, row, next, grouped)
+      yield
     }
-    let count = 0
-    for (const term of [...this.#lists.keys()].sort(compareText)) {
+    let passed = 0
+    for (const term of [...this.#ids.keys()].sort(compareText)) {
+      const id = this.#ids.get(term)!
       sink.begin(terms.prefixOf(term), slab)
-      for (let at = this.#lists.get(term)!.first; (at = visitFrom(at, 1024)) >= 0; ) yield
+      for (let at = next[id] - counts[id]; at < next[id]; at += 1024) {
+        passOn(grouped, at, Math.min(next[id], at + 1024), slab.view, sink)
+        if (at + 1024 < next[id]) yield
+      }
       sink.end()
-      if (++count % 64 === 0) yield
+      if (++passed % 16 === 0) yield
     }
-    this.#lists.clear()
+    this.#ids.clear()
+    this.#counts = []
     this.#rows.reset()
-    this.#length = 0
+    this.#chunk = new Int32Array(0)
+    this.#at = this.#length = 0
   }
 
   /** Whether the terms are still few enough to sort within one time slice or so. */
   get hasFewTerms(): boolean {
-    return this.#lists.size < 32_768
+    return this.#ids.size < 32_768
   }
+}
+
+/** Appends each posting's row to its term's part of `grouped`. Returns the row that the chunk ends in. */
+function distribute(chunk: Int32Array, firstRow: number, next: Int32Array, grouped: Int32Array): number {
+  let row = firstRow
+  for (let i = 0; i < chunk.length; i++) {
+    const item = chunk[i]
+    if (item < 0) row = ~item
+    else grouped[next[item]++] = row
+  }
+  return row
+}
+
+function passOn(grouped: Int32Array, from: number, to: number, rows: DataView, sink: TermSink): void {
+  for (let i = from; i < to; i++) sink.add(grouped[i] + 2, grouped[i] + 2 + rows.getUint16(grouped[i]))
 }

@@ -13,6 +13,7 @@ import type { Execution } from '../execution.ts'
 import { isDry } from '../speculation.ts'
 import { RowSerializer } from '../spill.ts'
 import { type BatchedCheck, KeyBatch, type KeyCheck, mayBatch } from './key-batch.ts'
+import { QueuedParents } from './queued-parents.ts'
 
 type Checking = Generator<Step, void, void>
 
@@ -145,6 +146,7 @@ export function* runChecks(x: Execution): Checking {
     x.startSlice()
   }
   x.afterStatement.length = 0
+  QueuedParents.release(x)
 }
 
 function* runQueue(x: Execution, queue: (Check | undefined)[]): Checking {

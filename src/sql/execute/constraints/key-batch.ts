@@ -266,7 +266,8 @@ export class KeyBatch {
       const keys: Uint8Array[] = []
       for (; keys.length < knobs.maxLockRunRows && merge.current() === ROW; merge.advance())
         keys.push(copyOf(merge.record.slab.bytes, merge.record.keyStart, merge.record.keyEnd))
-      if (tx.isRemote('lock') && (yield* this.#prefetcher!.lockRun(x, keys, mode, false)) < keys.length) return false
+      const prefetcher = tx.isRemote('lock') ? this.#prefetcher : undefined
+      if (prefetcher !== undefined && (yield* prefetcher.lockRun(x, keys, mode, false)) < keys.length) return false
       for (const key of keys) {
         let locked: Step
         while ((locked = tx.lockRow(key, mode, 'skip')) === WAIT) {

@@ -37,14 +37,8 @@ export class QueuedParents {
   add(x: Execution, table: TableAccess, { oid, columns }: Constraint, row: readonly Value[]): boolean {
     const isAtEnd =
       this.#last !== undefined && x.afterStatement.at(-1) === this.#last && x.queuedChecks === this.#queued
-    if (
-      this.#bytes > 0 &&
-      (!isAtEnd || this.#bytes > Math.min(knobs.maxQueuedParentBytes, x.session.cachedSettings.statementMemory / 16))
-    ) {
-      x.shrink(this.#bytes)
-      this.#keys = new KeyTable()
-      this.#bytes = 0
-    }
+    const most = Math.min(knobs.maxQueuedParentBytes, x.session.cachedSettings.statementMemory / 16)
+    if (!isAtEnd || this.#bytes > most) this.#clear(x)
     // With other checks between them, the keys would only be added and dropped.
     if (!isAtEnd) return true
     out.reset()
@@ -61,6 +55,20 @@ export class QueuedParents {
     this.#bytes += out.length + bytesPerKey
     x.grow(out.length + bytesPerKey)
     return true
+  }
+
+  /** Call when the queue has run. */
+  static release(x: Execution): void {
+    if (x.queuedChecks < knobs.minDistinctParentChecks) return
+    const parents: QueuedParents | undefined = x.shared.get(QueuedParents)
+    if (parents !== undefined) parents.#clear(x)
+  }
+
+  #clear(x: Execution): void {
+    if (this.#bytes === 0) return
+    x.shrink(this.#bytes)
+    this.#keys = new KeyTable()
+    this.#bytes = 0
   }
 
   noteQueued(x: Execution): void {

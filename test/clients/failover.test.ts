@@ -1,6 +1,6 @@
 /** Transparent failover of `createPool` and the client: lost commits, replays, and sessions that move. */
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
+import { type EventEmitter, once } from 'node:events'
 import { test } from 'node:test'
 import { until } from '../wait.ts'
 import { startGateways } from './two-gateways.ts'
@@ -9,6 +9,11 @@ const accounts = `create table account (id int primary key, n int not null, note
   insert into account values (1, 0), (2, 0)`
 const pay = 'update account set n = n + 1 where id = 1 returning n, note'
 const balance = 'select n from account where id = 1'
+
+/** Resolves to the error that ends a session, and rejects if the session goes on. */
+async function endOf(session: EventEmitter): Promise<{ code: string; message: string }> {
+  return (await once(session, 'error', { signal: AbortSignal.timeout(60_000) }))[0]
+}
 
 test('a lost response to a commit is rebuilt, and the write happens once', async (t) => {
   const { session, client, cuts, value } = await startGateways(t, accounts)
@@ -207,14 +212,14 @@ for (const event of ['drain', 'crash'] as const) {
     for (const [text] of states) {
       const pooled = await gateways.session()
       await pooled.query(text)
-      errors.push(once(pooled, 'error'))
+      errors.push(endOf(pooled))
     }
     const [released, db] = [await gateways.session(), await gateways.client()]
     await released.query('select pg_advisory_lock(2); create temporary table brief (n int) on commit drop')
     await released.query('select pg_advisory_unlock(2)')
     await db.query('select pg_advisory_lock(3)')
     await (event === 'drain' ? gateways.first.stop(60_000) : gateways.crash())
-    for (const [i, [error]] of (await Promise.all(errors)).entries()) assert.match(error.message, states[i][1])
+    for (const [i, error] of (await Promise.all(errors)).entries()) assert.match(error.message, states[i][1])
     await released.query('select 1')
     await assert.rejects(
       db.transaction((tx) => tx.query('select 1')),
@@ -228,7 +233,7 @@ test('a session that has turned its reports off does not move with an old state'
   const { session, crash } = await startGateways(t)
   const pooled = await session()
   await pooled.query("set lattice.track_session = off; set app.tenant = '7'")
-  const [[error]] = await Promise.all([once(pooled, 'error'), crash()])
+  const [error] = await Promise.all([endOf(pooled), crash()])
   assert.deepEqual([error.code, error.message.includes('track_session')], ['08003', true])
 })
 
@@ -252,6 +257,8 @@ test('a listener moves without missing a notification, and fails in a crash', as
   void first.stop(60_000).then(() => (isStopped = true))
   while (!isStopped) await admin.query("select pg_notify('news', $1)", [String(sent++)])
   await admin.query("notify news, 'last'")
+  const deadline = setTimeout(() => void subscription.close(), 60_000)
+  t.after(() => clearTimeout(deadline))
   const received = new Set<string>()
   let count = 0
   for await (const { payload } of subscription) {
@@ -297,10 +304,7 @@ test('pg_terminate_backend, failover: false and the timeout end a session', asyn
   const [terminated, plain] = [await session(), await session({ failover: false })]
   const refused = await session({ user: 'app', failover: { timeoutMs: 0 } })
   const { pid } = (await terminated.query('select pg_backend_pid() as pid')).rows[0]
-  const [[error]] = await Promise.all([
-    once(terminated, 'error'),
-    admin.query('select pg_terminate_backend($1)', [pid]),
-  ])
+  const [error] = await Promise.all([endOf(terminated), admin.query('select pg_terminate_backend($1)', [pid])])
   assert.equal(error.code, '57P01')
   await admin.query('alter role app nologin')
   await Promise.all([once(plain, 'error'), crash()])

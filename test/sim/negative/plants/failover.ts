@@ -120,7 +120,7 @@ export const failoverPlants: readonly Plant[] = [
     'replay-unbounded',
     'The log of a transaction grows without a limit.',
     /are bounded/,
-    edit(log, 'request.bytes + requestBytes', '1'),
+    edit('client/failover/request.ts', 'maxReplayBytes = 1024 * 1024', 'maxReplayBytes = 1024 * 1024 * 1024'),
   ),
   client(
     'moved-without-settings',

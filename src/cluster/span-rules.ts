@@ -31,6 +31,8 @@ export function isSystemKey(key: Uint8Array): boolean {
 /** A table with its types and indexes takes fewer identifiers than this. */
 const bridgedIds = 16
 
+type IdSet = Pick<ReadonlySet<number>, 'has'>
+
 export class SpanRules {
   /** In the order of their storages. */
   readonly rules: readonly SpanRule[]
@@ -38,25 +40,29 @@ export class SpanRules {
   readonly #storages: readonly number[]
 
   /**
-   * @param all a rule for every live storage. Runs of storages without parameters collapse into one.
+   * @param all a rule for every live storage with parameters, and for the storage after it. Runs without parameters collapse into one.
    * @param issued the identifiers of other objects, which no new storage can get
+   * @param storages every live storage
    */
-  constructor(all: readonly SpanRule[], issued: ReadonlySet<number> = new Set()) {
+  constructor(all: readonly SpanRule[], issued: IdSet = new Set(), storages: readonly number[] = []) {
     const live = all.toSorted((a, b) => a.storage - b.storage)
     const ended = live.flatMap((rule, i) =>
       endsAtItsStorage(rule, live[i + 1], issued) ? [rule, { storage: rule.storage + 1 }] : rule,
     )
     const sorted = [{ storage: 0 }, ...ended]
     this.rules = sorted.filter((rule, i) => i === 0 || isPlaced(rule) || isPlaced(sorted[i - 1]))
-    this.#storages = live.map(({ storage }) => storage)
+    this.#storages = storages
   }
 
   /** Whether a span overlaps system data or a live storage. */
   holdsData({ start, end }: { readonly start: Uint8Array; readonly end: Uint8Array | undefined }): boolean {
     const first = storageOfKey(start)
-    const next = this.#storages.find((storage) => storage >= first)
+    const next = this.#storages.reduce(
+      (least, one) => (one >= first && one < least ? one : least),
+      Number.POSITIVE_INFINITY,
+    )
     return (
-      isSystemKey(start) || (next !== undefined && (end === undefined || Buffer.compare(storageKey(next), end) < 0))
+      isSystemKey(start) || (Number.isFinite(next) && (end === undefined || Buffer.compare(storageKey(next), end) < 0))
     )
   }
 
@@ -103,7 +109,7 @@ export class SpanRules {
 function endsAtItsStorage(
   { storage, replicas, regions }: SpanRule,
   next: SpanRule | undefined,
-  issued: ReadonlySet<number>,
+  issued: IdSet,
 ): boolean {
   let free = storage + 1
   while (free !== next?.storage && issued.has(free)) free++

@@ -60,6 +60,8 @@ export const sqlKnobs = {
   tableSizeCacheMicros: threshold(1_000_000, 0),
   /** Interval between rounds of automatic ANALYZE. */
   autoAnalyzeMs: threshold(15_000, 2_000),
+  /** Tables without a local write that such a round also checks. */
+  sweptUnwrittenTables: threshold(200, 2),
   /** Values that ANALYZE groups without yielding. */
   analyzeSliceValues: threshold(1024, 7),
   /** Rows in one transaction of an online index build or validation. */
@@ -120,4 +122,5 @@ export const sqlProbes = [
   'planReuse',
   'catalogSearch',
   'commitTokenFenced',
+  'autoAnalyzeCheck',
 ] as const

@@ -16,7 +16,7 @@ const placementParameters: readonly string[] = [
 ]
 
 /** A quorum table's `replicas` belongs to its token ring. */
-function hasPlacement(table: RelationDescriptor): boolean {
+export function hasPlacement(table: RelationDescriptor): boolean {
   const isPlacement = (option: string): boolean => placementParameters.includes(option.split('=')[0])
   return table.options?.some(isPlacement) === true && replicationOf(table) !== 'quorum'
 }

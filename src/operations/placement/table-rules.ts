@@ -4,15 +4,17 @@ import { knobs, since } from '../../base/index.ts'
 import { type SpanRule, SpanRules, storageKey } from '../../cluster/index.ts'
 import { sleep } from '../../io/index.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
-import { type RelationDescriptor, storagesOf } from '../../sql/catalog/descriptors.ts'
+import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { leavesOf } from '../../sql/catalog/partitions.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { SqlCluster } from '../../sql/ports/cluster.ts'
 import type { DdlContext } from '../../sql/session/contexts.ts'
+import { CatalogCursor } from '../../sql/session/database/catalog-cursor.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { DatabaseService } from '../../sql/session/modules.ts'
-import { parametersOf, parentOf } from './parameters.ts'
+import { LiveIds, placedStorages } from './live-ids.ts'
+import { hasPlacement, parametersOf, parentOf } from './parameters.ts'
 
 const pendingTopic = 'pending-span-rules'
 const maxWaitMs = 30_000
@@ -26,11 +28,14 @@ export class TablePlacement implements DatabaseService {
   readonly #cluster: SqlCluster
   /** By node: the rules of the storages that its open transactions have created. */
   readonly #pending = new Map<number, readonly SpanRule[]>()
+  readonly #catalogs: CatalogCursor
+  readonly #ids = new LiveIds()
   #cached: SpanRules | undefined
 
   constructor(database: Database, cluster: SqlCluster) {
     this.#database = database
     this.#cluster = cluster
+    this.#catalogs = new CatalogCursor(database)
   }
 
   startOnStandby(): void {
@@ -103,32 +108,37 @@ export class TablePlacement implements DatabaseService {
   #derive(): SpanRules {
     for (const { nodeId, up } of this.#cluster.otherNodes()) if (!up) this.#pending.delete(nodeId)
     const rules = new Map([...this.#pending.values()].flat().map((rule) => [rule.storage, rule]))
-    const issued = new Set<number>()
+    const ids = this.#ids
+    for (const step of this.#catalogs.advance()) ids.apply(step)
+    const pending = [...rules.keys()]
+    for (const storage of pending) if (ids.after(storage - 1) === storage) rules.delete(storage)
     for (const database of this.#database.databases()) {
       const catalog = this.#database.catalog(database.oid)
-      for (const { oid } of catalog.types()) issued.add(oid)
-      for (const relation of catalog.relations()) {
-        for (const { oid } of [relation, ...relation.constraints]) issued.add(oid)
-        for (const rule of rulesOf(catalog, relation)) rules.set(rule.storage, rule)
-      }
+      for (const table of catalog.relationsWhere(mayBePlaced))
+        for (const rule of rulesOf(catalog, table)) rules.set(rule.storage, rule)
     }
-    return new SpanRules([...rules.values()], issued)
+    // Of the other tables, only those that end a rule's span matter.
+    for (const next of [...rules.keys()].map((storage) => ids.after(storage)))
+      if (next !== undefined && !rules.has(next)) rules.set(next, { storage: next })
+    return new SpanRules([...rules.values()], ids.issued, ids.storages.concat(pending))
   }
 }
+
+/** Partitions and partitioned tables take parameters from each other. */
+const mayBePlaced = (table: RelationDescriptor): boolean =>
+  hasPlacement(table) || table.partitionOf !== undefined || table.partitioning !== undefined
 
 const isStrict = ({ replicas = 1, regions }: SpanRule): boolean => replicas > 1 || regions !== undefined
 
 /** Indexes and row versions follow their table. */
 function rulesOf(catalog: Catalog, table: RelationDescriptor): SpanRule[] {
-  if (table.relkind !== 'r' && table.relkind !== 'm') return []
+  const storages = placedStorages(catalog, table)
+  if (storages.length === 0) return []
   // A partitioned table stores only its schema fence, which stays with its first partition.
   const [leaf = table] = leavesOf(catalog, table)
   const rule = ruleOf(catalog, leaf, [])
-  const indexes = table.indexes.flatMap((oid) => catalog.relation(oid)?.storage ?? [])
   const parent = rule.group === undefined ? undefined : leaf.storage
-  return [...new Set([...storagesOf(table), ...indexes])]
-    .filter((storage) => storage !== 0)
-    .map((storage) => (storage === leaf.storage ? rule : { ...rule, storage, parent, aligned: false }))
+  return storages.map((storage) => (storage === leaf.storage ? rule : { ...rule, storage, parent, aligned: false }))
 }
 
 /** A partition inherits each parameter that it lacks. */

@@ -5,26 +5,49 @@
  * Not here: what statistics are (commands/analyze.ts).
  */
 
-import { knobs, type Step } from '../../base/index.ts'
+import { knobs, probe, type Step, type Timestamp } from '../../base/index.ts'
 import { PeriodicTask } from '../../io/index.ts'
 import type { Job, JobKinds } from '../../jobs/index.ts'
+import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { analyzeTable } from '../commands/analyze.ts'
 import { hasStatistics } from '../commands/maintenance-commands.ts'
-import { maintainIndexes } from '../ddl/index/index-definer.ts'
+import { indexDefiners, maintainIndexes } from '../ddl/index/index-definer.ts'
 import { rowSpan, storageSpan } from '../execute/tables.ts'
 import type { DdlContext } from '../session/contexts.ts'
 import { type Background, inBackground, Turns } from '../session/database/background.ts'
+import { CatalogCursor } from '../session/database/catalog-cursor.ts'
 import type { Database } from '../session/database/database.ts'
 import { SystemSettings } from '../session/settings/system-settings.ts'
 
 const kind = 'analyze'
+/** Estimate: the checks that take about one slice of the scheduler. */
+const checksPerPace = 64
+
+interface WatchedTable {
+  readonly databaseOid: number
+  readonly relation: RelationDescriptor
+  readonly hasMaintainedIndex: boolean
+  /** The engine's `lastWrite` at the table's last check. */
+  checkedWrite: Timestamp | undefined
+}
+
+function needsMaintenance(catalog: Catalog, { indexes }: RelationDescriptor): boolean {
+  return indexes.some((oid) => {
+    const index = catalog.relation(oid)?.index
+    return index !== undefined && indexDefiners.of(index).maintain !== undefined
+  })
+}
 
 export class AutoAnalyze {
   readonly jobKinds: JobKinds = { [kind]: { run: (job) => this.#run(job) } }
   readonly #database: Database
   readonly #rounds: PeriodicTask
   readonly #turns: Turns
+  readonly #catalogs: CatalogCursor
+  /** By database and OID. */
+  readonly #tables = new Map<string, WatchedTable>()
+  #roundNumber = 0
   /** The one job that waits for the maintenance window. Rounds go on, for index maintenance. */
   #held: Promise<void> | undefined
   /** Entries of tables, superseded versions among them, when they were read: rows alone would look outdated for ever. */
@@ -32,6 +55,7 @@ export class AutoAnalyze {
 
   constructor(database: Database) {
     this.#database = database
+    this.#catalogs = new CatalogCursor(database)
     this.#turns = new Turns(database.io)
     const options = { bestEffort: true, keepAlive: true }
     this.#rounds = new PeriodicTask(database.io, 'automatic analyze', knobs.autoAnalyzeMs, () => this.#round(), options)
@@ -47,16 +71,41 @@ export class AutoAnalyze {
     await this.#turns.join()
   }
 
+  /**
+   * Checks the tables that were written or altered. The others take turns, because a table also becomes outdated by a
+   * changed setting, a new leaseholder, or writes to its partitions on other nodes.
+   */
   async #round(): Promise<void> {
-    for (const { oid: databaseOid } of [...this.#database.databases()]) {
-      for (const relation of [...this.#database.catalog(databaseOid).relations()]) {
-        if (this.#rounds.stopped) return
-        // Dropped while another table was read.
-        if (!this.#database.knows(databaseOid)) break
-        if (relation.persistence === 't') continue
-        await this.#turns.take(relation.oid, () => this.#maintain(databaseOid, relation))
-      }
+    const { store, io } = this.#database
+    this.#followCatalogs()
+    const period = Math.ceil(this.#tables.size / knobs.sweptUnwrittenTables)
+    let [position, checks] = [this.#roundNumber++, 0]
+    for (const table of this.#tables.values()) {
+      const { databaseOid, relation } = table
+      const lastWrite = store.engine.lastWrite?.(relation.storage)
+      const isUnwritten = lastWrite !== undefined && lastWrite === table.checkedWrite
+      if (position++ % period !== 0 && isUnwritten && !table.hasMaintainedIndex) continue
+      if (++checks % checksPerPace === 0) await io.scheduler.pace('automatic analyze')
+      if (this.#rounds.stopped) return
+      // Dropped while another table was read.
+      if (!this.#database.knows(databaseOid)) continue
+      table.checkedWrite = lastWrite
+      probe('autoAnalyzeCheck')
+      await this.#turns.take(relation.oid, () => this.#maintain(databaseOid, relation))
     }
+  }
+
+  #followCatalogs(): void {
+    for (const { before, after } of this.#catalogs.advance())
+      for (const { kind: changed, oid } of after.changesSince(before)) {
+        if (changed !== 'relation') continue
+        const [{ databaseOid }, relation] = [after, after.relation(oid)]
+        const key = `${databaseOid} ${oid}`
+        const hasMaintainedIndex = relation !== undefined && needsMaintenance(after, relation)
+        if (relation !== undefined && relation.persistence !== 't' && (hasMaintainedIndex || hasStatistics(relation)))
+          this.#tables.set(key, { databaseOid, relation, hasMaintainedIndex, checkedWrite: undefined })
+        else this.#tables.delete(key)
+      }
   }
 
   async #maintain(databaseOid: number, relation: RelationDescriptor): Promise<void> {

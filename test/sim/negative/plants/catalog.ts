@@ -56,4 +56,12 @@ export const catalogPlants: readonly Plant[] = [
     test,
     guards: /a join tests/,
   },
+  {
+    name: 'analyze-checks-every-table',
+    breaks: 'Each round of automatic ANALYZE checks every table.',
+    edits: [{ file: 'sql/background/auto-analyze.ts', find: 'table.checkedWrite = lastWrite', replace: '' }],
+    wishes: {},
+    test: 'test/sql/resources/catalog-background.test.ts',
+    guards: /visit few/,
+  },
 ]

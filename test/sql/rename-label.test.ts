@@ -136,6 +136,8 @@ test('a node declines a fragment that was planned with other labels', async () =
   const query = "select m, count(*)::int from people where m = 'bad' group by m"
   assert.deepEqual((await gateway.query(query)).rows, [{ m: 'bad', count: 49 }])
   assert.match(JSON.stringify((await gateway.query(`explain analyze ${query}`)).rows), /Node \d: rows/)
+  await gateway.script('drop table people; drop type mood')
+  assert.ok(isAccepted())
 })
 
 test('during a rolling upgrade rows are rewritten, and no node writes the old label', async () => {

@@ -115,7 +115,10 @@ export class Catalog {
     }
     const tables: Record<Kind, DescriptorMap> = { ...this.#tables }
     for (const [kind, list] of byKind) tables[kind] = tables[kind].with(list)
-    const hasEnum = byKind.get('type')?.some(([, d]) => d?.kind === 'type' && d.form === 'enum')
+    const hasEnum = byKind.get('type')?.some(([id, next]) => {
+      const d = next ?? this.#tables.type.get(id)
+      return d?.kind === 'type' && d.form === 'enum'
+    })
     return new Catalog(this.databaseOid, this.version + 1, tables, this.lineage, hasEnum ? {} : this.enumVersion)
   }
 

@@ -42,7 +42,8 @@ export function digestOf(table: RelationDescriptor): string {
 const labelDigests = new WeakMap<object, string | undefined>()
 
 export function labelDigestOf(catalog: Catalog): string | undefined {
-  const version = catalog.enumVersion ?? catalog
+  const version = catalog.enumVersion
+  if (version === undefined) return undefined
   if (!labelDigests.has(version)) {
     const renamed = [...catalog.types()].flatMap(({ labels = [] }) => labels.filter((one) => one.stored !== undefined))
     const text = JSON.stringify(renamed.sort((a, b) => a.oid - b.oid))

@@ -282,12 +282,9 @@ for (const version of [15, 18] as const)
       )
       assert.equal(remedies.length, 4, `${remedies}`)
       await theirs(remedies.join(';'))
-      assert.match(
-        await lattice({ skipUnsupported: true }, 'mover'),
-        /cannot create its guard .*event trigger.*\n.*--no-guard[\s\S]*1 obstacle, and changed nothing/,
-      )
-      assert.deepEqual(await theirs('select pubname from pg_publication'), [])
-      assert.match(await lattice({ guard: false }, 'mover'), running)
+      const started = await lattice({}, 'mover')
+      assert.match(started, /warning: the source cannot be guarded .*event trigger/)
+      assert.match(started, running)
       const session = new pg.Client(servers.source.url('hosted')).on('error', () => {})
       await session.connect()
       t.after(() => session.end())

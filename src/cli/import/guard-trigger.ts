@@ -5,7 +5,6 @@
 import { DbError } from '../../base/index.ts'
 import { lacksIdentity, unusableTables } from '../../operations/import/subscriptions/source-guard.ts'
 import type { Server } from './servers.ts'
-import type { Obstacle } from './source-inventory.ts'
 
 /** The statement's identifiers and keywords. An event trigger cannot see the parse tree. */
 const words = `array(select coalesce(replace(m[1], '""', '"'), lower(m[2]))
@@ -62,19 +61,13 @@ export const dropGuardAndPublication = (name: string): string =>
   `drop publication if exists ${name}; drop schema if exists ${name} cascade`
 
 /** Returns why the guard cannot be created. It tries, because hosted services allow it to some roles that are not superusers. */
-export async function guardObstacle(source: Server, name: string): Promise<Obstacle | undefined> {
+export async function guardRefusal(source: Server, name: string): Promise<string | undefined> {
   try {
     await source.query(`begin; ${createGuard(name)}`)
     return undefined
   } catch (error) {
     if (!(error instanceof DbError) || /^(08|57)/.test(error.sqlstate)) throw error
-    return {
-      object: 'the source',
-      cause: `the import cannot create its guard (${error.message}), so a table that lost its key or replica identity would reject updates and deletes`,
-      remedy:
-        'Connect as a role that may create event triggers. Or give --no-guard, and remove no key or replica identity until the import has ended.',
-      skippable: false,
-    }
+    return error.message
   } finally {
     await source.query('rollback')
   }

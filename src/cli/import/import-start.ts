@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { DbError, type Transaction } from '../../client/index.ts'
 import { quoteLiteral } from '../../sql/functions/string/quote.ts'
 import { compareCatalogs, fingerprintOf, listCatalog } from './catalog-comparison.ts'
-import { createGuard, dropGuardAndPublication, guardObstacle, publish } from './guard-trigger.ts'
+import { createGuard, dropGuardAndPublication, guardRefusal, publish } from './guard-trigger.ts'
 import { commentOn, type Manifest } from './import-manifest.ts'
 import { subscription } from './import-subscription.ts'
 import { databaseStatements, isUsed, listRoles, roleStatements } from './role-copy.ts'
@@ -22,7 +22,7 @@ export interface StartOptions {
   readonly dryRun?: boolean
   readonly dataOnly?: boolean
   readonly skipUnsupported?: boolean
-  /** False: create no event triggers on the source, and accept that a table which loses its key rejects writes for a moment. */
+  /** False: create no event triggers on the source. */
   readonly guard?: boolean
 }
 
@@ -33,13 +33,11 @@ export async function startImport(servers: Servers, options: StartOptions): Prom
   const tables = await listTables(source)
   const listing = await listCatalog(source, 'source')
   const sendsGenerated = await publishesGenerated(source)
-  const isGuarded = options.guard !== false
   const obstacles = [
     ...(await serverObstacles(source)),
     ...tables.flatMap((table) => tableObstacle(table, sendsGenerated) ?? []),
   ]
-  const unguardable = isGuarded ? await guardObstacle(source, name) : undefined
-  if (unguardable !== undefined) obstacles.push(unguardable)
+  const isGuarded = options.guard !== false && (await canGuard(servers, name))
   await using tx = await servers.target.begin()
   if (!options.dataOnly) {
     const schema = await dumpSchema(connection).catch((error: unknown) => {
@@ -120,6 +118,15 @@ async function copyRoles({ source, print }: Servers, tx: Transaction): Promise<O
     await listRoles(source, `rolcanlogin and not (${isUsed})`),
   )
   return tryStatements(tx, [...roleStatements(roles, existing), ...(await databaseStatements(source, target))])
+}
+
+async function canGuard({ source, print }: Servers, name: string): Promise<boolean> {
+  const refusal = await guardRefusal(source, name)
+  if (refusal !== undefined)
+    print(
+      `warning: the source cannot be guarded (${refusal}). A table that loses its key or replica identity rejects updates and deletes until the target notices. Drop neither during the import, or start it as a role that may create event triggers.`,
+    )
+  return refusal === undefined
 }
 
 async function printNotes({ source, print }: Servers, target: Server): Promise<void> {

@@ -44,13 +44,6 @@ export const importPlants: readonly Plant[] = [
     /no write fails after a table loses its replica identity/,
   ),
   planted(
-    'unguardable-source-accepted',
-    'An import starts without --no-guard although its role may not create the guard.',
-    { file: 'cli/import/import-start.ts', find: 'unguardable !== undefined', replace: 'false' },
-    safety,
-    /remedies suffice for an ordinary role/,
-  ),
-  planted(
     'verification-counts-only',
     'The verification of an import compares only the numbers of rows.',
     { file: 'cli/import/table-comparison.ts', find: 'suspects.size === 0', replace: 'counts[0] === counts[1]' },

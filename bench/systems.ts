@@ -23,6 +23,8 @@ export interface System extends AsyncDisposable {
   leasesLost?(): Promise<number>
   /** Starts `peakMiB` again from the memory in use now. */
   resetPeak(): void
+  /** Ends the sampling behind PostgreSQL's `peakMiB`, which blocks this process for tens of milliseconds every 3 s. */
+  stopSampling?(): void
   /** Of all nodes. For PostgreSQL: of the primary's processes, including those that have ended. */
   cpuSeconds(): number
   /** Of the nodes' main threads, which order their commits. 0 for PostgreSQL. */
@@ -59,7 +61,7 @@ export async function startSystem(
   return { name, url: started.urls[0], ...started, [Symbol.asyncDispose]: () => owned.disposeAsync() }
 }
 
-type Started = Pick<System, 'urls' | 'leasesLost' | 'peakMiB' | 'resetPeak' | 'cpuSeconds' | 'mainThreadSeconds'>
+type Started = Omit<System, 'name' | 'url' | typeof Symbol.asyncDispose>
 
 /** Returns the CPU seconds that the processes have used, with their children that have ended. */
 export function cpuSeconds(...pids: number[]): number {
@@ -133,6 +135,7 @@ function postgres(name: SystemName, directory: string, cleanup: AsyncDisposableS
   return {
     urls: [`postgres://postgres@127.0.0.1:${postgresPort}/postgres`],
     peakMiB: sample,
+    stopSampling: () => clearInterval(timer),
     resetPeak: () => void (peak = 0),
     cpuSeconds(): number {
       // A backend that ends meanwhile would be missing, or counted twice.

@@ -125,6 +125,7 @@ async function compareReports(name: string, rate: number): Promise<void> {
 const parts = options.text('only')?.split(',') ?? [...Object.keys(applications), 'release', 'heap', 'memory']
 for (const name of parts.filter((part) => part in applications)) {
   await using peer = await startSystem('postgresql')
+  peer.stopSampling!()
   const postgres = await Load.deploy(peer, applications[name])
   const rate = (await postgres.saturate(seconds)) / 8
   report.note(`${name}: ${rate.toFixed(0)} requests a second`)

@@ -19,6 +19,7 @@ lowerThreadPriority(5)
 
 /** How long a job keeps its core. Milliseconds; the scheduler would leave it there for three. */
 const turnMs = 0.2
+const restPerWork = 2
 /** Limit: a job that is waiting behind a rest may be a statement's. */
 const maxRestMs = 40
 const nobody = new Int32Array(new SharedArrayBuffer(4))
@@ -28,7 +29,7 @@ let turnBegan = 0
 function pause(): void {
   const tookMs = performance.now() - turnBegan
   if (tookMs < turnMs) return
-  Atomics.wait(nobody, 0, 0, crowding.cell[0] === 1 ? Math.min(2 * tookMs, maxRestMs) : 0.001)
+  Atomics.wait(nobody, 0, 0, crowding.cell[0] === 1 ? Math.min(restPerWork * tookMs, maxRestMs) : 0.001)
   turnBegan = performance.now()
 }
 

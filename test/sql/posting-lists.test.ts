@@ -10,7 +10,7 @@ import { gateway, splitAround } from './gateway/placement.ts'
 import { reached, server } from './resources/server.ts'
 
 const seed = Number(process.env.SEED ?? 1)
-const small = { minListedRows: 1, postingChunkBytes: 24, maxChunkBatch: 4 }
+const small = { minListedRows: 1, postingChunkBytes: 24, maxChunkBatch: 4, postingSliceItems: 50 }
 const rows = 240
 const words = ['a', 'ab', 'abc', 'b', 'c', 'rare']
 

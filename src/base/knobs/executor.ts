@@ -163,6 +163,8 @@ export const executorKnobs = {
   minListedRows: threshold(1024, 1),
   /** The size at which a chunk of a posting list ends. A seek decodes half a chunk. */
   postingChunkBytes: threshold(256, 8, 1),
+  /** Postings that a build groups between two checks of the time slice. */
+  postingSliceItems: threshold(8192, 5),
   /** Chunks that are read at once. */
   maxChunkBatch: threshold(64, 2, 1),
   /** Rounds before an intersection reorders its posting lists. */

@@ -1,6 +1,7 @@
 /**
  * Groups the rows of an inverted index's build by term. The rows come in key order, so sorting the terms sorts the entries.
  */
+import { knobs } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import type { Slab } from '../../../storage/index.ts'
 import type { EntrySink, TermSink, TermWriter } from '../../execute/modify/index-writer.ts'
@@ -8,7 +9,7 @@ import { compareText } from '../../types/string/code-points.ts'
 
 const termBytes = 96
 const postingBytes = 8
-const chunkItems = 8192
+const recentBits = 13
 
 /** Makes an entry of each posting. */
 export function looseEntries(out: EntrySink): TermSink {
@@ -37,7 +38,10 @@ export class PostingLists {
   /** The key suffixes of the rows, each after its u16 length. */
   readonly #rows = new ByteWriter(1 << 12)
   readonly #ids = new Map<string, number>()
-  /** By term id: the number of its postings. */
+  /** A direct-mapped cache of term ids. A map hashes each new string by a call into the runtime. */
+  readonly #recent = new Int32Array(1 << recentBits)
+  /** By term id: the term, and the number of its postings. */
+  #terms: string[] = []
   #counts: number[] = []
   /** For each row: the complement of its position in `#rows`, and then the ids of its terms. */
   readonly #chunks: Int32Array[] = []
@@ -58,15 +62,22 @@ export class PostingLists {
   }
 
   add(term: string): void {
-    let id = this.#ids.get(term)
-    if (id === undefined) this.#ids.set(term, (id = this.#counts.push(0) - 1))
+    let hash = term.length
+    for (let i = Math.max(0, term.length - 16); i < term.length; i++)
+      hash = Math.imul(hash ^ term.charCodeAt(i), 0x9e3779b1)
+    const slot = hash >>> (32 - recentBits)
+    let id = this.#recent[slot]
+    if (id >= this.#terms.length || this.#terms[id] !== term) {
+      id = this.#recent[slot] = this.#ids.get(term) ?? this.#terms.push(term) - 1
+      if (id === this.#counts.length) this.#ids.set(term, this.#counts.push(0) - 1)
+    }
     this.#counts[id]++
     this.#push(id)
   }
 
   #push(item: number): void {
     if (this.#at === this.#chunk.length) {
-      this.#chunks.push((this.#chunk = new Int32Array(chunkItems)))
+      this.#chunks.push((this.#chunk = new Int32Array(knobs.postingSliceItems)))
       this.#at = 0
     }
     this.#chunk[this.#at++] = item
@@ -97,6 +108,7 @@ export class PostingLists {
       if (++passed % 16 === 0) yield
     }
     this.#ids.clear()
+    this.#terms = []
     this.#counts = []
     this.#rows.reset()
     this.#chunk = new Int32Array(0)

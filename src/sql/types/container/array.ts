@@ -14,6 +14,7 @@ import { BaseType, readI32, type TypeFacts } from '../base-type.ts'
 import { keyInt32 } from '../key-encoding.ts'
 import { firstUserOid } from '../oids.ts'
 import type { Type, TypeContext, Value } from '../type.ts'
+import { youngArray } from '../young-array.ts'
 import { readArray } from './array-input.ts'
 
 export class SqlArray {
@@ -226,13 +227,13 @@ function decodeArray(bytes: Uint8Array, start: number, end: number, element: Typ
     throw new DbError('datatype_mismatch', message)
   }
   let at = start + 12
-  const dimensions: number[] = []
-  const lowerBounds: number[] = []
+  const dimensions = youngArray<number>(depth)
+  const lowerBounds = youngArray<number>(depth)
   let count = depth === 0 ? 0 : 1
   if (end - at < depth * 8) throw shortData()
   for (let i = 0; i < depth; i++) {
-    dimensions.push(readI32(bytes, at))
-    lowerBounds.push(readI32(bytes, at + 4))
+    dimensions[i] = readI32(bytes, at)
+    lowerBounds[i] = readI32(bytes, at + 4)
     if (client && (dimensions[i] < 0 || lowerBounds[i] + dimensions[i] > 0x7fffffff))
       throw new DbError('program_limit_exceeded', 'array size exceeds the maximum allowed')
     count *= dimensions[i]
@@ -240,17 +241,17 @@ function decodeArray(bytes: Uint8Array, start: number, end: number, element: Typ
   }
   if (count < 0 || count > maxArrayItems)
     throw new DbError('program_limit_exceeded', 'array size exceeds the maximum allowed')
-  const items: Value[] = []
+  const items = youngArray<Value>(Math.min(count, (end - at) >> 2))
   for (let i = 0; i < count; i++) {
     if (end - at < 4) throw shortData()
     const length = readI32(bytes, at)
     at += 4
     if (length < 0) {
-      items.push(null)
+      items[i] = null
       continue
     }
     if (end - at < length) throw shortData()
-    items.push(element.decode(bytes, at, at + length, client))
+    items[i] = element.decode(bytes, at, at + length, client)
     at += length
   }
   return count === 0 ? new SqlArray(element.oid, [], [], []) : new SqlArray(element.oid, dimensions, lowerBounds, items)

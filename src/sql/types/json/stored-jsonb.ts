@@ -10,6 +10,7 @@ import { knobs, reserve, withEffort } from '../../../base/index.ts'
 import { type ByteWriter, copyBytes } from '../../../encoding/index.ts'
 import { formatNumeric, Numeric, parseNumeric } from '../number/numeric.ts'
 import { decodeUtf8 } from '../string/code-points.ts'
+import { youngArray } from '../young-array.ts'
 import { formatJsonb, type Jsonb, JsonObject, jsonNull, quoteJson } from './jsonb.ts'
 
 /** The first byte of a stored value. The text form, which clients send and earlier releases stored, begins with 1. */
@@ -55,9 +56,9 @@ function members<T>(
 ): T[] {
   const count = memberCount(bytes, start, end)
   if (count > knobs.maxUnmeteredJsonbMembers) withEffort(() => reserve(count * memberBytes))
-  const out: T[] = []
-  for (let i = first; i < count; i += step)
-    out.push(decode(bytes, memberStart(bytes, start, end, count, i), memberStart(bytes, start, end, count, i + 1)))
+  const out = youngArray<T>(count / step)
+  for (let i = first, at = 0; i < count; i += step)
+    out[at++] = decode(bytes, memberStart(bytes, start, end, count, i), memberStart(bytes, start, end, count, i + 1))
   return out
 }
 

@@ -142,6 +142,17 @@ function startupGroups(chunks: readonly OutputChunk[]): Map<string, string> {
   return new Map([...users].filter(([, names]) => names.includes('engine')).map(([id, names]) => [id, names.join('-')]))
 }
 
+/** In a cycle, a chunk's top-level code would run before the classes that it imports exist. */
+function requireAcyclic(chunks: readonly OutputChunk[]): void {
+  const imports = new Map(chunks.map((chunk) => [chunk.fileName, chunk.imports]))
+  const visit = (name: string, path: readonly string[]): void => {
+    if (path.includes(name)) throw new Error(`chunks import each other: ${[...path, name].join(' > ')}`)
+    for (const other of imports.get(name) ?? []) visit(other, [...path, name])
+    imports.delete(name)
+  }
+  for (const { fileName } of chunks) visit(fileName, [])
+}
+
 /** The entries are paths below src/, without an extension. */
 export async function bundle(out: string, entries: Record<'node' | 'browser', readonly string[]>): Promise<void> {
   const [vendored, included] = [new Set<string>(), new Set<string>()]
@@ -171,14 +182,16 @@ export async function bundle(out: string, entries: Record<'node' | 'browser', re
   )
   const input = inputOf([...shared, 'cli/main', ...engine])
   const plugins = [locations('', vendored)]
-  const groups = startupGroups(await write('', { input, plugins, write: false }))
+  // An inlined constant would hide its module here, and the bundler may keep its import.
+  const groups = startupGroups(await write('', { input, plugins, write: false, optimization: { inlineConst: false } }))
   const codeSplitting = { includeDependenciesRecursively: false, groups: [{ name: (id: string) => groups.get(id) }] }
-  await write('', {
+  const chunks = await write('', {
     input,
     plugins: [...plugins, lineBreaks],
     preserveEntrySignatures: 'allow-extension',
     output: { codeSplitting, minify },
   })
+  requireAcyclic(chunks)
   await write('', { input: inputOf(jobs), plugins, output: { chunkFileNames: 'jobs/[name].js' } })
   await write('cjs', {
     input: inputOf(shared),

@@ -138,6 +138,7 @@ export class ProcessCluster {
 }
 
 export function signal(node: NodeProcess, name: NodeJS.Signals): void {
+  if (node.child.exitCode !== null) throw new Error(`the node has ended by itself: ${node.log().slice(-4000)}`)
   process.kill(node.pid, name)
 }
 

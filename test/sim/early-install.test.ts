@@ -107,6 +107,30 @@ test('a replica that lacks the other share has the rows before the prepare is se
   assert.deepEqual(await values(cluster, 3), [1, 1])
 })
 
+test('a share is applied in the same turn in which its sibling arrives committed', async () => {
+  await using cluster = await start()
+  const [first, second] = replicasAt(cluster, 3)
+  const held = [first, second].map((replica) => {
+    const { step } = replica
+    const messages = []
+    // The first replica stores its entry, and only lacks the commit index.
+    replica.step = (message) =>
+      void (replica === first && message.entries?.length > 0 ? step.call(replica, message) : messages.push(message))
+    return { replica, messages }
+  })
+  await cluster.connect(1).query(write)
+  // Its append carries the second partition's commit index.
+  await cluster.connect(1).query('update t set v = 5 where k = 12')
+  await cluster.advance('50ms')
+  for (const { replica, messages } of held) {
+    Reflect.deleteProperty(replica, 'step')
+    for (const message of messages) replica.step(message)
+  }
+  first.process()
+  await cluster.advance('1s')
+  assert.deepEqual(await values(cluster, 3), [1, 1])
+})
+
 /** Commits `write`, and returns its record. */
 async function commitOnce(cluster: SimCluster) {
   await cluster.connect(1).query(write)

@@ -187,6 +187,11 @@ export class PartitionReplica {
     return this.isReadable && this.applied >= this.#changeIndex && !this.merging
   }
 
+  /** Whether the window's entries up to the index are committed. Between `step` and `process`, it may lack them or hold others. */
+  hasCommitted(index: number): boolean {
+    return index <= this.raft.commit && this.window.term(index) === this.raft.termAt(index)
+  }
+
   localReplicaOf(partition: number): PartitionReplica | undefined {
     return this.#host.replicas.get(partition)
   }

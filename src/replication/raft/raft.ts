@@ -97,6 +97,10 @@ export class Raft {
   get lastIndex(): number {
     return this.#state.log.lastIndex
   }
+  /** Includes the entries that `ready` has not handed out yet. */
+  termAt(index: number): number | undefined {
+    return this.#state.log.term(index)
+  }
   /** The newest in the log, committed or not. */
   get configuration(): Configuration {
     return this.#state.configuration

@@ -47,8 +47,8 @@ export function committedSiblings(
 
 /** Whether the share at `index` is committed and unapplied, and no entry before it can keep it from being staged. */
 function willBeStaged(replica: PartitionReplica, state: PartitionState, transaction: number, index: number): boolean {
-  const { applied, window, raft, partition } = replica
-  if (index <= applied || index > raft.commit || index - applied > knobs.unappliedEntries) return false
+  const { applied, window, partition } = replica
+  if (index <= applied || !replica.hasCommitted(index) || index - applied > knobs.unappliedEntries) return false
   if (!replica.isSteady || state.outcome(transaction) !== undefined) return false
   for (let before = applied + 1; before < index; before++)
     if (window.entry(before)!.transactionId === transaction) return false

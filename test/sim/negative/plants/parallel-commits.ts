@@ -55,9 +55,9 @@ export const parallelCommitPlants: readonly Plant[] = [
     'A share is installed on the word of an uncommitted entry.',
     /but uncommitted/,
     {
-      file: 'transaction/partitions/early-install.ts',
-      find: 'index > raft.commit',
-      replace: 'index > raft.lastIndex',
+      file: 'replication/partitions/partition-replica.ts',
+      find: 'index <= this.raft.commit &&',
+      replace: 'index <= this.raft.lastIndex &&',
     },
   ),
   install(
@@ -102,6 +102,11 @@ export const parallelCommitPlants: readonly Plant[] = [
       replace: 'true',
     },
   ),
+  install('sibling-read-before-its-window', 'A sibling is looked up before its replica has stored it.', /same turn/, {
+    file: 'replication/partitions/partition-replica.ts',
+    find: ' && this.window.term(index) === this.raft.termAt(index)',
+    replace: '',
+  }),
   install('lost-install-forgotten', 'A leader relies on an announcement of an earlier term.', /logs it again/, {
     file: 'transaction/partitions/pending-writes.ts',
     find: 'one.announcedTerm !== replica.raft.term',

@@ -19,17 +19,13 @@ lowerThreadPriority(5)
 
 /** How long a job keeps its core. Milliseconds; the scheduler would leave it there for three. */
 const turnMs = 0.2
-const restPerWork = 2
-/** Limit: a job that is waiting behind a rest may be a statement's. */
-const maxRestMs = 40
 const nobody = new Int32Array(new SharedArrayBuffer(4))
 let turnBegan = 0
 
-/** Sleeps when the turn is over: for some 60 microseconds, or on a crowded machine for twice as long as the turn took. */
+/** Sleeps when the turn is over: for some 60 microseconds, or on a crowded machine for two turns. */
 function pause(): void {
-  const tookMs = performance.now() - turnBegan
-  if (tookMs < turnMs) return
-  Atomics.wait(nobody, 0, 0, crowding.cell[0] === 1 ? Math.min(restPerWork * tookMs, maxRestMs) : 0.001)
+  if (performance.now() - turnBegan < turnMs) return
+  Atomics.wait(nobody, 0, 0, crowding.cell[0] === 1 ? 2 * turnMs : 0.001)
   turnBegan = performance.now()
 }
 
@@ -38,7 +34,6 @@ port.on('message', async (message: JobMessage) => {
   const transfer: ArrayBuffer[] = []
   try {
     const module = await import(message.module)
-    turnBegan = performance.now()
     const output = module[message.name](message.input, pause)
     collect(output, transfer, 0)
     answer = { id: message.id, output }
@@ -48,8 +43,6 @@ port.on('message', async (message: JobMessage) => {
     answer = { id: message.id, failure: { code, message: text, detail, stack } }
   }
   port.postMessage(answer, transfer)
-  // A native call, such as a backup's compression, cannot pause inside.
-  pause()
 })
 
 /** Finds the large buffers of an answer: views that own all of theirs. */

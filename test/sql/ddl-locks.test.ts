@@ -107,6 +107,7 @@ for (const nodes of [1, 3]) {
       ['insert into p (k, n) values ($1, 1)', [2]],
       ['update p set n = n + 1 where k = $1', [1]],
       ['delete from p where k = 2 and n = 7'],
+      ['update p set k = 9 where k = 2 and n = 7'],
     ]
     await using open = await app.begin()
     for (const [text, values] of pruned) await open.query(text, values)
@@ -122,7 +123,6 @@ for (const nodes of [1, 3]) {
       ['select n from p where k = (select 3)'],
       ['insert into p (k) values ($1)', [3]],
       ['insert into p (k) select generate_series(2, 3)'],
-      ['update p set k = 9 where k = 2'],
       ['merge into p using (select) s on k = 2 when not matched then insert (k) values (9)'],
     ] as typeof pruned)
       await assert.rejects(other.query(text, values), { code: 'lock_not_available' }, text)

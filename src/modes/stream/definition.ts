@@ -63,7 +63,6 @@ export const streamDefinition = {
     checkAlteration(session, table, action)
     return false
   },
-  replicatesAsText: () => true,
   checkChange(before, after) {
     if (keyNames(before) !== '' && keyNames(after) !== keyNames(before))
       throw unsupported('changing the primary key', before, recreate)

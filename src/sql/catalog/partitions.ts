@@ -111,3 +111,10 @@ export function compareEnds(types: readonly Type[], a: readonly End[], b: readon
   }
   return 0
 }
+
+/** Whether a partition of `table`, at any depth, is a default partition or lies below one. */
+export function isUnderDefault(catalog: Catalog, part: RelationDescriptor, table: RelationDescriptor): boolean {
+  if (part.oid === table.oid) return false
+  const { bound, parent } = part.partitionOf!
+  return bound.kind === 'default' || isUnderDefault(catalog, catalog.relationOf(parent), table)
+}

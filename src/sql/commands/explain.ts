@@ -107,7 +107,7 @@ export function* explainCommand(session: DdlContext, node: any, text: string, gi
     if ((statement ?? given) !== undefined) parameters.values = values
     return makePlan(context, bound, session.tables, session.tableRows, true)
   }
-  const plan = options.analyze ? yield* lockedPlan(session, make) : make()
+  const plan = options.analyze ? yield* lockedPlan(session, make, values) : make()
   const planned = session.clock.monotonicMicros()
   const roots = [plan.operator, ...plan.builder.subplans.map((s) => s.plan)]
   const reads = options.buffers ? session.database.store.engine.reads : undefined

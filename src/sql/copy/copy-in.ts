@@ -12,7 +12,7 @@ import { insertColumns } from '../bind/modify.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { refuseForeignTemporary } from '../catalog/names.ts'
-import { leavesOf } from '../catalog/partitions.ts'
+import { isUnderDefault, leavesOf } from '../catalog/partitions.ts'
 import { isSecured } from '../catalog/privileges.ts'
 import { requireCapability } from '../catalog/table-traits.ts'
 import { bindCondition, contextOf } from '../ddl/context.ts'
@@ -23,6 +23,7 @@ import type { TableTriggers } from '../execute/constraints/triggers.ts'
 import { type Eval, Execution, suspended } from '../execute/execution.ts'
 import { oncePerRow, type RowEval } from '../execute/journal.ts'
 import { PartitionRouter } from '../execute/modify/partition-router.ts'
+import { PartitionTargets } from '../execute/modify/partition-targets.ts'
 import type { RowWriter } from '../execute/modify/row-writer.ts'
 import { forEachPrefetched } from '../execute/prefetch.ts'
 import { Progress } from '../execute/progress.ts'
@@ -93,7 +94,7 @@ export class CopyIn implements Portal {
   #state: 'new' | 'reading' | 'ending' | 'checking' | 'committing' = 'new'
   #writer!: RowWriter
   /** Of a partitioned table: each row has the writer of the partition that it goes to. */
-  #parts: { readonly router: PartitionRouter; readonly writers: ReadonlyMap<number, RowWriter> } | undefined
+  #parts: PartitionTargets<RowWriter> | undefined
   #x!: Execution
   /** The triggers of the table that was named. */
   #begun: TableTriggers | undefined
@@ -164,14 +165,15 @@ export class CopyIn implements Portal {
       })
   }
 
-  /** Locks what is written, and what that refers to; once more when a wait has let others change it. */
+  /** Locks the written tables, except default partitions, and the tables that they reference. Repeats if a wait admitted DDL. */
   *#lockTables(): Generator<Step, void, void> {
     const session = this.#session
     let tables: RelationDescriptor[] = []
     for (let catalog: Catalog | undefined; catalog !== session.catalog; ) {
       catalog = session.catalog
       this.#relation = this.#lookUp()
-      tables = [this.#relation, ...leavesOf(catalog, this.#relation)]
+      const isAlwaysLocked = (leaf: RelationDescriptor) => !isUnderDefault(session.catalog, leaf, this.#relation)
+      tables = [this.#relation, ...leavesOf(catalog, this.#relation).filter(isAlwaysLocked)]
       for (const { oid, constraints } of tables) {
         yield* lockTable(session, oid, rowExclusive)
         for (const { foreign } of constraints) if (foreign) yield* lockTable(session, foreign.table, rowShare)
@@ -216,7 +218,13 @@ export class CopyIn implements Portal {
       const leaves = leavesOf(session.catalog, this.#relation)
       const made = leaves.map((leaf) => [leaf.oid, standaloneWriter(builder, leaf).writer] as const)
       const router = new PartitionRouter(session.catalog, this.#relation, session.types, keyCompiler(builder))
-      this.#parts = { router, writers: new Map(made) }
+      this.#parts = new PartitionTargets({
+        catalog: session.catalog,
+        router,
+        planned: new Map(made),
+        replicated: this.#replicated,
+        late: (_x, late) => late,
+      })
     }
     const { triggers } = writer.options
     this.#begun = triggers
@@ -553,7 +561,7 @@ export class CopyIn implements Portal {
     }
     if (this.#parts !== undefined) {
       this.#settle(values)
-      this.#writer = this.#parts.writers.get(this.#parts.router.leafOf(x, values).oid)!
+      this.#writer = this.#parts.of(x, values)!
     }
     // Triggers come before constraints.
     if (this.#writer.options.triggers === undefined) this.#complete(values)

@@ -8,10 +8,12 @@
  *   dropped   objects that others may name                                  the same, ACCESS EXCLUSIVE
  *   altered   sequences whose parameters change                             the same, SHARE ROW EXCLUSIVE
  *
+ * CREATE INDEX and REINDEX claim their table's descriptor only at commit (session/transaction/index-additions.ts).
+ *
  * Not here: keeping readers and writers of rows away, which each command does (context.ts); why (docs/decisions/ddl-locking.md).
  */
 
-import { knobs, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { knobs, type Step, YIELD } from '../../base/index.ts'
 import { accessExclusive, accessShare, keyText, share, shareRowExclusive, textKey } from '../../transaction/index.ts'
 import { usesOf } from '../bind/dependencies.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
@@ -24,7 +26,8 @@ import { searchPartsOf } from '../catalog/search-objects.ts'
 import { awaited } from '../execute/awaited.ts'
 import { ObjectIdsExhausted } from '../ports/cluster.ts'
 import { lastOf } from '../session/database/catalog-sync.ts'
-import { granted, lockKeys, lockTable } from '../session/transaction/table-locks.ts'
+import { isIndexAddition, onlyAddsIndexes } from '../session/transaction/index-additions.ts'
+import { catchUpWith, granted, lockKeys, lockTable } from '../session/transaction/table-locks.ts'
 import { firstUserOid } from '../types/oids.ts'
 import { collationsIn } from './collations.ts'
 import { type Command, type DdlContext, Outdated } from './context.ts'
@@ -50,7 +53,10 @@ export function* withClaims(session: DdlContext, run: () => Command): Command {
       const changes = [...lastOf(session.catalogWriter.changes.slice(start.catalog.changes))]
       for (const [oid, mode] of neighbourLocks(own, changes))
         if (found.relation(oid) !== undefined) yield* lockTable(session, oid, mode)
-      const ours = new Claims(found, changes)
+      const ours = new Claims(
+        found,
+        changes.filter((change) => !isIndexAddition(change)),
+      )
       yield* lockWritten(session, ours)
       for (const key of ours.used) yield* granted(session, () => tx.lockTable(key, accessShare))
       for (const key of ours.dropped)
@@ -60,7 +66,8 @@ export function* withClaims(session: DdlContext, run: () => Command): Command {
         if (tx.store.tables.modesOf(session.owner, key) < 1 << shareRowExclusive)
           yield* granted(session, () => tx.lockTable(key, shareRowExclusive))
       yield* awaitFencedWriters(session, found)
-      if (!ours.overtakenBy(new Claims(found, committed().changesSince(found)))) {
+      const indexed = new Set(changes.filter(isIndexAddition).map(({ oid }) => oid))
+      if (!ours.overtakenBy(new Claims(found, committed().changesSince(found), indexed))) {
         session.effects.end(effects)
         return result
       }
@@ -103,12 +110,7 @@ function* lockWritten(session: DdlContext, { written, names }: Claims): Generato
     const key = textKey(text)
     // Nothing is stored under a name, but a deletion has a timestamp, too: it tells a node that has missed this commit.
     if (names.has(text)) tx.delete(key)
-    let at = tx.newest(key)
-    for (; at < 0; at = tx.newest(key)) {
-      session.blocker = tx.blocker
-      yield WAIT
-    }
-    while (!sync.knows(at)) yield* awaited(session, sync.refresh())
+    yield* catchUpWith(session, key)
   }
 }
 
@@ -122,8 +124,11 @@ class Claims {
   readonly altered = new Set<string>()
   readonly #changed = new Set<string>()
 
-  /** What the catalog does not have is known to one transaction only, and needs no lock but on its name. */
-  constructor(catalog: Catalog, changes: Iterable<Change>) {
+  /**
+   * An object that the catalog lacks is known to one transaction only, so only its name is locked.
+   * @param indexed the tables whose new indexes do not count as a change
+   */
+  constructor(catalog: Catalog, changes: Iterable<Change>, indexed?: ReadonlySet<number>) {
     const text = (key: Uint8Array) => keyText(key, 0, key.length)
     for (const { kind, oid, sub, descriptor } of changes) {
       // Of statistics any will do, and nobody is to wait for them.
@@ -132,7 +137,9 @@ class Claims {
       if (before !== undefined || kind === 'setting')
         this.written.add(text(descriptorKey(catalog.databaseOid, kind, oid, sub)))
       const lock = before !== undefined && 'name' in before ? lockOf(catalog, oid) : undefined
-      if (lock !== undefined) this.#changed.add(lock)
+      const isExtended =
+        before?.kind === 'relation' && descriptor?.kind === 'relation' && onlyAddsIndexes(before, descriptor)
+      if (lock !== undefined && !(isExtended && indexed?.has(oid))) this.#changed.add(lock)
       if (descriptor === undefined) {
         if (lock !== undefined) this.dropped.add(lock)
         continue

@@ -25,7 +25,7 @@ export interface TableHooks {
   checkChange?(before: RelationDescriptor, after: RelationDescriptor): void
   optionsSet?(session: DdlContext, table: RelationDescriptor, before: RelationDescriptor): Writing
   optionsReset?(session: DdlContext, table: RelationDescriptor, before: RelationDescriptor): Writing
-  /** Whether other clusters receive the table's rows as text, which names enum values by their labels. */
+  /** Whether a copy of the table's rows is kept as text, which names enum values by their labels. */
   replicatesAsText?(table: RelationDescriptor): boolean
   /** Validates a new foreign key that references the table. */
   checkReferenced?(table: RelationDescriptor): void

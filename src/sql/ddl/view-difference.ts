@@ -73,7 +73,7 @@ export class ViewDifference {
     return backlog && awaited(this.#session, backlog)
   }
 
-  /** Call it once, after the last `add`. Returns undefined if too many rows differ to change them in place. */
+  /** Call it once, after the last `add`. Returns undefined if too many rows differ to change them one by one. */
   *changes(): Steps<RowChanges | undefined> {
     yield* forEachRow(this.#session, this.#access, (key, values) =>
       this.#addDigest(this.#serialized(values), storedSide, key),
@@ -84,7 +84,7 @@ export class ViewDifference {
     let current = ''
     const isSmall = (): boolean =>
       Math.max(deleted.size + unmatched.length, inserted.size) <= knobs.maxInPlaceRefreshRows + 1
-    yield* this.#scan(this.#digests, ({ slab: { bytes, view }, keyStart, keyEnd, valueEnd, tag }) => {
+    yield* scanSorted(this.#session, this.#digests, ({ slab: { bytes, view }, keyStart, keyEnd, valueEnd, tag }) => {
       const digest = keyText(bytes, keyStart, keyStart + digestBytes)
       if (digest !== current) while (unmatched.length > 0) deleted.add(unmatched.pop()!)
       current = digest
@@ -99,32 +99,36 @@ export class ViewDifference {
 
   /** Passes the result's rows on in their order: all, or those with the given ordinals. */
   replay(sink: RowSink, only?: ReadonlySet<number>): Steps {
-    return this.#scan(this.#spool, ({ slab: { bytes, view }, keyStart, keyEnd }) =>
+    return scanSorted(this.#session, this.#spool, ({ slab: { bytes, view }, keyStart, keyEnd }) =>
       only?.has(ordinalAt(view, keyStart)) === false ? undefined : sink(this.#serializer.read(bytes, view, keyEnd)),
     )
-  }
-
-  *#scan(sorter: ExternalSorter, visit: (record: RunCursor) => Steps | 'stop' | undefined): Steps {
-    const session = this.#session
-    sorter.finish()
-    while (sorter.pending !== undefined) yield* awaited(session, sorter.pending)
-    const merge = new RunMerge(sorter.runs)
-    for (let step = merge.current(); step !== END; step = merge.current()) {
-      if (step === WAIT) {
-        yield* awaited(session, merge.ready())
-        continue
-      }
-      const outcome = visit(merge.record)
-      if (outcome === 'stop') return
-      if (outcome !== undefined) yield* outcome
-      merge.advance()
-      if (session.sliceSpent) yield YIELD
-    }
   }
 
   close(): void {
     this.#spool.close()
     this.#digests.close()
+  }
+}
+
+/** Finishes a sorter and visits its records in order. */
+export function* scanSorted(
+  session: DdlContext,
+  sorter: ExternalSorter,
+  visit: (record: RunCursor) => Steps | 'stop' | undefined,
+): Steps {
+  sorter.finish()
+  while (sorter.pending !== undefined) yield* awaited(session, sorter.pending)
+  const merge = new RunMerge(sorter.runs)
+  for (let step = merge.current(); step !== END; step = merge.current()) {
+    if (step === WAIT) {
+      yield* awaited(session, merge.ready())
+      continue
+    }
+    const outcome = visit(merge.record)
+    if (outcome === 'stop') return
+    if (outcome !== undefined) yield* outcome
+    merge.advance()
+    if (session.sliceSpent) yield YIELD
   }
 }
 

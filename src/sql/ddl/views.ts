@@ -8,18 +8,21 @@ import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { bindSelectNode } from '../bind/select.ts'
 import { formatType } from '../bind/type-name.ts'
 import { checkOption, obstacle } from '../bind/view-target.ts'
+import { descriptorKey } from '../catalog/catalog-store.ts'
 import { collationName, defaultCollation, sameOrder } from '../catalog/collations.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { runChecks } from '../execute/constraints/checks.ts'
 import { Execution, suspended } from '../execute/execution.ts'
 import type { TableAccess } from '../execute/tables.ts'
 import type { Node } from '../parse/parser.ts'
+import { locksFor } from '../plan/partition-reach.ts'
 import { makePlan } from '../plan/plan.ts'
 import type { Query, Target } from '../query.ts'
 import type { Variables } from '../session/modules.ts'
 import { relyOnWritten } from '../session/portals/plan-locks.ts'
 import { asOwner } from '../session/restricted.ts'
 import { executed } from '../session/statements/execute-arguments.ts'
+import { newestVersion } from '../session/transaction/table-locks.ts'
 import { textOid, unknownOid } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'
 import { initialAcl } from './access/grants.ts'
@@ -45,6 +48,7 @@ import { replacedStoragesOf } from './table/older-snapshots.ts'
 import { emptyTable, newTable } from './table/tables.ts'
 import { sharedTableHooks, storageReplaced, tableCreated, tableDefiners } from './table-hooks.ts'
 import { type RowSink, ViewDifference } from './view-difference.ts'
+import { canReplaceRows, replaceRows } from './view-replacement.ts'
 
 type Steps = Generator<Step, void, void>
 
@@ -294,9 +298,10 @@ function* runQuery(
 ): Generator<Step, number, void> {
   const plan = makePlan(session.bindContext(text, parameters), query, session.tables, session.tableRows)
   const planned = session.catalog
-  for (const { key, mode } of plan.locks) yield* lockRelation(session, Number(key), mode, planned)
-  relyOnWritten(session, plan)
   const tx = session.transaction()
+  const locks = locksFor(session, tx, plan, values)
+  for (const { key, mode } of locks) yield* lockRelation(session, Number(key), mode, planned)
+  relyOnWritten(session, plan, locks)
   if (tx.isolation === 'read committed') tx.startStatement('again')
   const sink = openSink()
   const x = new Execution(plan.registers, values, tx, session)
@@ -342,10 +347,9 @@ function* refresh(session: DdlContext, node: any, text: string): Command {
     return { tag: 'REFRESH MATERIALIZED VIEW' }
   }
   const access = session.tables.access(session.catalog, view)
-  // Without a unique index, `fill` is a bulk load. A lasting snapshot would conflict with the rows of a later refresh.
+  // Without a unique index, which PostgreSQL requires here, `fill` is a bulk load.
   const hasKey = access.indexes.some(({ info }) => info.unique)
-  const isReadCommitted = session.transaction().isolation === 'read committed'
-  if (node.concurrent && !node.skipData && !view.unpopulated && hasKey && isReadCommitted)
+  if (node.concurrent && !node.skipData && !view.unpopulated && hasKey && !(yield* isNewerThanSnapshot(session, view)))
     yield* refreshInPlace(session, access, sent(node, text))
   else {
     yield* replaceStorage(session, view, node.skipData === true)
@@ -354,6 +358,13 @@ function* refresh(session: DdlContext, node: any, text: string): Command {
   // Readers use the old storage until here.
   if (session.catalog.relationOf(view.oid).storage !== view.storage) yield* lockRelation(session, view.oid)
   return { tag: 'REFRESH MATERIALIZED VIEW' }
+}
+
+/** Whether the view may have rows that a lasting snapshot cannot see, and so cannot delete. Every refresh writes the descriptor. */
+function* isNewerThanSnapshot(session: DdlContext, { oid }: RelationDescriptor): Generator<Step, boolean, void> {
+  const tx = session.transaction()
+  if (tx.isolation === 'read committed' || tx.snapshot === 0) return false
+  return (yield* newestVersion(session, descriptorKey(session.databaseOid, 'relation', oid, 0))) > tx.snapshot
 }
 
 function* replaceStorage(session: DdlContext, view: RelationDescriptor, unpopulated: boolean): Steps {
@@ -376,8 +387,14 @@ function* refreshInPlace(session: DdlContext, access: TableAccess, source: Sourc
   try {
     yield* asOwner(session, view.owner, () => runQuery(session, view.view!, source, () => difference.add))
     const changes = yield* difference.changes()
-    if (changes !== undefined) probe('refreshByDifference')
-    yield* changes === undefined ? replaceStorage(session, view, false) : deleteRows(session, access, changes.deleted)
+    if (changes !== undefined) {
+      probe('refreshByDifference')
+      yield* deleteRows(session, access, changes.deleted)
+    } else if (canReplaceRows(session, access)) {
+      // Raises the schema fence.
+      saved(session, { ...view })
+      return yield* asOwner(session, view.owner, () => replaceRows(session, access, difference))
+    } else yield* replaceStorage(session, view, false)
     yield* asOwner(session, view.owner, () =>
       difference.replay(rowsInto(session, session.catalog.relationOf(view.oid)), changes?.inserted),
     )

@@ -112,7 +112,7 @@ export interface ExecutionSession extends SystemSession, Participating {
   /** The default of a column, for SET DEFAULT. */
   defaultOf(table: TableAccess, column: number): Eval | undefined
   /** Compiles a writer of the table's present definition for a running statement. */
-  compileWriter(x: Execution, table: number): RowWriter
+  compileWriter(x: Execution, table: number, replicated?: number): RowWriter
   readonly deferred: { isDeferred(constraint: Deferrable): boolean }
   /** Puts a constraint's check off to the commit; false when the constraint is not deferred now. */
   defer(constraint: Deferrable, check: (x: Execution) => Writing): boolean

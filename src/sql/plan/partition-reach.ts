@@ -1,14 +1,18 @@
 /**
  * Partition pruning before a statement takes its locks. ATTACH PARTITION locks the default partition, so a statement whose constants
- * and parameters rule that partition out does not lock it.
+ * and parameters rule that partition out does not lock it. Writes lock it row by row (execute/modify/partition-targets.ts).
  */
+import { DbError } from '../../base/index.ts'
 import { functionRow } from '../bind/calls.ts'
 import type { BindContext } from '../bind/context.ts'
-import type { Execution } from '../execute/execution.ts'
+import { ancestorsOf } from '../catalog/partitions.ts'
+import { Execution, suspended } from '../execute/execution.ts'
 import type { Expr } from '../query.ts'
 import { firstUserOid, timestamptzOid } from '../types/oids.ts'
+import type { Value } from '../types/type.ts'
+import type { Plan } from './plan.ts'
 
-/** Returns the table partitions that one scan or write of a plan may use. It reads only parameters, and may throw a DbError. */
+/** Returns the table partitions that one scan of a plan may use. It reads only parameters, and may throw a DbError. */
 export type PartitionReach = (x: Execution) => readonly { readonly oid: number }[]
 
 /** Whether the value is known before the statement starts, and nothing that the statement does can change it. */
@@ -20,4 +24,34 @@ export function isFixed(context: BindContext, e: Expr): boolean {
   const row = e.kind === 'func' && e.func < firstUserOid ? functionRow(context, e.func) : undefined
   if (e.kind !== 'func' || (row?.volatility !== 'i' && row?.name !== 'now')) return false
   return e.args.every((arg) => isFixed(context, arg))
+}
+
+/** Returns the plan's locks, without those of the default partitions that no scan can reach with these parameters. */
+export function locksFor(
+  session: Execution['session'],
+  tx: Execution['tx'],
+  { locks, prunable, builder }: Pick<Plan, 'locks' | 'prunable' | 'builder'>,
+  values: readonly Value[],
+): Plan['locks'] {
+  if (prunable.size === 0) return locks
+  const { catalog } = builder.context.names
+  const x = new Execution(builder.registers, values, tx, session)
+  const { running } = builder
+  builder.running = x
+  try {
+    for (const reset of builder.resets) reset(x)
+    const spared = new Set(prunable)
+    for (const reach of builder.partitionReaches)
+      for (const { oid } of reach(x))
+        if (spared.delete(oid))
+          for (const above of ancestorsOf(catalog, catalog.relationOf(oid))) spared.delete(above.oid)
+    return locks.filter(({ key }) => !spared.has(Number(key)))
+  } catch (error) {
+    // The execution raises it in its turn.
+    if (error instanceof DbError || error === suspended) return locks
+    throw error
+  } finally {
+    builder.running = running
+    x.release()
+  }
 }

@@ -416,7 +416,7 @@ export class Queries {
     }
     const values = using === undefined ? [...this.#frame.values] : using.map((u) => u.value)
     if (!isPlanned(kind)) return yield* this.#command(text, node!, { parameters: this.#parameters(using, []), values })
-    const plan = yield* lockedPlan(session, () => this.#plan(place, wanted, using, values))
+    const plan = yield* lockedPlan(session, () => this.#plan(place, wanted, using, values), values)
     if (!this.#level.looks && plan.query.modify !== undefined)
       throw new DbError(
         'feature_not_supported',

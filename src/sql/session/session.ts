@@ -263,8 +263,8 @@ export class Session implements SqlSession, CommandContext {
     const { scope } = standaloneWriter(builder, table.descriptor)
     return compileDefault(scope, table, column)
   }
-  compileWriter(x: Execution, table: number): RowWriter {
-    const builder = this.planBuilder(this.bindContext('', new ParameterTypes([], false)))
+  compileWriter(x: Execution, table: number, replicated?: number): RowWriter {
+    const builder = this.planBuilder({ ...this.bindContext('', new ParameterTypes([], false)), replicated })
     return lateWriter(builder, x, this.catalog.relationOf(table))
   }
   defer(constraint: Deferrable, check: (x: Execution) => Writing): boolean {

@@ -1,6 +1,7 @@
 /** REFRESH MATERIALIZED VIEW CONCURRENTLY beside older snapshots and other refreshes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { probeCounts } from '../../../src/base/index.ts'
 import { accounts, column, send, sessions, start } from './sessions.ts'
 
 const schema = `${accounts};
@@ -71,3 +72,57 @@ for (const nodes of [1, 3])
     await refresher.query(`update base set n = n + 1; ${refresh}`)
     assert.deepEqual(await contents('shown'), await contents('base'))
   })
+
+const large = `create table base (id int, n int, tags text[], note text);
+  insert into base select i, 0, array['t' || i % 3], repeat(md5(i::text), i % 100 / 99 * 900 + 1) from generate_series(1, 200) i;
+  create function twice(int) returns int immutable language plpgsql as 'begin return 2 * $1; end';
+  create materialized view shown as table base; create unique index on shown (id) include (n); create unique index on shown (twice(id));
+  create index on shown (n); create index on shown using gin (tags)`
+const smallBuffers = { maxInPlaceRefreshRows: 10, minListedRows: 2, minSortedChangeBytes: 64, largeCommitBytes: 2048 }
+
+/** Returns a digest of the rows as each index finds them. */
+async function digests(client: Parameters<typeof column>[0], table: string): Promise<unknown[]> {
+  const found = []
+  for (const where of ['true', 'id >= 0', 'twice(id) >= 0', 'n >= 0', "tags @> '{t1}'", 'id = 99'])
+    found.push(await column(client, `select md5(string_agg(t::text, '' order by id)) from ${table} t where ${where}`))
+  return [...found, await column(client, `select sum(n) from ${table} where id >= 0`)]
+}
+
+for (const nodes of [1, 3])
+  test(`a refresh that changes every row blocks no reader, on ${nodes} nodes`, async (t) => {
+    const cluster = await start(t, large, smallBuffers, nodes)
+    for (const table of nodes > 1 ? ['shown', 'shown_id_n_idx', 'shown_n_idx'] : []) await cluster.splitAt(table)
+    const [reader, refresher] = await sessions(cluster, 1, nodes)
+    for (const client of [reader, refresher]) await client.query("set lock_timeout = '1s'; set enable_seqscan = off")
+    for (const isolation of ['read committed', 'repeatable read', 'serializable'])
+      for (const change of ['update base set n = n + 1, id = id + 7', 'update base set n = 9 where id = 99']) {
+        await reader.query('begin')
+        const before = await digests(reader, 'shown')
+        await refresher.query(`begin isolation level ${isolation}; ${change}; ${refresh}`)
+        assert.deepEqual(await digests(reader, 'shown'), before, isolation)
+        assert.deepEqual(await digests(refresher, 'shown'), await digests(refresher, 'base'), isolation)
+        await refresher.query('commit')
+        assert.deepEqual(await digests(reader, 'shown'), await digests(reader, 'base'), isolation)
+        await reader.query('commit')
+      }
+    assert.equal(probeCounts.get('refreshByReplacement'), 3)
+    await assert.rejects(refresher.query(`update base set n = n + 1, id = least(id, 200); ${refresh}`), {
+      code: '23505',
+      detail: 'Key (id)=(200) is duplicated.',
+    })
+    await refresher.query(
+      `begin; update base set n = n + 1; ${refresh}; update base set id = id + 1; ${refresh}; commit`,
+    )
+    assert.deepEqual(await digests(reader, 'shown'), await digests(reader, 'base'))
+  })
+
+test('a refresh at a snapshot that precedes another refresh leaves only its own rows', async (t) => {
+  const cluster = await start(t, schema)
+  const [early, late] = await sessions(cluster, 3, 2)
+  await early.query(`${repeatable} from account`)
+  await late.query(`${raise}; ${refresh}`)
+  await early.query(refresh)
+  assert.deepEqual(await column(early, 'select balance from shown'), Array(30).fill(100))
+  await early.query('commit')
+  assert.deepEqual(await column(late, 'select balance from shown'), Array(30).fill(100))
+})

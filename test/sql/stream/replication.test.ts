@@ -294,3 +294,26 @@ test(
     await world.expect([a, b], "select concat_ws(' ', n.k, i.k, j.k) from n, i, j", ['1.00 24:00:00 [2]'])
   }),
 )
+
+test(
+  'renaming a label neither waits for writers nor rewrites the table, and peers exchange the new label',
+  scenario(async (world) => {
+    const schema = `create type mood as enum ('sad', 'glad');
+      create table t (id int primary key, m mood, all_moods mood[]) with (replication = 'stream'); create index on t (m)`
+    const [a, b] = await world.peers('ab', schema)
+    const rename = "alter type mood rename value 'sad' to 'blue'"
+    const rows = 'select id, m, all_moods::text from t order by id'
+    await a.rows("insert into t values (1, 'sad', '{sad}')")
+    await world.expect(b, rows, ['1 sad {sad}'])
+    const storage = "select relfilenode from pg_class where relname = 't'"
+    const before = await b.rows(storage)
+    const locks = "select mode from pg_locks where relation = 't'::regclass and mode = 'AccessExclusiveLock'"
+    await b.rows(`begin; ${rename}`)
+    assert.deepEqual(await b.rows(locks), [])
+    await b.rows('commit')
+    assert.deepEqual(await b.rows(storage), before)
+    await a.rows(`begin; insert into t values (2, 'sad', '{glad,sad}'); ${rename}; commit`)
+    await b.rows("insert into t values (3, 'blue', null); update t set all_moods = '{}' where id = 1")
+    await world.expect([a, b], rows, ['1 blue {}', '2 blue {glad,blue}', '3 blue null'])
+  }),
+)

@@ -6,7 +6,7 @@ import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
 import { share } from '../../../transaction/index.ts'
 import { foldingCollation } from '../../bind/collation.ts'
 import { bindExpr } from '../../bind/expression.ts'
-import { lookUpRelation, relationEntry } from '../../bind/from.ts'
+import { relationEntry } from '../../bind/from.ts'
 import { figureName } from '../../bind/target.ts'
 import { formatType, nameParts } from '../../bind/type-name.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
@@ -34,7 +34,7 @@ import { castBetween, defaultOperatorClass, operatorClassByOid, operatorClassNam
 import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
 import { asOwner } from '../../session/restricted.ts'
-import { takeTurns } from '../../session/transaction/table-locks.ts'
+import { onlyAddsIndexes } from '../../session/transaction/index-additions.ts'
 import type { Value } from '../../types/type.ts'
 import { requireCreate } from '../access/privileges.ts'
 import {
@@ -207,6 +207,9 @@ export function* createIndex(
   requireFree(session, table.schema, name)
   const oid = session.newOid()
   const empty = yield* isEmpty(session, table)
+  // Another transaction may have committed an index meanwhile.
+  const present = session.catalog.relation(table.oid)
+  if (present !== undefined && onlyAddsIndexes(table, present)) table = present
   const clustered = info.primary && table.relkind === 'r' && table.partitioning === undefined
   // The table's keys change form: with rows, they move to new storage.
   const storage = clustered ? (empty ? table.storage : session.newOid()) : session.newOid()
@@ -226,8 +229,11 @@ export function* createIndex(
       session.catalogWriter.dropStorage(before.storage)
       session.change('relation', other, { ...before, storage: session.newOid() })
     }
-    if (clustered) yield* rewriteTable(session, table, next, (values) => values)
-    else yield* fillIndex(session, table, saved(session, next), oid)
+    if (!clustered) {
+      yield* fillIndex(session, table, saved(session, next), oid)
+      return { table: session.catalog.relationOf(table.oid), index: oid }
+    }
+    yield* rewriteTable(session, table, next, (values) => values)
   }
   const replacedStorages = session.catalog.relation(table.oid)?.replacedStorages
   return { table: saved(session, { ...next, replacedStorages }), index: oid }
@@ -429,7 +435,7 @@ function cannotExclude(
 }
 
 /** Raises unique_violation for the row with a key. */
-function* duplicated(
+export function* duplicated(
   session: DdlContext,
   writer: RowWriter,
   x: Execution,
@@ -559,9 +565,6 @@ function duplicatedIn(
 
 function* create(session: DdlContext, node: any): Command {
   if (node.concurrent) refuseInBlock(session, 'CREATE INDEX CONCURRENTLY')
-  // Two builds would both replace the table's descriptor, and the later one would start over.
-  const named = lookUpRelation(contextOf(session), node.relation)
-  if (session.rights.owns(named.owner)) yield* takeTurns(session, [named.oid], true)
   const definition = yield* defineIndex(session, node, share)
   if (definition === undefined) return { tag: 'CREATE INDEX' }
   const { table, name, info, options } = definition

@@ -1,7 +1,8 @@
 /**
  * The labels of enums. Rows keep the text that a label had at first, so RENAME VALUE changes only the catalog and locks no table.
  *
- * Stream tables, bridges and nodes of the previous release know only the label. For them the tables are locked and rewritten.
+ * Bridges and nodes of the previous release know only the label. For them the tables are locked and rewritten.
+ * Stream tables need neither: they convert between labels and stored values whenever they publish or apply a row.
  */
 
 import { DbError, knobs, type Step, since } from '../../../base/index.ts'

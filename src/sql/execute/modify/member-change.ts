@@ -16,7 +16,7 @@ import { type Eval, type Execution, evaluate, type NodeDescription, patiently } 
 import { relationOf } from '../scan/scan.ts'
 import { lockFound, type Recheck } from './lock-rows.ts'
 import { changeOf, type Delete, type Insert, Modify, type ModifyOptions, show, type Update } from './modify.ts'
-import type { PartitionRouter } from './partition-router.ts'
+import type { PartitionTargets } from './partition-targets.ts'
 import type { Writing } from './row-writer.ts'
 
 interface MemberOptions extends ModifyOptions {
@@ -36,21 +36,20 @@ abstract class MemberModify<Options extends MemberOptions> extends Modify<Option
 }
 
 export interface PartitionInsertOptions extends MemberOptions {
-  readonly router: PartitionRouter
   /** Of the new row by attribute number − 1: computed once, here. */
   readonly values: readonly (Eval | undefined)[]
   /** Where the partitions' operators find them. */
   readonly given: readonly number[]
-  readonly inserts: ReadonlyMap<number, Insert>
+  readonly inserts: PartitionTargets<Insert>
 }
 
 export class PartitionInsert extends MemberModify<PartitionInsertOptions> {
   *write(x: Execution): Writing<boolean> {
-    const { router, inserts, given } = this.options
+    const { inserts, given } = this.options
     const values = yield* evaluate(x, this.options.values)
     show(x, given, values)
-    const leaf = yield* patiently(x, () => router.leafOf(x, values))
-    return yield* inserts.get(leaf.oid)!.write(x)
+    const insert = yield* patiently(x, () => inserts.of(x, values))
+    return insert !== undefined && (yield* insert.write(x))
   }
 }
 
@@ -72,13 +71,12 @@ export interface MemberChangeOptions extends MemberOptions {
   /** Of an UPDATE that may move rows. */
   readonly moving:
     | {
-        readonly router: PartitionRouter
         readonly recheck: Recheck
         readonly columns: readonly number[]
         readonly values: readonly Eval[]
         /** Where the partitions' operators find the values of a row that is inserted. */
         readonly given: readonly number[]
-        readonly inserts: ReadonlyMap<number, Insert>
+        readonly inserts: PartitionTargets<Insert>
       }
     | undefined
 }
@@ -100,11 +98,13 @@ export class MemberChange extends MemberModify<MemberChangeOptions> {
       values = yield* triggers.row(x, 'before', 'update', before, values, moving.columns)
       if (values === undefined || writer.wrote(x, key, 'updated')) return false
     }
-    const target = yield* patiently(x, () => moving.router.leafOf(x, values))
-    if (target.oid === part.table.oid) return yield* part.update!.write(x, values)
+    const target = yield* patiently(x, () => moving.inserts.of(x, values))
+    if (target === undefined) return false
+    if (target.options.writer.options.access.descriptor.oid === part.table.oid)
+      return yield* part.update!.write(x, values)
     if (!(yield* part.leave.write(x))) return false
     show(x, moving.given, values)
-    const isInserted = yield* moving.inserts.get(target.oid)!.write(x)
+    const isInserted = yield* target.write(x)
     const moved = isInserted ? rowRegisters.map((r) => x.r[r] ?? null) : undefined
     checkMovedLater(x, this.options.table, writer.options.access, before, moved, part.leave.options.writerOf)
     return isInserted

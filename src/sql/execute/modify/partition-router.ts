@@ -204,7 +204,7 @@ export class PartitionRouter {
     const all = this.#default === undefined ? this.#parts : [...this.#parts, this.#default]
     const found = all.filter((part) => {
       if (single) return part === only
-      if (part === this.#default) return columns.length > 1 || !this.#elsewhere(equal[0])
+      if (part === this.#default) return columns.length > 1 || !(this.#elsewhere(equal[0]) || this.#covers(own[0]))
       if (strategy === 'hash') return true
       return own[0].every((t) =>
         t.values.some((v) =>
@@ -220,6 +220,24 @@ export class PartitionRouter {
   /** Whether all values that a column may have are of partitions other than the default one. */
   #elsewhere(test: KeyTest | undefined): boolean {
     return test?.values.every((v) => this.partOf([v]) !== this.#default) ?? false
+  }
+
+  /** Whether ranges without a gap hold every value that passes the tests. */
+  #covers(tests: readonly KeyTest[]): boolean {
+    const bounds = tests.filter(({ strategy, values }) => strategy !== 3 && values.length === 1 && values[0] !== null)
+    if (this.table.partitioning!.strategy !== 'range' || bounds.length === 0) return false
+    const order = (end: readonly End[], { values: [value] }: KeyTest): number =>
+      compareEnds(this.#types, end, [{ infinite: 0, value }])
+    const isBelowAll = (end: readonly End[]): boolean =>
+      end[0].infinite < 0 || bounds.some((t) => t.strategy > 3 && order(end, t) <= 0)
+    const isAboveAll = (end: readonly End[]): boolean =>
+      end[0].infinite > 0 || bounds.some((t) => t.strategy < 3 && order(end, t) >= (t.strategy === 1 ? 0 : 1))
+    const parts = this.#parts
+    for (let i = parts.findLastIndex(({ from }) => isBelowAll(from)); i >= 0 && i < parts.length; i++) {
+      if (isAboveAll(parts[i].to)) return true
+      if (i + 1 < parts.length && compareEnds(this.#types, parts[i].to, parts[i + 1].from) !== 0) break
+    }
+    return false
   }
 
   #passes(x: Value, strategy: number, v: Value): boolean {

@@ -28,6 +28,7 @@ import { SqlRecord } from '../../types/container/record.ts'
 import { recordOid, unknownOid, voidOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { containsSublink } from '../joins/rel.ts'
+import { locksFor } from '../partition-reach.ts'
 import { lockList, type Plan } from '../plan.ts'
 import { planQuery } from '../plan-query.ts'
 import { checkRights, requireExecute } from '../query-privileges.ts'
@@ -49,6 +50,7 @@ interface Statement {
   /** Changes rows: it is run to its end, however many of them are wanted. */
   readonly writes: { readonly command: Query['command']; readonly relation: number } | undefined
   readonly locks: Plan['locks']
+  readonly prunable: Plan['prunable']
   /** Looks at tables, and so at what others before it have done. */
   readonly looks: boolean
   readonly types: readonly Type[]
@@ -100,20 +102,23 @@ class Body {
     return this.#catalog === x.session.catalog && (this.#locks.length === 0 || x.shared.has(this))
   }
 
-  /** Plans them and locks their tables, which the caller's plan knows nothing of. */
-  *prepare(x: Execution): Generator<Step, void, void> {
+  /** Plans the statements and locks their tables, which the caller's plan does not list. The arguments may spare default partitions. */
+  *prepare(x: Execution, args: readonly Value[]): Generator<Step, void, void> {
     const { session, tx } = x
-    while (!this.isReady(x)) {
+    let locks = this.#locks
+    for (let isLocked = this.isReady(x); !isLocked; isLocked = this.#catalog === session.catalog) {
       if (this.#catalog !== session.catalog) this.#plan(session.catalog)
-      for (const { key, mode } of this.#locks)
+      locks = this.statements.flatMap((s) => locksFor(session, tx, s, args))
+      for (const { key, mode } of locks)
         while (tx.lockTable(key, mode) === WAIT) {
           session.blocker = tx.blocker
           yield WAIT
         }
       for (const { builder } of this.statements) session.procedures.calls.requirePresent(builder.policyReadsRows)
-      x.shared.set(this, true)
+      if (locks.length === this.#locks.length) x.shared.set(this, true)
+      else x.shared.delete(this)
     }
-    for (const { key, mode } of this.#locks) if (mode === rowExclusive) session.relyOn(Number(key))
+    for (const { key, mode } of locks) if (mode === rowExclusive) session.relyOn(Number(key))
   }
 
   #plan(catalog: Catalog): void {
@@ -189,7 +194,7 @@ function planStatement(
   const planned = planQuery(builder, query, undefined)
   builder.complete(planned.operator, planned.outputs)
   const targets = query.modify === undefined ? query.targets.filter((t) => !t.junk) : (query.modify.returning ?? [])
-  const { locks } = bounded(context, () => lockList(query, context.names.catalog))
+  const { locks, prunable } = bounded(context, () => lockList(query, context.names.catalog))
   // A query may change rows in WITH.
   const written = locks.find((l) => l.mode === rowExclusive)
   const relation = query.modify?.relation ?? (written && Number(written.key))
@@ -201,6 +206,7 @@ function planStatement(
     givesRow,
     writes: relation === undefined ? undefined : { command: query.command, relation },
     locks,
+    prunable,
     looks: locks.length > 0 || query.entries.length > 0 || query.targets.some((t) => containsSublink(t.expr)),
     builder,
     types: targets.map((t) => context.types.types.type(t.expr.type)),
@@ -292,7 +298,7 @@ function* run(
   if (begun === undefined) {
     // Recursion may take as long as a scan.
     if (x.depth > 0) yield YIELD
-    yield* body.prepare(x)
+    yield* body.prepare(x, args)
   }
   const { statements } = body
   const rows: Value[] = []

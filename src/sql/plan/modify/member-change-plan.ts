@@ -1,15 +1,13 @@
 /** The operators that write to a table whose rows are in several: one of each kind for every one of those. */
-import { defaultOf } from '../../bind/modify.ts'
-import type { RelationDescriptor } from '../../catalog/descriptors.ts'
-import { ancestorsOf, leavesOf } from '../../catalog/partitions.ts'
+import type { Catalog } from '../../catalog/catalog.ts'
+import { ancestorsOf, indexOfPart, leavesOf } from '../../catalog/partitions.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
 import { MemberChange, type MemberWriters, PartitionInsert } from '../../execute/modify/member-change.ts'
 import { type ChangeOptions, type ConflictAction, Delete, Insert, Update } from '../../execute/modify/modify.ts'
 import { PartitionRouter, readByKey } from '../../execute/modify/partition-router.ts'
+import { PartitionTargets } from '../../execute/modify/partition-targets.ts'
 import type { Computation } from '../../execute/operators/basic.ts'
 import type { TableAccess } from '../../execute/tables.ts'
-import type { Expr } from '../../query.ts'
-import { isFixed } from '../partition-reach.ts'
 import type { Member } from '../paths/members.ts'
 import { keyCompiler } from '../paths/partition-key.ts'
 import type { PlanScope } from '../scope.ts'
@@ -24,23 +22,32 @@ function cells(scope: PlanScope, count: number): { registers: number[]; values: 
   return { registers, values: registers.map((r) => (x) => x.r[r]) }
 }
 
-function routerOf(scope: PlanScope, { descriptor }: TableAccess): PartitionRouter {
-  const { context } = scope.builder
-  return new PartitionRouter(context.names.catalog, descriptor, context.types, keyCompiler(scope.builder))
+/** @param planned by the OID of each leaf partition */
+function targetsOf(
+  { builder }: PlanScope,
+  { descriptor }: TableAccess,
+  planned: ReadonlyMap<number, Insert>,
+  conflict?: ConflictAction,
+): PartitionTargets<Insert> {
+  const { names, types, replicated } = builder.context
+  return new PartitionTargets({
+    catalog: names.catalog,
+    router: new PartitionRouter(names.catalog, descriptor, types, keyCompiler(builder)),
+    planned,
+    replicated,
+    late(x, writer) {
+      const [{ input, options }] = planned.values()
+      const { triggers, access } = writer.options
+      const own = conflict && conflictIn(x.session.catalog, access, conflict)
+      return new Insert(input, { ...options, writer, triggers, conflict: own, hasGeneratedKey: false })
+    },
+  })
 }
 
-/** Returns the columns that route an INSERT's rows, if their values are fixed and no level is partitioned by an expression. */
-function fixedKeyColumns(
-  { query, builder: { context } }: PlanScope,
-  { descriptor }: TableAccess,
-  leaves: readonly RelationDescriptor[],
-): ReadonlySet<number> | undefined {
-  if (query.command !== 'insert') return undefined
-  const levels = new Set(leaves.flatMap((leaf) => ancestorsOf(context.names.catalog, leaf)))
-  const columns = new Set([...levels].flatMap(({ partitioning }) => partitioning!.columns))
-  const sourceOf = (column: number): Expr =>
-    query.targets[query.modify!.columns.indexOf(column)]?.expr ?? defaultOf(context, descriptor.columns[column - 1])
-  return [...columns].every((column) => column > 0 && isFixed(context, sourceOf(column))) ? columns : undefined
+/** Replaces the arbiter indexes of a partitioned table with those of its partition. */
+export function conflictIn(catalog: Catalog, { descriptor }: TableAccess, conflict: ConflictAction): ConflictAction {
+  if (descriptor.partitionOf === undefined || conflict.indexes === undefined) return conflict
+  return { ...conflict, indexes: new Set([...conflict.indexes].map((i) => indexOfPart(catalog, descriptor, i))) }
 }
 
 export function partitionInsert(
@@ -61,16 +68,8 @@ export function partitionInsert(
   const leaves = leavesOf(builder.context.names.catalog, access.descriptor)
   const tables = leaves.map((leaf) => builder.tableAccess(leaf.oid))
   const inserts = new Map(tables.map((t) => [t.descriptor.oid, insertInto(t, cellValues)]))
-  const router = routerOf(scope, access)
-  const keyColumns = fixedKeyColumns(scope, access, leaves)
-  builder.partitionReaches.push((x) => {
-    if (keyColumns === undefined) return leaves
-    const row = values.map((value, i) => (keyColumns.has(i + 1) ? value!(x) : null))
-    return [router.leafOf(x, row)]
-  })
   return new PartitionInsert(input, {
     table: access.descriptor,
-    router,
     on: 'Insert',
     event: [
       { event: 'insert' },
@@ -82,7 +81,7 @@ export function partitionInsert(
     uses,
     values,
     given,
-    inserts,
+    inserts: targetsOf(scope, access, inserts, conflict),
   })
 }
 
@@ -107,7 +106,6 @@ export function memberChange(
   const decides = tables.some(({ options }) => options.triggers?.has('before', 'update'))
   const assigns = columns.some((c) => keys.includes(c))
   const moves = command === 'update' && descriptor.partitioning !== undefined && (assigns || decides)
-  if (moves) scope.builder.partitionReaches.push(() => tables.map(({ table }) => table))
   const given = cells(scope, moves ? descriptor.columns.length : 0)
   const parts = tables.map(({ table, options }): [number, MemberWriters] => {
     const leave = new Delete(input, { ...options, moves })
@@ -133,12 +131,11 @@ export function memberChange(
     parts: new Map(parts),
     moving: moves
       ? {
-          router: routerOf(scope, access),
           recheck,
           columns,
           values,
           given: given.registers,
-          inserts: new Map(inserts),
+          inserts: targetsOf(scope, access, new Map(inserts)),
         }
       : undefined,
   })

@@ -10,7 +10,6 @@ import { emptyQuery } from '../../bind/select.ts'
 import { byReferencedTable } from '../../catalog/descriptor-indexes.ts'
 import type { IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { isNotNull, rejectsNull } from '../../catalog/not-null.ts'
-import { indexOfPart } from '../../catalog/partitions.ts'
 import type { WriterOf } from '../../execute/constraints/foreign-keys.ts'
 import { closeTransitions } from '../../execute/constraints/transition-tables.ts'
 import { keeperFromBelow } from '../../execute/constraints/triggers.ts'
@@ -40,7 +39,7 @@ import { type PlanBuilder, PlanScope } from '../scope.ts'
 import { requireModifiable, tablePlanners } from '../table-planner.ts'
 import { addColumns, carriedColumns } from './carried-columns.ts'
 import { compileExclusion } from './exclusion-plan.ts'
-import { type InsertInto, memberChange, partitionInsert } from './member-change-plan.ts'
+import { conflictIn, type InsertInto, memberChange, partitionInsert } from './member-change-plan.ts'
 import { planInsteadOf } from './plan-instead-of.ts'
 import { planMerge } from './plan-merge.ts'
 import { compileTriggers, keepingTriggers } from './plan-triggers.ts'
@@ -287,7 +286,7 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
       rowRegisters: writer.options.registers,
       uses,
       values: given,
-      conflict: conflict === undefined ? undefined : conflictIn(scope, table, conflict),
+      conflict: conflict === undefined ? undefined : conflictIn(scope.builder.context.names.catalog, table, conflict),
       bulk: isBulk && writer.appendable && table === access,
       hasGeneratedKey: hasGeneratedKey && writer.options.triggers === undefined,
     })
@@ -303,13 +302,6 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
           conflict,
         })
   return { operator, outputs, rows: from.rows }
-}
-
-/** Indexes of a partitioned table stand for those of its partitions. */
-function conflictIn(scope: PlanScope, { descriptor }: TableAccess, conflict: ConflictAction): ConflictAction {
-  if (descriptor.partitionOf === undefined || conflict.indexes === undefined) return conflict
-  const { catalog } = scope.builder.context.names
-  return { ...conflict, indexes: new Set([...conflict.indexes].map((i) => indexOfPart(catalog, descriptor, i))) }
 }
 
 function planConflict(scope: PlanScope, modify: Modify, table: RelationDescriptor): ConflictAction {

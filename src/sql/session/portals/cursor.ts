@@ -46,7 +46,7 @@ export function* openCursor(
   values: readonly Value[],
   options: CursorOptions,
 ): Generator<Step, Cursor, void> {
-  const plan = yield* lockedPlan(session, make)
+  const plan = yield* lockedPlan(session, make, values)
   const tx = session.block.open()
   if (options.looks !== false) tx.startStatement()
   yield* granted(session, () => fixSnapshotFor(tx, session.catalog, plan, true))

@@ -3,25 +3,30 @@
 import { DbError, type Step, WAIT } from '../../../base/index.ts'
 import { accessShare, rowExclusive } from '../../../transaction/index.ts'
 import { readOnlyStandby } from '../../../transaction/store.ts'
-import { Execution, suspended } from '../../execute/execution.ts'
 import { admitStatement } from '../../execute/participant.ts'
+import { locksFor } from '../../plan/partition-reach.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { Value } from '../../types/type.ts'
 import type { StatementContext } from '../contexts.ts'
 import { hasImportedSnapshot } from '../transaction/snapshot-import.ts'
 
 /**
- * A plan whose tables are locked, for work that is no portal's. It is made again when a lock was waited for: what was
- * waited for may have changed the tables.
+ * Plans a statement that has no portal, and locks its tables. After a wait it plans again, because DDL may have changed them.
+ * @param values its parameters. Without them it locks every default partition
  */
-export function* lockedPlan(session: StatementContext, make: () => Plan): Generator<Step, Plan, void> {
+export function* lockedPlan(
+  session: StatementContext,
+  make: () => Plan,
+  values?: readonly Value[],
+): Generator<Step, Plan, void> {
   for (;;) {
     const plan = make()
     const tx = session.transaction()
     requireWritable(session, plan)
     requirePresentPolicies(session, plan)
     let waited = false
-    for (const { key, mode } of plan.locks) {
+    const locks = values === undefined ? plan.locks : locksFor(session, tx, plan, values)
+    for (const { key, mode } of locks) {
       while (tx.lockTable(key, mode) === WAIT) {
         waited = true
         session.blocker = tx.blocker
@@ -29,8 +34,8 @@ export function* lockedPlan(session: StatementContext, make: () => Plan): Genera
       }
     }
     if (waited) continue
-    while (admitStatement(session, tx, plan.locks) === WAIT) yield WAIT
-    relyOnWritten(session, plan)
+    while (admitStatement(session, tx, locks) === WAIT) yield WAIT
+    relyOnWritten(session, plan, locks)
     return plan
   }
 }
@@ -64,24 +69,4 @@ export function requirePresent(session: StatementContext, filter: string | undef
 /** The transaction's work relies on the definitions of the tables that the plan writes to, as they are known now. */
 export function relyOnWritten(session: StatementContext, plan: Plan, locks = plan.locks): void {
   for (const { key, mode } of locks) if (mode >= rowExclusive) session.relyOn(Number(key))
-}
-
-/** Returns the plan's locks, without those of default partitions if the values cannot reach any. */
-export function locksFor(session: StatementContext, plan: Plan, values: readonly Value[]): Plan['locks'] {
-  const { locks, prunable, builder } = plan
-  if (prunable.size === 0 || builder.isDistributed) return locks
-  const x = new Execution(plan.registers, values, session.transaction(), session)
-  builder.running = x
-  try {
-    for (const reset of plan.resets) reset(x)
-    if (builder.partitionReaches.some((reach) => reach(x).some(({ oid }) => prunable.has(oid)))) return locks
-    return locks.filter(({ key }) => !prunable.has(Number(key)))
-  } catch (error) {
-    // The execution raises it in its turn.
-    if (error instanceof DbError || error === suspended) return locks
-    throw error
-  } finally {
-    builder.running = undefined
-    x.release()
-  }
 }

@@ -10,6 +10,7 @@ import { runChecks } from '../../execute/constraints/checks.ts'
 import { Execution, suspended } from '../../execute/execution.ts'
 import { KeptRows } from '../../execute/operators/row-store.ts'
 import { admitStatement } from '../../execute/participant.ts'
+import { locksFor } from '../../plan/partition-reach.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { Field, Portal, RowSink } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
@@ -23,7 +24,7 @@ import { boundStaleness } from '../transaction/staleness.ts'
 import { Effects } from '../transaction/statement-undo.ts'
 import { type MovedQuery, tryMove } from './moved-query.ts'
 import { commitOptimistically, isLoneWrite, needsNormalRun } from './optimistic-run.ts'
-import { locksFor, relyOnWritten, requirePresentPolicies, requireWritable } from './plan-locks.ts'
+import { relyOnWritten, requirePresentPolicies, requireWritable } from './plan-locks.ts'
 
 const tags = { select: 'SELECT', insert: 'INSERT 0', update: 'UPDATE', delete: 'DELETE', merge: 'MERGE' }
 
@@ -409,7 +410,7 @@ export class QueryPortal implements Portal {
     const session = this.#session
     const tx = session.block.open()
     requireWritable(session, this.#plan!)
-    const locks = (this.#locks ??= locksFor(session, this.#plan!, this.#values))
+    const locks = (this.#locks ??= locksFor(session, tx, this.#plan!, this.#values))
     while (this.#lock < locks.length) {
       const lock = locks[this.#lock]
       const step = tx.lockTable(lock.key, lock.mode)

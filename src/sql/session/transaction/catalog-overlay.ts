@@ -15,6 +15,7 @@ import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { PresentPrivileges } from '../../catalog/present-privileges.ts'
 import { concurrentRebuild, notPopulated } from '../../execute/scan/replaced-scan.ts'
 import type { SessionEpoch } from '../../execute/session-epoch.ts'
+import { rebased } from './index-additions.ts'
 
 export class OwnCatalog {
   readonly #everybodys: () => Catalog
@@ -53,7 +54,7 @@ export class OwnCatalog {
     if (this.#changes.length === 0) return now
     if (this.#base !== now || this.#laid === undefined) {
       this.#base = now
-      this.#laid = now.with(this.#changes)
+      this.#laid = now.with(this.#changes.map((change) => rebased(change, now)))
     }
     return this.#laid
   }

@@ -1,5 +1,6 @@
 /** Transactional DDL: writes descriptors and schema fences, installs them at commit, and tracks new and dropped storages. */
 
+import { DbError, END, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { type OwnedTransaction, rowExclusive, rowShare, share } from '../../../transaction/index.ts'
 import type { Change } from '../../catalog/catalog.ts'
 import { rewriteMarker } from '../../catalog/catalog-history.ts'
@@ -7,9 +8,12 @@ import { descriptorKey, encodeDescriptor, isShared } from '../../catalog/catalog
 import type { Descriptor, Kind, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { newFeatureOf } from '../../catalog/previous-release.ts'
 import { fencedStorage, fenceKey, raiseFences, sameForWriters } from '../../catalog/schema-fence.ts'
+import type { CommandContext } from '../contexts.ts'
 import type { Database } from '../database/database.ts'
 import type { OwnCatalog } from './catalog-overlay.ts'
 import { FenceRenewal } from './fence-renewal.ts'
+import { type IndexAddition, isIndexAddition, onlyAddsIndexes, sameForIndexes } from './index-additions.ts'
+import { catchUpWith, lockKeys } from './table-locks.ts'
 import type { TransactionBlock } from './transaction-block.ts'
 
 export interface CatalogMark {
@@ -38,6 +42,8 @@ export class CatalogWriter {
   readonly #unfenced = new Set<number>()
   /** Fences in lost partitions. The commit needs them only for the storages that it does not drop. */
   readonly #lostFences: { readonly storage: number; raise(): void }[] = []
+  /** The commit's step that writes the tables with new indexes. */
+  #merging: Generator<Step, void, void> | undefined
   #hooked = false
   #renewal: FenceRenewal | undefined
 
@@ -75,13 +81,72 @@ export class CatalogWriter {
         tx.makeStorage(storage)
         this.#madeStorages.push(storage)
       }
-      if (fenced && this.#database.sync !== undefined) this.#fence(tx, oid, descriptor)
+      const base = fenced && database === this.#databaseOid ? this.#tableBeingIndexed(tx, change) : undefined
+      if (base?.oid === oid) return this.#own.add({ ...change, base } as IndexAddition)
+      if (base !== undefined) {
+        const table = this.#own.current.relationOf(base.oid)
+        this.#own.add({ kind, oid: base.oid, sub, descriptor: table, base } as IndexAddition)
+      } else if (fenced && this.#database.sync !== undefined) this.#fence(tx, oid, descriptor)
     }
     const key = descriptorKey(database, kind, oid, sub)
     if (descriptor === undefined) tx.delete(key)
     else tx.put(key, encodeDescriptor(descriptor))
     if (database === this.#databaseOid || isShared(kind)) this.#own.add(change)
     else if (descriptor !== undefined) this.#elsewhere.set(database, [...(this.#elsewhere.get(database) ?? []), change])
+  }
+
+  /** Returns the committed table if the change only adds or rebuilds an index under a SHARE lock. Its fence is raised at commit. */
+  #tableBeingIndexed(tx: OwnedTransaction, change: Change): RelationDescriptor | undefined {
+    const after = change.descriptor as RelationDescriptor | undefined
+    if (after === undefined || this.#merging !== undefined) return undefined
+    const table = after.index?.table ?? after.oid
+    if (tx.store.tables.modesOf(tx.owner, String(table)) >> share !== 1 || this.#hasWritten(table)) return undefined
+    const committed = this.#database.catalog(this.#databaseOid)
+    const own = this.#own.current
+    const before = own.relation(table)
+    if (before === undefined) return undefined
+    const isPlain = ({ index }: RelationDescriptor): boolean => !index!.primary && index!.build === undefined
+    const adds =
+      after.index === undefined
+        ? onlyAddsIndexes(before, after) &&
+          after.indexes.slice(before.indexes.length).every((oid) => isPlain(own.relationOf(oid)))
+        : isPlain(after) && own.relation(after.oid)?.index?.build === undefined
+    return adds ? committed.relation(table) : undefined
+  }
+
+  /** Whether the transaction has written a whole descriptor for the OID. */
+  #hasWritten(oid: number): boolean {
+    return this.#own.changes.some(
+      (change) => change.kind === 'relation' && change.oid === oid && !isIndexAddition(change),
+    )
+  }
+
+  /** Writes the descriptors of the tables that have gained indexes, with those that others have committed. Returns END or WAIT. */
+  mergeIndexAdditions(session: CommandContext): Step {
+    if (this.#merging === undefined && !this.#own.changes.some(isIndexAddition)) return END
+    this.#merging ??= this.#merge(session)
+    const { done, value } = this.#merging.next()
+    if (value === YIELD) session.blocker = { ready: () => session.task.yield() }
+    return done ? END : WAIT
+  }
+
+  *#merge(session: CommandContext): Generator<Step, void, void> {
+    const bases = new Map<number, RelationDescriptor>()
+    for (const { oid, base } of this.#own.changes.filter(isIndexAddition)) if (!bases.has(oid)) bases.set(oid, base)
+    const tables = [...bases.keys()].sort((a, b) => a - b)
+    const keys = tables.map((oid) => descriptorKey(this.#databaseOid, 'relation', oid, 0))
+    yield* lockKeys(session, keys)
+    for (const key of keys) yield* catchUpWith(session, key)
+    for (const [oid, base] of bases) {
+      const committed = this.#database.catalog(this.#databaseOid).relation(oid)
+      if (committed === undefined || !sameForIndexes(base, committed))
+        throw new DbError('serialization_failure', 'could not serialize access due to a concurrent schema change', {
+          detail: `Table "${base.name}" was changed while an index was being added.`,
+          hint: 'The transaction might succeed if retried.',
+        })
+      const table = this.#own.current.relation(oid)
+      if (table !== undefined) this.changeIn(this.#databaseOid, 'relation', oid, table)
+    }
   }
 
   dropStorage(storage: number): void {
@@ -157,7 +222,7 @@ export class CatalogWriter {
   }
 
   #reliedStorage(table: number): number | undefined {
-    const isExempt = !this.#database.fenceOf || this.#own.changes.some((c) => c.oid === table)
+    const isExempt = !this.#database.fenceOf || this.#hasWritten(table)
     return isExempt ? undefined : fencedStorage(this.#own.current, table)
   }
 
@@ -196,6 +261,7 @@ export class CatalogWriter {
 
   rollbackTo(mark: CatalogMark): void {
     this.#own.cutTo(mark.changes)
+    this.#merging = undefined
     this.#droppedStorages.length = mark.droppedStorages
     this.#lostFences.length = mark.lostFences
     this.#database.sequences.drop(this.#madeStorages.splice(mark.madeStorages))
@@ -209,6 +275,7 @@ export class CatalogWriter {
     if (this.#elsewhere.size > 0) this.#elsewhere.clear()
     if (this.#rewrites.size > 0) this.#rewrites.clear()
     this.#hooked = false
+    this.#merging = undefined
     this.#renewal = undefined
     this.#lostFences.length = 0
     if (this.fencedWithoutLock.size > 0) this.fencedWithoutLock.clear()

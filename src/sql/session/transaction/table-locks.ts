@@ -1,8 +1,9 @@
 /** Table locks for commands that run as generators. */
-import { type Step, WAIT } from '../../../base/index.ts'
+import { type Step, type Timestamp, WAIT } from '../../../base/index.ts'
 import { forUpdate, share, shareUpdateExclusive } from '../../../transaction/index.ts'
 import { nameKey } from '../../catalog/catalog-store.ts'
 import { fenceKey } from '../../catalog/schema-fence.ts'
+import { awaited } from '../../execute/awaited.ts'
 import { Execution } from '../../execute/execution.ts'
 import { lock } from '../../execute/modify/row-locks.ts'
 import { forEachPrefetched } from '../../execute/prefetch.ts'
@@ -37,13 +38,9 @@ export function* lockTable(
  * Each node takes a strong table lock locally first, so two nodes could deadlock. They queue on one key per table before.
  * A session that has a lock on the table skips the queue, whose head may be waiting for it.
  */
-export function* takeTurns(
-  session: StatementContext,
-  tables: readonly number[],
-  evenStandalone = false,
-): Generator<Step, void, void> {
+export function* takeTurns(session: StatementContext, tables: readonly number[]): Generator<Step, void, void> {
   const tx = session.transaction()
-  if (!tx.isRemote() && !evenStandalone) return
+  if (!tx.isRemote()) return
   const unlocked = tables.map(String).filter((oid) => tx.store.tables.modesOf(session.owner, oid) === 0)
   yield* lockKeys(
     session,
@@ -61,4 +58,23 @@ export function* lockKeys(session: StatementContext, keys: readonly Uint8Array[]
     session.blocker = x.blocker
     yield step
   }
+}
+
+/** Returns the timestamp of a key's newest committed version. */
+export function* newestVersion(session: StatementContext, key: Uint8Array): Generator<Step, Timestamp, void> {
+  const tx = session.transaction()
+  let at = tx.newest(key)
+  for (; at < 0; at = tx.newest(key)) {
+    session.blocker = tx.blocker
+    yield WAIT
+  }
+  return at
+}
+
+/** Waits until this node's catalog has the last change of a locked catalog key. */
+export function* catchUpWith(session: StatementContext, key: Uint8Array): Generator<Step, void, void> {
+  const { sync } = sessionOf(session.types).database
+  if (sync === undefined) return
+  const at = yield* newestVersion(session, key)
+  while (!sync.knows(at)) yield* awaited(session, sync.refresh())
 }

@@ -81,6 +81,7 @@ export class TransactionBlock {
     }
     if (session.deferred.runAll(session) === WAIT) return WAIT
     if (session.temporarySchema !== 0 && session.database.modules.endTemporaryTables(session) === WAIT) return WAIT
+    if (session.catalogWriter.mergeIndexAdditions(session) === WAIT) return WAIT
     const record = this.sequenceRecord
     this.sequenceRecord = undefined
     // A commit with writes follows it in the log anyway.

@@ -101,8 +101,12 @@ export const importPlants: readonly Plant[] = [
   ),
   planted(
     'row-moves-into-unlocked-partition',
-    'An UPDATE of the partition key does not lock the default partition.',
-    { file: 'sql/plan/modify/member-change-plan.ts', find: 'if (moves) scope', replace: 'if (false) scope' },
+    'A write through a partitioned table does not lock the default partition.',
+    {
+      file: 'sql/execute/modify/partition-targets.ts',
+      find: 'isUnderDefault(catalog, leaf, router.table)',
+      replace: 'false',
+    },
     'test/sql/ddl-locks.test.ts',
     /ATTACH PARTITION blocks only.*1 nodes/,
   ),

@@ -6,6 +6,7 @@ import type { Plant } from '../plant.ts'
 import { accessPlants } from './access.ts'
 import { bulkPlants } from './bulk.ts'
 import { catalogPlants } from './catalog.ts'
+import { ddlLockPlants } from './ddl-locks.ts'
 import { embeddingPlants } from './embedding.ts'
 import { executionPlants } from './execution.ts'
 import { failoverPlants } from './failover.ts'
@@ -77,4 +78,5 @@ export const plants: readonly Plant[] = [
   ...swarmPlants,
   ...handoverPlants,
   ...longTransactionPlants,
+  ...ddlLockPlants,
 ]

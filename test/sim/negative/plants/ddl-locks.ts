@@ -1,0 +1,65 @@
+/** Bugs in DDL that runs beside other statements, each with a directed test. */
+import type { Edit, Plant } from '../plant.ts'
+import { guardedBy } from './parallel-commits.ts'
+
+const attach = guardedBy('test/sql/attach-locks.test.ts')
+const indexes = guardedBy('test/sim/transactions/concurrent-indexes.test.ts')
+const refresh = guardedBy('test/sim/transactions/concurrent-refresh.test.ts')
+const edit = (file: string, find: string, replace: string): Edit => ({ file: `sql/${file}.ts`, find, replace })
+
+export const ddlLockPlants: readonly Plant[] = [
+  attach(
+    'default-partition-unlocked',
+    'A row goes to the default partition without its lock.',
+    /waits only for/,
+    edit('execute/modify/partition-targets', '!this.#unlocked.has(leaf.oid)', 'true'),
+  ),
+  attach(
+    'row-routed-by-old-bounds',
+    'A row that has waited for ATTACH PARTITION still goes to the default partition.',
+    /have waited.*on 1 /,
+    edit('execute/modify/partition-targets', 'if (isCurrent(x, this.#options.catalog, leaf.oid)) {', 'if (true) {'),
+  ),
+  attach(
+    'default-partition-unfenced',
+    'A write does not rely on the schema fence of a default partition that it locked late.',
+    /has missed/,
+    edit('execute/modify/partition-targets', 'x.session.relyOn(oid)', ';'),
+  ),
+  attach(
+    'range-gap-pruned',
+    'A scan across a gap between ranges skips the default partition.',
+    /gap between ranges/,
+    edit('execute/modify/partition-router', 'parts[i + 1].from) !== 0) break', 'parts[i + 1].from) !== 0) continue'),
+  ),
+  indexes(
+    'concurrent-index-lost',
+    "A build writes its table's descriptor without an index that was committed meanwhile.",
+    /do not wait.*on 1 /,
+    edit('session/transaction/catalog-overlay', 'rebased(change, now)', 'change'),
+  ),
+  indexes(
+    'index-descriptor-unlocked',
+    "Two commits merge their indexes into the same version of the table's descriptor.",
+    /simultaneous.*on 3 /,
+    edit('session/transaction/catalog-writer', 'yield* lockKeys(session, keys)', ';'),
+  ),
+  refresh(
+    'refresh-keeps-old-entries',
+    'A large refresh leaves the unique entries of deleted rows.',
+    /every row.*on 1 /,
+    edit('ddl/view-replacement', 'key !== undefined && !isPut', 'false'),
+  ),
+  refresh(
+    'refresh-admits-duplicates',
+    'A large refresh writes two rows with one unique key.',
+    /every row.*on 1 /,
+    edit('ddl/view-replacement', 'if (isPut) {', 'if (false) {'),
+  ),
+  refresh(
+    'refresh-behind-snapshot',
+    'A refresh changes rows in place although its snapshot sees older ones.',
+    /precedes another/,
+    edit('ddl/views', ' > tx.snapshot', ' < 0'),
+  ),
+]

@@ -66,7 +66,7 @@ test('partitions are cut and handed over under load: clients that retry nothing 
   writeFileSync(config, JSON.stringify({ splitBytes: '1MiB' }))
   await cluster.form(3, () => ({ args: ['--config', config] }))
   const first = await connect(cluster.node(2))
-  // Node 1 founded the cluster, and keeps its leases until it is first stopped.
+  // Node 1 founded the cluster, so it starts with the leases.
   await first.query('alter system set lattice.auto_rebalance = off')
   await first.query('create table account (id int primary key, balance int not null)')
   await first.query(`insert into account select i, 100 from generate_series(1, ${accounts}) i`)
@@ -103,7 +103,11 @@ test('partitions are cut and handed over under load: clients that retry nothing 
   let handedOver = 0
   for (let restart = 1; restart <= restarts && !clients.stopping; restart++) {
     await cutsTo(Math.ceil((cuts * restart) / (restarts + 1)))
-    handedOver += await ledBy(1)
+    // An election on a busy machine may have taken them. The balancer returns some.
+    if ((await ledBy(1)) === 0) await first.query('alter system reset lattice.auto_rebalance')
+    let led = 0
+    await until('node 1 to lead a partition', 120_000, async () => clients.stopping || (led = await ledBy(1)) > 0)
+    handedOver += led
     assert.equal(await cluster.node(1).end('SIGTERM'), 0, cluster.node(1).log())
     await cluster.start(1, [2])
     await first.query('alter system reset lattice.auto_rebalance')

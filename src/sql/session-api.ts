@@ -48,6 +48,8 @@ export interface ConnectOptions {
   readonly replication?: boolean
   /** A worker thread's copy of a session, which gets its settings from the original. */
   readonly isCopy?: boolean
+  /** The copy runs one query that has moved to a worker thread. */
+  readonly isMoved?: boolean
 }
 
 export interface Notice {

@@ -64,8 +64,8 @@ export abstract class LocalTransaction<
     this.snapshot = timestamp
   }
 
-  shareSnapshot(spans: readonly Span[]): Timestamp | undefined {
-    if (!this.overlay.empty) return undefined
+  shareSnapshot(spans: readonly Span[], readsOnlyThese = false): Timestamp | undefined {
+    if (this.mayHaveWritten(readsOnlyThese ? spans : undefined)) return undefined
     if (this.isolation === 'serializable')
       for (const { start, end } of spans) (this.reads ??= new ReadSet()).add(start, end)
     return this.snapshot

@@ -419,6 +419,11 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     this.commitHooks.push(hook)
   }
 
+  /** Whether it may have written to the spans' storages or, without them, anywhere. */
+  protected mayHaveWritten(spans: readonly Span[] | undefined): boolean {
+    return spans?.some((span) => this.overlay.hasStorage(storageOfKey(span.start))) ?? !this.overlay.empty
+  }
+
   onEnd(hook: (committed: boolean) => void): void {
     this.#onEnd.push(hook)
   }

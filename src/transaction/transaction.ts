@@ -135,13 +135,17 @@ export interface Transaction {
   prefetcher<Task extends SlicedTask>(options: PrefetchOptions<Task>): Prefetcher<Task> | undefined
   /** For sizing batches: whether the statement's reads or locks may need requests or, without `access`, any statement's. */
   isRemote(access?: 'read' | 'lock'): boolean
-  /** Lets this node's replicas of the spans serve the statement's snapshot (partitions/read-barrier.ts): ROW or WAIT. */
-  passBarrier(spans: readonly Span[]): Step
+  /**
+   * Lets this node's replicas of the spans serve the statement's snapshot (partitions/read-barrier.ts): ROW or WAIT.
+   * @param coversStatement false if the statement may also read other spans
+   */
+  passBarrier(spans: readonly Span[], coversStatement?: boolean): Step
   /**
    * Returns the timestamp at which other nodes or threads may read the barrier's spans for this statement, and counts them
    * as read. Undefined if the transaction has written, or a version may be uncertain.
+   * @param readsOnlyThese writes outside the spans do not matter
    */
-  shareSnapshot(spans: readonly Span[]): Timestamp | undefined
+  shareSnapshot(spans: readonly Span[], readsOnlyThese?: boolean): Timestamp | undefined
 }
 
 /** The first key after a storage's. */

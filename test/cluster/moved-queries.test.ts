@@ -21,13 +21,16 @@ test('a report at a follower sees every transfer whole, also in fragments', asyn
     'create table account (id int primary key, balance int); insert into account select generate_series(1, 20000), 10; analyze account',
   )
   let transfers = 0
-  const check = async () => {
-    const report = reader.query('select sum(balance)::int as total, count(distinct md5(id::text))::int from account')
+  const check = async (
+    text = 'select sum(balance)::int as total, count(distinct md5(id::text))::int from account',
+    expected: object = { total: 200_000, count: 20_000 },
+  ) => {
+    const report = reader.query(text)
     await writer.query(
       'update account set balance = balance + case id when $1 then 3 else -3 end where id in ($1, 20000)',
       [++transfers],
     )
-    assert.deepEqual((await report).rows, [{ total: 200_000, count: 20_000 }])
+    assert.deepEqual((await report).rows, [expected])
   }
   assert.ok(await holdsWithin(120_000, () => check().then(() => node.log().includes('worker-thread-started'))))
   for (let i = 0; i < 5; i++) await check()
@@ -35,5 +38,15 @@ test('a report at a follower sees every transfer whole, also in fragments', asyn
     await reader.query(`set lattice.distributed_execution = ${mode}`)
     for (let i = 0; i < 5; i++) await check()
   }
+  await writer.query(`create table total (n int);
+    create function balance_of(int) returns int stable language plpgsql as 'begin return (select balance from account where id = $1); end';
+    create function fresh_total() returns int language plpgsql as 'begin return (select sum(balance + length(md5(id::text)) - 32) from account); end'`)
+  await reader.query('reset lattice.distributed_execution')
+  for (const report of [
+    'insert into total select sum(balance) + 0 * count(distinct md5(id::text)) from account returning n',
+    'select sum(balance_of(id))::int n from generate_series(1, 20000) id',
+    'select fresh_total() n',
+  ])
+    for (let i = 0; i < 2; i++) await check(report, { n: 200_000 })
   assert.doesNotMatch(node.log(), /worker-thread-ended|failed-internally/)
 })

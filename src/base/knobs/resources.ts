@@ -40,6 +40,8 @@ export const resourceKnobs = {
   maxMovedMicros: threshold(2_000_000, 50_000),
   /** Rows that a worker thread returns at once. */
   movedBatchBytes: threshold(128 * 1024, 64),
+  /** A moved query that calls routines holds its rows back. With more, it returns to the main thread. */
+  maxHeldMovedBytes: threshold(16 * 1024 * 1024, 4096),
   /** An automatic worker thread ends after this long without work. */
   idleThreadMs: threshold(300_000, 2_000),
   /** Sessions spread to worker threads only if so many cores are idle. */

@@ -4,7 +4,7 @@ import type { LogFields, SecureSocket, TlsServerOptions } from '../../io/index.t
 import type { SlowReport } from '../../operations/diagnostics/slow-query-log.ts'
 import type { Change } from '../../sql/catalog/catalog.ts'
 import type { SequenceName } from '../../sql/execute/borrowed-counters.ts'
-import type { MovedRows, QueryImage } from '../../sql/ports/long-work-threads.ts'
+import type { MovedRows, QueryImage, ReadGrant } from '../../sql/ports/long-work-threads.ts'
 import type { SavedSettings } from '../../sql/session/settings/settings.ts'
 import type { EngineView, SharedCache, Span } from '../../storage/index.ts'
 import type {
@@ -134,8 +134,8 @@ export interface PeerCalls {
 /** The methods of a worker thread. */
 export interface WorkerCalls extends PeerCalls {
   /** Returns its first rows. */
-  startQuery(id: string, image: QueryImage, catalogSerial: number): Promise<MovedRows>
-  pullQuery(id: string): Promise<MovedRows>
+  startQuery(id: string, image: QueryImage, catalogSerial: number, grant: ReadGrant): Promise<MovedRows>
+  pullQuery(id: string, grant: ReadGrant | undefined): Promise<MovedRows>
   closeQuery(id: string): void
 
   /** Adds a connection whose socket stays on the ordering thread. */

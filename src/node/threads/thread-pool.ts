@@ -156,23 +156,30 @@ export class ThreadPool implements ConnectionWorkers, LongWorkers, WorkerOwner {
     const worker = this.#idlest(({ grants }) => grants.size, this.#isElastic)
     if (worker === undefined) return undefined
     worker.grants.set(fragment, grant)
-    // A message would copy the whole buffer behind a view.
-    const spans = grant.spans.map(({ start, end }) => ({ start: new Uint8Array(start), end: new Uint8Array(end!) }))
-    if (this.cluster !== undefined) worker.post({ fragment, spans })
+    this.#pin(worker, fragment, grant.spans)
     return this.workers.indexOf(worker) + 1
   }
 
-  run(image: QueryImage, spans: readonly Span[] = []): RemoteQuery {
+  #pin(worker: WorkerThread, fragment: string, held: readonly Span[]): void {
+    // A message would copy the whole buffer behind a view.
+    const spans = held.map(({ start, end }) => ({ start: new Uint8Array(start), end: new Uint8Array(end!) }))
+    if (this.cluster !== undefined) worker.post({ fragment, spans })
+  }
+
+  run(image: QueryImage): RemoteQuery {
     const id = `query ${++this.#lastQuery}`
     const read = (): Promise<never> =>
       Promise.reject(new DbError('feature_not_supported', 'the key is on another node'))
-    const { calls } = this.workers[this.assign(id, { spans, read })! - 1]
+    const worker = this.#idlest(({ grants }) => grants.size, true)!
+    const { calls } = worker
+    worker.grants.set(id, { spans: [], read })
     let isStarted = false
     return {
-      pull: () => {
-        if (isStarted) return calls.call('pullQuery', id)
+      pull: (grant, spans) => {
+        if (spans !== undefined) this.#pin(worker, id, spans)
+        if (isStarted) return calls.call('pullQuery', id, grant)
         isStarted = true
-        return calls.call('startQuery', id, image, this.#catalogSerial)
+        return calls.call('startQuery', id, image, this.#catalogSerial, grant!)
       },
       close: () => {
         calls.tell('closeQuery', id)

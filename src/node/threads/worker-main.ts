@@ -118,14 +118,17 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
   })
   calls.serve<WorkerCalls>({
     exchange,
-    startQuery(id, image, catalogSerial) {
+    startQuery(id, image, catalogSerial, grant) {
       store.refresh()
       hasFragments = true
       if (store.catalogSerial !== catalogSerial) throw catalogChanged()
-      queries.set(id, new WorkerQuery(database, id, image))
-      return queries.get(id)!.pull()
+      queries.set(id, new WorkerQuery(database, store, id, image))
+      return queries.get(id)!.pull(grant)
     },
-    pullQuery: (id) => queries.get(id)!.pull(),
+    pullQuery(id, grant) {
+      store.refresh()
+      return queries.get(id)!.pull(grant)
+    },
     closeQuery(id): void {
       void queries.get(id)?.close()
       queries.delete(id)

@@ -6,7 +6,6 @@ import { Exchange } from '../../sql/execute/distributed/exchange.ts'
 import type { FragmentGrant } from '../../sql/ports/cluster.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
-import { publish } from '../../sql/session/memory/node-memory.ts'
 import type { StoreState } from '../../transaction/store-state.ts'
 import type { RelayPort } from '../../wire/pg/session-carrier.ts'
 import type { ClusterSignals } from './cluster-signals.ts'
@@ -104,7 +103,7 @@ export class WorkerThread {
     this.ended = this.#thread.ended.then((reason) => {
       this.isServing = false
       this.hasEnded = true
-      publish(input.memoryCounters, input.number, 0)
+      database.memory.forgetThread(input.number)
       this.calls.close(workerEnded(input.number))
       for (const id of sockets.keys()) this.#close(id)
       views.close()

@@ -84,6 +84,8 @@ export interface NameDependency {
 }
 
 export interface BindContext {
+  /** The query has moved to a worker thread, where it may call users' routines. */
+  readonly isMoved?: boolean | undefined
   readonly names: NameScope
   readonly types: TypeContext
   readonly text: string

@@ -13,6 +13,7 @@ import { collationName, defaultCollation, sameOrder } from '../catalog/collation
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { runChecks } from '../execute/constraints/checks.ts'
 import { Execution, suspended } from '../execute/execution.ts'
+import { Movable } from '../execute/operators/movable.ts'
 import type { TableAccess } from '../execute/tables.ts'
 import type { Node } from '../parse/parser.ts'
 import { locksFor } from '../plan/partition-reach.ts'
@@ -310,13 +311,14 @@ function* runQuery(
   session.running = x
   session.systemRows.refresh()
   for (const reset of plan.resets) reset(x)
-  plan.operator.open(x)
+  const operator = plan.isMovable ? new Movable(plan) : plan.operator
+  operator.open(x)
   let rows = 0
   for (;;) {
     x.startSlice()
     let step: Step
     try {
-      step = plan.operator.next(x)
+      step = operator.next(x)
     } catch (error) {
       if (error !== suspended) throw error
       step = x.suspendedStep
@@ -333,7 +335,7 @@ function* runQuery(
     if (session.sliceSpent) yield YIELD
   }
   yield* runChecks(x)
-  plan.operator.close(x)
+  operator.close(x)
   return rows
 }
 

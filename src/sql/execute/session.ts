@@ -15,6 +15,7 @@ import type { TriggerCall } from './constraints/triggers.ts'
 import type { Currvals } from './currvals.ts'
 import type { Eval, Execution } from './execution.ts'
 import type { RowWriter, Writing } from './modify/row-writer.ts'
+import type { MovableQuery, Mover, QueryStart } from './operators/movable.ts'
 import type { Participating } from './participant.ts'
 import type { SequenceDraws } from './sequence-draws.ts'
 import type { Sequences } from './sequences.ts'
@@ -104,6 +105,13 @@ export interface ExecutionSession extends SystemSession, Participating {
   /** Records how many rows a kind of operator returned, beside the planner's estimate. */
   noteEstimate(operator: string, estimated: number, actual: number): void
   notice(message: string, severity?: string): void
+  /** Counts writes, notices, commands and volatile calls. Work that has caused one does not move to another thread. */
+  effectCount: number
+  /**
+   * Call when a query first yields, if it has returned no row. Returns undefined if it has to stay on this thread.
+   * @param isStatement it is a whole statement, which may start again at a newer snapshot
+   */
+  moverFor(query: MovableQuery, start: QueryStart, isStatement: boolean): Mover | undefined
   currvals: Currvals
   readonly effects: { drawsOf(sequence: RelationDescriptor): SequenceDraws }
   /** Records a read-only violation check: raises read_only_sql_transaction. */

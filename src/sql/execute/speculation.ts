@@ -4,6 +4,7 @@
  * A volatile call abandons such a run. The exception is a call that only generates a value for a written row, such as
  * nextval() or gen_random_uuid(): its result is recorded as a draw, and the row's later runs get the same value.
  */
+import { requireOrderingThread } from '../../base/index.ts'
 import { abandoned, deferred, type Transaction } from '../../transaction/index.ts'
 import type { Value } from '../types/type.ts'
 import { type Eval, type Execution, suspended } from './execution.ts'
@@ -41,6 +42,12 @@ export function requireRealRun(x: Execution): void {
 /** Call before a side effect that rolling back the statement does not undo. */
 export function requireFinalRun(tx: Transaction | undefined): void {
   if (tx !== undefined && tx.run.mode !== 'normal') throw abandoned
+}
+
+/** Call before a routine runs a command, or uses a cursor of the session. */
+export function noteCommand(session: ExecutionSession): void {
+  requireOrderingThread()
+  session.effectCount++
 }
 
 /** A user's function counts as a generator until it touches a table or has a side effect. */

@@ -1,5 +1,6 @@
 /** Planning for a cluster: the price of requests to other nodes, and the guards that make expressions safe to dry-run. */
 
+import { requireOrderingThread } from '../../base/index.ts'
 import { functionRow } from '../bind/calls.ts'
 import { forEachChild } from '../bind/scope.ts'
 import type { Eval } from '../execute/execution.ts'
@@ -68,14 +69,25 @@ export function generatesUniqueValues(scope: PlanScope, expr: Expr): boolean {
 }
 
 /** Guards a call of a volatile function. */
-export function volatileCall(scope: PlanScope, call: Expr, name: string, compute: Eval): Eval {
+export function volatileCall(scope: PlanScope, call: Expr, name: string, given: Eval): Eval {
   scope.builder.callsVolatile = true
   scope.builder.callsNextval ||= name === 'nextval'
-  if (!scope.builder.clustered) return compute
   let kind: Volatility = generators.test(name) ? 'generator' : /^(currval|lastval)$/.test(name) ? 'currval' : 'effect'
   if ('func' in call && scope.builder.context.names.catalog.function(call.func) !== undefined) kind = 'routine'
+  const compute = kind === 'effect' || (name === 'nextval' && !scope.query.modify) ? counted(scope, given) : given
+  if (!scope.builder.clustered) return compute
   scope.builder.hasEffects ||= kind === 'effect' || kind === 'routine'
   return guardVolatile(compute, kind, scope.query.modify !== undefined && call.kind !== 'srf' && !dependsOnRow(call))
+}
+
+/** See `ExecutionSession.effectCount`. */
+function counted({ builder }: PlanScope, compute: Eval): Eval {
+  builder.calls.effects++
+  if (builder.context.isMoved) requireOrderingThread()
+  return (x) => {
+    x.session.effectCount++
+    return compute(x)
+  }
 }
 
 function dependsOnRow(expr: Expr): boolean {

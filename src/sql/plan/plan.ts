@@ -12,7 +12,8 @@ import { withHeirs } from '../catalog/inheritance.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
 import { supports } from '../catalog/table-traits.ts'
 import { referencesTo } from '../execute/constraints/foreign-keys.ts'
-import type { Execution, Operator } from '../execute/execution.ts'
+import type { Execution } from '../execute/execution.ts'
+import type { MovableQuery } from '../execute/operators/movable.ts'
 import type { Tables } from '../execute/tables.ts'
 import type { Entry, Expr, Query } from '../query.ts'
 import type { Field } from '../session-api.ts'
@@ -22,9 +23,7 @@ import { planQuery } from './plan-query.ts'
 import { checkRights } from './query-privileges.ts'
 import { PlanBuilder } from './scope.ts'
 
-export interface Plan {
-  readonly operator: Operator
-  readonly outputs: readonly number[]
+export interface Plan extends MovableQuery {
   readonly registers: number
   readonly resets: readonly ((x: Execution) => void)[]
   readonly fields: readonly Field[] | undefined
@@ -37,13 +36,12 @@ export interface Plan {
   readonly writes: boolean
   /** It reads tables, and locks no row. */
   readonly onlyReads: boolean
+  /** It may move to a worker thread as a whole. */
+  readonly isMovable: boolean
   readonly estimatedRows: number
   readonly builder: PlanBuilder
   /** As it was when the plan was made. */
   readonly catalog: Catalog
-  readonly query: Query
-  /** Whose rights it was made with. */
-  readonly role: number
   /** Reads by the rights of others than superusers: it may be run as long as they have them. */
   readonly guarded: boolean
   /** It was made without its parameters' values, and may be better with them. */
@@ -85,6 +83,7 @@ export function makePlan(
   builder.complete(planned.operator, planned.outputs)
   // A cached plan must not keep them alive.
   context.parameters.values = undefined
+  const writes = locks.some((l) => l.mode === rowExclusive)
   return {
     operator: planned.operator,
     outputs: planned.outputs,
@@ -96,9 +95,11 @@ export function makePlan(
     prunable,
     command: query.command,
     estimatedRows: planned.rows,
-    writes: locks.some((l) => l.mode === rowExclusive),
+    writes,
     onlyReads,
+    isMovable: !writes && !explained && !setUpFragment && !builder.isDistributed && !context.replicated,
     builder,
+    calls: builder.calls,
     catalog,
     query,
     role: rights.role.oid,
@@ -109,7 +110,7 @@ export function makePlan(
 }
 
 /** Whether statements on it need nothing but the transactional store. */
-function isPlainlyStored(relation: RelationDescriptor | undefined): boolean {
+export function isPlainlyStored(relation: RelationDescriptor | undefined): boolean {
   return supports(relation, 'rewrite') && relation!.streamName === undefined && relation!.persistence !== 't'
 }
 

@@ -11,6 +11,7 @@ import { spend } from '../bind/effort.ts'
 import { exprKey, forEachChild, rowKey, rowPresence } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
 import type { Eval, Execution, Operator } from '../execute/execution.ts'
+import type { PlannedCalls } from '../execute/operators/movable.ts'
 import type { TableAccess, Tables } from '../execute/tables.ts'
 import type { Entry, Expr, Query } from '../query.ts'
 import { isReadable } from '../types/container/record.ts'
@@ -85,6 +86,7 @@ export class PlanBuilder {
   /** In a cluster: it calls a volatile function that does more than generate a value. */
   hasEffects = false
   callsNextval = false
+  readonly calls: PlannedCalls = { routines: 0, inlined: 0, effects: 0 }
   /** One for each scan of a partitioned table, and for each write that routes rows. */
   readonly partitionReaches: PartitionReach[] = []
   /** For EXPLAIN. */

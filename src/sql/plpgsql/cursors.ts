@@ -5,7 +5,7 @@
  * Not here: reading (session/portals/cursor.ts), syntax (cursor-clauses.ts).
  */
 import { DbError, WAIT } from '../../base/index.ts'
-import { requireFinalRun } from '../execute/speculation.ts'
+import { noteCommand, requireFinalRun } from '../execute/speculation.ts'
 import type { RoutineContext } from '../session/contexts.ts'
 import { type Cursor, cursorNamed } from '../session/portals/cursor.ts'
 import { textOid } from '../types/oids.ts'
@@ -32,6 +32,7 @@ export class Cursors {
   /** Opens what `make` gives under the name that the variable holds, or a new one. Raises duplicate_cursor. */
   *open(variable: string, make: () => Running<Cursor>): Running<Cursor> {
     requireFinalRun(this.#session.block.tx)
+    noteCommand(this.#session)
     const { portals } = this.#session
     const frame = this.#frame
     const at = frame.at(variable)
@@ -69,6 +70,7 @@ export class Cursors {
 
   #name(variable: string): string {
     requireFinalRun(this.#session.block.tx)
+    noteCommand(this.#session)
     const name = this.#frame.values[this.#frame.at(variable)]
     if (name === null) throw new DbError('null_value_not_allowed', `cursor variable "${variable}" is null`)
     return name

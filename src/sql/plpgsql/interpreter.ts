@@ -6,7 +6,7 @@
  * Not here: SQL and its plans (queries.ts), variables (frame.ts), who calls (procedures.ts), RAISE (raise.ts).
  */
 
-import { DbError, YIELD } from '../../base/index.ts'
+import { DbError, requireOrderingThread, YIELD } from '../../base/index.ts'
 import { outputsOf } from '../bind/call-statement.ts'
 import { collationNamed } from '../catalog/collations.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
@@ -46,6 +46,9 @@ const returned = Symbol('returned')
 
 /** How a statement ends, unless the next one follows. */
 type Jump = Exit | typeof returned | undefined
+
+/** The classes of errors that depend only on the data. A handler must not hide a worker thread's own. */
+const sameOnEveryThread = /^(2[0-3F]|P0)/
 
 export class Interpreter {
   readonly #session: RoutineContext
@@ -144,6 +147,7 @@ export class Interpreter {
       return yield* this.#all(s.body)
     } catch (error) {
       if (!(error instanceof DbError)) throw error
+      if (!sameOnEveryThread.test(error.sqlstate)) requireOrderingThread()
       caught = error
       session.procedures.explain(error)
       this.#level.resume(at)

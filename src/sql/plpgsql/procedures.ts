@@ -126,9 +126,15 @@ export class Procedures {
 
   /** Ends the calls that nobody comes back for: their statement has failed, or begins anew. */
   abandon(): void {
+    this.dropSuspended()
+    this.#running = undefined
+  }
+
+  dropSuspended(): void {
+    const running = this.#running
     for (const call of this.#held) call.return(null)
     this.#held.clear()
-    this.#running = undefined
+    this.#running = running
   }
 
   /** DO. It may end the transaction when that is its own. */

@@ -15,7 +15,7 @@ import { bindExpr } from '../bind/expression.ts'
 import { QueryScope } from '../bind/scope.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import type { Execution } from '../execute/execution.ts'
-import { requireFinalRun } from '../execute/speculation.ts'
+import { noteCommand, requireFinalRun } from '../execute/speculation.ts'
 import { type Node, parse } from '../parse/parser.ts'
 import { describe } from '../parse/statement-names.ts'
 import { type Compiled, compile } from '../plan/expressions/compile.ts'
@@ -367,6 +367,7 @@ export class Queries {
   /** What is not a query, and may answer with rows even so: SHOW, EXPLAIN, EXECUTE. */
   *#command(text: string, node: Node, variables: Variables): Running<Answer> {
     requireFinalRun(this.#session.block.tx)
+    noteCommand(this.#session)
     const portal = this.#session.utilityPortal(node, text, false, text)
     const rows: Value[][] = []
     const sink = { row: (values: readonly Value[]) => rows.push([...values]) > 0, copyOut: () => true }

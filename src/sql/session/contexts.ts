@@ -148,6 +148,8 @@ export interface ConnectionState extends Shared<'currvals'> {
 export interface StatementLifecycle extends Pick<SqlSession, 'syncFollows'> {
   readonly reading: Reading
   readonly seesCommittedCatalog: boolean
+  /** See `OwnCatalog.onlyAddsRelationsTo`. */
+  readonly hasOnlyAddedRelations: boolean
   readonly earlyWait: EarlyWait
   readonly timeouts: SessionTimeouts
   readonly timeout: StatementTimeout

@@ -56,6 +56,8 @@ export interface RoutineRuntime extends RoutineCalls {
   remember(settings: readonly string[]): () => void
   /** Ends suspended calls after an error. */
   abandon(): void
+  /** Ends the suspended calls of a query whose rows come from another thread. The routine that runs the query goes on. */
+  dropSuspended(): void
   /** Runs a simple expression or generated code on a routine's variables. Such runs never nest, and read no table. */
   evaluate<A>(code: (x: Execution, argument: A) => Value, variables: readonly Value[], argument: A): Value
 }

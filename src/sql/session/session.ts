@@ -25,11 +25,12 @@ import { Rights } from '../catalog/privileges.ts'
 import { Currvals } from '../execute/currvals.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
 import type { RowWriter, Writing } from '../execute/modify/row-writer.ts'
+import type { MovableQuery, Mover, QueryStart } from '../execute/operators/movable.ts'
 import type { TransactionParticipant } from '../execute/participant.ts'
 import type { Sequences } from '../execute/sequences.ts'
 import type { Terms } from '../execute/session.ts'
 import { SessionEpoch } from '../execute/session-epoch.ts'
-import { requireFinalRun } from '../execute/speculation.ts'
+import { noteCommand, requireFinalRun } from '../execute/speculation.ts'
 import type { SpillSpace } from '../execute/spill.ts'
 import { type TableAccess, Tables } from '../execute/tables.ts'
 import type { Node } from '../parse/parser.ts'
@@ -50,6 +51,7 @@ import { SessionMemory } from './memory/session-memory.ts'
 import type { RoutineRuntime } from './modules.ts'
 import { currentRow } from './portals/current-row.ts'
 import { SessionPortals } from './portals/portals.ts'
+import { moverFor } from './portals/query-mover.ts'
 import { requireUnrestricted } from './restricted.ts'
 import { rowEstimator } from './row-estimates.ts'
 import { awaitAdmission, taskOf } from './scheduling.ts'
@@ -136,6 +138,7 @@ export class Session implements SqlSession, CommandContext {
   readonly lockAffinity: LockAffinity = new LockAffinity()
   readonly #reports: StateReports = new StateReports(this)
   isSeeded = false
+  effectCount = 0
 
   constructor(database: Database, processId: number, databaseOid: number, role: number, options: ConnectOptions) {
     this.database = database
@@ -196,6 +199,9 @@ export class Session implements SqlSession, CommandContext {
   get seesCommittedCatalog(): boolean {
     return this.#own.equals(this.database.catalog(this.databaseOid))
   }
+  get hasOnlyAddedRelations(): boolean {
+    return this.#own.onlyAddsRelationsTo(this.database.catalog(this.databaseOid))
+  }
 
   get names(): NameScope {
     const { catalog } = this
@@ -243,6 +249,7 @@ export class Session implements SqlSession, CommandContext {
       .replace(/^DEBUG.*/, 'DEBUG')
     if (severity !== 'INFO' && order.indexOf(severity) < (least === 'ERROR' ? 9 : order.indexOf(least))) return
     requireFinalRun(this.block.tx)
+    this.effectCount++
     if (!this.effects.isNewNotice(`${severity} ${origin ?? message.replace(/ \d+ /g, ' ')}`)) return
     this.events.notice({
       severity,
@@ -274,6 +281,10 @@ export class Session implements SqlSession, CommandContext {
     // The commit would run the check with other privileges, unless it belongs to the same restricted operation.
     if (deferred && !this.block.commitsRestricted) requireUnrestricted(this, 'fire deferred trigger')
     return deferred
+  }
+
+  moverFor(query: MovableQuery, start: QueryStart, isStatement: boolean): Mover | undefined {
+    return moverFor(this, query, start, isStatement)
   }
 
   readonly procedures: RoutineRuntime
@@ -308,12 +319,13 @@ export class Session implements SqlSession, CommandContext {
       parameters,
       dependencies: [],
       notice: (m, s) => this.notice(m, s),
-      fenceOf: this.database.fenceOf,
+      fenceOf: this.options.isMoved ? undefined : this.database.fenceOf,
       isNewerThanSnapshot: this.#own.isNewerThanSnapshot,
       beforeRebuild: (table) => this.#beforeRebuild(table),
       planning: this.settings.planning,
       cluster: this.database.cluster,
-      hosts: this.database.hosts,
+      hosts: this.options.isMoved ? undefined : this.database.hosts,
+      isMoved: this.options.isMoved,
     }
   }
 
@@ -510,9 +522,11 @@ export class Session implements SqlSession, CommandContext {
     this.types.statementMicros = micros - microsTo2000
   }
   endWithin(atomic: boolean, how: { readonly commit: boolean; readonly chain: boolean }): Writing {
+    noteCommand(this)
     return this.database.modules.endWithin(this, atomic, how)
   }
   relyOn(table: number): void {
+    this.effectCount++
     this.catalogWriter.relyOn(this.block.tx!, table)
   }
 

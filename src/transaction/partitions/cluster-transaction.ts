@@ -212,7 +212,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     current.choose(followers.snapshotFor(routes, sinceMicros, floor), store.nodeId)
   }
 
-  passBarrier(spans: readonly Span[]): Step {
+  passBarrier(spans: readonly Span[], coversStatement = true): Step {
     const { current, pending, store, statement } = this
     if (
       this.run.mode !== 'normal' ||
@@ -226,12 +226,14 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
       current.barrierOver(spans) ?? (pending.byName.has('barrier') ? undefined : current.leases?.barrier(spans))
     const passed = known ?? pending.get('barrier', () => passBarrier(this, spans))?.value
     if (passed === undefined) return WAIT
-    return current.adopt(passed, statement) ? ROW : this.passBarrier(spans)
+    return current.adopt(passed, coversStatement ? statement : undefined)
+      ? ROW
+      : this.passBarrier(spans, coversStatement)
   }
 
-  shareSnapshot(spans: readonly Span[]): Timestamp | undefined {
-    const { current, overlay } = this
-    return overlay.empty && this.run.mode === 'normal' ? current.share(spans) : undefined
+  shareSnapshot(spans: readonly Span[], readsOnlyThese = false): Timestamp | undefined {
+    if (this.mayHaveWritten(readsOnlyThese ? spans : undefined) || this.run.mode !== 'normal') return undefined
+    return this.current.share(spans)
   }
 
   require(key: Uint8Array, at: Timestamp, instead?: Timestamp): void {

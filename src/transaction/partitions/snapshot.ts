@@ -170,12 +170,15 @@ export class Snapshot {
     return this.#barriers?.get(spans)
   }
 
-  /** Returns false if the snapshot has to become certain, and pass the barrier again. */
-  adopt(barrier: Barrier, statement: number): boolean {
+  /**
+   * Returns false if the snapshot has to become certain, and pass the barrier again.
+   * @param statement the one whose tables the barrier covers, if it covers all
+   */
+  adopt(barrier: Barrier, statement: number | undefined): boolean {
     if (barrier.chosenBy !== 0) this.choose(barrier.at, barrier.chosenBy)
     if (barrier.chosenBy === 0 || this.at !== barrier.at) return true
     if (this.isUnproven) return false
-    if (barrier.local) this.#localStatement = statement
+    if (barrier.local && statement !== undefined) this.#localStatement = statement
     if (this.barrierOver(barrier.spans) !== undefined) return true
     // Coarser reads fail a refresh more often. Only a function that reads other tables could still cause one.
     const isFirst = this.#barriers === undefined

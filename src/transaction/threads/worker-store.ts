@@ -5,6 +5,7 @@ import type { Engine, ViewReader } from '../../storage/index.ts'
 import type { LockOwner } from '../lock-table.ts'
 import { StoreState, type StoreTransaction } from '../store-state.ts'
 import type { Isolation } from '../transaction.ts'
+import { MovedTransaction } from './moved-transaction.ts'
 import type { PinnedReads } from './pinned-reads.ts'
 import { RelayedTransaction } from './relayed-transaction.ts'
 import type { SessionLink } from './session-link.ts'
@@ -18,6 +19,8 @@ export class WorkerStore extends StoreState {
   readonly signals: StoreSignals
   /** Of clients' sessions. Fragments have none: they only read, under their gateway's locks and snapshot. */
   readonly links = new Map<LockOwner, SessionLink>()
+  /** The sessions of queries that have moved here. */
+  readonly movedOwners = new WeakSet<LockOwner>()
   /** The number of catalog changes that the ordering thread had installed before this thread's catalog. */
   catalogSerial = 0
   /** The number of the engine's views that `reader` has installed. */
@@ -81,7 +84,8 @@ export class WorkerStore extends StoreState {
   }
 
   begin(owner: LockOwner, isolation: Isolation, readOnly = false): StoreTransaction {
-    const Kind = this.signals.isInCluster && this.links.has(owner) ? RelayedTransaction : WorkerTransaction
+    const Local = this.movedOwners.has(owner) ? MovedTransaction : WorkerTransaction
+    const Kind = this.signals.isInCluster && this.links.has(owner) ? RelayedTransaction : Local
     const transaction = new Kind(this, owner, this.#nextTransactionId++, isolation, readOnly)
     this.active.add(transaction)
     return transaction as Omit<StoreTransaction, 'store'> as StoreTransaction

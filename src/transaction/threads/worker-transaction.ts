@@ -94,8 +94,11 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
 
   override readAt(timestamp: Timestamp, fragment?: string): void {
     super.readAt(timestamp)
-    if (fragment !== undefined) this.#pinned = this.store.takePinned(fragment)
-    if (this.#pinned !== undefined) this.engine = this.#pinned
+    const pinned = fragment === undefined ? undefined : this.store.takePinned(fragment)
+    if (pinned === undefined) return
+    this.engine = this.#pinned = pinned
+    // Open cursors keep reading an earlier view.
+    this.onEnd(() => pinned.release())
   }
 
   override get(key: Uint8Array): Step {
@@ -250,7 +253,6 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
 
   protected override finish(state: 'committed' | 'aborted'): void {
     super.finish(state)
-    this.#pinned?.release()
     this.#tableLocks?.end()
   }
 }

@@ -1,25 +1,13 @@
 /** The threads that a server starts by itself change no result. */
 import assert from 'node:assert/strict'
-import { type TestContext, test } from 'node:test'
+import { test } from 'node:test'
 import { knobs } from '../../../src/base/index.ts'
 import { open } from '../../../src/client/index.ts'
 import { createPool } from '../../../src/client/pg.ts'
-import { Scheduler, Task } from '../../../src/io/index.ts'
 import { withKnobs } from '../../knobs/configurations.ts'
 import { until } from '../../wait.ts'
+import { contend, eagerMoves, memory } from './eager-moves.ts'
 import { reached, server } from './server.ts'
-
-const memory = { total: '16GiB' }
-const eagerMoves = { minMovedMicros: 0, threadDemandMicros: 0, maxMovedMicros: 1e9, movedBatchBytes: 256 }
-
-/** Every query competes with others, and its first slice is over at once. */
-function contend(t: TestContext): void {
-  t.mock.method(Scheduler.prototype, 'isContended', () => true)
-  const { sliceEnd } = Task.prototype
-  t.mock.method(Task.prototype, 'sliceEnd', function (now) {
-    return this.usedMicros === 0 ? 0 : sliceEnd.call(this, now)
-  })
-}
 
 test('a moved query has its session, its snapshot and its errors', async (t) => {
   await using s = await server(eagerMoves, { memory })
@@ -58,7 +46,7 @@ test('a moved query has its session, its snapshot and its errors', async (t) => 
     'moved',
   )
   assert.equal(await compare('select sum(1 / (n - 2997)) from t'), 'returned')
-  assert.equal(await compare('select sum(same(n)) from t'), 'returned')
+  assert.equal(await compare('select sum(same(n)) from t'), 'moved')
   assert.equal(await withKnobs({ ...knobs, movedQueries: false }, () => compare('select sum(n) from t')), 'stayed')
   await app.query('insert into t values (0, 1)')
   assert.equal(await compare('select count(n), min(n) from t'), 'stayed')

@@ -14,6 +14,8 @@ import { functionsByName } from '../../functions/registry.ts'
 import { parse } from '../../parse/parser.ts'
 import { parseBlock } from '../../parse/plpgsql/parser.ts'
 import type { RoutineResult } from '../../parse/plpgsql/returns.ts'
+import type { CommandContext } from '../../session/contexts.ts'
+import { runBlock } from '../../session/portals/moved-block.ts'
 import { eventTriggerOid, recordOid, triggerOid, voidOid } from '../../types/oids.ts'
 import { initialAcl } from '../access/grants.ts'
 import { requireOwner } from '../access/privileges.ts'
@@ -329,11 +331,11 @@ function requireAllowed(option: string): void {
     throw new DbError('invalid_function_definition', 'invalid attribute in procedure definition')
 }
 
-function* runDo(session: DdlContext, node: any): Command {
+function* runDo(session: CommandContext, node: any): Command {
   const options = new Map(((node.args ?? []) as any[]).map((o) => [o.DefElem.defname as string, o.DefElem.arg]))
   const languageName = options.get('language')?.String?.sval ?? 'plpgsql'
   if (languageName !== 'plpgsql')
     throw new DbError('feature_not_supported', `language "${languageName}" does not support inline code execution`)
-  yield* session.procedures.block(options.get('as')?.String?.sval ?? '')
+  yield* runBlock(session, options.get('as')?.String?.sval ?? '')
   return { tag: 'DO' }
 }

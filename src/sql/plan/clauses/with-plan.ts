@@ -5,6 +5,7 @@ import { CteScan, SharedRows, WithTables } from '../../execute/operators/cte.ts'
 import { LateRegisters, Rename } from '../../execute/operators/rename.ts'
 import type { CommonTable, Entry, Expr, Query } from '../../query.ts'
 import { hasVolatile } from '../expressions/volatility.ts'
+import { planSubquery } from '../modify/write-subquery.ts'
 import { type Planned, planQuery } from '../plan-query.ts'
 import type { PlanScope } from '../scope.ts'
 import { planRecursive } from './set-operation-plan.ts'
@@ -49,7 +50,10 @@ function addTable(
       name: table.name,
       inline: table.query,
       scan: (reader, byColumn) => {
-        const planned = planQuery(reader.builder, table.query, scope)
+        const planned =
+          reader.builder === scope.builder
+            ? planSubquery(scope, table.query)
+            : planQuery(reader.builder, table.query, scope)
         return new Rename(planned.operator, byColumn, planned.outputs)
       },
     })
@@ -59,7 +63,7 @@ function addTable(
   const plan = (): SharedRows => {
     if (rows === undefined) {
       const { builder } = scope
-      const planned = table.recursive ? planRecursive(scope, table) : planQuery(builder, table.query, scope)
+      const planned = table.recursive ? planRecursive(scope, table) : planSubquery(scope, table.query)
       builder.complete(planned.operator, planned.outputs)
       rows = new SharedRows(
         planned.operator,

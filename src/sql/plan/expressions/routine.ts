@@ -34,6 +34,7 @@ import { planQuery } from '../plan-query.ts'
 import { checkRights, requireExecute } from '../query-privileges.ts'
 import { PlanBuilder, type PlanScope } from '../scope.ts'
 import { callable } from './compile.ts'
+import { mayHaveEffects } from './volatility.ts'
 
 const maxDepth = 100
 
@@ -403,6 +404,7 @@ export function bodyExpression(scope: PlanScope, declared: FunctionDescriptor, c
   const { context } = scope.builder
   if (declared.language !== 'sql' || declared.returnsSet || termsOf(declared) !== undefined) return undefined
   requireExecute(context.names.rights, declared)
+  scope.builder.calls.inlined++
   const f = asCalled(
     scope,
     declared,
@@ -437,6 +439,12 @@ export function isOneExpression(query: Query): boolean {
   )
 }
 
+function noteRoutine({ builder }: PlanScope, f: FunctionDescriptor): void {
+  if (!builder.context.isMoved) requireOrderingThread()
+  builder.calls.routines++
+  if (mayHaveEffects(f.body)) builder.calls.effects++
+}
+
 /** The code of a user's scalar function. `x` is the calling execution, passed after the type context. */
 export function compileRoutine(
   scope: PlanScope,
@@ -444,7 +452,7 @@ export function compileRoutine(
   argTypes: readonly number[],
   columns?: readonly OutputType[],
 ): FunctionCode {
-  requireOrderingThread()
+  noteRoutine(scope, f)
   requireExecute(scope.builder.context.names.rights, f)
   noteRights(scope, f)
   return onTerms(f, scalarCode(scope, asCalled(scope, f, argTypes), columns))
@@ -517,7 +525,7 @@ export function setRoutine(
   argTypes: readonly number[],
   columns: readonly OutputType[] | undefined,
 ): FunctionCode {
-  requireOrderingThread()
+  noteRoutine(scope, f)
   requireExecute(scope.builder.context.names.rights, f)
   noteRights(scope, f)
   return onTerms(f, setCode(scope, asCalled(scope, f, argTypes), columns))

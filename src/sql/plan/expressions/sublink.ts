@@ -20,7 +20,7 @@ import { arrayOf, isTrueArray, mostFilled, tooLarge } from '../../types/containe
 import type { Type, Value } from '../../types/type.ts'
 import { rowBytes, valueBytes } from '../../types/value-bytes.ts'
 import { isCorrelated, runCounters } from '../correlation.ts'
-import { planQuery } from '../plan-query.ts'
+import { planSubquery } from '../modify/write-subquery.ts'
 import type { PlanBuilder, PlanScope, SublinkCode } from '../scope.ts'
 import { withoutTargets } from '../unread-columns.ts'
 import { equalityType } from './collation.ts'
@@ -98,7 +98,7 @@ class SubPlan {
 
 function planSub(scope: PlanScope, expr: SubLink, uses: Set<number>): Planned & { plan: SubPlan } {
   const query = expr.link === 'exists' ? withoutTargets(expr.query) : expr.query
-  const planned = scope.builder.recording(uses, () => planQuery(scope.builder, query, scope))
+  const planned = scope.builder.recording(uses, () => planSubquery(scope, query))
   const correlated = isCorrelated(scope, expr.query)
   scope.builder.complete(planned.operator, planned.outputs)
   const plan = new SubPlan(planned.operator, correlated, expr.link)

@@ -28,3 +28,10 @@ export function hasVolatile(scope: PlanScope, query: Query): boolean {
   })
   return found
 }
+
+const effectWords = /\b(insert|update|delete|merge|create|alter|drop|truncate|call|commit|notify|nextval|set_config)\b/i
+
+/** Guesses from a routine's text. The guess only spares a worker thread an attempt that would be in vain. */
+export function mayHaveEffects(body: string): boolean {
+  return effectWords.test(body)
+}

@@ -44,6 +44,7 @@ import { noteSettingChanges } from '../expressions/setting-changes.ts'
 import { acts, hasVolatile } from '../expressions/volatility.ts'
 import type { NearestFirst } from '../index-planner.ts'
 import { withLocks } from '../modify/row-locks.ts'
+import { planSubquery } from '../modify/write-subquery.ts'
 import { expectCount, withoutDecided } from '../parameter-values.ts'
 import { built, cheapest, compileAll, type Path, rowCost } from '../paths/access-path.ts'
 import { withAutomaticIndex } from '../paths/automatic-path.ts'
@@ -51,7 +52,6 @@ import { bare, strictOperands } from '../paths/key-bounds.ts'
 import { listLookup } from '../paths/list-lookup.ts'
 import { memberPaths } from '../paths/member-paths.ts'
 import { membersOf } from '../paths/members.ts'
-import { planQuery } from '../plan-query.ts'
 import { ownerRights, requireBuiltinExecute } from '../query-privileges.ts'
 import { noteViewFilter, rowConditions, viewReader } from '../row-security.ts'
 import { PlanScope } from '../scope.ts'
@@ -429,7 +429,7 @@ function subqueryPaths(rel: Rel, query: Query, reader: Rights | undefined, open:
     const { query: narrow, share } = pushDown(rel, query, open && !volatile ? usable : [])
     const cost = Math.max(size.read, query.limit === undefined ? 1000 : 100) * rowCost * 10
     const path = filtered(rel, usable, available, size.rows, cost, () =>
-      renamed(rel, planQuery(scope.builder, narrow, scope, reader)),
+      renamed(rel, planSubquery(scope, narrow, reader)),
     )
     return [share === 1 ? path : { ...path, cost: path.cost * share + rowCost * 20 }]
   }

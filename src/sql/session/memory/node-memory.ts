@@ -25,6 +25,8 @@ export interface RoleMemory {
   readonly sessions: MemoryAccount
   /** Its uncommitted writes. This account has no parent, because the store's account of transactions counts them too. */
   readonly writes: MemoryAccount
+  /** Once a query of a role with a ceiling has moved: the KiB that it holds on each thread, and last their sum. */
+  counters?: Int32Array
 }
 
 export const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`
@@ -63,10 +65,35 @@ export class NodeMemory {
     return this.roles.get(role)!
   }
 
+  /** Returns the role's counters, for a worker thread. */
+  shareRole(oid: number): Int32Array {
+    const role = this.role(oid)
+    role.counters ??= new Int32Array(new SharedArrayBuffer(this.#counters!.byteLength))
+    this.usedBy(role)
+    return role.counters
+  }
+
+  /** Returns the bytes that a role holds on all threads, and tells them this one's part. */
+  usedBy({ sessions, writes, counters }: RoleMemory): number {
+    const own = sessions.used + writes.used
+    if (counters === undefined) return own
+    publish(counters, this.#thread, own)
+    return own + this.#elsewhere(counters)
+  }
+
+  /** Call when a worker thread has ended. */
+  forgetThread(thread: number): void {
+    publish(this.#counters!, thread, 0)
+    for (const { counters } of this.roles.values()) if (counters !== undefined) publish(counters, thread, 0)
+  }
+
+  #elsewhere(counters: Int32Array): number {
+    return 1024 * (counters[counters.length - 1] - counters[this.#thread])
+  }
+
   /** The bytes that count against the limit, on all threads. */
   get used(): number {
-    const counters = this.#counters
-    const elsewhere = counters === undefined ? 0 : 1024 * (counters[counters.length - 1] - counters[this.#thread])
+    const elsewhere = this.#counters === undefined ? 0 : this.#elsewhere(this.#counters)
     const { used, limit } = this.#store.memory
     // Keys of uncommitted writes cannot spill.
     const unspilled = this.#store.budget?.isExplicit ? Math.min(Math.max(0, used - limit), this.sessions.limit / 2) : 0
@@ -120,7 +147,7 @@ export class NodeMemory {
 }
 
 /** Sets a thread's counter. */
-export function publish(counters: Int32Array, thread: number, bytes: number): void {
+function publish(counters: Int32Array, thread: number, bytes: number): void {
   const kib = Math.floor(bytes / 1024)
   Atomics.add(counters, counters.length - 1, kib - Atomics.exchange(counters, thread, kib))
 }

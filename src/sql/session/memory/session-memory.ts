@@ -55,6 +55,7 @@ export class SessionMemory implements StatementMemory, MemoryHolder, WriteCeilin
     const grows = bytes > this.#writes.used
     this.#writes.resize(bytes)
     if (grows) this.#requireOfRole(0)
+    else this.#publishRole()
   }
 
   #require(bytes: number): void {
@@ -64,7 +65,7 @@ export class SessionMemory implements StatementMemory, MemoryHolder, WriteCeilin
 
   #requireOfRole(bytes: number): void {
     const { roleMemory } = this.#session.cachedSettings
-    if (this.#role.sessions.used + this.#role.writes.used + bytes > roleMemory)
+    if (this.#node.usedBy(this.#role) + bytes > roleMemory)
       throw new DbError('out_of_memory', `role "${this.#session.options.user}" exceeds its memory limit`, {
         detail: `Its sessions on this node may hold ${mebibytes(roleMemory)} together (lattice.role_memory).`,
         hint: 'Run fewer large statements at once, or write fewer rows in one transaction. A superuser can raise the limit with ALTER ROLE.',
@@ -87,6 +88,11 @@ export class SessionMemory implements StatementMemory, MemoryHolder, WriteCeilin
     if (this.account.used > 0 && !this.#session.closed) this.#node.holders.add(this)
     else this.#node.holders.delete(this)
     this.#node.changed()
+    this.#publishRole()
+  }
+
+  #publishRole(): void {
+    if (this.#role.counters !== undefined) this.#node.usedBy(this.#role)
   }
 
   release(bytes: number): void {

@@ -56,10 +56,13 @@ export function requirePresentPolicies(session: StatementContext, plan: Plan): v
   requirePresent(session, plan.builder.policyReadsRows)
 }
 
-export function requirePresent(session: StatementContext, filter: string | undefined): void {
-  if (filter === undefined) return
+export function readsPast(session: StatementContext): boolean {
   const tx = session.block.tx!
-  if (tx.snapshotKind === 'stale' || hasImportedSnapshot(tx) || session.asOf.catalog !== undefined)
+  return tx.snapshotKind === 'stale' || hasImportedSnapshot(tx) || session.asOf.catalog !== undefined
+}
+
+export function requirePresent(session: StatementContext, filter: string | undefined): void {
+  if (filter !== undefined && readsPast(session))
     throw new DbError('feature_not_supported', `${filter} cannot be checked in the past`, {
       detail: 'It has a subquery or a join, or calls a function, which would read past rows.',
       hint: 'Read the table in a transaction without SET TRANSACTION SNAPSHOT, lattice.as_of and lattice.max_staleness, or as a role with BYPASSRLS.',

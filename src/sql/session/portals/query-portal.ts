@@ -8,6 +8,7 @@ import { DbError, END, knobs, leaveWorker, leaveWorkerNow, ROW, type Step, WAIT,
 import { type OwnedTransaction, rerunStatement } from '../../../transaction/index.ts'
 import { runChecks } from '../../execute/constraints/checks.ts'
 import { Execution, suspended } from '../../execute/execution.ts'
+import { type Mover, QueryStart } from '../../execute/operators/movable.ts'
 import { KeptRows } from '../../execute/operators/row-store.ts'
 import { admitStatement } from '../../execute/participant.ts'
 import { locksFor } from '../../plan/partition-reach.ts'
@@ -22,9 +23,9 @@ import { StatementTiming } from '../statements/statement-monitor.ts'
 import { fixSnapshotFor } from '../transaction/admission.ts'
 import { boundStaleness } from '../transaction/staleness.ts'
 import { Effects } from '../transaction/statement-undo.ts'
-import { type MovedQuery, tryMove } from './moved-query.ts'
 import { commitOptimistically, isLoneWrite, needsNormalRun } from './optimistic-run.ts'
 import { relyOnWritten, requirePresentPolicies, requireWritable } from './plan-locks.ts'
+import { placements } from './query-mover.ts'
 
 const tags = { select: 'SELECT', insert: 'INSERT 0', update: 'UPDATE', delete: 'DELETE', merge: 'MERGE' }
 
@@ -87,7 +88,6 @@ export class QueryPortal implements Portal {
   /** The plan's table locks that this execution needs. */
   #locks: Plan['locks'] | undefined
   #waited = false
-  #isAnalyzed = false
   #optimistic = false
   #effects: Effects | undefined
   /** Gives the transaction this statement's snapshot again. */
@@ -97,9 +97,9 @@ export class QueryPortal implements Portal {
   #timing: StatementTiming | undefined
   #affected = 0
   #stored: StoredResult | undefined
-  #onWorker: MovedQuery | undefined
-  /** The catalog when the execution began. */
-  #catalog: object | undefined
+  #mover: Mover | undefined
+  /** Set while the query may get a mover. */
+  #began: QueryStart | undefined
 
   constructor(
     session: StatementLifecycle & CallContext & RoutineContext,
@@ -169,13 +169,12 @@ export class QueryPortal implements Portal {
     if (
       this.#timing?.analyzes &&
       database.threads !== undefined &&
-      this.#plan!.onlyReads &&
-      this.#statement.placement !== 'stays' &&
+      this.#plan!.isMovable &&
+      placements.get(this.#plan!.query) !== 'stays' &&
       task.scheduler.isContended(task)
     )
       this.#timing.analyzes = false
     if (this.#timing?.analyzes) {
-      this.#isAnalyzed = true
       this.#plan!.busy = false
       this.#plan = statementCache.planOf(statement, this.#values, true)
     }
@@ -445,7 +444,7 @@ export class QueryPortal implements Portal {
     for (const reset of plan.resets) reset(x)
     this.#x = x
     this.#tx = tx
-    this.#catalog = session.catalog
+    this.#noteStart()
     this.#rows = 0
     if (tx.isRemote()) {
       if (!plan.builder.hasLockingClause) tx.declare(plan.onlyReads ? 'read only' : 'plain reads')
@@ -454,6 +453,12 @@ export class QueryPortal implements Portal {
       this.#optimistic = x.recordsDraws = tx.run.mode === 'optimistic'
     }
     this.#state = 'opening'
+  }
+
+  #noteStart(): void {
+    const session = this.#session
+    const mayMove = session.database.threads !== undefined && this.#plan!.isMovable
+    this.#began = mayMove ? new QueryStart(session, this.#tx!.statement) : undefined
   }
 
   #beginResult(): void {
@@ -478,7 +483,7 @@ export class QueryPortal implements Portal {
       const unseen = this.#rows === 0 || this.#kept !== undefined
       x.tx.run.rerunnable = unseen && x.tx.isolation === 'read committed'
       try {
-        step = this.#onWorker === undefined ? operator.next(x) : this.#onWorker.next(x)
+        step = this.#mover === undefined ? operator.next(x) : this.#mover.next(x)
         x.tx.run.rerunnable = false
       } catch (error) {
         x.tx.run.rerunnable = false
@@ -515,8 +520,10 @@ export class QueryPortal implements Portal {
         continue
       }
       if (step === WAIT) this.#session.blocker = x.blocker
-      else if (step === YIELD && this.#rows === 0 && this.#catalog === this.#session.catalog && !this.#isAnalyzed)
-        this.#onWorker ??= tryMove(this.#session, this.#statement, this.#plan!, x)
+      else if (step === YIELD && this.#rows === 0 && this.#began !== undefined) {
+        this.#mover = this.#session.moverFor(this.#plan!, this.#began, true)
+        this.#began = undefined
+      }
       return step
     }
   }
@@ -531,8 +538,8 @@ export class QueryPortal implements Portal {
     this.#state = 'running'
     this.#plan!.operator.close(x)
     x.release()
-    this.#onWorker?.close()
-    this.#onWorker = undefined
+    this.#mover?.close()
+    this.#mover = undefined
     session.procedures.abandon()
     this.#effects!.takeBack()
     this.#beginResult()
@@ -548,6 +555,7 @@ export class QueryPortal implements Portal {
     this.#plan!.builder.running = fresh
     session.running = fresh
     this.#x = fresh
+    this.#noteStart()
     this.#plan!.operator.open(fresh)
   }
 
@@ -581,7 +589,8 @@ export class QueryPortal implements Portal {
     this.#timer?.cancel()
     this.#timer = undefined
     this.#checks?.return()
-    this.#onWorker?.close()
+    this.#mover?.close()
+    this.#began = undefined
     this.#dropOverflow()
     this.#effects?.end()
     if (this.#x !== undefined && this.#rows > 0) this.#session.block.noteSeen(this.#x.tx.snapshot)

@@ -6,10 +6,11 @@
  *
  * Not here: clients' queries (query-portal.ts), cursors (cursor.ts).
  */
-import { END, ROW, type Step } from '../../../base/index.ts'
+import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { rerunStatement, type Transaction } from '../../../transaction/index.ts'
 import { runChecks } from '../../execute/constraints/checks.ts'
 import { Account, Execution, suspended } from '../../execute/execution.ts'
+import { type Mover, QueryStart } from '../../execute/operators/movable.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { Field } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
@@ -33,6 +34,11 @@ export class PlanRun {
   x: Execution
   /** False for a part of the running statement: only that statement as a whole may start over. */
   isStatement = true
+  /** Whether it took its own snapshot, and may take a newer one until it returns a row. */
+  ownsSnapshot = false
+  #mover: Mover | undefined
+  /** Set while the query may get a mover. */
+  #began: QueryStart | undefined
   /** The loop has had its turn since the last step. */
   #rested = true
 
@@ -68,6 +74,7 @@ export class PlanRun {
     builder.running = x
     session.systemRows.refresh()
     for (const reset of resets) reset(x)
+    this.#began = this.#plan.isMovable && tx === session.block.tx ? new QueryStart(session, tx.statement) : undefined
     operator.open(x)
     return x
   }
@@ -86,13 +93,17 @@ export class PlanRun {
     if (this.isStatement) tx.run.rerunnable = mayRestart && tx.isolation === 'read committed'
     let step: Step
     try {
-      step = this.#plan.operator.next(x)
+      step = this.#mover === undefined ? this.#plan.operator.next(x) : this.#mover.next(x)
     } catch (error) {
       if (error !== suspended) throw error
       step = x.suspendedStep
     } finally {
       session.running = running
       tx.run.rerunnable = rerunnable
+    }
+    if (this.#began !== undefined && (step === ROW || step === YIELD)) {
+      if (step === YIELD) this.#mover = session.moverFor(this.#plan, this.#began, this.ownsSnapshot)
+      this.#began = undefined
     }
     this.#rested = step !== ROW
     if (this.#rested) session.blocker = x.blocker
@@ -106,6 +117,8 @@ export class PlanRun {
 
   /** After `rerunStatement`, once what it has written is taken back. */
   restart(): void {
+    this.#mover?.close()
+    this.#mover = undefined
     this.#plan.operator.close(this.x)
     this.x.tx.startStatement('again')
     this.x = this.#begin(this.x.tx)
@@ -115,6 +128,7 @@ export class PlanRun {
   close(): void {
     if (this.#closed) return
     this.#closed = true
+    this.#mover?.close()
     this.#plan.operator.close(this.x)
     this.x.release()
     this.#plan.busy = false
@@ -143,6 +157,7 @@ export function* runPlan(
   const run = new PlanRun(session, plan, values, most)
   // A stable function shares its caller's snapshot, so they restart together.
   run.isStatement = looks || !tx.run.rerunnable
+  run.ownsSnapshot = looks
   try {
     for (;;) {
       try {

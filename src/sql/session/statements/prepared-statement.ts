@@ -44,8 +44,6 @@ export class PreparedStatement implements Prepared {
   counts: StatementCounts | undefined
   /** On a worker thread: its `query`, if that is known to need the ordering thread. */
   leavesWorker: Query | undefined
-  /** Whether its last long execution ran on a worker thread, or could not. */
-  placement: 'moves' | 'stays' | undefined
 
   constructor(
     text: string,

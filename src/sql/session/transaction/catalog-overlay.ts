@@ -64,6 +64,16 @@ export class OwnCatalog {
     return this.current === committed && (this.#atSnapshot ?? committed) === committed
   }
 
+  /** As `equals`, but the transaction may have created relations, and refilled materialized views. */
+  onlyAddsRelationsTo(committed: Catalog): boolean {
+    const isAdded = ({ kind, oid }: Change): boolean => {
+      if (kind === 'type') return committed.type(oid) === undefined
+      return kind === 'statistics' || (kind === 'relation' && /[mi]/.test(committed.relation(oid)?.relkind ?? 'm'))
+    }
+    const isPresent = this.#override === undefined && this.#pinned === undefined && this.#everybodys() === committed
+    return isPresent && (this.#atSnapshot ?? committed) === committed && this.#changes.every(isAdded)
+  }
+
   /** What the transaction has changed, oldest first; `clear` leaves the array as it is. */
   get changes(): readonly Change[] {
     return this.#changes

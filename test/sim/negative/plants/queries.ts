@@ -22,8 +22,8 @@ export const queryPlants: readonly Plant[] = [
     edits: [
       {
         file: 'transaction/partitions/cluster-transaction.ts',
-        find: "overlay.empty && this.run.mode === 'normal'",
-        replace: "this.run.mode === 'normal'",
+        find: 'this.mayHaveWritten(readsOnlyThese ? spans : undefined) ||',
+        replace: '',
       },
     ],
     wishes: {},

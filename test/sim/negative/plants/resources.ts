@@ -122,15 +122,89 @@ export const resourcePlants: readonly Plant[] = [
   {
     name: 'moved-query-reads-present',
     breaks: 'A moved query takes a new snapshot.',
-    edits: [{ file: 'node/threads/worker-query.ts', find: 'tx.readAt(image.at, id)', replace: '' }],
+    edits: [{ file: 'transaction/threads/moved-transaction.ts', find: 'this.readAt(at, id)', replace: '{}' }],
     wishes: {},
     test: 'test/sql/resources/default-threads.test.ts',
     guards: /moved query/,
   },
   {
+    name: 'moved-routine-repeats-effects',
+    breaks: 'A routine that has written starts again on a worker thread.',
+    edits: [{ file: 'sql/session/portals/query-mover.ts', find: 'effects !== session.effectCount ||', replace: '' }],
+    wishes: {},
+    test: 'test/sql/resources/moved-work.test.ts',
+    guards: /has had an effect stays/,
+  },
+  {
+    name: 'moved-routine-hides-errors',
+    breaks: 'A handler catches an error that only a worker thread raises.',
+    edits: [{ file: 'sql/plpgsql/interpreter.ts', find: '!sameOnEveryThread.test(error.sqlstate)', replace: 'false' }],
+    wishes: {},
+    test: 'test/sql/resources/moved-work.test.ts',
+    guards: /does not catch/,
+  },
+  {
+    name: 'moved-routine-skips-locks',
+    breaks: 'A moved routine reads a table without its lock.',
+    edits: [
+      {
+        file: 'sql/session/portals/moved-reads.ts',
+        find: 'tx.lockTable(key, accessShare, false) === WAIT',
+        replace: 'false',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/resources/moved-work.test.ts',
+    guards: /holds its table locks/,
+  },
+  {
+    name: 'moved-notices-repeat',
+    breaks: 'A routine that returns from a worker thread repeats its notices.',
+    edits: [
+      {
+        file: 'sql/session/portals/query-mover.ts',
+        find: 'this.#session.effects.rewind(this.#notices)',
+        replace: '{}',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/resources/moved-work.test.ts',
+    guards: /continues on the main/,
+  },
+  {
+    name: 'moved-routine-misses-temporary-table',
+    breaks: 'A moved routine reads the table that a temporary one hides.',
+    edits: [
+      { file: 'node/threads/worker-query.ts', find: 'session.temporarySchema = image.temporarySchema', replace: '' },
+    ],
+    wishes: {},
+    test: 'test/sql/resources/moved-work.test.ts',
+    guards: /continues on the main/,
+  },
+  {
+    name: 'moved-query-passes-role-ceiling',
+    breaks: 'The memory of a moved query does not count for its role.',
+    edits: [
+      {
+        file: 'sql/session/memory/node-memory.ts',
+        find: 'return own + this.#elsewhere(counters)',
+        replace: 'return own',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/resources/moved-work.test.ts',
+    guards: /memory ceiling/,
+  },
+  {
     name: 'writes-pass-role-ceiling',
     breaks: 'A role holds any amount of memory in uncommitted writes.',
-    edits: [{ file: 'sql/session/memory/session-memory.ts', find: 'if (grows) this.#requireOfRole(0)', replace: '' }],
+    edits: [
+      {
+        file: 'sql/session/memory/session-memory.ts',
+        find: 'if (grows) this.#requireOfRole(0)',
+        replace: 'if (grows) {}',
+      },
+    ],
     wishes: {},
     test: 'test/sql/resources/memory.test.ts',
     guards: /uncommitted writes count/,

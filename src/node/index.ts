@@ -3,6 +3,7 @@ export { explainTakenPort, formatAddress, type ListenAddress, parseAddress } fro
 export { checkConfig, type NodeConfig, readConfigFile } from './config/config.ts'
 export { checkExposure } from './config/exposure.ts'
 export { type Failpoints, readFailpoints } from './config/failpoints.ts'
+export { serverBudget } from './config/memory.ts'
 export { type OpenedDatabase, openDatabase } from './database.ts'
 export { type NodeOptions, type RunningNode, type Supervision, startNode } from './node.ts'
 export { type OpenedStore, openStore, type StoreOptions } from './store/store.ts'

@@ -72,7 +72,10 @@ export class BatchBuilder {
   /** Returns the entries so far as one batch, or as none if there are none. The batch owns its buffer. */
   take(): Batch[] {
     if (this.#count === 0) return []
-    const bytes = new Uint8Array(this.#out.bytes)
+    const { buffer, length } = this.#out
+    // Copying a full batch would stall the thread.
+    const bytes = this.isFull ? new Uint8Array(buffer.buffer, 0, length) : new Uint8Array(this.#out.bytes)
+    if (this.isFull) this.#out = new ByteWriter(this.#limit + (this.#limit >> 3))
     const batch = { section: this.#section, bytes, count: this.#count }
     this.#out.reset()
     this.#count = 0

@@ -62,8 +62,8 @@ export const sqlKnobs = {
   autoAnalyzeMs: threshold(15_000, 2_000),
   /** Tables without a local write that such a round also checks. */
   sweptUnwrittenTables: threshold(200, 2),
-  /** Values that ANALYZE groups without yielding. */
-  analyzeSliceValues: threshold(1024, 7),
+  /** Values that ANALYZE decodes or groups without yielding. */
+  analyzeSliceValues: threshold(256, 7),
   /** Rows in one transaction of an online index build or validation. */
   backfillBatchRows: threshold(512, 7),
   /** Size at which that transaction ends early. */

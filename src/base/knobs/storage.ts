@@ -88,8 +88,10 @@ export const storageKnobs = {
   minColumnarEntries: threshold(16, 2),
   /** Spans of deleted keys that the engine remembers. */
   maxDeadSpans: threshold(1024, 2),
-  /** The most keys that one discovery reads in each direction. */
-  maxDeadSpanKeys: threshold(32_768, 8),
+  /** The most keys that one discovery reads in each direction. A scan yields after a discovery that reaches it. */
+  maxDeadSpanKeys: threshold(2048, 8),
+  /** Bytes of sorted runs that are copied without yielding. */
+  copySliceBytes: threshold(128 * 1024, 64),
   /** A span that is split this often between two scans is being refilled, and is dropped. */
   maxDeadSpanSplits: threshold(4096, 2),
   /** Adjacent spans merge at the latest when both are this old. An older snapshot steps over their versions. */
@@ -126,4 +128,4 @@ export const storageKnobs = {
   level1Bytes: threshold(64 << 20, 1 << 16),
 }
 
-export const storageProbes = ['deadSpans', 'overlyingLoads', 'workerMerges'] as const
+export const storageProbes = ['deadSpans', 'overlyingLoads', 'tombstoneScanYielded', 'workerMerges'] as const

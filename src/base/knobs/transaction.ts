@@ -151,8 +151,8 @@ export const transactionKnobs = {
   recentCatalogs: threshold(4096, 16),
   /** How long a commit waits for the response of a live node that has lost the lease. */
   formerLeaderWaitMs: threshold(1_000, 3_000),
-  /** More written keys are sorted by abbreviations. */
-  maxComparedWriteKeys: threshold(64, 1, 1e9),
+  /** More written keys are sorted by a radix sort. */
+  maxComparedWriteKeys: threshold(16, 1, 256),
 }
 
 export const transactionProbes = [

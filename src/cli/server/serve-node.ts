@@ -1,7 +1,14 @@
 /** Runs one node as the whole of this process. */
 import { parseKnobs, setKnobs } from '../../base/index.ts'
 import type { NodeIo } from '../../io/node/index.ts'
-import { type NodeConfig, type NodeOptions, type RunningNode, readFailpoints, startNode } from '../../node/index.ts'
+import {
+  type NodeConfig,
+  type NodeOptions,
+  type RunningNode,
+  readFailpoints,
+  serverBudget,
+  startNode,
+} from '../../node/index.ts'
 import { tuneCollector } from './collector-flags.ts'
 import { collectWhenIdle } from './idle-collection.ts'
 import { initialization } from './initialization.ts'
@@ -14,7 +21,7 @@ export interface ServeOptions extends Pick<NodeOptions, 'supervision' | 'demo'> 
 
 /** Resolves when the node has stopped. Throws if it cannot start. */
 export async function serveNode(config: NodeConfig, { io, stop, onReady, ...options }: ServeOptions): Promise<void> {
-  tuneCollector(config.limits.connections)
+  tuneCollector(config.limits.connections, serverBudget(io, config.memory, options.supervision?.stores))
   const failpoints = readFailpoints(process.env.LATTICE_FAILPOINTS)
   if (failpoints !== undefined) io.log.warn('failpoints', { ...failpoints })
   if (process.env.LATTICE_KNOBS) {

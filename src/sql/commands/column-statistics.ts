@@ -2,7 +2,7 @@
 
 import { knobs, type Step, YIELD } from '../../base/index.ts'
 import type { ColumnStatistics } from '../catalog/descriptors.ts'
-import { GradualSort } from '../execute/operators/incremental-sort.ts'
+import { KeySort } from '../execute/operators/incremental-sort.ts'
 import type { CatalogAccess, Waiting } from '../session/contexts.ts'
 import { abbreviatesIntegers, abbreviatorOf } from '../types/abbreviation.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
@@ -19,115 +19,177 @@ export class WideValue {
   }
 }
 
-/** A distinct value, and the number of its occurrences. */
-interface Group {
-  readonly value: Value
-  count: number
+/** The distinct values that are neither NULL nor wide, in order if the type has one, with the number of their occurrences. */
+interface Groups {
+  readonly size: number
+  readonly counts: Int32Array
+  value(group: number): Value
 }
 
 type Steps<T> = Generator<Step, T, void>
 
-/** Returns the groups in order. A native sort is several times faster than hashing. */
-function groupNumbers(values: readonly number[]): Group[] {
-  const sorted = new Float64Array(values).sort()
-  const groups: Group[] = []
-  for (let from = 0, to = 1; from < sorted.length; from = to++) {
-    while (to < sorted.length && sorted[to] === sorted[from]) to++
-    groups.push({ value: sorted[from], count: to - from })
-  }
-  return groups
-}
-
-function addToGroups(groups: Map<unknown, Group>, values: readonly Value[], type: Type): void {
-  for (const value of values) {
-    const key = type.key(value)
-    const known = groups.get(key)
-    if (known === undefined) groups.set(key, { value, count: 1 })
-    else known.count++
-  }
-}
-
-/** Returns the groups, in order if the type has one. */
-function* groupValues(session: Waiting, values: readonly Value[], type: Type): Steps<Group[]> {
-  if (abbreviatesIntegers(type) && values.every((value) => typeof value === 'number' && !Number.isNaN(value)))
-    return groupNumbers(values)
-  const groups = new Map<unknown, Group>()
-  for (let from = 0; from < values.length; from += knobs.analyzeSliceValues) {
+/** Calls `visit` with 0 to `count` - 1, and yields whenever the time slice is over. */
+export function* inSlices(session: Waiting, count: number, visit: (i: number) => unknown): Steps<void> {
+  for (let from = 0; from < count; from += knobs.analyzeSliceValues) {
     if (session.sliceSpent) yield YIELD
-    addToGroups(groups, values.slice(from, from + knobs.analyzeSliceValues), type)
+    visitRange(from, Math.min(count, from + knobs.analyzeSliceValues), visit)
   }
-  if (!type.ordered) return [...groups.values()]
-  const abbreviate = abbreviatorOf(type)
-  const sort = new GradualSort(
-    [...groups.values()],
-    (a, b) => type.compare(a.value, b.value),
-    abbreviate && ((group) => abbreviate(group.value)),
-  )
+}
+
+function visitRange(from: number, to: number, visit: (i: number) => unknown): void {
+  for (let i = from; i < to; i++) visit(i)
+}
+
+function* sorted(session: Waiting, sort: KeySort): Steps<Int32Array> {
   const slice = {
     get spent(): boolean {
       return session.sliceSpent
     },
   }
   while (sort.step(slice) === YIELD) yield YIELD
-  return sort.rows
+  return sort.order
 }
 
-/** Returns the bounds of buckets with equally many of the sorted values. */
-function bucketBounds(groups: readonly Group[]): Value[] {
+interface Grouping {
+  add(row: number, value: Value): void
+  finish(session: Waiting): Steps<Groups>
+}
+
+/** Sorts abbreviations, and decodes only the values that tie. So no value stays on the heap. */
+function groupingBySort(valueAt: (row: number) => Value, sampled: number, type: Type): Grouping {
+  const abbreviate = abbreviatorOf(type)!
+  const isExact = abbreviatesIntegers(type)
+  const rows = new Int32Array(sampled)
+  const keys = new Float64Array(sampled)
+  let count = 0
+  const compare = (a: number, b: number): number => {
+    if (keys[a] !== keys[b]) return keys[a] - keys[b]
+    return isExact && Number.isSafeInteger(keys[a]) ? 0 : type.compare(valueAt(rows[a]), valueAt(rows[b]))
+  }
+  return {
+    add(row, value) {
+      rows[count] = row
+      keys[count++] = abbreviate(value)
+    },
+    *finish(session) {
+      const order = yield* sorted(session, new KeySort(count, (i) => keys[i], compare))
+      const counts = new Int32Array(count)
+      let size = 0
+      yield* inSlices(session, count, (i) => {
+        if (size === 0 || compare(order[size - 1], order[i]) !== 0) order[size++] = order[i]
+        counts[size - 1]++
+      })
+      return { size, counts, value: (group) => valueAt(rows[order[group]]) }
+    },
+  }
+}
+
+function groupingByHash(sampled: number, type: Type): Grouping {
+  const groups = new Map<unknown, number>()
   const values: Value[] = []
-  for (const { value, count } of groups) for (let i = Math.min(count, 1000); i > 0; i--) values.push(value)
-  if (values.length < 2) return []
-  const size = Math.min(buckets, values.length - 1)
-  return Array.from({ length: size + 1 }, (_, i) => values[Math.floor((i * (values.length - 1)) / size)])
+  const counts = new Int32Array(sampled)
+  return {
+    add(_, value) {
+      const key = type.key(value)
+      let group = groups.get(key)
+      if (group === undefined) groups.set(key, (group = values.push(value) - 1))
+      counts[group]++
+    },
+    *finish(session) {
+      groups.clear()
+      const size = values.length
+      if (!type.ordered) return { size, counts, value: (group) => values[group] }
+      const abbreviate = abbreviatorOf(type) ?? (() => 0)
+      const compare = (a: number, b: number): number => type.compare(values[a], values[b])
+      const order = yield* sorted(session, new KeySort(size, (i) => abbreviate(values[i]), compare))
+      return { size, counts: order.map((group) => counts[group]), value: (group) => values[order[group]] }
+    },
+  }
 }
 
-/** @param total the table's row count */
+/** Sorts if abbreviations settle most comparisons, as judged by the first rows. */
+function groupingOf(valueAt: (row: number) => Value, sampled: number, type: Type): Grouping {
+  if (abbreviatesIntegers(type)) return groupingBySort(valueAt, sampled, type)
+  const abbreviate = abbreviatorOf(type)
+  if (abbreviate === undefined) return groupingByHash(sampled, type)
+  const first = Array.from({ length: Math.min(sampled, knobs.analyzeSliceValues) }, (_, row) => valueAt(row))
+  const keys = first.filter((value) => value !== null && !(value instanceof WideValue)).map(abbreviate)
+  return new Set(keys).size > 0.99 * keys.length
+    ? groupingBySort(valueAt, sampled, type)
+    : groupingByHash(sampled, type)
+}
+
+/** Returns the bounds of buckets with equally many values. A group counts for at most 1,000, and a common one for none. */
+function bucketBounds({ size, counts, value }: Groups, common: readonly number[]): Value[] {
+  const weights = counts.slice(0, size)
+  for (const group of common) weights[group] = 0
+  let total = 0
+  for (let group = 0; group < size; group++) total += weights[group] = Math.min(weights[group], 1000)
+  if (total < 2) return []
+  const last = Math.min(buckets, total - 1)
+  const bounds: Value[] = []
+  for (let group = 0, end = weights[0]; bounds.length <= last; ) {
+    if (Math.floor((bounds.length * (total - 1)) / last) < end) bounds.push(value(group))
+    else end += weights[++group]
+  }
+  return bounds
+}
+
+/**
+ * @param valueAt decodes the column in a row of the sample, which has `sampled` rows
+ * @param total the table's row count
+ */
 export function* columnStatistics(
   session: Waiting & CatalogAccess,
-  values: readonly Value[],
+  valueAt: (row: number) => Value,
+  sampled: number,
   total: number,
   type: Type,
 ): Steps<ColumnStatistics> {
-  const present = values.filter((v) => v !== null)
-  const nullFraction = values.length === 0 ? 0 : 1 - present.length / values.length
-  const empty: ColumnStatistics = {
-    nullFraction,
-    averageWidth: 0,
-    distinct: 0,
-    commonValues: [],
-    commonFrequencies: [],
-    histogram: [],
-    correlation: 0,
-  }
-  if (present.length === 0 || !type.hashable) return empty
-  if (session.sliceSpent) yield YIELD
-  const narrow = present.filter((v) => !(v instanceof WideValue))
-  const groups = yield* groupValues(session, narrow, type)
-  if (session.sliceSpent) yield YIELD
-  const n = present.length
-  const wide = n - narrow.length
-  const d = groups.length + wide
-  const once = groups.reduce((sum, { count }) => (count === 1 ? sum + 1 : sum), wide)
+  const plain = plainContext(session.types)
+  const text = (v: Value): string => type.format(v, plain)
+  const grouping = type.hashable ? groupingOf(valueAt, sampled, type) : undefined
+  let [n, narrow, widths] = [0, 0, 0]
+  yield* inSlices(session, sampled, (row) => {
+    const value = valueAt(row)
+    if (value === null) return
+    if (n++ < 100 && type.hashable) widths += value instanceof WideValue ? value.bytes : text(value).length
+    if (value instanceof WideValue) return
+    narrow++
+    grouping?.add(row, value)
+  })
+  const nullFraction = sampled === 0 ? 0 : 1 - n / sampled
+  if (n === 0 || grouping === undefined)
+    return {
+      nullFraction,
+      averageWidth: 0,
+      distinct: 0,
+      commonValues: [],
+      commonFrequencies: [],
+      histogram: [],
+      correlation: 0,
+    }
+  const groups = yield* grouping.finish(session)
+  const { counts } = groups
+  const d = groups.size + n - narrow
+  let once = n - narrow
+  const frequent: number[] = []
+  yield* inSlices(session, groups.size, (group) => {
+    if (counts[group] === 1) once++
+    else if (counts[group] > (n / d) * 1.25) frequent.push(group)
+  })
   // Haas and Stokes' Duj1 estimator, as PostgreSQL's; a column without repetition counts as unique.
   const estimate = once === n ? total * (1 - nullFraction) : (n * d) / (n - once + (once * n) / Math.max(1, total))
   const distinct = estimate > 0.1 * total ? -Math.min(1, estimate / Math.max(1, total)) : Math.round(estimate)
-  const plain = plainContext(session.types)
-  const text = (v: Value): string => type.format(v, plain)
-  const common = groups
-    .filter(({ count }) => count > 1 && count > (n / d) * 1.25)
-    .sort((a, b) => b.count - a.count)
-    .slice(0, mostCommon)
+  const common = frequent.sort((a, b) => counts[b] - counts[a]).slice(0, mostCommon)
   if (session.sliceSpent) yield YIELD
-  const isCommon = new Set(common)
-  const widthOf = (v: Value): number => (v instanceof WideValue ? v.bytes : text(v).length)
-  const width = present.slice(0, 100).reduce((s: number, v) => s + widthOf(v), 0) / Math.min(100, n)
   return {
     nullFraction,
-    averageWidth: Math.round(width),
+    averageWidth: Math.round(widths / Math.min(100, n)),
     distinct,
-    commonValues: common.map(({ value }) => text(value)),
-    commonFrequencies: common.map(({ count }) => count / values.length),
-    histogram: type.ordered ? bucketBounds(groups.filter((group) => !isCommon.has(group))).map(text) : [],
+    commonValues: common.map((group) => text(groups.value(group))),
+    commonFrequencies: common.map((group) => counts[group] / sampled),
+    histogram: type.ordered ? bucketBounds(groups, common).map(text) : [],
     correlation: 0,
   }
 }

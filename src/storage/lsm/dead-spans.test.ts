@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { scaled } from '../../../test/scale.ts'
+import { END, WAIT } from '../../base/index.ts'
 import { SimRandom, simIo } from '../../testing/index.ts'
 import { buildTables, drain, scan, span, write } from '../engine.conformance.ts'
 import type { EngineCursor } from '../engine.ts'
@@ -67,6 +68,24 @@ for (const reverse of [false, true]) {
         assert.ok(second.skipped < 1000, `${second.skipped} versions`)
       }
       assert.equal((await measure(engine, 1, reverse)).rows.length, 50_002)
+    }))
+
+  test(`the first scan of a purged range yields every few thousand keys, ${direction}`, () =>
+    withEngine(1, {}, async (engine) => {
+      const deleted = Array.from({ length: 50_000 }, (_, i) => [key('k', i), undefined])
+      write(engine, 1, { ...Object.fromEntries(deleted), a: 'first', z: 'last' })
+      const cursor = engine.cursor(span(''), 1, { reverse })
+      let [rows, waits] = [0, 0]
+      for (let step = cursor.next(); step !== END; step = cursor.next()) {
+        if (step !== WAIT) rows += cursor.batch.count
+        else {
+          waits++
+          await cursor.ready()
+        }
+      }
+      cursor.close()
+      assert.equal(rows, 2)
+      assert.ok(waits > 10 && waits < 40, `${waits} waits`)
     }))
 
   test(`a scan seeks past the old versions of counters, ${direction}`, () =>

@@ -30,6 +30,8 @@ export interface DeadSpanStore {
   isLarge(start: BoundView, end: BoundView): boolean
   /** Tombstones up to this timestamp may be gone. */
   collectedBefore(): Timestamp
+  /** Lets other work run. */
+  yield(): Promise<void>
 }
 
 export class DeadSpans {
@@ -63,26 +65,31 @@ export class DeadSpans {
     return bound
   }
 
-  /** Records the dead span around a key. It reads without yielding, so no write can come between. */
-  discover(key: Uint8Array): void {
-    if (!knobs.deadSpans) return
+  yield(): Promise<void> {
+    return this.#store.yield()
+  }
+
+  /** Records the dead span around a key. It reads without yielding, so no write can come between. Returns the keys read. */
+  discover(key: Uint8Array): number {
+    if (!knobs.deadSpans) return 0
     const spans = this.#spans
     const from = ownBound(key)
     const i = firstEndingAfter(spans, from.view, 0, from.length)
     const [below, above]: (DeadSpan | undefined)[] = [spans[i - 1], spans[i]]
-    if (above !== undefined && compareKeys(above.start.bytes, key) < 0) return
+    if (above !== undefined && compareKeys(above.start.bytes, key) < 0) return 0
     const down = this.#readTombstones({ start: below?.end.bytes ?? new Uint8Array(0), end: from.bytes }, true)
     const up = this.#readTombstones({ start: from.bytes, end: above?.start.bytes }, false)
     let start = down.last === undefined ? from : ownBound(down.last)
     let end = up.last === undefined ? from : ownBound(up.last, 1)
     if (down.isComplete && below !== undefined) start = below.end
     if (up.isComplete && above !== undefined) end = above.start
-    if (compareKeys(start.bytes, end.bytes) >= 0) return
+    if (compareKeys(start.bytes, end.bytes) >= 0) return 0
     const since = Math.max(down.newest, up.newest, this.#store.collectedBefore())
     probe('deadSpans')
     spans.splice(i, 0, { start, end, since, lastUse: ++this.#uses, splits: 0 })
     this.#mergeAround(i)
     this.#evict()
+    return down.read + up.read
   }
 
   /** Takes the keys that the reader's next `count` entries give a value out of the spans. The reader does not move. */
@@ -116,13 +123,17 @@ export class DeadSpans {
   }
 
   /** Reads up to the first live key, or the first block that is not in memory. */
-  #readTombstones(span: Span, reverse: boolean): { last?: Uint8Array; newest: Timestamp; isComplete: boolean } {
+  #readTombstones(
+    span: Span,
+    reverse: boolean,
+  ): { last?: Uint8Array; read: number; newest: Timestamp; isComplete: boolean } {
     const cursor = this.#store.newest(span, reverse)
     const { batch } = cursor
     let last: Uint8Array | undefined
     let newest = 0
     let step = cursor.next(1)
-    for (let read = 0; step === ROW; step = cursor.next(Math.min(read, 256))) {
+    let read = 0
+    for (; step === ROW; step = cursor.next(Math.min(read, 256))) {
       let dead = 0
       for (; dead < batch.count && batch.valueStart[dead] < 0; dead++) newest = Math.max(newest, batch.timestamps[dead])
       if (dead > 0) {
@@ -133,7 +144,7 @@ export class DeadSpans {
       if (dead < batch.count || read >= knobs.maxDeadSpanKeys) break
     }
     cursor.close()
-    return { last, newest, isComplete: step === END }
+    return { last, read, newest, isComplete: step === END }
   }
 
   #split(i: number, key: Uint8Array): void {

@@ -152,6 +152,7 @@ export class LsmEngine implements Engine {
         isLarge: (start, end) =>
           this.#memtables.some((memtable) => memtable.coversLeaf(start, end)) || set.version.coversBlock(start, end),
         collectedBefore: () => this.collectedBefore,
+        yield: () => io.scheduler.pace('skipping deleted keys', 'urgent'),
       },
       settings.deadSpanVersions,
     )

@@ -84,14 +84,16 @@ export class MergeCursor implements EngineCursor {
     if (!this.#opened) this.#open()
     else if (this.#waiting.length > 0) this.#resume()
     while (this.#waiting.length === 0 && this.#count > 0 && out.count < most && out.columns === undefined) {
-      if (this.#skips.isDue) this.#skipDeadSpan(this.#rows + out.count)
-      else if (this.#reverse) this.#advanceReverse(out, most)
+      if (this.#skips.isDue) {
+        if (this.#skips.mustYield) break
+        this.#skipDeadSpan(this.#rows + out.count)
+      } else if (this.#reverse) this.#advanceReverse(out, most)
       else this.#advance(out, most)
     }
     this.#rows += out.count
     this.#skips.report()
     if (out.count > 0 || out.columns !== undefined) return ROW
-    return this.#waiting.length > 0 ? WAIT : END
+    return this.#waiting.length > 0 || (this.#count > 0 && this.#skips.mustYield) ? WAIT : END
   }
 
   seek(key: Uint8Array): void {
@@ -105,6 +107,7 @@ export class MergeCursor implements EngineCursor {
   }
 
   async ready(): Promise<void> {
+    if (this.#skips.mustYield) await this.#skips.yield()
     if (this.#waiting.length === 1) await this.#waiting[0].feed.ready()
     else await Promise.all(this.#waiting.map((source) => source.feed.ready()))
   }

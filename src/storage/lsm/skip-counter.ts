@@ -1,11 +1,11 @@
 /** Counts the versions that one scan steps over, and decides when it seeks past a dead span instead. */
-import type { Timestamp } from '../../base/index.ts'
+import { knobs, probe, type Timestamp } from '../../base/index.ts'
 import type { ReadCounts } from '../engine.ts'
 import type { DeadSpans } from './dead-spans.ts'
 import type { BoundView } from './order.ts'
 import { keyLengthMask, type Run } from './run.ts'
 
-export type DeadSpanIndex = Pick<DeadSpans, 'minVersions' | 'generation' | 'boundAfter' | 'discover'>
+export type DeadSpanIndex = Pick<DeadSpans, 'minVersions' | 'generation' | 'boundAfter' | 'discover' | 'yield'>
 
 export class SkipCounter {
   /** Versions that the scan visited and did not return. */
@@ -24,6 +24,8 @@ export class SkipCounter {
   #discoveryInterval = 0
   /** The target of the last seek, if no row has followed it. */
   #target: BoundView | undefined
+  /** The keys that discoveries have read since the scan last yielded. */
+  #discovered = 0
 
   /** @param dead absent for a scan that must visit every key */
   constructor(at: Timestamp, totals?: ReadCounts, dead?: DeadSpanIndex) {
@@ -47,6 +49,17 @@ export class SkipCounter {
     return this.skipped >= this.#pauseAt
   }
 
+  /** Whether the cursor should return, with WAIT if it has no row, and `yield` in its `ready`. */
+  get mustYield(): boolean {
+    return this.#discovered >= knobs.maxDeadSpanKeys
+  }
+
+  async yield(): Promise<void> {
+    probe('tombstoneScanYielded')
+    this.#discovered = 0
+    await this.#dead!.yield()
+  }
+
   /**
    * Returns the key to seek to if entry `i`, the scan's next, lies in a dead span.
    * @param rows the number of rows that the scan has returned
@@ -63,9 +76,9 @@ export class SkipCounter {
     let target = dead.boundAfter(run.view, start, length, this.#at, reverse)
     if (target !== undefined) {
       // The keys that separated two spans have been deleted since.
-      if (this.#target !== undefined) dead.discover(this.#target.bytes)
+      if (this.#target !== undefined) this.#discovered += dead.discover(this.#target.bytes)
     } else if (this.skipped >= this.#discoverAt) {
-      dead.discover(run.bytes.subarray(start, start + length))
+      this.#discovered += dead.discover(run.bytes.subarray(start, start + length))
       target = dead.boundAfter(run.view, start, length, this.#at, reverse)
       // An old snapshot cannot use the spans, so it tries ever less often.
       this.#discoveryInterval = target === undefined ? 2 * this.#discoveryInterval : dead.minVersions

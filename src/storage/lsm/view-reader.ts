@@ -42,7 +42,11 @@ export class ViewReader {
     minVersions: 256,
     generation: 0,
     boundAfter: () => undefined,
-    discover: () => void this.deadSpanScans++,
+    discover: () => {
+      this.deadSpanScans++
+      return 0
+    },
+    yield: () => this.#io.tasks.yield(),
   }
 
   /** @param thread its number, from 1 */

@@ -41,7 +41,7 @@ test('ranges of any size yield each key once and in order, and the first run hid
     [700, { codec: 'lz4', blockBytes: 256 }],
     [1e6, undefined],
   ] as const) {
-    const ranges = new RunRanges(runs)
+    const ranges = new RunRanges(runs, async () => {})
     const found: [number, number][] = []
     for (let start = await ranges.firstKey(); start !== undefined; start = await ranges.firstKey()) {
       const end = ranges.endAfter(start, bytes)
@@ -61,4 +61,14 @@ test('ranges of any size yield each key once and in order, and the first run hid
       all.map((n) => [n, n % 7 === 0 ? -1 : runOf(n)]),
     )
   }
+})
+
+test('a large range is copied in small steps', async () => {
+  const run = new SortedRun()
+  const numbers = Array.from({ length: 60_000 }, (_, n) => n)
+  run.extend(recordsOf(numbers, 1))
+  let pauses = 0
+  const { records } = await new RunRanges([run], async () => pauses++).take(undefined)
+  assert.deepEqual(Buffer.from(records), Buffer.from(recordsOf(numbers, 1)))
+  assert.ok(records.length / pauses <= 128 * 1024, `${pauses} pauses in ${records.length} bytes`)
 })

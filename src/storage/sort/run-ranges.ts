@@ -1,4 +1,5 @@
 /** Divides sorted runs by key into ranges that workers can merge. It copies blocks, and reads only the records at each boundary. */
+import { knobs } from '../../base/index.ts'
 import type { Slab } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
 import { compareAt } from '../lsm/order.ts'
@@ -26,8 +27,11 @@ export class RunRanges {
   /** The blocks of all runs by their first keys. */
   readonly #blocks: SortedRun['blocks']
   #nextBlock = 0
+  readonly #pause: () => Promise<unknown>
 
-  constructor(runs: readonly SortedRun[]) {
+  /** @param pause is awaited between small steps */
+  constructor(runs: readonly SortedRun[], pause: () => Promise<unknown>) {
+    this.#pause = pause
     this.#positions = runs.map((run) => ({ run, block: 0, offset: 0, slab: undefined }))
     this.#blocks = runs.flatMap(({ blocks }) => blocks).sort((a, b) => compareKeys(a.firstKey, b.firstKey))
   }
@@ -85,7 +89,12 @@ export class RunRanges {
       ends.push(length)
     }
     const records = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer)
-    for (let i = 0, at = 0; i < parts.length; at += parts[i++].length) records.set(parts[i], at)
+    // The page faults of fresh memory make this copy slow.
+    for (let i = 0, at = 0; i < parts.length; at += parts[i++].length)
+      for (let from = 0; from < parts[i].length; from += knobs.copySliceBytes) {
+        records.set(parts[i].subarray(from, from + knobs.copySliceBytes), at + from)
+        await this.#pause()
+      }
     return { records, ends }
   }
 

@@ -14,7 +14,7 @@ import { growInts, noInts } from './columns.ts'
 
 /** Up to this many unordered keys are searched one by one. */
 const maxUnindexed = 16
-const maxUnsharded = 32_768
+const maxUnsharded = 8192
 const shardCount = 256
 const maxBytes = 2 ** 30
 

@@ -27,7 +27,7 @@ import {
 } from '../../storage/index.ts'
 import { growInts, noInts } from './columns.ts'
 import { KeyTable } from './key-table.ts'
-import { fullRun, type KeyWalk, SortedKeys } from './sorted-keys.ts'
+import { fullRun, type KeyWalk, SortedKeys, sortIds } from './sorted-keys.ts'
 import { StagedWrites } from './staged-writes.ts'
 
 const minSlabBytes = 16 * 1024
@@ -516,18 +516,11 @@ export class Overlay {
   #spillLastSlab(file: SpillFile): void {
     file.check()
     const records = this.#records
-    const versions: number[] = []
-    for (let version = this.#firstInSlab; version < this.#next; version += fields) versions.push(version)
-    versions.sort(
-      (a, b) =>
-        records[a + storageField] - records[b + storageField] ||
-        this.#places[records[a + storageField]].keys.compareIds(records[a + keyField], records[b + keyField]),
-    )
     const run = new Uint8Array(this.#at)
     const ends: number[] = []
     let blockStart = 0
     let at = 0
-    for (const version of versions) {
+    for (const version of this.#sortLastSlab()) {
       if (at - blockStart >= blockBytes) ends.push((blockStart = at))
       const { slab, keyStart, keyEnd, valueEnd } = this.read(version)!
       const end = Math.max(keyEnd, valueEnd)
@@ -538,6 +531,29 @@ export class Overlay {
     }
     if (at > 0) file.append(run.subarray(0, at), [...ends, at])
     this.#charge(-this.#slabs.pop()!.bytes.length)
+  }
+
+  /** Returns the last slab's versions, by storage and key. */
+  #sortLastSlab(): Int32Array {
+    const records = this.#records
+    const first = this.#firstInSlab
+    const written = new Map<StorageWrites, number[]>()
+    for (let version = first; version < this.#next; version += fields) {
+      if (records[version + olderField] >= first) continue
+      const writes = this.#places[records[version + storageField]]
+      if (!written.has(writes)) written.set(writes, [])
+      written.get(writes)!.push(records[version + keyField])
+    }
+    const versions = new Int32Array((this.#next - first) / fields)
+    let count = 0
+    for (const [{ keys, newest }, unsorted] of written) {
+      const ids = new Int32Array(unsorted)
+      sortIds(keys, ids)
+      for (const id of ids)
+        for (let version = newest[id]; version >= first; version = records[version + olderField])
+          versions[count++] = version
+    }
+    return versions
   }
 }
 

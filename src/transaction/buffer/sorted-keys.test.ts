@@ -52,3 +52,16 @@ test('walks give what was there at their start, in order and once, whatever is a
     }),
   )
 })
+
+test('a large run is sorted with few comparisons, whatever its keys share', (t) => {
+  for (const prefix of ['', 'shared'.repeat(30)]) {
+    const table = new KeyTable()
+    const texts = Array.from({ length: 5000 }, (_, i) => `${i % 3}${prefix}${(i * 7919) % 100_003}`)
+    for (const text of texts) table.intern(textKey(text), 0, text.length)
+    const compare = t.mock.method(table, 'compareIds')
+    const keys = new SortedKeys(table)
+    keys.seal()
+    assert.ok(compare.mock.callCount() < 3 * texts.length, `${compare.mock.callCount()} comparisons`)
+    assert.deepEqual(rest(keys.walk(undefined, undefined, false)), texts.sort())
+  }
+})

@@ -26,14 +26,20 @@ export class SortedKeys {
   seal(): void {
     const keys = this.#keys
     const runs = this.#runs
-    let ids: number[] = []
-    for (let id = Math.max(this.#sorted, keys.ascending); id < keys.size; id++) ids.push(id)
+    const first = Math.max(this.#sorted, keys.ascending)
     this.#sorted = keys.size
-    if (ids.length === 0) return
-    while (runs.length > 0 && runs.at(-1)!.length < Math.min(fullRun / 2, 2 * ids.length + 1))
-      ids = [...runs.pop()!, ...ids]
-    const run = new Int32Array(ids)
-    sortIds(keys, run, 0)
+    let length = keys.size - first
+    if (length === 0) return
+    let kept = runs.length
+    while (kept > 0 && runs[kept - 1].length < Math.min(fullRun / 2, 2 * length + 1)) length += runs[--kept].length
+    const run = new Int32Array(length)
+    let at = 0
+    for (const merged of runs.splice(kept)) {
+      run.set(merged, at)
+      at += merged.length
+    }
+    for (let id = first; at < length; id++) run[at++] = id
+    sortIds(keys, run)
     runs.push(run)
   }
 
@@ -44,36 +50,63 @@ export class SortedKeys {
   }
 }
 
-/**
- * Sorts by the four bytes after the keys' common prefix, as numbers, and then each group of ties by the next four.
- * @param shared the keys are equal up to here, if short ones are padded with zeros
- */
-function sortIds(keys: KeyTable, ids: Int32Array, shared: number): void {
+/** Sorts distinct key ids by their keys. */
+export function sortIds(keys: KeyTable, ids: Int32Array): void {
+  if (ids.length <= knobs.maxComparedWriteKeys) insertionSort(keys, ids, 0, ids.length)
+  else radixSort(keys, ids, new Int32Array(ids.length))
+}
+
+function insertionSort(keys: KeyTable, ids: Int32Array, from: number, to: number): void {
+  for (let i = from + 1; i < to; i++) {
+    const id = ids[i]
+    let at = i
+    for (; at > from && keys.compareIds(ids[at - 1], id) > 0; at--) ids[at] = ids[at - 1]
+    ids[at] = id
+  }
+}
+
+/** By digit: a key's byte plus 1, or 0 past its end. */
+const bucketEnds = new Int32Array(257)
+
+/** Most significant byte first, from the end of each bucket's common prefix. */
+function radixSort(keys: KeyTable, ids: Int32Array, scratch: Int32Array): void {
+  const pending = [0, ids.length, 0]
+  while (pending.length > 0) {
+    const shared = pending.pop()!
+    const to = pending.pop()!
+    const from = pending.pop()!
+    const depth = commonPrefix(keys, ids, from, to, shared)
+    bucketEnds.fill(0)
+    for (let i = from; i < to; i++) bucketEnds[digitOf(keys, (scratch[i] = ids[i]), depth)]++
+    for (let digit = 0, at = from; digit < bucketEnds.length; digit++) {
+      const count = bucketEnds[digit]
+      bucketEnds[digit] = at
+      at += count
+    }
+    for (let i = from; i < to; i++) ids[bucketEnds[digitOf(keys, scratch[i], depth)]++] = scratch[i]
+    for (let digit = 0, at = from; at < to; at = bucketEnds[digit++]) {
+      if (bucketEnds[digit] - at > knobs.maxComparedWriteKeys) pending.push(at, bucketEnds[digit], depth + 1)
+      else insertionSort(keys, ids, at, bucketEnds[digit])
+    }
+  }
+}
+
+function digitOf(keys: KeyTable, id: number, depth: number): number {
+  const at = keys.start(id) + depth
+  return at < keys.end(id) ? keys.bytes[at] + 1 : 0
+}
+
+/** @param shared a length that the keys are known to share */
+function commonPrefix(keys: KeyTable, ids: Int32Array, from: number, to: number, shared: number): number {
   const { bytes } = keys
-  const count = ids.length
-  if (count <= knobs.maxComparedWriteKeys || count > 2 ** 21 || shared > 64)
-    return void ids.sort((a, b) => keys.compareIds(a, b))
-  const first = keys.start(ids[0])
-  let prefix = Math.max(shared, keys.end(ids[0]) - first)
-  for (let i = 1; i < count && prefix > shared; i++) {
+  const first = keys.start(ids[from])
+  let prefix = keys.end(ids[from]) - first
+  for (let i = from + 1; i < to && prefix > shared; i++) {
     const start = keys.start(ids[i])
     const limit = Math.min(prefix, keys.end(ids[i]) - start)
     for (prefix = shared; prefix < limit && bytes[start + prefix] === bytes[first + prefix]; ) prefix++
   }
-  const packed = new Float64Array(count)
-  for (let i = 0; i < count; i++) {
-    const [from, end] = [keys.start(ids[i]) + prefix, keys.end(ids[i])]
-    let word = 0
-    for (let at = from; at < from + 4; at++) word = 256 * word + (at < end ? bytes[at] : 0)
-    packed[i] = word * 2 ** 21 + i
-  }
-  packed.sort()
-  const unsorted = ids.slice()
-  for (let from = 0, to = 0; from < count; from = to) {
-    const base = Math.floor(packed[from] / 2 ** 21) * 2 ** 21
-    for (; to < count && packed[to] < base + 2 ** 21; to++) ids[to] = unsorted[packed[to] - base]
-    if (to - from > 1) sortIds(keys, ids.subarray(from, to), prefix + 4)
-  }
+  return prefix
 }
 
 interface Position {

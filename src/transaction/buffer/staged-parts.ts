@@ -59,9 +59,9 @@ export async function* stagedParts(
   boundaryAfter: BoundaryAfter | undefined,
 ): AsyncGenerator<SortedWrites, void, void> {
   probe('workerMerges')
-  const ranges = new RunRanges(await overlay.staged(storage)!.runs())
-  const own = OwnWrites.unstaged(overlay, storage)
   const pause = (): Promise<unknown> => io.scheduler.pace('preparing a large commit')
+  const ranges = new RunRanges(await overlay.staged(storage)!.runs(), pause)
+  const own = OwnWrites.unstaged(overlay, storage)
   const rangeBytes = partsPerRange * partBytes
   const account = memory.child()
   const building: Promise<SortedWrites[]>[] = []

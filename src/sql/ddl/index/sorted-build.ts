@@ -196,7 +196,7 @@ export class SortedBuild implements EntrySink {
   *#findDuplicate(progress: Progress): Steps<Uint8Array | undefined> {
     const session = this.#session
     const { io, largeBytes } = session.transaction().store
-    const ranges = new RunRanges(this.#sorter.runs)
+    const ranges = new RunRanges(this.#sorter.runs, () => io.scheduler.pace('checking a unique index'))
     const searches: Promise<RangeRepeats>[] = []
     let previous: Uint8Array = new Uint8Array(0)
     for (;;) {

@@ -93,17 +93,18 @@ class CheckBlock {
   }
 
   /** @param only the deferred constraints that are due. Without it, the immediate checks run. */
-  run(x: Execution, only?: ReadonlySet<number>): Checking {
+  *run(x: Execution, only?: ReadonlySet<number>): Checking {
     probe('packedChecks')
     const { bytes } = this.#rows
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
     const checks: Check[] = []
     for (let at = 0; at < bytes.length; at += 8 + view.getUint32(at + 4)) {
+      if (x.spent) yield YIELD
       const { first, serializer } = this.#shapes[view.getUint32(at)]
       const oid = first.constraint?.deferrable ? first.constraint.oid : -1
       if (only?.has(oid) ?? !this.#deferred.has(oid)) checks.push(checkOf(first, serializer.read(bytes, view, at + 4)))
     }
-    return runQueue(x, checks)
+    yield* runQueue(x, checks)
   }
 }
 

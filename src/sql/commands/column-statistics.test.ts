@@ -1,0 +1,47 @@
+import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
+import { test } from 'node:test'
+import { builtinType } from '../types/registry.ts'
+import type { Value } from '../types/type.ts'
+import { columnStatistics } from './column-statistics.ts'
+
+const sampled = 30_000
+const [int4, text] = [23, 25]
+const digest = (n: number): string => createHash('md5').update(String(n)).digest('hex')
+
+/** Runs with a time slice that is always over. */
+function analyze(oid: number, cell: (row: number) => Value) {
+  let [decoded, mostInStep, steps] = [0, 0, 0]
+  const valueAt = (row: number): Value => {
+    decoded++
+    return cell(row)
+  }
+  const run = columnStatistics({ sliceSpent: true } as never, valueAt, sampled, sampled, builtinType(oid))
+  for (; ; steps++) {
+    const before = decoded
+    const step = run.next()
+    mostInStep = Math.max(mostInStep, decoded - before)
+    if (step.done) return { ...step.value, decoded, mostInStep, steps }
+  }
+}
+
+const columns: Record<string, [oid: number, cell: (row: number) => Value, distinct: number]> = {
+  'unique integers': [int4, (row) => (row * 7919) % 100_003, -1],
+  'unique texts': [text, digest, -1],
+  'texts with one prefix': [text, (row) => `Ticket ${digest(row)}`, -1],
+  'repeated texts': [text, (row) => digest(row % 100), 100],
+}
+
+for (const [name, [oid, cell, distinct]] of Object.entries(columns))
+  test(`${name} are decoded about once, in small steps`, () => {
+    const found = analyze(oid, cell)
+    assert.equal(found.distinct, distinct)
+    assert.ok(found.decoded < 1.1 * sampled, `${found.decoded} values`)
+    assert.ok(
+      found.mostInStep <= 1024 && found.steps > sampled / 300,
+      `${found.mostInStep} in one of ${found.steps} steps`,
+    )
+    const values = Array.from({ length: sampled }, (_, row) => cell(row)).sort(builtinType(oid).compare)
+    const bounds = Array.from({ length: 101 }, (_, i) => String(values[Math.floor((i * (sampled - 1)) / 100)]))
+    assert.deepEqual(found.histogram, bounds)
+  })

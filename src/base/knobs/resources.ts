@@ -38,6 +38,8 @@ export const resourceKnobs = {
   minMovedMicros: threshold(20_000, 0),
   /** A move starts the query again, so one that has run for this long stays. */
   maxMovedMicros: threshold(2_000_000, 50_000),
+  /** A query that returns rows early moves at its next execution if each row took this long. */
+  movedRowMicros: threshold(10, 0),
   /** Rows that a worker thread returns at once. */
   movedBatchBytes: threshold(128 * 1024, 64),
   /** A moved query that calls routines holds its rows back. With more, it returns to the main thread. */

@@ -108,7 +108,7 @@ export interface ExecutionSession extends SystemSession, Participating {
   /** Counts writes, notices, commands and volatile calls. Work that has caused one does not move to another thread. */
   effectCount: number
   /**
-   * Call when a query first yields, if it has returned no row. Returns undefined if it has to stay on this thread.
+   * Call when a query starts or first yields, if it has returned no row. Returns undefined if it has to stay on this thread.
    * @param isStatement it is a whole statement, which may start again at a newer snapshot
    */
   moverFor(query: MovableQuery, start: QueryStart, isStatement: boolean): Mover | undefined

@@ -1,6 +1,7 @@
 /** Routines, DO blocks and the queries of writing statements move to a worker thread, and give the same results there. */
 import assert from 'node:assert/strict'
 import { after, type TestContext, test } from 'node:test'
+import { Scheduler } from '../../../src/io/index.ts'
 import { until } from '../../wait.ts'
 import { contend, eagerMoves, memory } from './eager-moves.ts'
 import { reached, server } from './server.ts'
@@ -86,6 +87,15 @@ test('the queries of writing statements, cursors and routines move', async (t) =
     'select count(random()), max(n) from t',
   ])
     assert.equal(await compare(text), 'moved', text)
+})
+
+test('a long query that returns rows early moves from its next execution on', async (t) => {
+  const app = await s.connect('app')
+  t.mock.method(Scheduler.prototype, 'isContended', () => true)
+  const report = async () =>
+    assert.deepEqual(await app.rows('select n from t where n = 1 or spin(20) = n', [], 'report'), [[1], [640]])
+  await until('the move', 120_000, () => reached('movedQueries', report))
+  assert.equal(await reached('movedQueryReturned', report), 0)
 })
 
 test('routines that compute and read move, with their notices', async (t) => {

@@ -13,8 +13,22 @@ import type { EffectMark } from '../transaction/effect-log.ts'
 import { MovedReads } from './moved-reads.ts'
 import { imageOf, type MovedWork, maySessionMove, queryWork } from './moved-work.ts'
 
-/** Whether a query's last long execution ran on a worker thread, or could not. */
-export const placements = new WeakMap<Query, 'moves' | 'stays'>()
+/** What a query's last long execution showed: it moves at its first yield, has to move at its start, or cannot move. */
+export const placements = new WeakMap<Query, 'moves' | 'streams' | 'stays'>()
+
+/** Call when a query has run for long after its first row. */
+export function noteLongRun(
+  session: Pick<CommandContext, 'database' | 'task'>,
+  query: Query,
+  micros: number,
+  rows: number,
+): void {
+  const { database, task } = session
+  if (database.threads === undefined || !knobs.movedQueries) return
+  if (micros < rows * knobs.movedRowMicros || placements.get(query) === 'stays') return
+  placements.set(query, 'streams')
+  if (task.scheduler.isContended(task)) database.threads.request(micros)
+}
 
 /** See `ExecutionSession.moverFor`. */
 export function moverFor(
@@ -56,7 +70,7 @@ export class QueryMover implements Mover {
   #at = 0
 
   /**
-   * @param local has just yielded, and has returned no row
+   * @param local is new or has just yielded, and has returned no row
    * @param describe returns undefined if the work can never move
    * @param isStatement see `ExecutionSession.moverFor`
    */
@@ -104,7 +118,7 @@ export class QueryMover implements Mover {
     const session = this.#session
     const { task } = session
     const micros = task.usedMicros - this.#sinceMicros
-    const isKnown = this.#query !== undefined && placements.get(this.#query) === 'moves'
+    const isKnown = this.#query !== undefined && placements.has(this.#query)
     if (micros < knobs.minMovedMicros && !isKnown) return false
     const { effects, catalog, statement } = this.#start
     if (micros > knobs.maxMovedMicros || effects !== session.effectCount || catalog !== session.catalog) {
@@ -168,8 +182,9 @@ export class QueryMover implements Mover {
       this.#state = 'granting'
     } else if (usedMicros === undefined) this.#pull(this.#remote!.pull())
     else if (this.#query !== undefined && usedMicros < knobs.minMovedMicros) placements.delete(this.#query)
-    else if (this.#query !== undefined) placements.set(this.#query, 'moves')
-    return undefined
+    else if (this.#query !== undefined && !placements.has(this.#query)) placements.set(this.#query, 'moves')
+    // A yield waits for a client that reads slowly.
+    return arrived.notices.length > 0 ? YIELD : undefined
   }
 
   #relayNotices({ notices }: MovedRows): void {
@@ -205,7 +220,11 @@ export class QueryMover implements Mover {
   }
 
   #fallBack(): Step {
-    if (this.#batch !== undefined) throw new DbError('internal_error', 'a moved query cannot continue')
+    // Only the check of a domain within an input function can want a table this late.
+    if (this.#batch !== undefined)
+      throw new DbError('serialization_failure', 'the query cannot continue on a worker thread', {
+        hint: 'Run it again, or set max_parallel_workers_per_gather to 0.',
+      })
     if (this.#remote !== undefined) probe('movedQueryReturned')
     this.#remote?.close()
     this.#remote = undefined

@@ -25,7 +25,7 @@ import { boundStaleness } from '../transaction/staleness.ts'
 import { Effects } from '../transaction/statement-undo.ts'
 import { commitOptimistically, isLoneWrite, needsNormalRun } from './optimistic-run.ts'
 import { relyOnWritten, requirePresentPolicies, requireWritable } from './plan-locks.ts'
-import { placements } from './query-mover.ts'
+import { noteLongRun, placements } from './query-mover.ts'
 
 const tags = { select: 'SELECT', insert: 'INSERT 0', update: 'UPDATE', delete: 'DELETE', merge: 'MERGE' }
 
@@ -100,6 +100,8 @@ export class QueryPortal implements Portal {
   #mover: Mover | undefined
   /** Set while the query may get a mover. */
   #began: QueryStart | undefined
+  /** The task's running time at the first row. */
+  #firstRowMicros = Number.POSITIVE_INFINITY
 
   constructor(
     session: StatementLifecycle & CallContext & RoutineContext,
@@ -457,8 +459,15 @@ export class QueryPortal implements Portal {
 
   #noteStart(): void {
     const session = this.#session
-    const mayMove = session.database.threads !== undefined && this.#plan!.isMovable
-    this.#began = mayMove ? new QueryStart(session, this.#tx!.statement) : undefined
+    const { isMovable, query } = this.#plan!
+    if (session.database.threads === undefined || !isMovable) return
+    this.#began = new QueryStart(session, this.#tx!.statement)
+    if (placements.get(query) === 'streams') this.#startMover()
+  }
+
+  #startMover(): void {
+    this.#mover = this.#session.moverFor(this.#plan!, this.#began!, true)
+    this.#began = undefined
   }
 
   #beginResult(): void {
@@ -499,6 +508,7 @@ export class QueryPortal implements Portal {
       }
       if (step === ROW) {
         if (fields === undefined) continue
+        if (this.#rows === 0) this.#firstRowMicros = this.#session.task.usedMicros
         this.#stored?.add(x.r, fields, this.#session.types)
         if (this.#rows++ === 0 && this.#mayBeUncertain && this.#tx!.snapshotKind === 'uncertain') this.#kept ??= []
         const row = this.#moved === undefined ? x.r : this.#placed(x.r, this.#moved)
@@ -520,10 +530,7 @@ export class QueryPortal implements Portal {
         continue
       }
       if (step === WAIT) this.#session.blocker = x.blocker
-      else if (step === YIELD && this.#rows === 0 && this.#began !== undefined) {
-        this.#mover = this.#session.moverFor(this.#plan!, this.#began, true)
-        this.#began = undefined
-      }
+      else if (step === YIELD && this.#rows === 0 && this.#began !== undefined) this.#startMover()
       return step
     }
   }
@@ -572,6 +579,8 @@ export class QueryPortal implements Portal {
     this.#session.block.noteSeen(x.tx.snapshot)
     plan.operator.close(x)
     if (this.#tx!.prefersOrderingThread) this.#statement.leavesWorker = this.#statement.query
+    const micros = this.#session.task.usedMicros - this.#firstRowMicros
+    if (micros > knobs.minMovedMicros && plan.isMovable) noteLongRun(this.#session, plan.query, micros, this.#rows)
     this.#affected = x.affected
     this.tag = this.#commandTag()
   }

@@ -100,6 +100,7 @@ export const since = {
   resumableCopies: 5,
   retakenLocks: 5,
   storedLabels: 5,
+  textDecoding: 5,
 } as const
 
 /** Returns the newest disk formats that a node writes at a cluster version. */

@@ -34,8 +34,9 @@ export async function startServers(version: 15 | 18 = 15) {
   const urlOf = (database: string, user = 'lattice') => `postgres://${user}@127.0.0.1:${node.pgPort}/${database}`
 
   /** A new database on both servers. */
-  async function pair(name: string, schema: string) {
-    for (const url of [source.url(), urlOf('lattice')]) await rowsAt(url, `create database ${name}`)
+  async function pair(name: string, schema: string, sourceOptions = '') {
+    await rowsAt(source.url(), `create database ${name} ${sourceOptions}`)
+    await rowsAt(urlOf('lattice'), `create database ${name}`)
     const theirs = (text: string) => rowsAt(source.url(name), text)
     const ours = (text: string) => rowsAt(urlOf(name), text)
     await theirs(schema)

@@ -15,7 +15,7 @@ import { needsPostgres, needsPostgres18, rowsAt, startSource } from './postgres-
 
 type Source = Awaited<ReturnType<typeof startSource>>
 const knobs =
-  'wholeCopyBytes=2000,copyPieceRows=60,publisherSliceBytes=2000,copyRepairBytes=8000,subscriptionPollMs=100,subscriptionStatusMs=100'
+  'wholeCopyBytes=2000,copyPieceRows=60,publisherSliceBytes=2000,copyRepairBytes=8000,heldCommitBytes=3000,subscriptionPollMs=100,subscriptionStatusMs=100'
 
 /** Restores a dump into PostgreSQL and dumps that, so that one server spells both sides. */
 async function normalDump(source: Source, url: string): Promise<string[]> {
@@ -28,7 +28,8 @@ async function normalDump(source: Source, url: string): Promise<string[]> {
   return text.split('\n\n').flatMap((block) => block.split('\n').sort())
 }
 
-async function run(seed: number, source: Source, cluster: ProcessCluster): Promise<void> {
+/** The role `mover` is no superuser, so it may not create event triggers. */
+async function run(seed: number, role: string, source: Source, cluster: ProcessCluster): Promise<void> {
   using _path = onPath(source.bin)
   const random = new SimRandom(seed)
   const workload = new Workload(random)
@@ -36,10 +37,14 @@ async function run(seed: number, source: Source, cluster: ProcessCluster): Promi
   const gateway = cluster.node(1 + (seed % 3)).url
   const [from, url] = [source.url(name), gateway.replace(/\w+$/, name)]
   for (const server of [source.url(), gateway]) await rowsAt(server, `create database ${name}`)
-  await rowsAt(from, `${workload.schema.join(';')}; grant select on root to reader, writer`)
+  await rowsAt(
+    from,
+    `${workload.schema.join(';')}; grant select on root to reader, writer; grant create on database ${name} to mover`,
+  )
+  const login = from.replace('//postgres', `//${role}`)
   const changes: string[] = []
   let hasEnded = false
-  const started = importOutput(from, { url }).finally(() => (hasEnded = true))
+  const started = importOutput(login, { url }).finally(() => (hasEnded = true))
   for (let step = 0; step < 80; step++) {
     if (step === 10)
       await until(
@@ -59,7 +64,7 @@ async function run(seed: number, source: Source, cluster: ProcessCluster): Promi
       await rowsAt(from, `select pg_terminate_backend(active_pid) from pg_replication_slots where database = '${name}'`)
   }
   assert.match(await started, /status 0$|status .*\bt\d+/)
-  const finish = (recopy?: string[]) => importOutput(from, { url, verify: true, cutOver: true, recopy })
+  const finish = (recopy?: string[]) => importOutput(login, { url, verify: true, cutOver: true, recopy })
   let report = await finish()
   if (!report.endsWith('status 0')) {
     assert.match(report, /(DIFFERS|status).*\bt\d+/)
@@ -81,14 +86,23 @@ async function runSeeds(t: TestContext, seeds: readonly number[]): Promise<void>
   const cluster = new ProcessCluster(mkdtempSync(join(tmpdir(), 'lattice-import-')))
   t.after(() => cluster.close())
   await cluster.form(3, () => ({ under: ['env', `LATTICE_KNOBS=${knobs}`] }))
-  for (const source of [old, current]) await rowsAt(source.url(), 'create role reader; create role writer')
-  for (const seed of seeds) await t.test(`SEED=${seed}`, () => run(seed, seed % 2 === 0 ? current : old, cluster))
+  for (const source of [old, current])
+    await rowsAt(
+      source.url(),
+      'create role reader; create role writer; create role mover login replication bypassrls in role postgres, reader, writer',
+    )
+  for (const seed of seeds) {
+    const role = Math.ceil(seed / 2) % 2 === 0 ? 'mover' : 'postgres'
+    await t.test(`SEED=${seed}, as ${role}`, () => run(seed, role, seed % 2 === 0 ? current : old, cluster))
+  }
 }
 
 const needsBoth = { skip: needsPostgres.skip || needsPostgres18.skip }
 
 test('an import under random writes and DDL ends equal, or stops with the cause', needsBoth, (t) =>
-  runSeeds(t, process.env.SEED?.split(',').map(Number) ?? [1, 2]),
+  runSeeds(t, process.env.SEED?.split(',').map(Number) ?? [1, 2, 3, 4]),
 )
 
-releaseTest('the same with ten more seeds', needsBoth, (t) => runSeeds(t, [3, 4, 5, 6, 7, 8, 9, 10, 11, 12]))
+releaseTest('the same with twelve more seeds', needsBoth, (t) =>
+  runSeeds(t, [5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16]),
+)

@@ -1,7 +1,7 @@
 /** "Complete" means equal, and an import never harms its source. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { chownSync, statSync, writeFileSync } from 'node:fs'
+import { chownSync, mkdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import pg from 'pg'
@@ -283,7 +283,7 @@ for (const version of [15, 18] as const)
       assert.equal(remedies.length, 4, `${remedies}`)
       await theirs(remedies.join(';'))
       const started = await lattice({}, 'mover')
-      assert.match(started, /warning: the source cannot be guarded .*event trigger/)
+      assert.doesNotMatch(started, /warning/)
       assert.match(started, running)
       const session = new pg.Client(servers.source.url('hosted')).on('error', () => {})
       await session.connect()
@@ -337,13 +337,23 @@ for (const version of [15, 18] as const)
     })
 
     on15(
-      'without the guard, a table that loses its key leaves the publication by itself, and is copied again',
+      'without event triggers and test_decoding, a table that loses its key leaves the publication by itself, and is copied again',
       async () => {
         const { theirs, ours, lattice } = await servers.pair(
           'unkeyed',
           'create table "Item" (id int primary key, n int); insert into "Item" values (1, 0); create table kept (id int primary key)',
         )
-        assert.match(await lattice({ guard: false }), running)
+        const plugins = join(servers.source.data, 'plugins')
+        mkdirSync(plugins)
+        symlinkSync(
+          `${execFileSync(join(servers.source.bin, 'pg_config'), ['--pkglibdir'])}`.trim().concat('/pgoutput.so'),
+          join(plugins, 'pgoutput.so'),
+        )
+        await theirs(`alter role postgres in database unkeyed set dynamic_library_path = '${plugins}'`)
+        const started = await lattice({ guard: false })
+        assert.match(started, /warning: the source cannot be guarded .*"test_decoding"/)
+        assert.match(started, running)
+        await theirs('alter role postgres in database unkeyed reset all')
         await theirs('alter table "Item" drop constraint "Item_pkey"')
         await until(
           'the check',

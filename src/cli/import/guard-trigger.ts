@@ -73,6 +73,22 @@ export async function guardRefusal(source: Server, name: string): Promise<string
   }
 }
 
+/** Returns why the source cannot decode with `test_decoding`. */
+export async function pluginRefusal(source: Server, name: string): Promise<string | undefined> {
+  try {
+    // The slot loads its plugin before it waits for open transactions.
+    await source.query('set lock_timeout = 1')
+    await source.query(`CREATE_REPLICATION_SLOT ${name}_trial TEMPORARY LOGICAL test_decoding NOEXPORT_SNAPSHOT`)
+    await source.query(`DROP_REPLICATION_SLOT ${name}_trial`)
+    return undefined
+  } catch (error) {
+    if (!(error instanceof DbError) || /^(08|57)/.test(error.sqlstate)) throw error
+    return error.sqlstate === '55P03' ? undefined : error.message
+  } finally {
+    await source.query('set lock_timeout = 0')
+  }
+}
+
 /** Runs statements that add tables to the publication. Their locks keep the tables' keys in place from the check to the commit. */
 export async function publish(source: Server, name: string, statements: readonly string[]): Promise<void> {
   try {

@@ -60,7 +60,7 @@ export function addImportCommand(program: Command): void {
     .optionsGroup('Databases:')
     .option('--data-only', 'fill existing tables instead of copying the schema')
     .option('--skip-unsupported', 'leave out the objects that LatticeDB does not support')
-    .option('--no-guard', 'create no event trigger on the source; its tables must keep their keys')
+    .option('--no-guard', 'create no event trigger on the source, and decode with test_decoding')
     .option('--verify', 'compare the schema, owners, privileges and every row with the source')
     .option('--recopy <table>', "delete a table's rows on the target and copy it again (repeatable)", collect)
     .option('--allow-differences', 'list schema changes that the target lacks, instead of failing')

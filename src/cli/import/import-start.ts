@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { DbError, type Transaction } from '../../client/index.ts'
 import { quoteLiteral } from '../../sql/functions/string/quote.ts'
 import { compareCatalogs, fingerprintOf, listCatalog } from './catalog-comparison.ts'
-import { createGuard, dropGuardAndPublication, guardRefusal, publish } from './guard-trigger.ts'
+import { createGuard, dropGuardAndPublication, guardRefusal, pluginRefusal, publish } from './guard-trigger.ts'
 import { commentOn, type Manifest } from './import-manifest.ts'
 import { subscription } from './import-subscription.ts'
 import { databaseStatements, isUsed, listRoles, roleStatements } from './role-copy.ts'
@@ -37,8 +37,8 @@ export async function startImport(servers: Servers, options: StartOptions): Prom
     ...(await serverObstacles(source)),
     ...tables.flatMap((table) => tableObstacle(table, sendsGenerated) ?? []),
   ]
-  const isGuarded = options.guard !== false && (await canGuard(servers, name))
   await using tx = await servers.target.begin()
+  const protection = await chooseProtection(servers, tx, name, options)
   if (!options.dataOnly) {
     const schema = await dumpSchema(connection).catch((error: unknown) => {
       // A missing privilege fails pg_dump too.
@@ -65,7 +65,7 @@ export async function startImport(servers: Servers, options: StartOptions): Prom
       obstacles.push({ object, cause: 'it has rows on the target', remedy: 'Truncate it.', skippable: false })
   }
   const subscribe = `create subscription ${subscription} connection ${quoteLiteral(connection)} publication ${name}
-    with (slot_name = ${name}, disable_on_error)`
+    with (slot_name = ${name}, disable_on_error${protection === 'test_decoding' ? ', plugin = test_decoding' : ''})`
   // The publication does not exist yet, so this only tests the connection.
   await tx
     .savepoint(() => tx.query(subscribe))
@@ -85,9 +85,11 @@ export async function startImport(servers: Servers, options: StartOptions): Prom
       target: published.includes(table) ? present.get(table.name)!.oid : undefined,
     }
   const members = published.length === 0 ? '' : `for table ${published.map((table) => `only ${table.sqlName}`)}`
-  const parameters = sendsGenerated ? 'with (publish_generated_columns = stored)' : ''
+  // With test_decoding, the publication only lists the tables.
+  const actions = protection === 'test_decoding' ? '' : 'insert, update, delete, truncate'
+  const parameters = `with (publish = '${actions}'${sendsGenerated ? ', publish_generated_columns = stored' : ''})`
   // A command fires only the event triggers that were committed when it began.
-  if (isGuarded) await source.query(createGuard(name))
+  if (protection === 'event triggers') await source.query(createGuard(name))
   try {
     await publish(source, name, [`create publication ${name} ${members} ${parameters}`, commentOn(name, manifest)])
     await tx.query(subscribe)
@@ -120,13 +122,37 @@ async function copyRoles({ source, print }: Servers, tx: Transaction): Promise<O
   return tryStatements(tx, [...roleStatements(roles, existing), ...(await databaseStatements(source, target))])
 }
 
-async function canGuard({ source, print }: Servers, name: string): Promise<boolean> {
-  const refusal = await guardRefusal(source, name)
-  if (refusal !== undefined)
-    print(
-      `warning: the source cannot be guarded (${refusal}). A table that loses its key or replica identity rejects updates and deletes until the target notices. Drop neither during the import, or start it as a role that may create event triggers.`,
+/** Chooses how to keep the publication from failing the source's writes (docs/decisions/source-guard.md). */
+async function chooseProtection(
+  { source, print }: Servers,
+  tx: Transaction,
+  name: string,
+  { guard }: StartOptions,
+): Promise<'event triggers' | 'test_decoding' | 'none'> {
+  const noTriggers = guard === false ? '--no-guard was given' : await guardRefusal(source, name)
+  if (noTriggers === undefined) return 'event triggers'
+  const noPlugin = (await pluginRefusal(source, name)) ?? (await targetRefusal(tx, name))
+  if (noPlugin === undefined) return 'test_decoding'
+  print(
+    `warning: the source cannot be guarded by event triggers (${noTriggers}) or by test_decoding (${noPlugin}). A table that loses its key or replica identity rejects updates and deletes until the target notices. Drop neither during the import, or remove one of these causes.`,
+  )
+  return 'none'
+}
+
+/** A cluster refuses `test_decoding` until its upgrade is finalized. */
+async function targetRefusal(tx: Transaction, name: string): Promise<string | undefined> {
+  await tx.query('savepoint trial')
+  try {
+    await tx.query(
+      `create subscription ${name} connection '' publication ${name} with (connect = false, plugin = test_decoding)`,
     )
-  return refusal === undefined
+    return undefined
+  } catch (error) {
+    if (!(error instanceof DbError)) throw error
+    return error.message
+  } finally {
+    await tx.query('rollback to trial')
+  }
 }
 
 async function printNotes({ source, print }: Servers, target: Server): Promise<void> {

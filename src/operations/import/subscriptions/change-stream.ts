@@ -11,28 +11,47 @@ import { type Lsn, parseLsn, type SubscriptionRecord } from './subscription-reco
 /** The publisher answers each status update, so this much silence means that it is unreachable. */
 const silenceMs = 60_000
 
-/** Yields batches of messages without end. `stored` returns the position up to which the publisher may discard its log. */
-export async function* changeStream(
-  { tasks, clock }: Io,
+interface StreamRequest {
+  readonly slot: string
+  readonly from: Lsn
+  readonly pluginOptions: string
+  /** Returns the position up to which the publisher may discard its log. */
+  readonly stored: () => Lsn
+}
+
+/** Follows a slot of pgoutput. */
+export function changeStream(
+  io: Io,
   publisher: PublisherConnection,
   { slot, publications }: SubscriptionRecord,
   from: Lsn,
   stored: () => Lsn,
 ): AsyncGenerator<StreamMessage[]> {
   const names = publications.map(quoted).join().replaceAll("'", "''")
-  const start = `START_REPLICATION SLOT "${slot}" LOGICAL ${from} (proto_version '1', publication_names '${names}')`
+  const pluginOptions = `proto_version '1', publication_names '${names}'`
+  const decoder = new StreamDecoder()
+  return slotStream(io, publisher, { slot: slot!, from, pluginOptions, stored }, (bytes) => decoder.decode(bytes))
+}
+
+/** Yields batches of messages without end. */
+export async function* slotStream<Message>(
+  { tasks, clock }: Io,
+  publisher: PublisherConnection,
+  { slot, from, pluginOptions, stored }: StreamRequest,
+  decode: (bytes: Buffer) => Message | undefined,
+): AsyncGenerator<Message[]> {
+  const start = `START_REPLICATION SLOT "${slot}" LOGICAL ${from} (${pluginOptions})`
   await publisher.startCopy(start).catch(async (error: unknown) => {
-    if (error instanceof DbError && error.code === 'object_in_use') await releaseSlot(publisher, slot!)
+    if (error instanceof DbError && error.code === 'object_in_use') await releaseSlot(publisher, slot)
     throw error
   })
   const confirm = (): void => publisher.send(statusUpdate(parseLsn(stored()), clock.wallMicros() - microsTo2000))
   const timer = repeat(tasks, knobs.subscriptionStatusMs, confirm)
-  const decoder = new StreamDecoder()
   try {
     for (confirm(); ; ) {
-      const messages: StreamMessage[] = []
+      const messages: Message[] = []
       const reading = publisher.readCopy((buffer, start, end) => {
-        const message = decoder.decode(buffer.subarray(start, end))
+        const message = decode(buffer.subarray(start, end))
         if (message !== undefined) messages.push(message)
       })
       if (!(await waitAtMost(tasks, silenceMs, reading))) {

@@ -108,6 +108,16 @@ function targetOf(catalog: Catalog, remote: RemoteTable, table: RelationDescript
   }
 }
 
+/** The local table cannot be brought up to date by the changes alone. */
+export class StaleCopy extends Error {
+  readonly table: number
+
+  constructor(table: RelationDescriptor) {
+    super(`a change of table "${table.name}" matches no row`)
+    this.table = table.oid
+  }
+}
+
 export class ChangeWriter {
   readonly #statements: ReplicaStatements
   readonly #tableOf: (remote: RemoteTable) => RelationDescriptor
@@ -200,7 +210,8 @@ export class ChangeWriter {
   *#write(run: Run): Writing<number> {
     const { target, type, written } = run
     const { session } = this.#statements
-    if (type !== 'insert' && target.key.length === 0) throw ambiguousIdentity(target)
+    if (type !== 'insert' && target.key.length === 0)
+      throw target.remote.mustMatch ? new StaleCopy(target.table) : ambiguousIdentity(target)
     const columns = [...written, ...(type === 'insert' ? [] : target.key)].map((i) => target.columns[i])
     const types = columns.map((column) => session.types.types.type(column.type))
     const rows = [...run.rows.values()]
@@ -222,6 +233,8 @@ export class ChangeWriter {
           ),
       )
       if (affected > size) throw ambiguousIdentity(target)
+      if (affected < size && target.remote.mustMatch && !target.hasTriggers && type !== 'insert')
+        throw new StaleCopy(target.table)
       changed += affected
     }
     return changed

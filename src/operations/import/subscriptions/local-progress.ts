@@ -15,7 +15,9 @@ import {
   lockTables,
   putRecord,
   putTables,
+  putVersions,
   type SubscriptionRecord,
+  type TableVersions,
 } from './subscription-records.ts'
 
 const progressOf = ({ version, position, copy, recopy }: SubscriptionRecord): string =>
@@ -63,6 +65,17 @@ export class LocalProgress {
     this.throwIfStopped()
     this.session.transaction()
     return drive(this.database, this.session, steps)
+  }
+
+  /** Stores the versions, and schedules a new copy of the stale tables. */
+  async commitVersions(versions: TableVersions, stale: readonly number[]): Promise<void> {
+    const { oid, recopy = [] } = this.record
+    this.session.startStatement()
+    const tx = this.session.transaction()
+    await lockRecord(tx, oid)
+    putTables(tx, oid, { ...(await lockTables(tx, oid)), ...Object.fromEntries(stale.map((table) => [table, null])) })
+    putVersions(tx, oid, versions)
+    await this.commit(stale.length === 0 ? {} : { recopy: [...recopy, ...stale] })
   }
 
   /** @param copied a table whose initial copy ends with this transaction */

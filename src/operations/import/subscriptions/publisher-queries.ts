@@ -78,8 +78,8 @@ export async function slotPosition(publisher: PublisherConnection, slot: string)
   return rows[0]?.[0] ?? undefined
 }
 
-export async function createSlot(publisher: PublisherConnection, slot: string): Promise<Lsn> {
-  return (await publisher.query(`CREATE_REPLICATION_SLOT "${slot}" LOGICAL pgoutput NOEXPORT_SNAPSHOT`))[0][1]!
+export async function createSlot(publisher: PublisherConnection, slot: string, plugin = 'pgoutput'): Promise<Lsn> {
+  return (await publisher.query(`CREATE_REPLICATION_SLOT "${slot}" LOGICAL ${plugin} NOEXPORT_SNAPSHOT`))[0][1]!
 }
 
 /** Begins a transaction that sees exactly the commits before the returned position. */

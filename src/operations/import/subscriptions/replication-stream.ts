@@ -10,6 +10,8 @@ export interface RemoteTable extends TableName {
   readonly key: readonly number[]
   /** REPLICA IDENTITY FULL: several rows may have the same key. */
   readonly full: boolean
+  /** The key was not sent but assumed, so an update or delete that finds no row shows that the copy is stale. */
+  readonly mustMatch?: boolean
 }
 
 /** Undefined stands for an unchanged out-of-line value, which the publisher does not send. */

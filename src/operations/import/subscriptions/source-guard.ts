@@ -1,6 +1,7 @@
 /**
  * PostgreSQL rejects updates and deletes of a published table without a usable replica identity. An import's event triggers prevent
- * that state (cli/import/guard-trigger.ts). Where they are absent or did not fire, this periodic check ends it by unpublishing the table.
+ * that state (cli/import/guard-trigger.ts). Without them it uses `test_decoding`, and publishes no changes.
+ * Where that is missing too, or the triggers did not fire, this periodic check ends the state by unpublishing the table.
  */
 import { DbError, knobs } from '../../../base/index.ts'
 import { type Io, PeriodicTask } from '../../../io/index.ts'
@@ -35,9 +36,9 @@ export class SourceGuard {
     })
   }
 
-  /** Ignores a subscription that is not an import's. */
+  /** Ignores a subscription that is not an import's, or whose publication cannot fail a write. */
   watch(subscription: Subscription): void {
-    if (!new RegExp(importObject).test(subscription.publications[0])) return
+    if (subscription.plugin !== undefined || !new RegExp(importObject).test(subscription.publications[0])) return
     this.#subscription = subscription
     this.#checks.start()
   }

@@ -23,6 +23,7 @@ import {
   requireLogical,
   slotPosition,
 } from './publisher-queries.ts'
+import { importObject } from './source-guard.ts'
 import {
   deleteSubscription,
   lockNames,
@@ -108,7 +109,7 @@ const namesOf = (nodes: readonly Node[] = []): string[] =>
   nodes.flatMap((node) => ('String' in node ? node.String.sval! : []))
 
 function checked(record: SubscriptionRecord): SubscriptionRecord {
-  const { slot, enabled, applyUntil, publications } = record
+  const { slot, enabled, applyUntil, publications, plugin } = record
   if (slot !== undefined && !/^[a-z0-9_]{1,63}$/.test(slot))
     throw new DbError('invalid_name', `invalid replication slot name "${slot}"`, {
       hint: 'Give slot_name up to 63 lower case letters, digits and underscores.',
@@ -121,7 +122,21 @@ function checked(record: SubscriptionRecord): SubscriptionRecord {
     throw new DbError('invalid_parameter_value', 'apply_until must be an LSN, such as 16/B374D848, or NONE')
   if (publications.length === 0)
     throw new DbError('invalid_object_definition', 'cannot drop all the publications from a subscription')
+  // The plugin knows no row filters or column lists.
+  if (plugin !== undefined && !publications.every((name) => new RegExp(importObject).test(name)))
+    throw new DbError('feature_not_supported', `plugin ${plugin} is only for the publications of lattice import`, {
+      hint: 'Remove the parameter.',
+    })
   return record
+}
+
+function pluginOf(session: DdlContext, options: Options): SubscriptionRecord['plugin'] {
+  const plugin = options.text('plugin') ?? 'pgoutput'
+  if (plugin === 'pgoutput') return undefined
+  if (plugin !== 'test_decoding')
+    throw new DbError('invalid_parameter_value', 'plugin must be pgoutput or test_decoding')
+  session.database.store.versionGate.check(plugin, since.textDecoding)
+  return plugin
 }
 
 /** Returns the OIDs of the local tables that the publications fill. Throws if a table or column is missing here. */
@@ -168,6 +183,7 @@ async function create(session: DdlContext, node: CreateSubscriptionStmt): Promis
     'slot_name',
     'copy_data',
     'disable_on_error',
+    'plugin',
   ])
   const connects = options.flag('connect', true)
   const [enabled, createsSlot, copies] = ['enabled', 'create_slot', 'copy_data'].map((option) => {
@@ -186,6 +202,7 @@ async function create(session: DdlContext, node: CreateSubscriptionStmt): Promis
     publications,
     slot,
     createsSlot: createsSlot && slot !== undefined,
+    plugin: pluginOf(session, options),
     enabled,
     disablesOnError: options.flag('disable_on_error', false) || undefined,
     version: 1,
@@ -205,7 +222,8 @@ async function create(session: DdlContext, node: CreateSubscriptionStmt): Promis
       throw new DbError('duplicate_object', `replication slot "${slot}" already exists on the publisher`, {
         hint: `Choose another slot_name. If the slot is abandoned, ${dropSlotHint(slot!)}.`,
       })
-    if (createsNow) record = { ...record, createsSlot: false, position: await createSlot(publisher, slot!) }
+    if (createsNow)
+      record = { ...record, createsSlot: false, position: await createSlot(publisher, slot!, record.plugin) }
     return tables
   }
   const tables = connects ? await session.service(SubscriptionService).withPublisher(connection, inspect) : []

@@ -1,4 +1,4 @@
-/** Subscriptions as stored: two JSON values each in the replicated keyspace (docs/formats/subscriptions.md). */
+/** Subscriptions as stored: up to three JSON values each in the replicated keyspace (docs/formats/subscriptions.md). */
 import { type DbError, storageIds } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { readForUpdate, storageEnd, type Transaction, type TransactionStore } from '../../../transaction/index.ts'
@@ -34,6 +34,8 @@ export interface SubscriptionRecord {
   readonly slot?: string
   /** Whether the job still has to create the slot. */
   readonly createsSlot: boolean
+  /** The slot's output plugin, unless it is pgoutput. */
+  readonly plugin?: 'test_decoding'
   readonly enabled: boolean
   readonly disablesOnError?: boolean
   readonly copy?: PartialCopy
@@ -55,8 +57,12 @@ export interface SubscriptionRecord {
 /** By local table OID: the position at which the table was copied, or null until then. Earlier commits are in the copy. */
 export type TableStates = Readonly<Record<number, Lsn | null>>
 
+/** With `test_decoding`, by local table OID: the version of the publisher's table before its copy (table-versions.ts). */
+export type TableVersions = Readonly<Record<number, string>>
+
 export interface Subscription extends SubscriptionRecord {
   readonly tables: TableStates
+  readonly versions?: TableVersions
 }
 
 export function parseLsn(lsn: Lsn): bigint {
@@ -68,7 +74,7 @@ export function formatLsn(lsn: bigint): Lsn {
   return `${(lsn >> 32n).toString(16)}/${(lsn & 0xffff_ffffn).toString(16)}`.toUpperCase()
 }
 
-function keyOf(oid: number, part: 0 | 1): Uint8Array {
+function keyOf(oid: number, part: 0 | 1 | 2): Uint8Array {
   const key = new ByteWriter(9)
   key.u32(storageIds.subscriptions)
   key.u32(oid)
@@ -84,7 +90,7 @@ export async function readSubscriptions(store: TransactionStore, oid?: number): 
   const all: Subscription[] = []
   const end = oid === undefined ? storageEnd(storageIds.subscriptions) : keyOf(oid + 1, 0)
   await store.scan({ start: keyOf(oid ?? 0, 0), end }, (key, value) => {
-    all.push(key[8] === 0 ? decode(value) : { ...all.pop()!, tables: decode(value) })
+    all.push(key[8] === 0 ? decode(value) : { ...all.pop()!, [key[8] === 1 ? 'tables' : 'versions']: decode(value) })
   })
   return all
 }
@@ -112,7 +118,12 @@ export function putTables(tx: Transaction, oid: number, tables: TableStates): vo
   tx.put(keyOf(oid, 1), encode(tables))
 }
 
+export function putVersions(tx: Transaction, oid: number, versions: TableVersions): void {
+  tx.put(keyOf(oid, 2), encode(versions))
+}
+
 export function deleteSubscription(tx: Transaction, oid: number): void {
   tx.delete(keyOf(oid, 0))
   tx.delete(keyOf(oid, 1))
+  tx.delete(keyOf(oid, 2))
 }

@@ -1,16 +1,18 @@
 /** One attempt at a subscription's work: the slot, the initial copies, then the stream of commits. */
-import { DbError, knobs } from '../../../base/index.ts'
+import { DbError, knobs, probe } from '../../../base/index.ts'
 import type { RelationDescriptor } from '../../../sql/catalog/descriptors.ts'
 import type { PublisherConnection } from '../../../sql/ports/publisher.ts'
 import type { Database } from '../../../sql/session/database/database.ts'
 import { changeStream } from './change-stream.ts'
-import { ChangeWriter, findTable, localTable } from './change-writer.ts'
+import { ChangeWriter, findTable, localTable, StaleCopy } from './change-writer.ts'
 import { LocalProgress } from './local-progress.ts'
 import { beginSnapshot, createSlot, isTransient, publishedTables, slotPosition } from './publisher-queries.ts'
 import type { RemoteTable, RowMessage, StreamMessage } from './replication-stream.ts'
-import { formatLsn, type Lsn, parseLsn, type Subscription } from './subscription-records.ts'
+import { formatLsn, type Lsn, parseLsn, type Subscription, type TableVersions } from './subscription-records.ts'
 import { discardCopy, TableCopy } from './table-copy.ts'
 import { TableScan } from './table-scan.ts'
+import { readVersions } from './table-versions.ts'
+import { TextStream } from './text-stream.ts'
 
 export class SubscriptionWorker {
   readonly local: LocalProgress
@@ -21,18 +23,23 @@ export class SubscriptionWorker {
   #localOids = new Map<number, number | undefined>()
   /** The end of the publisher's log before that. */
   #listedAt = 0n
+  #versions: TableVersions
+  /** Set if the slot's plugin is `test_decoding`. */
+  #text: TextStream | undefined
 
   constructor(database: Database, subscription: Subscription, connect: () => Promise<PublisherConnection>) {
     this.local = new LocalProgress(database, subscription)
     this.#connect = connect
     this.#copied = { ...subscription.tables }
+    this.#versions = subscription.versions ?? {}
   }
 
-  /** Returns when it reaches `applyUntil`. Otherwise it ends only by an error or `stop`. */
+  /** Returns when it reaches `applyUntil`, or when a table needs a new copy. Otherwise it ends only by an error or `stop`. */
   async run(): Promise<void> {
     try {
       let publisher = await this.#open()
       await this.#prepareSlot(publisher)
+      if (this.local.record.plugin !== undefined) await this.#compareVersions(publisher)
       if (await this.#copyTables(publisher)) {
         // Ending the connection drops the snapshot's slot.
         publisher.close()
@@ -40,6 +47,12 @@ export class SubscriptionWorker {
       }
       await this.#listTables(publisher)
       await this.#stream(publisher)
+    } catch (error) {
+      if (!(error instanceof StaleCopy)) throw error
+      // The changes in the open transaction must not commit.
+      this.local.session.close()
+      const fresh = new LocalProgress(this.local.database, this.local.record)
+      await this.#copyAgain(fresh, [error.table]).finally(() => fresh.session.close())
     } finally {
       for (const publisher of this.#publishers) publisher.close()
       this.local.session.close()
@@ -59,10 +72,10 @@ export class SubscriptionWorker {
   }
 
   async #prepareSlot(publisher: PublisherConnection): Promise<void> {
-    const { slot, createsSlot, position } = this.local.record
+    const { slot, createsSlot, position, plugin } = this.local.record
     this.local.phase = 'creating the slot, which waits for open transactions on the publisher'
     const confirmed =
-      (await slotPosition(publisher, slot!)) ?? (createsSlot ? await createSlot(publisher, slot!) : undefined)
+      (await slotPosition(publisher, slot!)) ?? (createsSlot ? await createSlot(publisher, slot!, plugin) : undefined)
     const hint = 'Changes are lost. Drop the subscription, empty its tables, and create it again.'
     if (confirmed === undefined)
       throw new DbError('undefined_object', `replication slot "${slot}" does not exist on the publisher`, { hint })
@@ -74,6 +87,40 @@ export class SubscriptionWorker {
         { hint },
       )
     if (this.local.record.error?.sqlstate.startsWith('08')) await this.local.commit({ error: undefined })
+  }
+
+  /** Schedules a new copy of each table whose version has changed. A table without a replica identity waits until it has one. */
+  async #compareVersions(publisher: PublisherConnection): Promise<void> {
+    const { local } = this
+    const published = await publishedTables(publisher, local.record.publications)
+    const tables = await readVersions(
+      publisher,
+      published.map(({ oid }) => oid),
+    )
+    const catalog = await local.currentCatalog()
+    const known = this.#versions
+    const followed = new Set(Object.values(known).map((version) => Number.parseInt(version, 10)))
+    const [versions, stale]: [Record<number, string>, number[]] = [{}, []]
+    for (const table of tables) {
+      // The changes under a table's old name are skipped, so a rename must stop the stream until it is repeated here.
+      const oid = (followed.has(table.oid) ? localTable(catalog, table) : findTable(catalog, table))?.oid
+      if (oid === undefined || !(oid in this.#copied)) continue
+      versions[oid] = table.version
+      const hasRows = this.#copied[oid] !== null || local.record.copy?.table === oid
+      if (hasRows && table.key !== undefined && (known[oid] ?? table.version) !== table.version) stale.push(oid)
+    }
+    this.#versions = { ...known, ...versions }
+    if (JSON.stringify(this.#versions) !== JSON.stringify(known)) await this.#copyAgain(local, stale)
+    this.#text = new TextStream(local.database.io, () => this.#open(), tables)
+  }
+
+  async #copyAgain(local: LocalProgress, tables: readonly number[]): Promise<void> {
+    await local.commitVersions(this.#versions, tables)
+    for (const oid of tables) {
+      probe('staleCopy')
+      this.#copied[oid] = null
+      local.database.io.log.warn('import-table-recopied', { table: local.session.catalog.relation(oid)?.name })
+    }
   }
 
   /** Returns whether there were any to copy. */
@@ -103,16 +150,29 @@ export class SubscriptionWorker {
         })
       const columns = remote.columns.filter((name) => !table.columns.some((c) => c.name === name && c.generated))
       const scan = await TableScan.open(publisher, { ...remote, columns })
-      this.#copied[oid] = await new TableCopy(local, table, scan, position).run((from) => this.#changesSince(from))
+      this.#copied[oid] = await new TableCopy(local, table, scan, position).run((from) =>
+        this.#changesSince(from, [position]),
+      )
     }
     return true
   }
 
-  async *#changesSince(from: Lsn, given?: PublisherConnection): AsyncGenerator<StreamMessage[]> {
+  /** @param bounds the positions that the caller compares commits with */
+  async *#changesSince(
+    from: Lsn,
+    bounds: readonly Lsn[],
+    given?: PublisherConnection,
+  ): AsyncGenerator<StreamMessage[]> {
     const { local } = this
+    const stored = (): Lsn => local.record.position!
+    if (this.#text !== undefined) {
+      given?.close()
+      const horizon = bounds.map(parseLsn).reduce((a, b) => (a > b ? a : b), 0n)
+      return yield* this.#text.changes(local.record.slot!, from, horizon, stored)
+    }
     const publisher = given ?? (await this.#open())
     try {
-      yield* changeStream(local.database.io, publisher, local.record, from, () => local.record.position!)
+      yield* changeStream(local.database.io, publisher, local.record, from, stored)
     } finally {
       publisher.close()
     }
@@ -144,7 +204,9 @@ export class SubscriptionWorker {
     const flush = async (): Promise<void> => {
       if (pending.length > 0) await local.run(writer.apply(pending.splice(0)))
     }
-    const save = async (): Promise<void> => {
+    /** Returns false, and commits nothing, if the publisher's tables have changed. */
+    const save = async (): Promise<boolean> => {
+      if ((await this.#text?.isCurrent()) === false) return false
       await flush()
       await local.run(writer.finish())
       const { record } = local
@@ -159,8 +221,10 @@ export class SubscriptionWorker {
       singly -= changes
       changes = 0
       savedMicros = clock.monotonicMicros()
+      return true
     }
-    for await (const messages of this.#changesSince(local.record.position!, publisher)) {
+    const bounds = [...Object.values(this.#copied), applyUntil].filter((bound) => typeof bound === 'string')
+    for await (const messages of this.#changesSince(local.record.position!, bounds, publisher)) {
       local.phase = 'streaming'
       await local.currentCatalog()
       for (const message of messages) {
@@ -169,7 +233,7 @@ export class SubscriptionWorker {
           open = undefined
           received = message.end
           lastCommitMicros = message.micros
-          if (changes >= (singly > 0 ? 1 : knobs.subscriptionGroupChanges)) await save()
+          if (changes >= (singly > 0 ? 1 : knobs.subscriptionGroupChanges) && !(await save())) return
         } else if (message.type === 'keepalive') {
           if (open === undefined && message.end > received) received = message.end
         } else if (message.type === 'truncate') {
@@ -183,7 +247,8 @@ export class SubscriptionWorker {
         }
         if (until !== undefined && (open ?? received) >= until) {
           if (until > received) received = until
-          return await save()
+          await save()
+          return
         }
       }
       // The publisher's own background writes move the position, so an idle subscription saves it sparingly.
@@ -192,7 +257,7 @@ export class SubscriptionWorker {
         (formatLsn(received) !== local.record.position &&
           clock.monotonicMicros() - savedMicros >= knobs.subscriptionStatusMs * 500)
       if (open !== undefined) await flush()
-      else if (changes > 0 || isDue) await save()
+      else if ((changes > 0 || isDue) && !(await save())) return
     }
   }
 

@@ -3,6 +3,7 @@ import type { Plant } from '../plant.ts'
 
 const subscriptions = 'test/recovery/subscriptions.test.ts'
 const safety = 'test/recovery/import-safety.test.ts'
+const decoding = 'test/recovery/import-decoding.test.ts'
 const folder = 'operations/import/subscriptions'
 
 const planted = (name: string, breaks: string, edit: Plant['edits'][number], test: string, guards: RegExp): Plant => ({
@@ -42,6 +43,34 @@ export const importPlants: readonly Plant[] = [
     { file: 'cli/import/guard-trigger.ts', find: "if tg_event = 'ddl_command_end' and", replace: 'if false and' },
     safety,
     /no write fails after a table loses its replica identity/,
+  ),
+  planted(
+    'ordinary-import-publishes-changes',
+    "An import without event triggers publishes updates, so a table that loses its key rejects the source's writes.",
+    { file: 'cli/import/import-start.ts', find: "'test_decoding' ? '' :", replace: "'test_decoding' ? 'update' :" },
+    decoding,
+    /no write fails/,
+  ),
+  planted(
+    'decoded-table-versions-unchecked',
+    'Changes of test_decoding are committed although their table has another name or key.',
+    { file: `${folder}/subscription-worker.ts`, find: 'isCurrent()) === false', replace: 'isCurrent()) === null' },
+    decoding,
+    /is copied again/,
+  ),
+  planted(
+    'decoded-change-misses-row',
+    'An update of a key that was sent without the old key is lost.',
+    { file: `${folder}/change-writer.ts`, find: 'affected < size &&', replace: 'false &&' },
+    decoding,
+    /is copied again/,
+  ),
+  planted(
+    'decoded-commit-at-its-begin',
+    'A transaction that began before a snapshot counts as contained in it.',
+    { file: `${folder}/text-stream.ts`, find: '|| sent >= horizon', replace: '|| true' },
+    decoding,
+    /around a copy/,
   ),
   planted(
     'verification-counts-only',

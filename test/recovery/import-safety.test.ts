@@ -125,6 +125,9 @@ for (const version of [15, 18] as const)
           'members',
           `create role payroll; create role desk; create role boss noinherit; grant payroll to desk with inherit false, set false;
           grant payroll to boss with inherit true; create table salary (id int primary key); grant select, maintain on salary to payroll;
+          create role head; grant payroll to head with admin option; create role aide; grant payroll to aide with inherit false;
+          grant payroll to aide with set false granted by head; create table own (id int primary key); alter table own owner to head;
+          revoke maintain on own from head;
           create role janitor in role pg_maintain; create extension btree_gist;
           create table stay (room int, during daterange, guest text, n int constraint counted not null check (n > 0) not enforced,
             twice int generated always as (n * 2), primary key (room, during without overlaps));
@@ -132,9 +135,11 @@ for (const version of [15, 18] as const)
         )
         assert.match(await lattice(), running)
         const access = `select has_table_privilege(r, 'salary', 'select'), has_table_privilege(r, 'salary', 'maintain'), pg_has_role(r, 'payroll', 'set')
-          from unnest('{desk,boss}'::name[]) r`
+          from unnest('{desk,boss,aide}'::name[]) r`
         assert.deepEqual(await ours(access), await theirs(access))
-        const change = 'revoke maintain on salary from payroll; grant payroll to boss with set false'
+        assert.deepEqual(await ours("select has_table_privilege('head', 'own', 'maintain')"), [[false]])
+        const change =
+          'revoke maintain on salary from payroll; grant payroll to boss with set false; revoke payroll from aide granted by head'
         await theirs(change)
         assert.match(
           await lattice({ verify: true }),

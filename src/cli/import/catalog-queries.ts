@@ -47,7 +47,7 @@ export const catalogQueries = (hasMaintain: boolean): string[] => [
   ),
   select(
     `case c.relkind when 'S' then 'sequence ' when 'v' then 'view ' when 'm' then 'materialized view ' else 'table ' end || ${relationName}`,
-    `${access('c.relowner', 'c.relacl', "case c.relkind when 'S' then 's' else 'r' end")}, ${hasMaintain ? `'MAINTAIN grantees', ${maintainers},` : ''}
+    `${access('c.relowner', 'c.relacl', "case c.relkind when 'S' then 's' else 'r' end")}, ${hasMaintain ? `'MAINTAIN grantees', ${maintainers}, 'MAINTAIN of the owner', case when c.relkind <> 'S' then has_table_privilege(c.relowner, c.oid, 'maintain')::text end,` : ''}
       'row security', concat_ws(' and ', case when c.relrowsecurity then 'enabled' end, case when c.relforcerowsecurity then 'forced' end),
       ${comment('pg_class', 'c.oid')}, 'options', array(select o from unnest(c.reloptions) o where c.relkind = 'v'),
       'storage parameters', array(select o from unnest(c.reloptions) o where c.relkind <> 'v'

@@ -6,7 +6,7 @@ import { compareCatalogs, fingerprintOf, listCatalog } from './catalog-compariso
 import { createGuard, dropGuardAndPublication, guardRefusal, pluginRefusal, publish } from './guard-trigger.ts'
 import { commentOn, type Manifest } from './import-manifest.ts'
 import { subscription } from './import-subscription.ts'
-import { databaseStatements, isUsed, listRoles, roleStatements } from './role-copy.ts'
+import { databaseStatements, isUsed, listRoles, maintainStatements, roleStatements } from './role-copy.ts'
 import { dumpSchema, postponedStatements, trySchema, tryStatements, unsupportedColumns } from './schema-copy.ts'
 import { asServer, type Server, type Servers } from './servers.ts'
 import {
@@ -50,6 +50,7 @@ export async function startImport(servers: Servers, options: StartOptions): Prom
         hint: 'Run the command again.',
       })
     obstacles.push(...(await copyRoles(servers, tx)), ...(await trySchema(tx, schema)))
+    obstacles.push(...(await tryStatements(tx, await maintainStatements(source))))
     obstacles.push(...(await tryStatements(tx, await postponedStatements(await asServer(tx), 'remove'))))
   }
   const target = await asServer(tx)

@@ -2,7 +2,7 @@
 import { quoted } from '../../operations/import/subscriptions/publisher-queries.ts'
 import { quoteLiteral } from '../../sql/functions/string/quote.ts'
 import type { Server } from './servers.ts'
-import { thisDatabase } from './source-inventory.ts'
+import { isUsers, thisDatabase } from './source-inventory.ts'
 
 export interface Statement {
   readonly object: string
@@ -18,6 +18,8 @@ export interface Role {
   readonly comment: string | null
   /** The options of GRANT that are not the default, by the granted role. */
   readonly memberships: ReadonlyMap<string, string>
+  /** Each grantor's grant of the memberships with an unusual INHERIT or SET. The bootstrap superuser is null. */
+  readonly grants: readonly { readonly role: string; readonly options: string; readonly grantor: string | null }[]
 }
 
 /** The roles that own or may use something in the database, their members, and the roles that all of those belong to. */
@@ -48,6 +50,13 @@ export async function listRoles(server: Server, condition = 'true'): Promise<Rol
     from (select null::bool as inherit_option, null::bool as set_option) absent,
       lateral (select member, roleid, admin_option, inherit_option, set_option from pg_auth_members) m
       join pg_roles r on r.oid = m.member group by r.rolname, r.rolinherit, m.roleid`)
+  const separate = await server.query(`select pg_get_userbyid(member)::text, pg_get_userbyid(roleid)::text,
+      format('with admin %s, inherit %s, set %s', admin_option::text, j ->> 'inherit_option', j ->> 'set_option'),
+      pg_get_userbyid(nullif(grantor, 10))::text
+    from pg_auth_members m, to_jsonb(m) j where j ? 'set_option' and (member, roleid) in (select member, roleid
+      from pg_auth_members o join pg_roles r on r.oid = member
+      where (to_jsonb(o) ->> 'inherit_option')::bool <> rolinherit or to_jsonb(o) ->> 'set_option' = 'false') order by grantor <> 10`)
+  const grantsOf = Map.groupBy(separate as string[][], ([member]) => member)
   const byMember = Map.groupBy(grants as string[][], ([member]) => member)
   return (roles as string[][]).map(([name, attributes, password, comment]) => ({
     name,
@@ -55,6 +64,7 @@ export async function listRoles(server: Server, condition = 'true'): Promise<Rol
     attributes,
     password,
     memberships: new Map(byMember.get(name)?.map(([, role, options]) => [role, options])),
+    grants: grantsOf.get(name)?.map(([, role, options, grantor]) => ({ role, options, grantor })) ?? [],
   }))
 }
 
@@ -72,13 +82,22 @@ export function roleStatements(roles: readonly Role[], existing: ReadonlySet<str
         ? []
         : { object: `role ${name}`, text: `comment on role ${quoted(name)} is ${quoteLiteral(comment)}` },
     ),
-    ...roles.flatMap(({ name, memberships }) =>
-      [...memberships]
-        .filter(([role]) => added.has(role) || (added.has(name) && existing.has(role)))
-        .map(([role, options]) => ({
-          object: `membership of ${name} in ${role}`,
-          text: `grant ${quoted(role)} to ${quoted(name)}${options && ` with ${options}`}`,
-        })),
+    // A grantor needs its own membership first.
+    ...[false, true].flatMap((isDelegated) =>
+      roles.flatMap(({ name, memberships, grants }) =>
+        [
+          ...[...memberships]
+            .filter(([role]) => !grants.some((grant) => grant.role === role))
+            .map(([role, options]) => ({ role, options: options && `with ${options}`, grantor: null })),
+          ...grants,
+        ]
+          .filter(({ grantor }) => (grantor !== null) === isDelegated)
+          .filter(({ role }) => added.has(role) || (added.has(name) && existing.has(role)))
+          .map(({ role, options, grantor }) => ({
+            object: `membership of ${name} in ${role}`,
+            text: `grant ${quoted(role)} to ${quoted(name)} ${options}${grantor === null ? '' : ` granted by ${quoted(grantor)}`}`,
+          })),
+      ),
     ),
   ]
 }
@@ -100,6 +119,16 @@ export async function databaseStatements(source: Server, target: Server): Promis
         `grant ${privilege} on database ${database} to ${role === null ? 'public' : quoted(role)}${isGrantable === 't' ? ' with grant option' : ''}`,
     ),
   ].map((text) => ({ object: 'the database', text }))
+}
+
+/** A dump writes an owner's missing MAINTAIN as REVOKE ALL, which leaves it to the owner on the target. */
+export async function maintainStatements(source: Server): Promise<Statement[]> {
+  if (Number((await source.query('show server_version_num'))[0][0]) < 170_000) return []
+  const rows =
+    await source.query(`select c.oid::regclass, relowner::regrole from pg_class c join pg_namespace n on n.oid = relnamespace
+    where relkind in ('r', 'p', 'm', 'v') and relacl is not null and ${isUsers()}
+      and not exists (select from aclexplode(relacl) where grantee = relowner and privilege_type = 'MAINTAIN')`)
+  return rows.map(([table, owner]) => ({ object: `table ${table}`, text: `revoke maintain on ${table} from ${owner}` }))
 }
 
 /** Sets the defaults of the database and of its roles, for the target database only. */

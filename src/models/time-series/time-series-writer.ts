@@ -15,7 +15,7 @@ export class TimeSeriesWriter extends RowWriter {
     const isInfinite = typeof time === 'number' && !Number.isFinite(time)
     const problem = isInfinite ? 'has an infinite time' : 'belongs to a dropped chunk'
     throw new DbError('check_violation', `new row for relation "${descriptor.name}" ${problem}`, {
-      detail: `Failing row contains ${this.describe(x, values)}.`,
+      detail: this.failingRow(x, values),
       hint: `Use a finite time${isInfinite ? '' : ` from ${types[column - 1].format(droppedBefore, x.types)} on`}.`,
       ...this.where(x),
     })

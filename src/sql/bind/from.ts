@@ -327,6 +327,11 @@ function jsonTableEntry(scope: QueryScope, node: JsonTable): Entry {
   const table = bindJsonTable(inner, node)
   const alias = node.alias?.aliasname ?? 'json_table'
   const names = aliasNames(node.alias)
+  if (names.length > table.columns.length)
+    throw new DbError(
+      'invalid_column_reference',
+      `JSON_TABLE function has ${table.columns.length} columns available but ${names.length} columns specified`,
+    )
   return {
     kind: 'function',
     functions: [table],

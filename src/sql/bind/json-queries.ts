@@ -14,6 +14,7 @@ import type {
 } from '../query.ts'
 import { isTrueArray } from '../types/container/array.ts'
 import { quoteJson } from '../types/json/jsonb.ts'
+import { isMutablePath } from '../types/json/jsonpath-mutability.ts'
 import {
   boolOid,
   int4Oid,
@@ -134,8 +135,12 @@ class Arguments {
     if (usesLevel(written, 0))
       throw new DbError('datatype_mismatch', 'DEFAULT expression must not contain column references')
     if (contains(written, 'srf')) throw new DbError('datatype_mismatch', 'DEFAULT expression must not return a set')
+    const { category, kind } = typeOf(context, type)
+    // A document is converted at run time, like an item of the path.
+    if (written.type === jsonbOid && kind !== 'd') return this.exprs.push(written) - 1
     const value =
-      tryCoerce(context, written, type, typmod, 'assignment') ?? tryCoerce(context, written, type, typmod, 'explicit')
+      tryCoerce(context, written, type, typmod, 'assignment') ??
+      (category === 'V' ? undefined : tryCoerce(context, written, type, typmod, 'explicit'))
     if (value !== undefined) return this.exprs.push(value) - 1
     throw new DbError(
       'cannot_coerce',
@@ -219,10 +224,10 @@ export function isMutableJson(context: BindContext, { operation, args }: JsonExp
   if (operation.is !== 'lookup') return args.some(({ type }) => isTemporal(type))
   const path = args[operation.lookup.path]
   if (path.kind !== 'const') return true
-  // Comparing times with and without a zone uses the session's.
-  const text = (path.text ?? '').replace(/"(?:[^"\\]|\\.)*"/g, (quoted) => (/TZ/i.test(quoted) ? '' : '""'))
-  const isZoned =
-    text.includes('.datetime()') ||
-    args.slice(1, 1 + operation.passing.length).some(({ type }) => type === timestamptzOid || type === timetzOid)
-  return /\.(date|time|timestamp)(_tz)?\(/.test(text) || (isZoned && /[<=>]/.test(text))
+  if (path.text === undefined) return false
+  return isMutablePath(typeOf(context, jsonpathOid).parse(path.text, -1, context.types), (name) => {
+    const type = baseType(context, args[1 + operation.passing.indexOf(name)].type)
+    if (type === timestamptzOid || type === timetzOid) return 'zoned'
+    return typeOf(context, type).category === 'D' ? 'local' : undefined
+  })
 }

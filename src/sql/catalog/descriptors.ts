@@ -70,7 +70,7 @@ export interface RoleDescriptor extends Named {
   readonly memberOf: readonly number[]
   /** Those of `memberOf` that it was made a member of WITH ADMIN OPTION. */
   readonly adminOf?: readonly number[]
-  readonly membershipOptions?: readonly MembershipOptions[]
+  readonly membershipOptions?: readonly MembershipGrant[]
   /** ALTER DEFAULT PRIVILEGES: of objects to come; schema 0 stands for all. */
   readonly defaultAcls?: readonly {
     readonly database: number
@@ -80,9 +80,13 @@ export interface RoleDescriptor extends Named {
   }[]
 }
 
-/** The INHERIT and SET options of a membership. During a restore they may precede the membership. */
-export interface MembershipOptions {
+/** One grantor's grant of a membership, stored unless it is the only one and plain. During a restore it may precede the membership. */
+export interface MembershipGrant {
   readonly role: number
+  /** The bootstrap superuser if absent. */
+  readonly grantor?: number
+  /** Stored only if the membership has several grants. `adminOf` has their union. */
+  readonly admin?: boolean
   /** If absent, the member's INHERIT attribute decides. */
   readonly inherit?: boolean
   /** True if absent. */

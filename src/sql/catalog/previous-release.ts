@@ -76,7 +76,7 @@ function newValue(field: string, value: unknown): string | undefined {
   if (command === 'merge' && entries?.some((e) => e.kind === 'join' && e.view)) return 'a stored MERGE into a view'
   if (field === 'ctes' && (value as CommonTable).query.command === 'merge') return 'a stored MERGE in WITH'
   if (typeof value !== 'string') return undefined
-  if (field === 'acl' && /=[a-z*]*m[a-z*]*\/\d+$/i.test(value)) return 'the MAINTAIN privilege'
+  if (field === 'acl' && /=[a-z*]*[mn][a-z*]*\/\d+$/i.test(value)) return 'the MAINTAIN privilege'
   const isSetting = field === 'values' || field === 'settings'
   return isSetting && value.startsWith('transaction_timeout=') ? 'a stored transaction_timeout' : undefined
 }

@@ -8,7 +8,7 @@
  * catalogs have names. Superusers may do all.
  *
  * `m` is MAINTAIN, which owners have without an entry. GRANT ALL records it as `M`, which only pg_dump is shown, so that
- * programs for PostgreSQL 15 read the lists that they expect.
+ * programs for PostgreSQL 15 read the lists that they expect. `N` marks an owner from whom MAINTAIN was revoked.
  *
  * Not here: which rights a query needs (plan/query-privileges.ts), GRANT and REVOKE (ddl/access/grants.ts), has_table_privilege and its
  * kin (system/functions/privilege-functions.ts).
@@ -87,7 +87,7 @@ export function parseAcl(catalog: Catalog, acl: readonly string[]): Grant[] {
 }
 
 /** The order in which PostgreSQL writes the letters. */
-const order = 'arwdDxtXUCTcmM'
+const order = 'arwdDxtXUCTcmMN'
 
 export function formatAcl(grants: readonly Grant[], role: (oid: number) => string | number = (oid) => oid): string[] {
   return grants.map(({ grantee, grantor, rights }) => {
@@ -103,13 +103,17 @@ export function roleName(catalog: Catalog, oid: number): string {
 /** A list as PostgreSQL shows it, with names. */
 export function shownAcl(catalog: Catalog, acl: readonly string[] | undefined, isDump = false): string[] | undefined {
   if (acl === undefined) return undefined
-  const grants = parseAcl(catalog, acl).map((grant) => {
+  const grants = parseAcl(catalog, acl).flatMap((grant) => {
     const rights = new Map(grant.rights)
+    if (rights.delete('N') && rights.size === 0) return []
     if (rights.delete('M') && isDump) rights.set('m', isGrantable(grant, 'm'))
     return { ...grant, rights }
   })
   return formatAcl(grants, (oid) => quoted(roleName(catalog, oid)))
 }
+
+export const ownerLacksMaintain = (acl: readonly string[] | undefined): boolean =>
+  acl?.some((entry) => /N\/\d+$/.test(entry)) === true
 
 export function isGrantable({ rights }: Grant, letter: string): boolean {
   return 'mM'.includes(letter) ? rights.get('m') === true || rights.get('M') === true : rights.get(letter) === true
@@ -183,7 +187,9 @@ export function relationSubject({ oid, name, relkind, owner, acl }: RelationDesc
 }
 
 export function membershipOption(member: RoleDescriptor, group: number, option: 'inherit' | 'set'): boolean {
-  return member.membershipOptions?.find(({ role }) => role === group)?.[option] ?? (option === 'set' || member.inherit)
+  const usual = option === 'set' || member.inherit
+  const grants = member.membershipOptions?.filter(({ role }) => role === group) ?? []
+  return grants.length === 0 ? usual : grants.some((grant) => grant[option] ?? usual)
 }
 
 /** Returns a role and its direct and indirect groups. @param option follows only the memberships that have it */
@@ -251,7 +257,7 @@ export class Rights {
       for (const [letter, option] of rights) if (option || !grantable) letters += letter === 'M' ? 'm' : letter
     }
     if (grantable) return letters
-    if (this.roles.has(subject.owner) || this.roles.has(maintainRole)) letters += maintain
+    if ((this.roles.has(subject.owner) && !letters.includes('N')) || this.roles.has(maintainRole)) letters += maintain
     const reads = this.roles.has(readAllData)
     const writes = this.roles.has(writeAllData)
     if (reads && (subject.kind === 'relation' || subject.kind === 'sequence')) letters += 'r'

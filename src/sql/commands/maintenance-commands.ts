@@ -85,12 +85,17 @@ function* vacuum(session: DdlContext, node: any): Command {
 function mayMaintain(session: CatalogAccess & Notices, relation: RelationDescriptor, doing: string): boolean {
   const database = session.catalog.database(session.databaseOid)
   if (
-    session.rights.owns(relation.owner) ||
+    (relation.relkind !== 'r' && relation.relkind !== 'm' && session.rights.owns(relation.owner)) ||
     session.rights.mayWith(relation, 'm') ||
     session.rights.owns(database?.owner ?? 0)
   )
     return true
-  session.notice(`skipping "${relation.name}" --- only table or database owner can ${doing} it`, 'WARNING')
+  session.notice(
+    session.rights.owns(relation.owner)
+      ? `permission denied to ${doing} "${relation.name}", skipping it`
+      : `skipping "${relation.name}" --- only table or database owner can ${doing} it`,
+    'WARNING',
+  )
   return false
 }
 

@@ -47,6 +47,7 @@ export interface ValueCasts {
   equal(value: Value, from: number, to: number): Value | undefined
   checkDomain(domain: number, value: Value): void
   checking<T>(read: () => T): Writing<T>
+  catching<T>(read: () => T): Writing<T>
 }
 
 export interface StatementMemory extends Reservations {

@@ -110,3 +110,8 @@ export function complete(x: Execution, site: object, begin: () => Call): Value {
 export function checkedInput(x: Execution, site: object, read: () => Value): Value {
   return complete(x, site, () => x.session.casts.checking(read))
 }
+
+/** As `checkedInput`, for a `read` that handles the errors of those checks itself. It may run several times. */
+export function caughtInput(x: Execution, site: object, read: () => Value): Value {
+  return complete(x, site, () => x.session.casts.catching(read))
+}

@@ -106,7 +106,7 @@ export const readFields: Readonly<Record<string, string>> = {
     funcname args agg_order agg_filter over:WindowDef agg_within_group agg_star agg_distinct func_variadic
     funcformat:CoercionForm`,
   FunctionParameter: 'name argType:TypeName mode:FunctionParameterMode defexpr',
-  GrantRoleStmt: 'granted_roles grantee_roles is_grant opt',
+  GrantRoleStmt: 'granted_roles grantee_roles is_grant opt grantor:RoleSpec',
   GrantStmt: `
     is_grant targtype:GrantTargetType objtype:ObjectType objects privileges grantees grant_option
     grantor:RoleSpec behavior:DropBehavior`,
@@ -247,10 +247,6 @@ export const ignoredFields: readonly { readonly reason: string; readonly fields:
   {
     reason: 'Nothing depends on a domain constraint, a membership or a subscription, so CASCADE equals RESTRICT.',
     fields: 'AlterDomainStmt.behavior GrantRoleStmt.behavior DropSubscriptionStmt.behavior',
-  },
-  {
-    reason: 'The grantor of a membership has no effect in PostgreSQL 15, and dumps name it.',
-    fields: 'GrantRoleStmt.grantor',
   },
   {
     reason: 'Only plpgsql is accepted, which is built in.',

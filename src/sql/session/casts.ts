@@ -25,6 +25,11 @@ interface Cast {
   readonly suspends: boolean
 }
 
+interface DueCheck {
+  readonly cast: Cast
+  readonly value: Value
+}
+
 /** Converts by an assignment cast, or else by way of text. */
 export function assignable(context: BindContext, arg: Expr, type: number, typmod: number): Expr {
   return tryCoerce(context, arg, type, typmod, 'assignment') ?? { kind: 'viatext', arg, type, typmod, form: 'implicit' }
@@ -35,7 +40,9 @@ export class Casts {
   #catalog: Catalog | undefined
   readonly #known = new Map<string, Cast>()
   /** While `checking` reads: checks that may be suspended. */
-  #due: { readonly cast: Cast; readonly value: Value }[] | undefined
+  #due: DueCheck[] | undefined
+  /** While `catching` reads again: the outcomes of its next checks, last first. */
+  #outcomes: (DbError | undefined)[] = []
 
   constructor(session: StatementContext) {
     this.#session = session
@@ -52,27 +59,55 @@ export class Casts {
     const base = this.#session.catalog.type(domain)?.base
     if (base === undefined) return
     const cast = this.#castOf(base, domain, -1)
-    if (cast.suspends && this.#due !== undefined) this.#due.push({ cast, value })
-    else atOneGo(this.#executionOf(cast, value), cast.eval)
+    if (!cast.suspends || this.#due === undefined) atOneGo(this.#executionOf(cast, value), cast.eval)
+    else if (this.#outcomes.length === 0) this.#due.push({ cast, value })
+    else {
+      const failure = this.#outcomes.pop()
+      if (failure !== undefined) throw failure
+    }
   }
 
   /** What `read` gives, which cannot be suspended: domains that call users' functions are checked after it. */
   *checking<T>(read: () => T): Generator<Step, T, void> {
-    const session = this.#session
-    const outer = this.#due
-    const due: typeof outer = []
-    let result: T
-    this.#due = due
-    try {
-      result = read()
-    } finally {
-      this.#due = outer
-    }
-    for (const { cast, value } of due) {
-      yield* patiently(this.#executionOf(cast, value), cast.eval)
-      if (session.sliceSpent) yield YIELD
-    }
+    const due: DueCheck[] = []
+    const result = this.#deferring(due, [], read)
+    for (const check of due) yield* this.#run(check)
     return result
+  }
+
+  /** As `checking`, for a `read` without effects that catches errors. After a check has failed, it runs again and gets that error. */
+  *catching<T>(read: () => T): Generator<Step, T, void> {
+    const outcomes: (DbError | undefined)[] = []
+    for (;;) {
+      const due: DueCheck[] = []
+      const result = this.#deferring(due, outcomes.toReversed(), read)
+      try {
+        for (const check of due) {
+          yield* this.#run(check)
+          outcomes.push(undefined)
+        }
+        return result
+      } catch (error) {
+        if (!(error instanceof DbError)) throw error
+        outcomes.push(error)
+      }
+    }
+  }
+
+  #deferring<T>(due: DueCheck[], outcomes: (DbError | undefined)[], read: () => T): T {
+    const outer = [this.#due, this.#outcomes] as const
+    this.#due = due
+    this.#outcomes = outcomes
+    try {
+      return read()
+    } finally {
+      ;[this.#due, this.#outcomes] = outer
+    }
+  }
+
+  *#run({ cast, value }: DueCheck): Generator<Step, void, void> {
+    yield* patiently(this.#executionOf(cast, value), cast.eval)
+    if (this.#session.sliceSpent) yield YIELD
   }
 
   /** The value as a column of the type would hold it. Raises what the assignment would. */

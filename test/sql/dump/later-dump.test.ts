@@ -76,4 +76,37 @@ test('pg_dump 18 and pg_restore -1', needsPostgres18, async (t) => {
       "select admin_option, inherit_option, set_option from pg_auth_members where member = 'ann'::regrole order by roleid"
     assert.equal(await psql(member.url, '-c', members), 'f|t|t\nt|f|f\n')
   })
+
+  await t.test('pg_dumpall keeps the grant of each grantor', async () => {
+    await psql(
+      urls.PostgreSQL,
+      '-c',
+      `create role books; create role lead; create role aide; grant books to lead with admin option;
+      grant books to aide with inherit true, set false granted by lead; grant books to aide with admin option, inherit false`,
+    )
+    const state = `select bool_or(admin_option), bool_or(inherit_option), bool_or(set_option) from pg_auth_members where member = 'aide'::regrole`
+    for (const [from, to] of [
+      [urls.PostgreSQL, standalone.url],
+      [standalone.url, member.url],
+    ]) {
+      await run('pg_dumpall', '--roles-only', '-f', file, '-d', from)
+      await run('psql', '-Xq', '-f', file, to)
+      const found = await psql(to, '-c', `${state}; begin; revoke books from aide; ${state}; rollback`)
+      assert.equal(found, 't|t|t\nf|t|f\n')
+    }
+  })
+
+  await t.test("pg_dump keeps an owner's revoked MAINTAIN", async () => {
+    await psql(
+      standalone.url,
+      '-c',
+      'create table own (); alter table own owner to lead; revoke maintain on own from lead',
+    )
+    await run('pg_dump', '-t', 'own', '-f', file, standalone.url)
+    for (const url of [member.url, urls.PostgreSQL]) {
+      const held =
+        "select has_table_privilege('lead', 'public.own', 'maintain'), has_table_privilege('lead', 'public.own', 'select')"
+      assert.match(await psql(url, '-f', file, '-c', held), /f\|t\n$/)
+    }
+  })
 })

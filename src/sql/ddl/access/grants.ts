@@ -154,13 +154,19 @@ class Change {
     const { is_grant: grants, grant_option: option } = this.#node
     let list = [...before]
     for (const grantee of this.#grantees) {
-      if (!grants) list = this.#revoke(list, grantee, grantor, rights, owner, option === true)
-      else {
+      const isOwners = grantee === owner && grantor === owner
+      if (!grants) {
+        list = this.#revoke(list, grantee, grantor, rights, owner, option === true)
+        // REVOKE ALL leaves an owner the maintenance commands, as in PostgreSQL 15.
+        if (isOwners && rights.includes('m') && option !== true)
+          list = merged([...list, { grantee, grantor, rights: new Map([['N', false]]) }])
+      } else {
         const at = list.findIndex((g) => g.grantee === grantee && g.grantor === grantor)
         const held = new Map(list[at]?.rights)
-        for (const letter of grantee === owner ? rights.replace('M', '') : rights)
+        if (isOwners && /m/i.test(rights)) held.delete('N')
+        for (const letter of isOwners ? rights.replace(option === true ? 'M' : /m/i, '') : rights)
           held.set(letter, option === true || held.get(letter) === true)
-        if (at >= 0) list[at] = { grantee, grantor, rights: held }
+        if (at >= 0) list.splice(at, 1, ...(held.size > 0 ? [{ grantee, grantor, rights: held }] : []))
         else if (held.size > 0) list.push({ grantee, grantor, rights: held })
       }
     }

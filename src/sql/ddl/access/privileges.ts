@@ -21,7 +21,9 @@ export function requireRelationOwner(session: CatalogAccess, relation: RelationD
 /** For REINDEX and REFRESH. The message is PostgreSQL 15's, which has no MAINTAIN. */
 export function requireMaintain(session: CatalogAccess, relation: RelationDescriptor): void {
   const table = relation.index === undefined ? relation : session.catalog.relationOf(relation.index.table)
-  if (!session.rights.mayWith(table, 'm')) requireRelationOwner(session, relation)
+  if (session.rights.mayWith(table, 'm')) return
+  requireRelationOwner(session, relation)
+  throw denied(relation)
 }
 
 export function requireTypeOwner(session: DdlContext, type: TypeDescriptor): void {

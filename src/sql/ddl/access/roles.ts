@@ -4,14 +4,14 @@
  * Not here: what members may do (catalog/privileges.ts), SET ROLE (session/settings/roles.ts).
  */
 import { DbError } from '../../../base/index.ts'
-import type { Catalog } from '../../catalog/catalog.ts'
 import type { RoleDescriptor } from '../../catalog/descriptors.ts'
-import { membershipOption, membershipsOf, predefinedRoles, roleName } from '../../catalog/privileges.ts'
+import { predefinedRoles } from '../../catalog/privileges.ts'
 import { superuser } from '../../session/database/database.ts'
-import { jsonOid, timestamptzOid } from '../../types/oids.ts'
+import { timestamptzOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import { plainContext } from '../../types/type.ts'
 import type { Command, CommandTable, DdlContext } from '../context.ts'
+import { addMember, forgetRole, type Group, type Options, removeMember } from './memberships.ts'
 import { refuseDependents } from './ownership.ts'
 import { storedPassword } from './role-password.ts'
 
@@ -171,91 +171,9 @@ export function roleOf(session: DdlContext, spec: any): RoleDescriptor {
   return named(session, spec.rolename)
 }
 
-/** What one can be a member of: PostgreSQL's predefined roles too. */
-type Group = Pick<RoleDescriptor, 'oid' | 'name'>
-
-function groupNamed(session: DdlContext, name: string): Group {
+export function groupNamed(session: DdlContext, name: string): Group {
   const predefined = [...predefinedRoles].find(([, n]) => n === name)
   return predefined === undefined ? named(session, name) : { oid: predefined[0], name }
-}
-
-type Options = Partial<Record<'admin' | 'inherit' | 'set', boolean>>
-
-/** Changes the options that are given, and keeps the others. */
-function withOptions(member: RoleDescriptor, role: number, { admin, ...given }: Options): RoleDescriptor {
-  const all = member.membershipOptions ?? []
-  const own = { ...all.find((o) => o.role === role), ...given, role }
-  const options = [
-    ...all.filter((o) => o.role !== role),
-    ...(own.inherit !== undefined || own.set === false ? [own] : []),
-  ]
-  const others = (member.adminOf ?? []).filter((oid) => oid !== role)
-  return {
-    ...member,
-    adminOf: admin === undefined ? member.adminOf : admin ? [...others, role] : others,
-    membershipOptions: options.length > 0 ? options : undefined,
-  }
-}
-
-function withoutGroup(member: RoleDescriptor, group: number): RoleDescriptor {
-  const memberOf = member.memberOf.filter((oid) => oid !== group)
-  return withOptions({ ...member, memberOf }, group, { admin: false, inherit: undefined, set: undefined })
-}
-
-/** pg_dumpall reads no membership options from version 15. They travel as this setting of the member. */
-export const membershipSetting = 'lattice.membership_options'
-
-/** Returns the setting as name=value, where the value is a JSON object by group name. */
-export function dumpedMemberships(catalog: Catalog, { membershipOptions }: RoleDescriptor): string[] {
-  const entries = membershipOptions?.map(({ role, inherit, set }) => [roleName(catalog, role), { inherit, set }])
-  return entries === undefined ? [] : [`${membershipSetting}=${JSON.stringify(Object.fromEntries(entries))}`]
-}
-
-export function restoreMemberships(session: DdlContext, member: RoleDescriptor, text: string): void {
-  if (!session.rights.superuser) throw refused(`permission denied to set parameter "${membershipSetting}"`)
-  const groups: Record<string, Options | null> | null = JSON.parse(builtinType(jsonOid).parse(text, -1, session.types))
-  let role = member
-  for (const [name, options] of Object.entries(groups ?? {})) {
-    const { inherit, set } = options ?? {}
-    if ([inherit, set].some((value) => value !== undefined && typeof value !== 'boolean'))
-      throw new DbError('invalid_parameter_value', `invalid value for parameter "${membershipSetting}": "${text}"`, {
-        hint: 'Use GRANT … WITH INHERIT or SET.',
-      })
-    role = withOptions(role, groupNamed(session, name).oid, { inherit, set })
-  }
-  session.change('role', role.oid, role)
-}
-
-function addMember(session: DdlContext, oid: number, group: Group, options: Options = {}): void {
-  const { catalog } = session
-  const member = catalog.role(oid)!
-  const itself = catalog.role(group.oid)
-  if (oid === group.oid || (itself !== undefined && membershipsOf(catalog, itself).has(oid)))
-    throw new DbError('invalid_grant_operation', `role "${group.name}" is a member of role "${member.name}"`)
-  const memberOf = [...new Set([...member.memberOf, group.oid])]
-  const next = withOptions({ ...member, memberOf }, group.oid, options)
-  const stateOf = (role: RoleDescriptor): string =>
-    [
-      role.memberOf.length,
-      role.adminOf?.length ?? 0,
-      membershipOption(role, group.oid, 'inherit'),
-      membershipOption(role, group.oid, 'set'),
-    ].join()
-  if (stateOf(next) === stateOf(member))
-    session.notice(`role "${member.name}" is already a member of role "${group.name}"`)
-  session.change('role', oid, next)
-}
-
-/** @param only the options to revoke in place of the membership */
-function removeMember(session: DdlContext, oid: number, group: Group, only?: Options): void {
-  const member = session.catalog.role(oid)!
-  if (!member.memberOf.includes(group.oid))
-    return session.notice(`role "${member.name}" is not a member of role "${group.name}"`, 'WARNING')
-  session.change(
-    'role',
-    oid,
-    only === undefined ? withoutGroup(member, group.oid) : withOptions(member, group.oid, only),
-  )
 }
 
 function* alter(session: DdlContext, node: any): Command {
@@ -305,10 +223,7 @@ function* drop(session: DdlContext, node: any): Command {
         `cannot drop role ${role.name} because it is required by the database system`,
       )
     refuseDependents(session, role)
-    for (const m of [...session.catalog.roles()]) {
-      if (m.memberOf.includes(role.oid) || m.membershipOptions?.some((o) => o.role === role.oid))
-        session.change('role', m.oid, withoutGroup(m, role.oid))
-    }
+    forgetRole(session, role.oid)
     session.change('role', role.oid, undefined)
   }
   return { tag: 'DROP ROLE' }
@@ -323,6 +238,9 @@ function* grantRole(session: DdlContext, node: any): Command {
       throw new DbError('syntax_error', `unrecognized role option "${defname}"`)
     options = { ...options, [defname]: arg.Boolean.boolval === true }
   }
+  // A dump may name a grantor that was not restored.
+  const isKnown = node.grantor?.roletype !== 'ROLESPEC_CSTRING' || session.catalog.roleNamed(node.grantor.rolename)
+  const grantor = node.grantor && isKnown ? roleOf(session, node.grantor).oid : undefined
   for (const g of node.granted_roles as any[]) {
     const group = groupNamed(session, g.AccessPriv.priv_name)
     const isSuperuser = session.catalog.role(group.oid)?.superuser === true
@@ -331,8 +249,8 @@ function* grantRole(session: DdlContext, node: any): Command {
       throw refused(`must have admin option on role "${group.name}"`)
     for (const r of node.grantee_roles as any[]) {
       const { oid } = roleOf(session, r.RoleSpec)
-      if (node.is_grant) addMember(session, oid, group, options)
-      else removeMember(session, oid, group, options)
+      if (node.is_grant) addMember(session, oid, group, options, grantor)
+      else removeMember(session, oid, group, options, grantor)
     }
   }
   return { tag: node.is_grant ? 'GRANT ROLE' : 'REVOKE ROLE' }

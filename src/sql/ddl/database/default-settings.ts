@@ -8,8 +8,9 @@ import { DbError } from '../../../base/index.ts'
 import { requireSettable } from '../../session/settings/roles.ts'
 import { settingText } from '../../session/settings/setting-text.ts'
 import { checkSetting, settingFacts } from '../../session/settings/settings.ts'
+import { membershipSetting, restoreMemberships } from '../access/memberships.ts'
 import { requireOwner } from '../access/privileges.ts'
-import { membershipSetting, requireRoleAdmin, restoreMemberships, roleOf } from '../access/roles.ts'
+import { groupNamed, requireRoleAdmin, roleOf } from '../access/roles.ts'
 import type { Command, CommandTable, DdlContext } from '../context.ts'
 import { databaseOf } from './databases.ts'
 
@@ -30,7 +31,7 @@ function* setForRole(session: DdlContext, node: any): Command {
   if (of !== undefined && (of.oid !== session.role || of.superuser)) requireRoleAdmin(session, of)
   const { name, args } = node.setstmt
   if (of !== undefined && name === membershipSetting && args !== undefined)
-    restoreMemberships(session, of, settingText(name, args))
+    restoreMemberships(session, of, settingText(name, args), (group) => groupNamed(session, group).oid)
   else change(session, role, databaseOid(session, node.database), node.setstmt)
   return { tag: 'ALTER ROLE' }
 }

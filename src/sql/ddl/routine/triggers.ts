@@ -225,6 +225,11 @@ function bindWhen(
     if (v.entry !== 1 || timing !== 'before') return undefined
     if (v.column < 0)
       return new DbError('feature_not_supported', "BEFORE trigger's WHEN condition cannot reference NEW system columns")
+    if (v.column === 0 && table.columns.some((c) => c.virtual && !c.dropped))
+      return invalid(
+        "BEFORE trigger's WHEN condition cannot reference NEW generated columns",
+        'A whole-row reference is used and the table contains generated columns.',
+      )
     if (v.column > 0 && table.columns[v.column - 1].generated !== undefined)
       return invalid(
         "BEFORE trigger's WHEN condition cannot reference NEW generated columns",

@@ -76,6 +76,7 @@ import {
   dropNotNull,
   requireFitForPrimaryKey,
   requireNoNulls,
+  requireValidNotNull,
   setNotNull,
 } from './not-null.ts'
 import {
@@ -265,6 +266,7 @@ function* action(session: DdlContext, oid: number, cmd: any): Generator<Step, vo
           'object_not_in_prerequisite_state',
           `column "${column.name}" of relation "${table.name}" is already an identity column`,
         )
+      requireValidNotNull(table, column)
       if (!column.notNull)
         throw new DbError(
           'object_not_in_prerequisite_state',

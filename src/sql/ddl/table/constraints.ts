@@ -325,8 +325,6 @@ function* addForeignKey(
   if (node.pk_attrs !== undefined) requireSamePeriod(node.fk_with_period, node.pk_with_period)
   const { referenced, index } = referencedKey(session, parent, node)
   checkTemporalReference(session.catalog.relationOf(index).index!, node)
-  if (columns.some((c) => c.virtual))
-    throw new DbError('feature_not_supported', 'foreign key constraints on virtual generated columns are not supported')
   if (!self && !referenced.every((c) => session.rights.mayWithColumn(parent, c, 'x'))) throw denied(parent)
   if (referenced.length !== columns.length)
     throw new DbError('invalid_foreign_key', 'number of referencing and referenced columns for foreign key disagree')
@@ -344,6 +342,8 @@ function* addForeignKey(
       'syntax_error',
       `invalid ON ${writing} action for foreign key constraint containing generated column`,
     )
+  if (columns.some((c) => c.virtual))
+    throw new DbError('feature_not_supported', 'foreign key constraints on virtual generated columns are not supported')
   const constraint: Constraint = {
     oid: session.newOid(),
     name: names.take(node.conname, [relation.name, ...fkNames], 'fkey', false),
@@ -422,6 +422,8 @@ function referencedKey(
       )
     return column.number
   })
+  if (new Set(referenced).size < referenced.length)
+    throw new DbError('invalid_foreign_key', 'foreign key referenced-columns list must not contain duplicates')
   for (const oid of parent.indexes) {
     const index = session.catalog.relation(oid)?.index
     if (index === undefined || index.predicate !== undefined) continue

@@ -47,6 +47,10 @@ export function refuseVirtualKeys(table: RelationDescriptor, info: IndexInfo): v
 
 export function requireSameGeneration(parent: Column, child: Column, code: ErrorCode = 'datatype_mismatch'): void {
   if (parent.virtual === child.virtual) return
+  if (parent.generated === undefined && code === 'invalid_column_definition')
+    throw new DbError(code, `child column "${child.name}" specifies generation expression`, {
+      hint: 'A child table column cannot be generated unless its parent column is.',
+    })
   if (parent.generated === undefined)
     throw new DbError(code, `column "${child.name}" in child table must not be a generated column`)
   const kind = ({ virtual }: Column): string => (virtual ? 'VIRTUAL' : 'STORED')

@@ -162,7 +162,14 @@ export function declareNotNulls(session: DdlContext, oid: number, written: reado
       )
     const isImplied =
       column.identity !== undefined || sequencesOf(session, oid).some((s) => s.sequence!.ownedColumn === column.number)
-    if (node.is_no_inherit && (isImplied || written.some((other) => declaresPrimaryKey(other, column))))
+    const isInheritable = ({ node: other, column: place }: WrittenConstraint): boolean =>
+      other.contype === 'CONSTR_NOTNULL' &&
+      !other.is_no_inherit &&
+      (place?.name ?? nameParts(other.keys)[0]) === column.name
+    if (
+      node.is_no_inherit &&
+      (isImplied || written.some(isInheritable) || written.some((other) => declaresPrimaryKey(other, column)))
+    )
       throw new DbError(
         'syntax_error',
         `conflicting NO INHERIT ${at ? 'declarations for not-null constraints' : 'declaration for not-null constraint'} on column "${column.name}"`,
@@ -170,6 +177,15 @@ export function declareNotNulls(session: DdlContext, oid: number, written: reado
     names.set(column.number, node.conname ?? earlier)
     define(session, table, column, { ...node, skip_validation: false })
   }
+}
+
+export function requireValidNotNull(table: RelationDescriptor, column: Column): void {
+  if (rejectsNull(column) && !column.notNull)
+    throw new DbError(
+      'object_not_in_prerequisite_state',
+      `incompatible NOT VALID constraint "${nameOf(table, column)}" on relation "${table.name}"`,
+      { hint: validateHint },
+    )
 }
 
 /** Throws unless a column's existing constraint can stand for the one that is added. */
@@ -183,8 +199,7 @@ function requireCompatible(
   const subject = `constraint "${name}" on relation "${table.name}"`
   if (!node.is_no_inherit !== passesOnNotNull(column))
     throw new DbError(code, `cannot change NO INHERIT status of NOT NULL ${subject}`, { hint: inheritHint })
-  if (!column.notNull && !node.skip_validation)
-    throw new DbError(code, `incompatible NOT VALID ${subject}`, { hint: validateHint })
+  if (!node.skip_validation) requireValidNotNull(table, column)
   if (!isInherited && name !== (node.conname ?? name))
     throw new DbError(
       code,
@@ -283,7 +298,7 @@ function* setInherited(session: DdlContext, table: RelationDescriptor, column: C
   recordNotNull(session, table, column, { noInherit: !inherits || undefined })
   if (inherits)
     for (const [child, own] of yield* withChildren(session, table, column))
-      yield* add(session, child, own, { conname }, true)
+      yield* add(session, child, own, { conname, skip_validation: rejectsNull(own) }, true)
 }
 
 /** Carries out an ALTER TABLE action, also on child tables, if it concerns a NOT NULL constraint. Returns whether it did. */

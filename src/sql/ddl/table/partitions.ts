@@ -52,7 +52,7 @@ import { ConstraintNames, keyLike, saved, type WrittenConstraint } from './const
 import { requireSameGeneration } from './generated-columns.ts'
 import { refuseTwice, requireParentCollation, requireParentNotNull } from './inheritance.ts'
 import { lockAndRenew } from './lock-levels.ts'
-import { copiedNotNull } from './not-null.ts'
+import { copiedNotNull, requireFitForPrimaryKey } from './not-null.ts'
 import { boundOf, requireRoom } from './partition-bounds.ts'
 import { checkRows } from './table-rewrite.ts'
 import { addConstraints, newTable } from './tables.ts'
@@ -215,9 +215,14 @@ export function* createPartition(
     const at = columnNamed({ ...parent, name }, element.ColumnDef.colname).number - 1
     for (const { Constraint: c } of (element.ColumnDef.constraints ?? []) as any[]) {
       if (c.contype === 'CONSTR_NOTNULL') columns[at] = { ...columns[at], notNull: true }
+      if (c.contype === 'CONSTR_DEFAULT' && columns[at].virtual)
+        throw new DbError(
+          'invalid_column_definition',
+          `column "${columns[at].name}" inherits from generated column but specifies default`,
+        )
       if (c.contype === 'CONSTR_DEFAULT')
         columns[at] = { ...columns[at], default: bindDefault(session, columns[at], c.raw_expr) }
-      else if (c.contype === 'CONSTR_GENERATED' && columns[at].generated !== undefined) {
+      else if (c.contype === 'CONSTR_GENERATED' && (columns[at].generated !== undefined || c.generated_kind === 'v')) {
         requireSameGeneration(
           columns[at],
           { ...columns[at], virtual: c.generated_kind === 'v' || undefined },
@@ -553,6 +558,9 @@ export function sparesParts({ catalog }: DdlContext, before: RelationDescriptor,
       const contype = cmd.def?.Constraint.contype
       if (contype === 'CONSTR_CHECK') throw unfit(lacking)
       for (const part of parts) {
+        if (contype === 'CONSTR_PRIMARY')
+          for (const key of nameParts(cmd.def.Constraint.keys ?? []))
+            requireFitForPrimaryKey(part, columnNamed(part, key))
         const c = part.columns.find((own, i) => table.columns[i].notNull && !own.notNull)
         if (c !== undefined)
           throw refused(lacking, `Column "${c.name}" of relation "${part.name}" is not already NOT NULL.`)

@@ -30,6 +30,7 @@ import type { TableAccess } from '../tables.ts'
 import { checkedInput } from '../user-calls.ts'
 import { moveIn, moveOut, routeRow } from './cascade-moves.ts'
 import { queueCheck } from './checks.ts'
+import { mayReadColumns } from './disclosure.ts'
 import { hasOrphan, isCovered } from './periods.ts'
 import { QueuedParents } from './queued-parents.ts'
 import type { TableTriggers } from './triggers.ts'
@@ -236,6 +237,10 @@ function* hasParent(
   return yield* lockByIndex(x, x.session.tables.access(catalog, holding), index, foreign.columns, key, locking)
 }
 
+function keyWords(x: Execution, table: RelationDescriptor, columns: readonly number[], key: readonly Value[]): string {
+  return mayReadColumns(x, table, columns) ? `Key ${describe(x, table, columns, key)}` : 'Key'
+}
+
 function noParent(x: Execution, child: RelationDescriptor, c: Constraint, key: readonly Value[]): DbError {
   const { catalog } = x.session
   return new DbError(
@@ -244,7 +249,7 @@ function noParent(x: Execution, child: RelationDescriptor, c: Constraint, key: r
     {
       detail: key.includes(null)
         ? 'MATCH FULL does not allow mixing of null and nonnull key values.'
-        : `Key ${describe(x, child, c.columns, key)} is not present in table "${catalog.relationOf(c.foreign!.table).name}".`,
+        : `${keyWords(x, child, c.columns, key)} is not present in table "${catalog.relationOf(c.foreign!.table).name}".`,
       schema: catalog.schema(child.schema)?.name,
       table: child.name,
       constraint: c.name,
@@ -576,7 +581,7 @@ function stillReferenced(x: Execution, parent: TableAccess, ref: Reference, key:
     'foreign_key_violation',
     `update or delete on table "${parent.descriptor.name}" violates foreign key constraint "${constraint.name}" on table "${child.name}"`,
     {
-      detail: `Key ${describe(x, parent.descriptor, foreign.columns, key)} is still referenced from table "${child.name}".`,
+      detail: `${keyWords(x, parent.descriptor, foreign.columns, key)} is still referenced from table "${child.name}".`,
       schema: x.session.catalog.schema(child.schema)?.name,
       table: child.name,
       constraint: constraint.name,

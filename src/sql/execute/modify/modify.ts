@@ -199,7 +199,7 @@ abstract class Write<Options extends WriteOptions> extends Modify<Options> {
     throw new DbError(
       'with_check_option_violation',
       `new row violates check option for view "${checks[failed].view}"`,
-      { detail: `Failing row contains ${writer.describe(x, values)}.` },
+      { detail: writer.failingRow(x, values) },
     )
   }
 

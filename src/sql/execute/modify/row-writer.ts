@@ -23,6 +23,7 @@ import { isDeleteOnly } from '../../catalog/descriptors.ts'
 import { rejectsNull } from '../../catalog/not-null.ts'
 import type { Value } from '../../types/type.ts'
 import { checkLater } from '../constraints/deferred-unique.ts'
+import { hidesRows, mayReadColumns } from '../constraints/disclosure.ts'
 import {
   type CompiledExclusion,
   deleteExcluded,
@@ -230,7 +231,7 @@ export class RowWriter {
           'check_violation',
           `new row for relation "${access.descriptor.name}" violates check constraint "${check.name}"`,
           {
-            detail: `Failing row contains ${this.describe(x, values)}.`,
+            detail: this.failingRow(x, values),
             ...this.where(x),
             constraint: check.name,
           },
@@ -241,7 +242,7 @@ export class RowWriter {
       throw new DbError(
         'check_violation',
         `new row for relation "${access.descriptor.name}" violates partition constraint`,
-        { detail: `Failing row contains ${this.describe(x, values)}.`, ...this.where(x) },
+        { detail: this.failingRow(x, values), ...this.where(x) },
       )
     }
   }
@@ -714,16 +715,27 @@ export class RowWriter {
     excluding?: readonly Value[],
   ): DbError {
     const name = index?.descriptor.name ?? this.options.access.descriptor.name
+    const table = this.options.access.descriptor
+    const isShown =
+      index !== undefined &&
+      mayReadColumns(
+        x,
+        table,
+        index.info.columns.map((c) => c.column),
+      )
     if (index !== undefined && excluding !== undefined) {
       const [key, other] = [this.describeKey(x, index, values), this.describeKey(x, index, values, excluding)]
       probe('exclusionConflict')
       return new DbError('exclusion_violation', `conflicting key value violates exclusion constraint "${name}"`, {
-        detail: `Key ${key} conflicts with existing key ${other}.`,
+        detail:
+          isShown && !hidesRows(x, table)
+            ? `Key ${key} conflicts with existing key ${other}.`
+            : 'Key conflicts with existing key.',
         ...this.where(x),
         constraint: name,
       })
     }
-    const detail = index === undefined ? undefined : `Key ${this.describeKey(x, index, values)} already exists.`
+    const detail = isShown ? `Key ${this.describeKey(x, index, values)} already exists.` : undefined
     return new DbError('unique_violation', `duplicate key value violates unique constraint "${name}"`, {
       detail,
       ...this.where(x),
@@ -749,16 +761,19 @@ export class RowWriter {
     return `(${names.join(', ')})=(${cells.join(', ')})`
   }
 
-  /** (1, abc, null): as error details show a row. */
-  describe(x: Execution, values: readonly Value[]): string {
+  /** Returns an error's detail with the columns that the role may read, if there are any. */
+  failingRow(x: Execution, values: readonly Value[]): string | undefined {
     const { access } = this.options
+    const all = access.descriptor.columns.filter((c) => !c.dropped)
+    const shown = all.filter((c) => mayReadColumns(x, access.descriptor, [c.number]))
+    if (hidesRows(x, access.descriptor) || (shown.length === 0 && all.length > 0)) return undefined
     const textOf = (value: Value, i: number): string =>
       value === null ? 'null' : value instanceof OutOfLine ? '...' : access.types[i].format(value, x.types)
-    const cells = access.descriptor.columns
-      .map((c, i) => ({ c, text: c.virtual ? 'virtual' : textOf(values[i] ?? null, i) }))
-      .filter((e) => !e.c.dropped)
-      .map((e) => (e.text.length > 64 ? `${e.text.slice(0, 64)}...` : e.text))
-    return `(${cells.join(', ')})`
+    const cells = shown
+      .map(({ number, virtual }) => (virtual ? 'virtual' : textOf(values[number - 1] ?? null, number - 1)))
+      .map((text) => (text.length > 64 ? `${text.slice(0, 64)}...` : text))
+    const names = shown.length < all.length ? `(${shown.map((c) => c.name).join(', ')}) = ` : ''
+    return `Failing row contains ${names}(${cells.join(', ')}).`
   }
 
   protected nullValue(x: Execution, values: readonly Value[], column: string): DbError {
@@ -766,7 +781,7 @@ export class RowWriter {
       'not_null_violation',
       `null value in column "${column}" of relation "${this.options.access.descriptor.name}" violates not-null constraint`,
       {
-        detail: `Failing row contains ${this.describe(x, values)}.`,
+        detail: this.failingRow(x, values),
         ...this.where(x),
         column,
       },

@@ -324,9 +324,10 @@ export class TemplateReader {
   }
 
   #zone(node: PatternNode): void {
-    const sign = /^[+-]\d/.test(this.rest)
-    if (sign) {
-      const match = /^([+-])(\d{1,2})(?::?(\d{2}))?/.exec(this.rest)!
+    // A separator before the field may have taken the minus sign.
+    if (this.#text[this.#at - 1] === '-' && /^\d/.test(this.rest)) this.#at--
+    const match = /^([+-])(\d{1,2})(?::?(\d{2}))?/.exec(this.rest)
+    if (match !== null) {
       this.#at += match[0].length
       this.offset = (match[1] === '-' ? -1 : 1) * (Number(match[2]) * 3600 + Number(match[3] ?? 0) * 60)
       return

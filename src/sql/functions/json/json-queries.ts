@@ -5,7 +5,7 @@ import type { Expr, JsonFallback, JsonLookup, JsonRows } from '../../query.ts'
 import { formatJsonb, isContainer, type Jsonb, JsonNull, jsonNull, objectOf } from '../../types/json/jsonb.ts'
 import type { JsonPath } from '../../types/json/jsonpath.ts'
 import { int4Oid, jsonbOid, jsonOid } from '../../types/oids.ts'
-import type { TypeContext, Value } from '../../types/type.ts'
+import { plainContext, type TypeContext, type Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import { withoutDomains } from './json-constructors.ts'
 import { jsonForm } from './json-output.ts'
@@ -17,9 +17,21 @@ import { asJsonb } from './jsonpath-functions.ts'
 /** Stands for a DEFAULT expression, which the caller evaluates only when it is needed. */
 export class UseDefault {
   readonly position: number
+  /** Takes a function that evaluates the expression, and returns the result. */
+  readonly resolve: (evaluate: () => Value) => Value
 
-  constructor(position: number) {
+  constructor(position: number, resolve: UseDefault['resolve']) {
     this.position = position
+    this.resolve = resolve
+  }
+}
+
+/** A cell whose domain calls a function that may wait. */
+export class LaterCell {
+  readonly read: () => Value
+
+  constructor(read: () => Value) {
+    this.read = read
   }
 }
 
@@ -30,9 +42,22 @@ const constants: Readonly<Record<string, Jsonb>> = {
   false: false,
 }
 
-/** Bad data, or a value that the result's domain rejects. */
-function isHandled(error: unknown): boolean {
-  return error instanceof DbError && /^2[23]/.test(error.sqlstate)
+/** The syntax errors and unknown names in the text of a result, such as a jsonpath or a regclass. */
+const inputErrors = new WeakSet<DbError>()
+
+/** Bad data, or a value that the result's type rejects. */
+function isHandled(error: unknown): error is DbError {
+  return error instanceof DbError && (/^2[23]/.test(error.sqlstate) || inputErrors.has(error))
+}
+
+function cannotCoerce(event: string, fallback: string, { message }: DbError): DbError {
+  return new DbError(
+    'datatype_mismatch',
+    `could not coerce ON ${event} expression (${fallback}) to the RETURNING type`,
+    {
+      detail: message,
+    },
+  )
 }
 
 function subjectOf({ is, name }: JsonLookup): string {
@@ -61,7 +86,8 @@ export class JsonQuery implements PathVariables {
     this.#variables ??= this.#passing.map((_, i) => {
       const [value, { type }] = [this.#values[i + 1], this.#args[i + 1]]
       if (value === null) return jsonNull
-      const [json, kind] = [jsonForm(type, this.#context).tree(value), dateTimeKindOf(type)]
+      const kind = dateTimeKindOf(type)
+      const json = jsonForm(type, kind === 'timestamptz' ? plainContext(this.#context) : this.#context).tree(value)
       return kind === undefined ? json : new DateTimeItem(kind, value, json as string)
     })
     return this.#variables[this.#passing.indexOf(name)]
@@ -71,7 +97,7 @@ export class JsonQuery implements PathVariables {
   #find(position: number, document: Jsonb, onlyFirst = false): Item[] {
     const path: JsonPath = this.#values[position]
     const items: Item[] = []
-    for (const item of new PathRun(path, document, this, this.#context, true).items(path.path, document)) {
+    for (const item of new PathRun(path, document, this, this.#context, true, true).items(path.path, document)) {
       reserve(16)
       items.push(item)
       if (onlyFirst && !path.strict) break
@@ -97,16 +123,29 @@ export class JsonQuery implements PathVariables {
   }
 
   #fallback(lookup: JsonLookup, fallback: JsonFallback, event: string): Value {
-    if (typeof fallback === 'number') return new UseDefault(fallback)
+    if (typeof fallback === 'number')
+      return new UseDefault(fallback, (evaluate) => this.#default(lookup, fallback, event, evaluate))
     try {
       return this.#converted(lookup, constants[fallback])
     } catch (error) {
-      if (!isHandled(error)) throw error
-      throw new DbError(
-        'datatype_mismatch',
-        `could not coerce ON ${event} expression (${fallback.toUpperCase()}) to the RETURNING type`,
-        { detail: (error as DbError).message },
-      )
+      throw isHandled(error) ? cannotCoerce(event, fallback.toUpperCase(), error) : error
+    }
+  }
+
+  #default(lookup: JsonLookup, position: number, event: string, evaluate: () => Value): Value {
+    const { kind, type } = this.#args[position]
+    let isConverting = false
+    try {
+      const value = evaluate()
+      if (type !== jsonbOid || lookup.type === jsonbOid) return value
+      isConverting = true
+      const isBare = lookup.omitsQuotes || lookup.is === 'value'
+      return isBare && typeof value === 'string'
+        ? this.#parsed(lookup, value)
+        : this.#converted(lookup, value ?? undefined)
+    } catch (error) {
+      const isRejected = isHandled(error) && (isConverting || (kind === 'domain' && error.sqlstate.startsWith('23')))
+      throw isRejected ? cannotCoerce(event, 'DEFAULT', error) : error
     }
   }
 
@@ -145,7 +184,12 @@ export class JsonQuery implements PathVariables {
   }
 
   #parsed({ type, typmod }: JsonLookup, text: string): Value {
-    return this.#context.types.type(type).parse(text, typmod, this.#context)
+    try {
+      return this.#context.types.type(type).parse(text, typmod, this.#context)
+    } catch (error) {
+      if (error instanceof DbError && /^(3F|42(?!501))/.test(error.sqlstate)) inputErrors.add(error)
+      throw error
+    }
   }
 
   /** Converts to the result's type, with a string's quotes. Undefined is NULL, which a domain may reject. */
@@ -161,8 +205,11 @@ export class JsonQuery implements PathVariables {
     return valueFromJson(json === undefined || isContainer(json) ? json : false, type, lookup.typmod, this.#context)
   }
 
-  /** Yields the cells of each row. A parent joins its nested rows by an outer join, and sibling clauses form a union. */
-  *rows(clause: JsonRows, document: Jsonb, raises: boolean): Generator<Value[]> {
+  /**
+   * Yields the cells of each row. A parent joins its nested rows by an outer join, and sibling clauses form a union.
+   * @param later the fields whose cells are left to the caller, as `LaterCell`s
+   */
+  *rows(clause: JsonRows, document: Jsonb, raises: boolean, later: ReadonlySet<object>): Generator<Value[]> {
     let items: Item[] = []
     try {
       items = this.#find(clause.path, document)
@@ -172,12 +219,15 @@ export class JsonQuery implements PathVariables {
     const width = widthOf(clause)
     for (let i = 0; i < items.length; i++) {
       const item = asJsonb(items[i])
-      const row = clause.fields.map((field) => (field.is === 'ordinality' ? i + 1 : this.lookUp(field, item)))
+      const row = clause.fields.map((field) => {
+        if (field.is === 'ordinality') return i + 1
+        return later.has(field) ? new LaterCell(() => this.lookUp(field, item)) : this.lookUp(field, item)
+      })
       let at = row.length
       while (row.length < width) row.push(null)
       let isJoined = false
       for (const inner of clause.nested) {
-        for (const cells of this.rows(inner, item, raises)) {
+        for (const cells of this.rows(inner, item, raises, later)) {
           isJoined = true
           yield row.toSpliced(at, cells.length, ...cells)
         }

@@ -6,6 +6,7 @@
  * Not here: paths (jsonpath.ts), templates (to-timestamp.ts reads them).
  */
 import { DbError } from '../../../base/index.ts'
+import { zoneAbbreviation } from '../../types/datetime/abbreviations.ts'
 import { type Micros, midnight } from '../../types/datetime/calendar.ts'
 import { formatTimestampTz } from '../../types/datetime/datetime-output.ts'
 import { TimeTz } from '../../types/datetime/datetime-types.ts'
@@ -60,12 +61,30 @@ const forms: readonly (readonly [DateTimeKind, RegExp])[] = [
   ['timestamp', /^\d{1,4}-\d{1,2}-\d{1,2}[ T]\d{1,2}:\d{1,2}:\d{1,2}(\.\d+)?$/],
 ]
 
-export function readDateTime(text: string, template: string | undefined, context: TypeContext): DateTimeItem {
+/** Replaces a zone abbreviation at the end of a text with its offset. */
+function withOffset(text: string): string {
+  const [, word] = /\d([a-z]{1,10})$/i.exec(text) ?? []
+  const seconds = word === undefined ? undefined : zoneAbbreviation(word)
+  if (seconds === undefined) return text
+  const size = Math.abs(seconds) / 60
+  const offset = `${seconds < 0 ? '-' : '+'}${Math.floor(size / 60)}:${String(size % 60).padStart(2, '0')}`
+  return text.slice(0, -word.length) + offset
+}
+
+/** @param isSqlJson accepts zone abbreviations, and OF in a template */
+export function readDateTime(
+  text: string,
+  template: string | undefined,
+  isSqlJson: boolean,
+  context: TypeContext,
+): DateTimeItem {
   if (template !== undefined) {
-    const { kind, value, offset } = parseByTemplate(text, template)
+    const known = isSqlJson ? template.replace(/("[^"]*")|OF/gi, (_, quoted = 'TZ') => quoted) : template
+    const { kind, value, offset } = parseByTemplate(text, known)
     return new DateTimeItem(kind, value, show(kind, value, offset, context))
   }
-  const form = forms.find(([, pattern]) => pattern.test(text))
+  const written = isSqlJson ? withOffset(text) : text
+  const form = forms.find(([, pattern]) => pattern.test(written))
   if (form === undefined) {
     throw new DbError(
       'invalid_argument_for_sql_json_datetime_function',
@@ -76,8 +95,8 @@ export function readDateTime(text: string, template: string | undefined, context
     )
   }
   const [kind] = form
-  const offset = offsetIn(kind.endsWith('tz') ? text : '')
-  const value = builtinType(oids[kind]).parse(text, -1, context)
+  const offset = offsetIn(kind.endsWith('tz') ? written : '')
+  const value = builtinType(oids[kind]).parse(written, -1, context)
   return new DateTimeItem(kind, value, show(kind, value, offset, context))
 }
 
@@ -107,7 +126,7 @@ export function convertDateTime(
   if (typeof item !== 'string')
     throw new DbError(code, `jsonpath item method .${method}() can only be applied to a string`)
   const unrecognized = (): DbError => new DbError(code, `${method} format is not recognized: "${item}"`)
-  const written = item.replace(/(Z|UTC)$/i, '+00')
+  const written = withOffset(item)
   const from = forms.find(([, pattern]) => pattern.test(written))?.[0]
   const [to] = convertible[method]
   if (from === undefined || !convertible[method].includes(from) || /\s-/.test(written)) throw unrecognized()

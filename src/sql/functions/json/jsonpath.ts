@@ -59,9 +59,19 @@ export class PathRun {
   readonly #zoned: boolean
   /** What `last` means: the length of the array being subscripted. */
   #length = -1
+  readonly #isSqlJson: boolean
   readonly #effort = Effort.current()
 
-  constructor(path: JsonPath, root: Jsonb, variables: PathVariables | undefined, context: TypeContext, zoned: boolean) {
+  /** @param isSqlJson whether the caller is a function of PostgreSQL 17, whose .datetime() reads more zones than version 15's */
+  constructor(
+    path: JsonPath,
+    root: Jsonb,
+    variables: PathVariables | undefined,
+    context: TypeContext,
+    zoned: boolean,
+    isSqlJson = false,
+  ) {
+    this.#isSqlJson = isSqlJson
     this.#strict = path.strict
     this.#exacting = path.strict
     this.#root = root
@@ -349,7 +359,7 @@ export class PathRun {
       const message = 'jsonpath item method .datetime() can only be applied to a string'
       throw pathError('invalid_argument_for_sql_json_datetime_function', message)
     }
-    return readDateTime(item, template, this.#context)
+    return readDateTime(item, template, this.#isSqlJson, this.#context)
   }
 
   #test(condition: Path, current: Item): Truth {

@@ -6,7 +6,7 @@
 
 import type { BindContext } from '../../bind/context.ts'
 import { inputSuspends } from '../../bind/domain-calls.ts'
-import { checkedInput } from '../../execute/user-calls.ts'
+import { caughtInput, checkedInput } from '../../execute/user-calls.ts'
 import type { FunctionCode, FunctionRow } from '../../functions/function.ts'
 import type { Chain } from '../../query.ts'
 import type { Value } from '../../types/type.ts'
@@ -131,6 +131,8 @@ export function checkingDomains(
   columns: readonly { readonly type: number }[] | undefined,
   code: FunctionCode,
 ): FunctionCode | undefined {
+  // These take their type at run time.
+  if (row.name.startsWith('pg_input_')) return (...args: Value[]) => caughtInput(args.pop(), code, () => code(...args))
   if (!/(populate|to)_record/.test(row.name)) return undefined
   if (!(columns ?? [{ type }]).some((c) => inputSuspends(context, c.type))) return undefined
   const read = (args: Value[]) => (row.returnsSet ? [...code(...args)] : code(...args))

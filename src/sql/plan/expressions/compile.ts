@@ -64,7 +64,7 @@ export interface Compiled {
 }
 
 /** Properties gathered while one expression is compiled. */
-class Collector {
+export class Collector {
   readonly uses = new Set<number>()
   suspends = false
   volatile = false
@@ -231,7 +231,7 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
     case 'chain':
       return compileChain(scope, expr, sub)
     case 'json':
-      return compileJson(scope, expr, sub)
+      return compileJson(scope, expr, c, sub)
     case 'coalesce':
       return buildCoalesce(expr.args.map(sub))
     case 'minmax': {

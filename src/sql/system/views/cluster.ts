@@ -15,11 +15,12 @@ import {
   grantsOn,
   maintainRole,
   membershipOption,
+  ownerLacksMaintain,
   predefinedRoles,
   schemaSubject,
   systemAcl,
 } from '../../catalog/privileges.ts'
-import { dumpedMemberships } from '../../ddl/access/roles.ts'
+import { dumpedMemberships } from '../../ddl/access/memberships.ts'
 import { customSrids } from '../../ddl/database/postgis-objects.ts'
 import type { CatalogAccess, DdlContext } from '../../session/contexts.ts'
 import { arrayOf } from '../../types/container/array.ts'
@@ -202,7 +203,7 @@ export function defineCluster(): void {
     { oid: 1664, spcname: 'pg_global', spcowner: 10 },
   ])
   define('pg_db_role_setting', function* (s) {
-    const members = [...s.catalog.roles()].filter((role) => role.membershipOptions !== undefined)
+    const members = [...s.catalog.roles()].filter((role) => dumpedMemberships(s.catalog, role).length > 0)
     for (const d of s.catalog.settings())
       if (d.oid !== systemSettingsOid && (d.database !== 0 || !members.some(({ oid }) => oid === d.oid)))
         yield { setdatabase: d.database, setrole: d.oid, setconfig: textArray(d.values) }
@@ -251,6 +252,15 @@ export function defineCluster(): void {
         initprivs: aclArray(s, systemAcl(f.relname!)),
       }
     }
+    // pg_dump revokes the initial entries that a list lacks, and version 15's default list has no MAINTAIN.
+    for (const { oid, owner, acl } of s.cachedSettings.isDump ? s.catalog.relations() : [])
+      if (ownerLacksMaintain(acl))
+        yield {
+          objoid: oid,
+          classoid: 1259,
+          privtype: 'i',
+          initprivs: aclArray(s, [`${owner}=arwdDxt/${owner}`, `${owner}=m/${owner}`]),
+        }
     for (const oid of [11, 13207])
       yield {
         objoid: oid,

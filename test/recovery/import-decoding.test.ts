@@ -87,6 +87,8 @@ for (const version of [15, 18] as const)
       )
       await theirs(`insert into "ść" values ('Łódź'), ('a')`)
       assert.match(await lattice(), running)
+      const [[committed]] = await ours('select last_commit::text from lattice_subscriptions')
+      assert.deepEqual(await theirs(`select '${committed}' between pg_postmaster_start_time() and now()`), [[true]])
       assert.deepEqual(await ours('select "ż" from "ść" order by 1'), [['a'], ['Łódź']])
     })
 

@@ -1,14 +1,13 @@
 /**
  * The catalog facts that `test_decoding` omits. Its changes name a table, but neither its OID nor its key, so they are valid only
- * while the table keeps the name and replica identity that it had before its copy. A version summarizes both.
+ * while the table keeps the name and replica identity that it had before its copy. A version records both.
  */
-import { hash } from 'node:crypto'
 import type { PublisherConnection } from '../../../sql/ports/publisher.ts'
 import type { TableName } from './publisher-queries.ts'
 
 export interface VersionedTable extends TableName {
   readonly oid: number
-  /** The OID, a colon and a digest. */
+  /** The OID, a colon, and the other facts as JSON. */
   readonly version: string
   /** The columns that pgoutput would send. */
   readonly columns: readonly string[]
@@ -43,7 +42,7 @@ export async function readVersions(publisher: PublisherConnection, oids: Iterabl
       oid: Number(oid),
       schema,
       name,
-      version: `${oid}:${hash('sha1', JSON.stringify([schema, name, identity, xmin, index, key])).slice(0, 16)}`,
+      version: `${oid}:${JSON.stringify([schema, name, identity, xmin, index, key])}`,
       columns: namesOf(sent),
       omitted: namesOf(all.filter((column) => !sent.includes(column))),
       key: full || width > 0 ? namesOf(key) : undefined,

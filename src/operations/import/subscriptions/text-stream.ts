@@ -8,7 +8,7 @@ import { DbError, knobs, probe } from '../../../base/index.ts'
 import type { Io } from '../../../io/index.ts'
 import { sleep } from '../../../io/timers.ts'
 import type { PublisherConnection } from '../../../sql/ports/publisher.ts'
-import { microsTo2000 } from '../../../sql/session/type-context.ts'
+import { daysOf } from '../../../sql/types/datetime/calendar.ts'
 import { slotStream } from './change-stream.ts'
 import type { StreamMessage } from './replication-stream.ts'
 import { formatLsn, type Lsn, parseLsn } from './subscription-records.ts'
@@ -16,7 +16,7 @@ import { readVersions, type VersionedTable } from './table-versions.ts'
 import { ChangeParser } from './test-decoding.ts'
 
 const pluginOptions = `"include-timestamp" 'on', "skip-empty-xacts" 'on'`
-/** The bytes of XLogData before the plugin's output. */
+/** Format: the bytes of XLogData before the plugin's output. */
 const headerBytes = 25
 /** The walsender of a closed connection holds the slot for a moment. */
 const [slotAttempts, slotRetryMs] = [100, 100]
@@ -142,8 +142,9 @@ export class TextStream {
   }
 }
 
-/** Reads `COMMIT 731 (at 2024-05-01 12:00:00.25+00)`. */
+/** Reads `COMMIT 731 (at 2024-05-01 12:00:00.25+00)`, and returns microseconds since 2000. */
 function commitMicros(line: string): number {
-  const [, date, time, fraction = '0'] = /\(at (\S+) ([\d:]+)(\.\d+)?\+00\)/.exec(line) ?? []
-  return Date.parse(`${date}T${time}Z`) * 1000 - microsTo2000 + Math.round(Number(fraction) * 1e6)
+  const [, ...fields] = /\(at (\d+)-(\d+)-(\d+) (\d+):(\d+):([\d.]+)/.exec(line) ?? []
+  const [year, month, day, hour, minute, second] = fields.map(Number)
+  return (daysOf(year, month, day) * 1440 + hour * 60 + minute) * 60e6 + Math.round(second * 1e6)
 }

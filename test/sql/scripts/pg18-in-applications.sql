@@ -58,21 +58,21 @@ create or replace function bump() returns trigger language plpgsql as $$ declare
 drop trigger bump on orders_eu; alter table orders enable row level security; grant select, insert, update, delete on orders to tenant_a; grant insert on audit to tenant_a;
   create policy own on orders using (json_value(doc, '$.sku') <> 'S6' and sku is not null) with check (qty < 50)
 
-set role tenant_a; with m as (merge into orders o using (values (4, 9)) s (id, q) on o.id = s.id when matched then update set qty = q when not matched by source then update set qty = qty + 1
-  returning id, old.qty o, new.qty n) select * from m order by 1; reset role
+set local role tenant_a; with m as (merge into orders o using (values (4, 9)) s (id, q) on o.id = s.id when matched then update set qty = q when not matched by source then update set qty = qty + 1
+  returning o.id, old.qty o, new.qty n) select * from m order by 1; reset role
 
-set role tenant_a; update orders set qty = 60 where id = 4 returning old.qty
+set local role tenant_a; update orders set qty = 60 where id = 4 returning old.qty
 
-set role tenant_a; update orders set doc = '{"sku": "S6"}' where id = 4 returning old.sku
+set local role tenant_a; update orders set doc = '{"sku": "S6"}' where id = 4 returning old.sku
 
-set role tenant_a; merge into orders o using (values (6)) s (id) on o.id = s.id when not matched then insert (id, region, doc, qty) values (6, 'us', '{"sku": "x"}', 1) returning new.*
+set local role tenant_a; merge into orders o using (values (6)) s (id) on o.id = s.id when not matched then insert (id, region, doc, qty) values (6, 'us', '{"sku": "x"}', 1) returning new.*
 
 create table secret (id int primary key, pay money, bonus int, shown int generated always as (bonus / 10)); insert into secret values (1, 10, 55); grant select (id, shown), update (pay) on secret to tenant_a;
-  set role tenant_a; update secret set pay = 3 returning old.shown, new.id; reset role
+  set local role tenant_a; update secret set pay = 3 returning old.shown, new.id; reset role
 
-set role tenant_a; update secret set pay = 3 returning old.pay
+set local role tenant_a; update secret set pay = 3 returning old.pay
 
-set role tenant_a; update secret set pay = 3 returning to_json(new)
+set local role tenant_a; update secret set pay = 3 returning to_json(new)
 
 create view cheap with (security_barrier) as select id, region, qty, sku, qty * 3 as triple from orders where qty < 20 with check option;
   update cheap set qty = qty + 1 where id = 4 returning old.triple, new.triple, old, new
@@ -119,7 +119,9 @@ create table booking (id int primary key, room int, during daterange, foreign ke
 
 merge into rate r using (values (1)) s (room) on r.room = s.room and r.price = 12::money when matched then update set room = 6
 
-begin; delete from rate where price = 12::money; insert into rate values (1, '[2024-02-01,2024-02-11)', 13); commit; select room, sum(price), any_value(price) filter (where price > 10::money), range_agg(during) from rate group by rollup (room) having room = 1
+delete from rate where price = 12::money; insert into rate values (1, '[2024-02-01,2024-02-11)', 13)
+
+select room, sum(price), any_value(price) filter (where price > 10::money), range_agg(during) from rate group by rollup (room) having room = 1
 
 select room, any_value(room) over (partition by room order by during rows between 1 preceding and 1 preceding), json_objectagg(lower(during): price) over (partition by room order by during) from rate order by room, during
 
@@ -143,7 +145,7 @@ create table raw (body text check (body is json array), first int default json_v
 insert into raw values ('{}')
 
 create materialized view by_tag as select tag, any_value(pos), json_arrayagg(id order by id returning jsonb) ids from lines where tag is not null group by tag; create unique index on by_tag (tag);
-  grant maintain on by_tag to tenant_a; set role tenant_a; refresh materialized view concurrently by_tag; reset role; select * from by_tag order by 1
+  grant maintain on by_tag to tenant_a; set local role tenant_a; refresh materialized view concurrently by_tag; reset role; select * from by_tag order by 1
 
 with recursive walk (j, depth) as (select '{"c": [{"c": [{"v": 1}]}, {"v": 2}]}'::jsonb, 0 union all select c, depth + 1 from walk, json_table(j, '$.c[*]' columns (c jsonb path '$')))
   select depth, json_value(j, '$.v' returning money) from walk order by 1, 2

@@ -38,7 +38,9 @@ export async function startImport(servers: Servers, options: StartOptions): Prom
     ...tables.flatMap((table) => tableObstacle(table, sendsGenerated) ?? []),
   ]
   await using tx = await servers.target.begin()
-  const protection = await chooseProtection(servers, tx, name, options)
+  // A trial slot on a standby would wait for its primary.
+  const canPublish = !obstacles.some(({ object }) => object === 'the source')
+  const protection = canPublish ? await chooseProtection(servers, tx, name, options) : 'none'
   if (!options.dataOnly) {
     const schema = await dumpSchema(connection).catch((error: unknown) => {
       // A missing privilege fails pg_dump too.

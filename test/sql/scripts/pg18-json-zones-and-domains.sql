@@ -33,3 +33,14 @@ select json_value('7', '$' returning needed)
 select json_value('7', '$.x' returning needed)
 
 select v, pg_input_is_valid(v, 'listed'), pg_input_is_valid('{1,' || v || '}', 'listed[]'), (pg_input_error_info(v, 'listed')).message from unnest('{2,9,x}'::text[]) v
+
+select v, json_query(to_jsonb(v), '$.datetime("dd-mm-yyyy HH24:MI")'), json_query(to_jsonb(v), '$.datetime("dd-mm-yyyy\"T\"HH24:MI TZH:TZM")'), json_query(to_jsonb(v), '$.datetime("dd-mm-yyyy")')
+  from unnest(array['10-03-2017 12:34', '10-03-2017', '10-03-2017  ', '10/03/2017', '1-3-2017', '10-03-2017T12:34 -05:20', '10-03-2017t12:34 +05:20', '10-03-2017T12:34', '10-03-2017  12:34', ' 10-03-2017']) v
+
+select json_value('"10-03-2017 12"', '$.datetime("dd-mm-yyyy")' error on error)
+
+select json_value('"10-03"', '$.datetime("dd-mm-yyyy")' error on error)
+
+select json_value('"10.03"', '$.datetime("dd-mm")' error on error)
+
+select json_value('"10x03"', '$.datetime("ddxmm")' error on error)

@@ -113,6 +113,26 @@ export class TemplateReader {
     return this
   }
 
+  /** Reads as the SQL standard does: each literal must match, and the text and the template must end together. */
+  readStandard(): this {
+    for (const node of this.#nodes)
+      if (node.kind === 'literal' && !node.quoted && !/^[-./,':; ]+$/.test(node.text))
+        throw invalidFormat(`invalid datetime format separator: "${node.text}"`)
+    for (const [index, node] of this.#nodes.entries()) {
+      if (this.rest === '') throw invalidFormat('input string is too short for datetime format')
+      if (node.kind === 'literal') {
+        if (!this.rest.startsWith(node.text))
+          throw invalidFormat(`unmatched format ${node.quoted ? 'character' : 'separator'} "${node.text}"`)
+        this.#at += node.text.length
+      } else if (node.pattern !== 'FX') {
+        this.#field(node, index)
+        if (node.ordinal !== '') this.#at += 2
+      }
+    }
+    if (this.rest.trim() !== '') throw invalidFormat('trailing characters remain in input string after datetime format')
+    return this
+  }
+
   /** Whether text is left that no pattern read. */
   get rest(): string {
     return this.#text.slice(this.#at)
@@ -324,10 +344,9 @@ export class TemplateReader {
   }
 
   #zone(node: PatternNode): void {
-    // A separator before the field may have taken the minus sign.
-    if (this.#text[this.#at - 1] === '-' && /^\d/.test(this.rest)) this.#at--
-    const match = /^([+-])(\d{1,2})(?::?(\d{2}))?/.exec(this.rest)
-    if (match !== null) {
+    const sign = /^[+-]\d/.test(this.rest)
+    if (sign) {
+      const match = /^([+-])(\d{1,2})(?::?(\d{2}))?/.exec(this.rest)!
       this.#at += match[0].length
       this.offset = (match[1] === '-' ? -1 : 1) * (Number(match[2]) * 3600 + Number(match[3] ?? 0) * 60)
       return

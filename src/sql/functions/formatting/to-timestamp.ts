@@ -121,8 +121,10 @@ function dayOfReader(reader: TemplateReader, text: string): number {
   return daysOf(year, month, day)
 }
 
-function assemble(text: string, template: string): Assembled {
-  const reader = new TemplateReader(text, dateTemplate(template)).read()
+function assemble(text: string, template: string, isStandard = false): Assembled {
+  const reader = new TemplateReader(text, dateTemplate(template))
+  if (isStandard) reader.readStandard()
+  else reader.read()
   const time = timeOfReader(reader, text)
   const day = dayOfReader(reader, text)
   if (!isDate(day)) throw outOfRange(text)
@@ -146,13 +148,13 @@ const datePatterns = /^(Y|I|C|MON|MM|D|W|J|RM|BC|B\.C\.)/
 const timePatterns = /^(HH|MI$|SS|MS$|US$|FF|AM|A\.M\.)/
 
 /** For .datetime(template): what the template has decides the type. */
-export function parseByTemplate(text: string, template: string): TemplateResult {
+export function parseByTemplate(text: string, template: string, isStandard: boolean): TemplateResult {
   const nodes = dateTemplate(template)
   const has = (pattern: RegExp) => nodes.some((node) => node.kind === 'pattern' && pattern.test(node.pattern))
   const hasDate = has(datePatterns)
   const hasTime = has(timePatterns)
   const hasZone = has(/^TZ/)
-  const { day, time, offset = 0 } = assemble(text, template)
+  const { day, time, offset = 0 } = assemble(text, template, isStandard)
   if (hasDate && hasTime) {
     if (hasZone) return { kind: 'timestamptz', value: checkTimestamp(microsOf(day, time - offset * 1e6)), offset }
     return { kind: 'timestamp', value: microsOf(day, time), offset: 0 }

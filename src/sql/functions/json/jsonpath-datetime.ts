@@ -71,7 +71,7 @@ function withOffset(text: string): string {
   return text.slice(0, -word.length) + offset
 }
 
-/** @param isSqlJson accepts zone abbreviations, and OF in a template */
+/** @param isSqlJson accepts zone abbreviations and OF, and requires an exact match of a template */
 export function readDateTime(
   text: string,
   template: string | undefined,
@@ -80,7 +80,7 @@ export function readDateTime(
 ): DateTimeItem {
   if (template !== undefined) {
     const known = isSqlJson ? template.replace(/("[^"]*")|OF/gi, (_, quoted = 'TZ') => quoted) : template
-    const { kind, value, offset } = parseByTemplate(text, known)
+    const { kind, value, offset } = parseByTemplate(text, known, isSqlJson)
     return new DateTimeItem(kind, value, show(kind, value, offset, context))
   }
   const written = isSqlJson ? withOffset(text) : text

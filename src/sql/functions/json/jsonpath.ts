@@ -62,7 +62,7 @@ export class PathRun {
   readonly #isSqlJson: boolean
   readonly #effort = Effort.current()
 
-  /** @param isSqlJson whether the caller is a function of PostgreSQL 17, whose .datetime() reads more zones than version 15's */
+  /** @param isSqlJson whether the caller is a function of PostgreSQL 17, whose .datetime() differs from that of the older functions */
   constructor(
     path: JsonPath,
     root: Jsonb,

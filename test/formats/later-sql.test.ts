@@ -26,6 +26,9 @@ const contents = {
     ["select seen::text from letter where p = 'open'", '{open,sent}'],
     ['insert into shift values (null, null)', '23P01'],
     ['alter table final drop constraint draft_n_not_null', undefined],
+    ["select has_table_privilege('lead', 'own', 'maintain')", false],
+    ['revoke team from aide', undefined],
+    ["select pg_has_role('aide', 'team', 'usage') and not pg_has_role('aide', 'team', 'set')", true],
   ],
 } as const
 
@@ -58,6 +61,7 @@ const gated = [
   'insert into t (m) values (1.5)',
   'grant maintain on t to team',
   'grant pg_maintain to team',
+  'alter table t owner to team; revoke maintain on t from team',
   'grant team to app with set false',
   "alter role team set transaction_timeout = '1s'",
   "create view v as select '1' is json",
@@ -79,6 +83,7 @@ const released = [
   'create table u (n int not null); create table w (like u); alter table u rename n to m',
   'create domain d int constraint present not null',
   'grant team to app with admin option',
+  'create role lead; grant team to lead with admin option; set local role lead; grant team to app',
   'create table u (n int constraint present not null check (n > 0) primary key references u, m money, g int generated always as (n) stored)',
   'create view v as select * from pg_constraint, pg_auth_members',
   'create function f() returns int begin atomic merge into t using (select) s on true when matched then delete; delete from t returning n; end',

@@ -123,7 +123,8 @@ for (const version of [15, 18] as const)
       const without = (table: string, write: string, identity = 'default'): string =>
         `alter table ${table} replica identity nothing; ${write}; alter table ${table} replica identity ${identity}`
       await theirs('alter table a rename to z; update z set n = 5; alter table z rename to a')
-      assert.match(await lattice({ verify: true }), running)
+      assert.match(await lattice(), running)
+      assert.deepEqual(await ours('select n from a'), [[5], [5]])
       await whileAway(
         'alter table b drop constraint b_pkey; update b set id = 3 - id; alter table b add primary key (id)',
         without('c', 'update c set id = 7 where id = 1'),

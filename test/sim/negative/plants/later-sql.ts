@@ -25,6 +25,14 @@ export const laterSqlPlants: readonly Plant[] = [
     guards: /pg18-roles/,
   },
   {
+    name: 'violation-shows-unreadable-columns',
+    breaks: "A constraint violation's detail shows columns that the role may not read.",
+    edits: [{ file: 'sql/execute/constraints/disclosure.ts', find: "rights.mayWith(one, 'r')", replace: 'true' }],
+    wishes: {},
+    test: 'test/sql/scripts/scripts.test.ts',
+    guards: /pg18-hidden-details/,
+  },
+  {
     name: 'old-row-needs-no-privilege',
     breaks: 'RETURNING reads any column of OLD.',
     edits: [{ file: 'sql/plan/query-privileges.ts', find: 'isTargetVersion(e)', replace: "e.kind === 'excluded'" }],

@@ -21,6 +21,7 @@ const statements: Record<string, Case['sql']> = {
     'select p.id, m.price from parcel p join product m on m.category = p.route order by weight limit 10',
   'head of a drained queue': 'select id from task order by id limit 1',
   'GIN build': 'begin; create index on parcel using gin ((array[depot, route])); rollback',
+  'B-tree build': 'create index by_weight on piece (weight, bin); commit; drop index by_weight',
   'cascading DELETE': 'begin; delete from bin; rollback',
   'UPDATE of all rows': 'update piece set weight = weight + 1',
   'INSERT of many rows': (i) =>

@@ -47,6 +47,7 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
         runtimeFilters: 'top ten of a join (directed)',
         deadSpans: 'head of a drained queue (directed)',
         postingLists: 'GIN build (directed)',
+        directCommits: 'B-tree build (directed)',
         keyBatches: 'cascading DELETE (directed)',
         overlyingLoads: 'UPDATE of all rows (directed)',
         bulkInsert: 'INSERT of many rows (directed)',

@@ -15,7 +15,8 @@ export interface Replica {
    * Replicates an entry. `applied` runs once the entry is committed and applied, in order with all others of the
    * stream. The caller leaves the payload unchanged until then. After a failure that leaves the outcome open the node stops.
    *
-   * @param parts what `addPart` was given for the transaction, when the entry stands for that.
+   * @param parts what `addPart` was given for the transaction, when the entry stands for that. Otherwise they are only passed to
+   * the state machine, and a replay has the payload alone.
    */
   propose(payload: Uint8Array, transactionId: number, applied: () => void, parts?: Parts): void
   /**

@@ -116,7 +116,8 @@ export class SoloReplica implements Replica {
       this.#lastIndex = index - 1
       throw error
     }
-    if (parts !== undefined) this.#large.get(transactionId)!.entry = index
+    const large = parts && this.#large.get(transactionId)
+    if (large !== undefined) large.entry = index
   }
 
   addPart(payload: Uint8Array, transactionId: number): Promise<void> {

@@ -1,38 +1,74 @@
 /**
  * A standalone transaction that is too large for one log entry writes its rows to the log in parts before it commits.
  *
+ * One that mostly fills new storages, as an index build does, commits directly if its parts fit in memory: the log gets only an empty
+ * entry, which orders it, and a manifest edit makes its SSTables durable. After a crash before that edit, the entry replays as empty.
+ *
  * Not here: the entry that commits them (standalone-store.ts), clusters (partitions/chunks.ts).
  */
 
-import { knobs } from '../base/index.ts'
+import { knobs, successor } from '../base/index.ts'
 import type { Parts } from '../replication/index.ts'
-import { sortedWrites } from './buffer/sorted-writes.ts'
+import { isSegment, isVacant } from '../storage/index.ts'
+import { pieceBytesOf, sortedWrites } from './buffer/sorted-writes.ts'
 import type { StandaloneTransaction } from './standalone-transaction.ts'
 
-export interface LoggedParts {
+/** The parts of a direct commit. */
+export class UnloggedParts {
+  readonly all: readonly Uint8Array[]
+  /** Set if the SSTables could not be written, so that the entry was applied as empty. */
+  failure: Error | undefined
+
+  constructor(all: readonly Uint8Array[]) {
+    this.all = all
+  }
+
+  [Symbol.iterator](): Iterator<Uint8Array> {
+    return this.all.values()
+  }
+}
+
+export interface PreparedParts {
+  /** The number of parts in the log. */
   readonly count: number
   readonly parts: Parts
 }
 
-/** Resolves when the log has taken all parts, or the transaction has ended. Throws disk_full. */
-export async function addParts(transaction: StandaloneTransaction): Promise<LoggedParts> {
+/** Resolves when the log has taken all parts that it needs, or the transaction has ended. Throws disk_full. */
+export async function addParts(transaction: StandaloneTransaction): Promise<PreparedParts> {
   const { store, overlay, id } = transaction
   // While the parts fit in memory, they need not be read from the log to apply them.
   let kept: Uint8Array[] | undefined = []
   let keptBytes = 0
+  let writeSetBytes = 0
+  let isDirect = knobs.directCommits
+  const unlogged: Uint8Array[] = []
   const inFlight: Promise<void>[] = []
   let count = 0
-  for await (const { writes: part } of sortedWrites(overlay, store)) {
-    for (let room = store.makeRoom(part.length); room; room = store.makeRoom(part.length)) await room
+  const pace = (): Promise<unknown> => store.io.scheduler.pace('preparing a large commit')
+  const log = async (): Promise<void> => {
+    for (const part of unlogged.splice(0)) {
+      for (let room = store.makeRoom(part.length); room; room = store.makeRoom(part.length)) await room
+      if (transaction.ended) return
+      count++
+      inFlight.push(store.addPart(part, id))
+      await (inFlight.length > knobs.commitPartsInFlight ? inFlight.shift() : pace())
+    }
+  }
+  for await (const { low, high, writes: part } of sortedWrites(overlay, store)) {
     if (transaction.ended) break
-    count++
     keptBytes += part.length
     if (!overlay.spilled || store.memory.used + keptBytes < store.memory.limit) kept?.push(part)
     else kept = undefined
-    inFlight.push(store.addPart(part, id))
-    await (inFlight.length > knobs.commitPartsInFlight
-      ? inFlight.shift()
-      : store.io.scheduler.pace('preparing a large commit'))
+    isDirect &&= isSegment(part)
+      ? transaction.isMade(low) && (await isVacant(store.engine, { start: low, end: successor(high) }))
+      : (writeSetBytes += part.length) <= pieceBytesOf(store)
+    isDirect &&= kept !== undefined
+    unlogged.push(part)
+    await (isDirect ? pace() : log())
   }
+  if (isDirect && unlogged.some(isSegment) && store.commitsDirectly)
+    return { count, parts: new UnloggedParts(unlogged) }
+  await log()
   return { count, parts: kept ?? store.readParts(id) }
 }

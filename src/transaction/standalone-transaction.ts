@@ -4,7 +4,7 @@ import { checkAppends, mayHaveAppended } from './appends.ts'
 import { addToWriteSet } from './buffer/overlay.ts'
 import { LocalTransaction } from './local-transaction.ts'
 import type { OwnedTransaction } from './owned-transaction.ts'
-import { addParts, type LoggedParts } from './parts.ts'
+import { addParts, type PreparedParts, UnloggedParts } from './parts.ts'
 import { ReadSet } from './read-set.ts'
 import type { StandaloneStore } from './standalone-store.ts'
 import { type ClaimPolicy, type LockPolicy, rowLockNotAvailable } from './transaction.ts'
@@ -13,7 +13,7 @@ import { checkLocks, checkReads } from './validation.ts'
 
 /** The work that a large commit does before its last, synchronous step. */
 interface Preparation {
-  logged: LoggedParts | undefined
+  logged: PreparedParts | undefined
   failure: { readonly error: unknown } | undefined
   promise: Promise<void>
 }
@@ -81,6 +81,7 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
   commit(): Step {
     if (this.state === 'committed') return END
     if (this.state === 'committing') return WAIT
+    if (this.#applyFailure !== undefined) throw this.#applyFailure
     assert(this.state === 'active', 'an aborted transaction cannot commit')
     const { store, overlay } = this
     if (overlay.empty) {
@@ -103,6 +104,12 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
     }
     this.#propose()
     return this.ended ? END : WAIT
+  }
+
+  /** The error of a direct commit that was applied as empty. */
+  get #applyFailure(): Error | undefined {
+    const parts = this.#preparation?.logged?.parts
+    return parts instanceof UnloggedParts ? parts.failure : undefined
   }
 
   rollback(): void {
@@ -157,7 +164,8 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
     this.state = 'committing'
     this.waitUntil(promise)
     const applied = (): void => {
-      this.finish('committed')
+      if (this.#applyFailure !== undefined) this.commitTimestamp = 0
+      this.finish(this.#applyFailure === undefined ? 'committed' : 'aborted')
       resolve()
     }
     try {

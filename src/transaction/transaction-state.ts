@@ -304,7 +304,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     this.#made.add(storage)
   }
 
-  protected isMade(key: Uint8Array): boolean {
+  isMade(key: Uint8Array): boolean {
     return this.#made?.has(storageOfKey(key)) === true
   }
 

@@ -6,6 +6,8 @@ export const storageKnobs = {
   deadSpans: fastPath(),
   /** A commit that would fill much of a memtable is added to level 0 as SSTables. */
   overlyingLoads: fastPath(),
+  /** On a standalone node, the SSTables of new storages bypass the log. */
+  directCommits: fastPath(),
   /** That share of a memtable. Smaller commits would cause more compactions than the memtable does. */
   minOverlyingShare: threshold(0.5, 0.001),
   /** Block size of an external sort's runs. */
@@ -128,4 +130,10 @@ export const storageKnobs = {
   level1Bytes: threshold(64 << 20, 1 << 16),
 }
 
-export const storageProbes = ['deadSpans', 'overlyingLoads', 'tombstoneScanYielded', 'workerMerges'] as const
+export const storageProbes = [
+  'deadSpans',
+  'directCommits',
+  'overlyingLoads',
+  'tombstoneScanYielded',
+  'workerMerges',
+] as const

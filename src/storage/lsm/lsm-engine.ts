@@ -12,6 +12,7 @@
 import { assert, DbError, knobs, maxTimestamp, type Step, type Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
 import type { Io, PeriodicTask } from '../../io/index.ts'
+import { diskFull } from '../ballast.ts'
 import { ColdStore, ColdStoreError } from '../cold/cold-store.ts'
 import { openDataDirectory, storeDirectory } from '../data-directory.ts'
 import { whenDescriptor } from '../descriptors.ts'
@@ -42,6 +43,7 @@ import type { Codec } from './codec.ts'
 import { flushMemtable } from './compaction/flush.ts'
 import { Compactor } from './compactor.ts'
 import { DeadSpans } from './dead-spans.ts'
+import { writeCommit } from './direct-commit.ts'
 import { deepestFree, excise } from './excise.ts'
 import type { Feed } from './feed.ts'
 import { LastWrites } from './last-writes.ts'
@@ -228,6 +230,36 @@ export class LsmEngine implements Engine {
     const install: LoadHost['install'] = (tables, vacant) => this.#install(tables, vacant, cancelled)
     const host = { io: this.#io, engine: this, set: this.#set, settings, arenas: this.#loadArenas, install }
     return new BulkLoad(host, timestamp, () => this.#closed || cancelled()).run(parts)
+  }
+
+  get commitsDirectly(): boolean {
+    return !this.#settings.holdFlush && !this.#settings.ballast?.full
+  }
+
+  commitDirectly(parts: readonly Uint8Array[], timestamp: Timestamp, { stream, index }: LogPosition): Promise<void> {
+    this.#checkNext(stream, index)
+    const host = { io: this.#io, set: this.#set, settings: this.#settings, arenas: this.#loadArenas }
+    return writeCommit(host, parts, timestamp, async ({ loaded, vacant, overlying }) => {
+      // The position covers all earlier entries. Waiting for free space would block the commits that make some.
+      if (!(await Promise.race([this.#flushAll().then(() => true), this.#diskFilled.promise]))) throw diskFull()
+      const age = this.#set.newFile()
+      this.#lastWrites.noteTables([...loaded, ...overlying])
+      const change = (version: Version): SetChange => {
+        const { removed, added } = excise(metasOf(version), vacant)
+        for (const meta of loaded) added.push({ level: loadLevel, meta })
+        for (const meta of overlying) added.push({ level: 0, meta: { ...meta, age } })
+        return { removed, added, positions: new Map([[stream, index]]) }
+      }
+      const installed = (): void => {
+        this.#dead.invalidate([...vacant, ...overlying])
+        this.#applied.set(stream, index)
+      }
+      await this.#set.edit(change, installed).catch((error: unknown) => {
+        // Renewing the manifest can fail after the edit is durable.
+        if (this.applied(stream) !== index) throw error
+      })
+      this.#compacting.runNow()
+    })
   }
 
   /** See `LoadHost.install`. */

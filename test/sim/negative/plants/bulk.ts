@@ -24,8 +24,24 @@ const ofRuns = plantsOf('test/sql/key-batches.test.ts', /a lock run stops/)
 const ofMerges = plantsOf('test/sql/set-writes.test.ts', /workers merge the entries/)
 const ofRanges = plantsOf('src/storage/sort/run-ranges.test.ts', /ranges of any size/)
 const ofOverlying = plantsOf('test/sql/set-writes.test.ts', /goes to level 0/)
+const ofCrashes = plantsOf('test/sim/transactions/direct-commits.test.ts', /a crash at any/)
+const ofFullDisks = plantsOf('test/sim/transactions/direct-commits.test.ts', /find no space/)
 
 export const bulkPlants: readonly Plant[] = [
+  ofCrashes(
+    'direct-commit-skips-flush',
+    "A direct commit's position covers earlier entries that are only in a memtable.",
+    'storage/lsm/lsm-engine.ts',
+    'this.#flushAll().then(() => true)',
+    'true',
+  ),
+  ofFullDisks(
+    'failed-direct-commit-acknowledged',
+    'A direct commit is acknowledged although its SSTables were not written.',
+    'transaction/sliced-apply.ts',
+    'parts.failure = error as DbError',
+    ';',
+  ),
   ofMerges(
     'duplicate-between-ranges',
     'A build accepts a duplicate whose entries two workers have read.',

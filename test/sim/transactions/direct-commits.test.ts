@@ -1,0 +1,118 @@
+/** A standalone node writes the entries of an index build once, as SSTables that bypass the log. */
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import { type Knobs, probeCounts, setKnobs } from '../../../src/base/index.ts'
+import { SimWorld } from '../../../src/testing/sim-world.ts'
+import { openSimulated } from '../backup/standalone.ts'
+
+const rows = 2000
+const schema = `create table item (id int primary key, code text); create table note (n int);
+  insert into item select i, md5(i::text) from generate_series(1, ${rows}) i`
+const build = 'create index by_code on item (code)'
+
+async function standalone(t: TestContext, knobs: Partial<Knobs> = {}) {
+  setKnobs({ largeCommitBytes: 8192, ...knobs })
+  t.after(() => setKnobs())
+  const world = new SimWorld(process.env.SEED ?? 1)
+  const disk = world.disk()
+  let io = world.node(disk)
+  let node = (await world.run(() => openSimulated(io, '/data')))!
+  /** Resolves to 'ok', an error's SQLSTATE, or undefined if the node crashes first. */
+  const run = (text: string) =>
+    world.run(
+      () =>
+        node.db.script(text).then(
+          () => 'ok',
+          (error) => error.sqlstate,
+        ),
+      () => io.dead,
+    )
+  const column = (text: string) => world.run(() => node.column(text))
+  assert.equal(await run(schema), 'ok')
+  await run('checkpoint')
+  probeCounts.clear()
+  return {
+    world,
+    disk,
+    run,
+    column,
+    db: () => node.db,
+    async crash() {
+      if (!io.dead) io.crash()
+      disk.onOperation = undefined
+      io = world.node(disk)
+      node = (await world.run(() => openSimulated(io, '/data')))!
+    },
+    /** Returns the number of rows that the index finds, or undefined if it does not exist. */
+    async indexedRows() {
+      if ((await column("select to_regclass('by_code')"))![0] === null) return undefined
+      await run('set enable_seqscan = off')
+      return (await column("select count(*)::int from item where code > ''"))![0]
+    },
+  }
+}
+
+for (const directCommits of [true, false])
+  test(`a build writes its entries ${directCommits ? 'once' : 'twice without direct commits'}`, async (t) => {
+    const { run, disk, indexedRows } = await standalone(t, { directCommits })
+    const written = { tables: 0, other: 0 }
+    disk.onOperation = ({ kind, path, length }) =>
+      void (kind === 'write' && (written[path.endsWith('.table') ? 'tables' : 'other'] += length))
+    await run(build)
+    await run('checkpoint')
+    assert.ok(written.tables > 32 * rows && written.tables < 80 * rows, JSON.stringify(written))
+    assert.equal(written.other < written.tables / 4, directCommits, JSON.stringify(written))
+    assert.equal(await indexedRows(), rows)
+  })
+
+test('a crash at any disk operation leaves the whole index or none, and every acknowledged commit', async (t) => {
+  const { run, column, disk, crash, indexedRows } = await standalone(t)
+  let lost = 0
+  for (let step = 1, ended: unknown; ended !== 'ok'; step++) {
+    await run('drop index if exists by_code')
+    await run('checkpoint')
+    await run('insert into note values (1)')
+    const last = disk.operations + step
+    disk.onOperation = ({ number }) => (number === last ? 'crash' : undefined)
+    ended = await run(build)
+    await crash()
+    const found = await indexedRows()
+    assert.ok(found === rows || (found === undefined && ended !== 'ok'), `${found} rows after step ${step}: ${ended}`)
+    assert.deepEqual(await column('select count(*)::int from note'), [step])
+    if (found === undefined) lost++
+  }
+  assert.ok(lost > 0 && probeCounts.has('directCommits'))
+})
+
+test('a build whose SSTables find no space fails, and later commits go on', async (t) => {
+  const { run, column, disk, crash, indexedRows } = await standalone(t)
+  const files = () => disk.paths().filter((path) => path.endsWith('.table'))
+  const before = files()
+  disk.onOperation = ({ kind, path }) => (kind === 'write' && path.endsWith('.table') ? 'disk_full' : undefined)
+  assert.equal(await run(`insert into note values (1); ${build}`), '53100')
+  disk.onOperation = undefined
+  assert.deepEqual(files(), before)
+  assert.equal(await indexedRows(), undefined)
+  assert.equal(await run('insert into note values (2)'), 'ok')
+  await crash()
+  assert.deepEqual([await indexedRows(), await column('table note')], [undefined, [2]])
+  await run(build)
+  assert.equal(await indexedRows(), rows)
+})
+
+test('two open builds on one table commit together, beside other commits, and survive a crash', async (t) => {
+  const { world, db, column, crash, indexedRows } = await standalone(t)
+  await world.run(async () => {
+    const [first, second] = [await db().begin(), await db().begin()]
+    await first.query(build)
+    await second.query('create index by_reverse on item (reverse(code))')
+    await first.query('insert into note values (1)')
+    await Promise.all([first.commit(), second.commit(), db().query('insert into note values (2)')])
+  })
+  assert.equal(probeCounts.get('directCommits'), 2)
+  await crash()
+  assert.equal(await indexedRows(), rows)
+  assert.deepEqual(await column("select count(*)::int from item where reverse(code) > ''"), [rows])
+  assert.deepEqual(await column("select count(*)::int from pg_indexes where tablename = 'item'"), [3])
+  assert.deepEqual(await column('select n from note order by n'), [1, 2])
+})

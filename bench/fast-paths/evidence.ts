@@ -48,6 +48,7 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
         deadSpans: 'head of a drained queue (directed)',
         postingLists: 'GIN build (directed)',
         directCommits: 'B-tree build (directed)',
+        indexOnlyCascades: 'cascading DELETE (directed)',
         keyBatches: 'cascading DELETE (directed)',
         overlyingLoads: 'UPDATE of all rows (directed)',
         bulkInsert: 'INSERT of many rows (directed)',

@@ -1,5 +1,7 @@
 /** The registry itself: each switch controls its fast path, and values reach threads. */
 import assert from 'node:assert/strict'
+import { mkdtempDisposable } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { test } from 'node:test'
 import { type Knobs, type Probe, parseKnobs, probeCounts } from '../../src/base/index.ts'
 import { replicationKnobs } from '../../src/base/knobs/replication.ts'
@@ -29,6 +31,9 @@ async function takenPaths(values: Knobs): Promise<Probe[]> {
     for (let i = 0; i < 2; i++) await db.query('table t')
     await using live = db.live('table t')
     await live.next()
+    await using directory = await mkdtempDisposable(`${tmpdir()}/lattice-`)
+    await using stored = await open(directory.path)
+    await stored.script('create table t as select md5(i::text) from generate_series(1, 500) i; create index on t (md5)')
   })
   return switches.filter((name) => probeCounts.has(name))
 }

@@ -1,10 +1,11 @@
 /** Batches of foreign key checks and lock runs leave the rows, errors and locks that the same work leaves row by row. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { knobs, setKnobs } from '../../src/base/index.ts'
+import { knobs, setKnobs, storageOfKey, WAIT } from '../../src/base/index.ts'
 import { LsmEngine } from '../../src/storage/lsm/lsm-engine.ts'
 import { simCluster } from '../../src/testing/index.ts'
 import { RowLocks } from '../../src/transaction/partitions/row-locks.ts'
+import { StandaloneTransaction } from '../../src/transaction/standalone-transaction.ts'
 import { until } from '../wait.ts'
 import { gateway, splitAround } from './gateway/placement.ts'
 import { reached, server } from './resources/server.ts'
@@ -151,6 +152,56 @@ test('a cascade and its checks make no seek per row', async (t) => {
   await s.admin.query('delete from box where id % 10 > 0')
   assert.ok(seeks.callCount() + scans.callCount() < 300, `${seeks.callCount()} seeks, ${scans.callCount()} scans`)
   assert.equal(await s.admin.one('select count(*)::int from part'), 500)
+})
+
+const leaves = `create table box (id int primary key); insert into box select generate_series(1, 40);
+  create table part (id int primary key, box int references box on delete cascade, body text); create index on part (box, id);
+  insert into part select g, g * 7 % 40 + 1 from generate_series(1, 400) g`
+
+test('a cascade into a table with no other index reads only that index', async (t) => {
+  await using s = await server(small)
+  await s.admin.query(leaves)
+  const storage = Number(await s.admin.one("select relfilenode from pg_class where relname = 'part'"))
+  const scans = t.mock.method(LsmEngine.prototype, 'cursor').mock
+  assert.equal(await reached('indexOnlyCascades', () => s.admin.query('delete from box where id > 10')), 1)
+  const ofRows = scans.calls.filter(({ arguments: [{ start }] }) => storageOfKey(start) === storage && start[4] === 1)
+  assert.equal(ofRows.length, 0)
+  await s.admin.query('set enable_seqscan = off')
+  for (const where of ['id > 0', 'box > 0'])
+    assert.equal(await s.admin.one(`select count(*)::int from part where ${where}`), 100)
+})
+
+test('a cascade reads its rows if they have large values, or have changed', async (t) => {
+  await using s = await server(small)
+  const other = await s.connect()
+  await s.admin.query(`${leaves}; set enable_seqscan = off`)
+  await s.admin.query('begin isolation level repeatable read; select from box')
+  await other.query('update part set body = 1 where id = 3')
+  assert.equal(await s.admin.one('delete from box'), '40001')
+  await s.admin.query('rollback')
+
+  // A child leaves its parent after the index scan, and before the batch locks it.
+  const { lockRow } = StandaloneTransaction.prototype
+  let moving: Promise<unknown> | undefined
+  const part = Number(await s.admin.one("select relfilenode from pg_class where relname = 'part'"))
+  const delayed = t.mock.method(
+    StandaloneTransaction.prototype,
+    'lockRow',
+    function (this: StandaloneTransaction, ...args: Parameters<typeof lockRow>) {
+      if (moving !== undefined || storageOfKey(args[0]) !== part) return lockRow.apply(this, args)
+      this.blocker = { ready: async () => void (await moving) }
+      moving = other.query('update part set box = 1 where id = 5')
+      return WAIT
+    },
+  )
+  await s.admin.query('delete from box where id > 30')
+  delayed.mock.restore()
+  assert.equal(await s.admin.one('select box from part where id = 5'), 1)
+
+  await s.admin.query(
+    "update part set body = (select string_agg(md5(g::text), '') from generate_series(1, 3000) g) where box = 2",
+  )
+  assert.equal(await reached('indexOnlyCascades', () => s.admin.query('delete from box')), 0)
 })
 
 test('batches and lock runs at a gateway, with split tables', async (t) => {

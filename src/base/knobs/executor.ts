@@ -4,6 +4,8 @@ import { fastPath, threshold } from './knob.ts'
 export const executorKnobs = {
   /** Consecutive foreign key checks and cascading deletes run as one sorted batch. */
   keyBatches: fastPath(),
+  /** A batch of cascades deletes children from their index entries alone. */
+  indexOnlyCascades: fastPath(),
   /** Fewer checks run one by one. */
   minKeyBatchChecks: threshold(64, 2, 1),
   /** The same where locks need requests. Prefetching takes fewer round trips, but more CPU. */
@@ -184,6 +186,7 @@ export const executorKnobs = {
 export const executorProbes = [
   'distinctParentChecks',
   'keyBatchAbandoned',
+  'indexOnlyCascades',
   'keyBatches',
   'lockRuns',
   'packedChecks',

@@ -22,3 +22,8 @@ export function settled<T>(value: T): Generator<Step, T, void> {
   shared.result.value = value
   return shared as unknown as Generator<Step, T, void>
 }
+
+/** Returns the result of steps that have already ended, or undefined if they have yet to run. */
+export function resultIfSettled<T>(steps: Generator<Step, T, void>): { readonly value: T } | undefined {
+  return (steps as unknown) === shared ? (shared.result as { value: T }) : undefined
+}

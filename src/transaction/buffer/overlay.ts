@@ -345,8 +345,9 @@ export class Overlay {
     const writes = this.#writesOf(storageOfKey(key))
     const { staged } = writes
     const length = keyLength + end - start
-    // The transaction may have built the index, or given a unique key to another row.
-    if (staged?.open !== undefined && !staged.hasNewKeys && writes.keys.find(key, 0, keyLength) < 0) {
+    // The transaction may have built the index, or given a unique key to another row. An entry that exists has no tombstone.
+    const isLiveEntry = value === undefined && !writes.hasValues
+    if (staged?.open !== undefined && !staged.hasNewKeys && (isLiveEntry || writes.keys.find(key, 0, keyLength) < 0)) {
       staged.open.add(key, keyLength, value ?? key, start, end, value === undefined ? deletionTag : 0)
       writes.hasValues ||= value !== undefined
       this.bytes += length

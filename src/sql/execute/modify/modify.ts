@@ -16,6 +16,7 @@ import { Lookahead, type LookaheadOptions } from '../lookahead.ts'
 import type { Computation } from '../operators/basic.ts'
 import { IndexScan } from '../scan/index-scan.ts'
 import { relationOf } from '../scan/scan.ts'
+import { resultIfSettled, settled } from '../settled.ts'
 import { requireRealRun } from '../speculation.ts'
 import { lockFound, type Recheck } from './lock-rows.ts'
 import { markMoved } from './moved-rows.ts'
@@ -69,6 +70,8 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
   readonly input: Operator
   readonly options: Options
   #running: Writing<boolean> | undefined
+  /** Set while it has yielded between reading a row and writing it. */
+  #hasRow = false
   #finished = false
   #count = 0
   /** The next RETURNING expression of a row that is written; past the last one when there is no such row. */
@@ -97,7 +100,7 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
   open(x: Execution): void {
     const { triggers } = this.options
     this.#running = triggers === undefined ? undefined : this.#begin(x, triggers)
-    this.#finished = false
+    this.#finished = this.#hasRow = false
     this.#returned = Number.POSITIVE_INFINITY
     if (x.tx.isRemote() && this.#rows === this.input && this.options.writer?.locks !== false) {
       const single = this.options.writer?.locksSeveralKeys
@@ -124,15 +127,17 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
     // A sub-query in RETURNING had to wait: the row is written, its answer is not finished.
     if (returning !== undefined && this.#returned < returning.length) return this.#answer(x, returning)
     for (;;) {
-      if (this.#running === undefined) {
+      if (this.#hasRow) {
+        this.#hasRow = false
+        this.#running = this.write(x)
+      } else if (this.#running === undefined) {
         if ((this.#count & 255) === 255 && isBacklogged(x)) return WAIT
         const step = this.#rows.next(x)
         if (step === END) this.#finish(x)
         if (step !== ROW) return step
-        if ((++this.#count & 255 & (x.pace - 1)) === 0 && x.spent) {
-          this.#running = this.write(x)
-          return YIELD
-        }
+        // The row stays in the registers.
+        this.#hasRow = (++this.#count & 255 & (x.pace - 1)) === 0 && x.spent
+        if (this.#hasRow) return YIELD
         this.#running = this.write(x)
       }
       const result = this.#running.next()
@@ -450,10 +455,33 @@ export class Delete extends Write<ChangeOptions> {
     return onlyRowLock(this.options, forUpdate)
   }
 
-  *write(x: Execution): Writing<boolean> {
+  /** Begins when it is called (../settled.ts). Most rows need no generator. */
+  write(x: Execution): Writing<boolean> {
     const { writer, key: keyRegister, recheck, rowRegisters, triggers, keeper, moves } = this.options
     const key: Uint8Array = x.r[keyRegister]
-    if (writer.locks && !(yield* lockFound(x, key, forUpdate, recheck))) return false
+    if (triggers !== undefined || keeper !== undefined || moves || !writer.locks) return this.#write(x, key)
+    const locking = lockFound(x, key, forUpdate, recheck)
+    const locked = resultIfSettled(locking)
+    if (locked === undefined) return this.#write(x, key, locking)
+    if (!locked.value || writer.wrote(x, key, 'deleted')) return settled(false)
+    const before = rowIn(x, rowRegisters)
+    this.noteVersion(x, 'old')
+    this.noteVersion(x, 'new', false)
+    const deleting = writer.delete(x, key, before)
+    if (resultIfSettled(deleting) === undefined) return this.#finishRow(x, deleting, before)
+    this.checkForeignKeys(x, before, undefined)
+    return settled(true)
+  }
+
+  *#finishRow(x: Execution, deleting: Writing, before: readonly Value[]): Writing<boolean> {
+    yield* deleting
+    this.checkForeignKeys(x, before, undefined)
+    return true
+  }
+
+  *#write(x: Execution, key: Uint8Array, locking?: Writing<boolean>): Writing<boolean> {
+    const { writer, recheck, rowRegisters, triggers, keeper, moves } = this.options
+    if (writer.locks && !(yield* locking ?? lockFound(x, key, forUpdate, recheck))) return false
     if (writer.wrote(x, key, 'deleted')) return false
     const before = rowIn(x, rowRegisters)
     this.noteVersion(x, 'old')

@@ -644,7 +644,7 @@ export class RowWriter {
   /** Deletes a row's entries, except those that `deleteEntries` waits for. @param goes the row is deleted too */
   #deleteEntries(x: Execution, key: Uint8Array, values: readonly Value[], goes = true): void {
     const { indexes, unordered, exclusions } = this.options
-    const isFirst = goes && indexes.length > 0 && isUnwritten(x, key)
+    const isFirst = goes && indexes.length > 0 && (!x.tx.overlay.hasValues(storageOfKey(key)) || isUnwritten(x, key))
     for (let i = 0; i < indexes.length; i++)
       if (!indexes[i].access.info.build && this.writeEntryKey(x, indexes[i], values, key, 0, key.length) >= 0)
         x.tx.delete(this.entryKey.buffer, this.entryKey.length, isFirst)

@@ -24,10 +24,25 @@ const ofRuns = plantsOf('test/sql/key-batches.test.ts', /a lock run stops/)
 const ofMerges = plantsOf('test/sql/set-writes.test.ts', /workers merge the entries/)
 const ofRanges = plantsOf('src/storage/sort/run-ranges.test.ts', /ranges of any size/)
 const ofOverlying = plantsOf('test/sql/set-writes.test.ts', /goes to level 0/)
+const ofIndexOnly = plantsOf('test/sql/key-batches.test.ts', /a cascade reads its rows/)
 const ofCrashes = plantsOf('test/sim/transactions/direct-commits.test.ts', /a crash at any/)
 const ofFullDisks = plantsOf('test/sim/transactions/direct-commits.test.ts', /find no space/)
 
 export const bulkPlants: readonly Plant[] = [
+  ofIndexOnly(
+    'cascade-deletes-moved-child',
+    'An index-only cascade deletes a child that left its parent before it was locked.',
+    'sql/execute/constraints/index-only-cascade.ts',
+    '!x.tx.store.isLatest(x.tx.snapshot, storage) || ',
+    '',
+  ),
+  ofIndexOnly(
+    'cascade-leaves-large-values',
+    'An index-only cascade deletes rows that have out-of-line values.',
+    'sql/execute/constraints/index-only-cascade.ts',
+    'return step !== END',
+    'return false',
+  ),
   ofCrashes(
     'direct-commit-skips-flush',
     "A direct commit's position covers earlier entries that are only in a memtable.",

@@ -42,9 +42,15 @@ export function writeIncluded(
       out.reset()
       return
     }
-    out.buffer.writeUInt16BE(out.length - at - 2, at)
+    setLength(out, at)
   }
-  out.buffer.writeUInt16BE(out.length - headerBytes, 1)
+  setLength(out, 1)
+}
+
+/** Fills in a u16 with the number of bytes that follow it. */
+function setLength({ buffer, length }: ByteWriter, at: number): void {
+  buffer[at] = (length - at - 2) >>> 8
+  buffer[at + 1] = length - at - 2
 }
 
 /** Decodes the cells into their registers. It skips those whose register is -1. */

@@ -149,6 +149,7 @@ export class SortedBuild implements EntrySink {
           values[column - 1] = access.read(column, bytes, view, start)
         else {
           slice.bytes = bytes
+          slice.words = slab
           values[column - 1] = current.locate(positions[column - 1], view, start, slice) ? slice : null
         }
       }

@@ -101,7 +101,7 @@ export class KeyBatch {
 
   *#run(): Writing<boolean> {
     const x = this.#x
-    const groups = this.#group()
+    const groups = yield* this.#group()
     const cascades = groups.filter(({ check }) => check.kind === 'cascade')
     // The order of the checks matters if two of them can meet at one row.
     if (cascades.length > 0 && groups.some(({ check }) => check.kind === 'parent')) return false
@@ -140,10 +140,11 @@ export class KeyBatch {
   }
 
   /** Leaves out the keys that a NULL exempts. */
-  #group(): Group[] {
+  *#group(): Writing<Group[]> {
     const groups: Group[] = []
     const checks = this.#checks
     for (let i = 0; i < checks.length; i++) {
+      if (this.#x.tick()) yield YIELD
       const { batched: check, values } = checks[i]
       const { constraint, table, kind } = check
       const { length } = constraint.columns

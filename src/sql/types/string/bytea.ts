@@ -159,7 +159,7 @@ export class UuidType extends BaseType {
   }
 
   encode(value: string | ValueSlice, out: ByteWriter): void {
-    if (typeof value !== 'string') return out.range(value.bytes, value.start, value.end)
+    if (typeof value !== 'string') return value.copyTo(out)
     out.reserve(16)
     const { buffer, length } = out
     for (let i = 0; i < 16; i++) {

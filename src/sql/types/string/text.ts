@@ -34,7 +34,7 @@ export class TextType extends BaseType {
 
   encode(value: string | ValueSlice, out: ByteWriter): void {
     if (typeof value === 'string') out.utf8(value)
-    else out.range(value.bytes, value.start, value.end)
+    else value.copyTo(out)
   }
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): string {
@@ -56,7 +56,7 @@ export class TextType extends BaseType {
 
   override encodeKey(value: string | ValueSlice, out: ByteWriter): void {
     if (typeof value === 'string') return keyText(value, out)
-    out.range(value.bytes, value.start, value.end)
+    value.copyTo(out)
     out.u8(0)
   }
 

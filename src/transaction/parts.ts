@@ -11,22 +11,8 @@ import { knobs, successor } from '../base/index.ts'
 import type { Parts } from '../replication/index.ts'
 import { isSegment, isVacant } from '../storage/index.ts'
 import { pieceBytesOf, sortedWrites } from './buffer/sorted-writes.ts'
+import { UnloggedParts } from './sliced-apply.ts'
 import type { StandaloneTransaction } from './standalone-transaction.ts'
-
-/** The parts of a direct commit. */
-export class UnloggedParts {
-  readonly all: readonly Uint8Array[]
-  /** Set if the SSTables could not be written, so that the entry was applied as empty. */
-  failure: Error | undefined
-
-  constructor(all: readonly Uint8Array[]) {
-    this.all = all
-  }
-
-  [Symbol.iterator](): Iterator<Uint8Array> {
-    return this.all.values()
-  }
-}
 
 export interface PreparedParts {
   /** The number of parts in the log. */

@@ -5,7 +5,6 @@ import type { Io } from '../io/index.ts'
 import type { Parts } from '../replication/index.ts'
 import { type Engine, type LogPosition, writeSetOf } from '../storage/index.ts'
 import type { RecentWrites } from './feed/recent-writes.ts'
-import type { UnloggedParts } from './parts.ts'
 
 export interface ApplyTarget extends LogPosition {
   readonly engine: Engine
@@ -58,6 +57,21 @@ export async function applyInSlices(
   task.add(last)
   task.step(1)
   return task.step(Number.MAX_SAFE_INTEGER)
+}
+
+/** The parts of a direct commit. */
+export class UnloggedParts {
+  readonly all: readonly Uint8Array[]
+  /** Set if the SSTables could not be written, so that the entry was applied as empty. */
+  failure: Error | undefined
+
+  constructor(all: readonly Uint8Array[]) {
+    this.all = all
+  }
+
+  [Symbol.iterator](): Iterator<Uint8Array> {
+    return this.all.values()
+  }
 }
 
 /** As `applyInSlices`, for a direct commit (parts.ts). If its SSTables cannot be written, it applies an empty entry as a replay would. */

@@ -247,7 +247,7 @@ export class LsmEngine implements Engine {
       const change = (version: Version): SetChange => {
         const { removed, added } = excise(metasOf(version), vacant)
         for (const meta of loaded) added.push({ level: loadLevel, meta })
-        for (const meta of overlying) added.push({ level: 0, meta: { ...meta, age } })
+        for (const table of overlying) added.push({ level: 0, meta: { ...table, age } })
         return { removed, added, positions: new Map([[stream, index]]) }
       }
       const installed = (): void => {

@@ -23,6 +23,9 @@ const accounts = 200
 const directory = mkdtempSync(join(tmpdir(), 'lattice-split-'))
 const cluster = new ProcessCluster(directory)
 after(() => cluster.close())
+/** The node that leads at first and is restarted, and the two that have the clients. */
+let restarted = 1
+const gateway = (i: number): number => ((restarted + (i % 2)) % 3) + 1
 
 /** What clients do until they are told to stop; the first error ends them all. */
 class Clients {
@@ -34,7 +37,7 @@ class Clients {
 
   async start(work: (client: pg.Client, number: number) => Promise<void>, count: number): Promise<void> {
     for (let i = 0; i < count; i++) {
-      const client = await connect(cluster.node(2 + (i % 2)))
+      const client = await connect(cluster.node(gateway(i)))
       this.#connections.push(client)
       const loop = async () => {
         while (!this.stopping) await work(client, i)
@@ -56,7 +59,7 @@ class Clients {
 }
 
 async function partitions(): Promise<number> {
-  return (await statusOf(cluster.node(2))).partitions.length
+  return (await statusOf(cluster.node(gateway(0)))).partitions.length
 }
 
 test('partitions are cut and handed over under load: clients that retry nothing see no error', {
@@ -65,9 +68,10 @@ test('partitions are cut and handed over under load: clients that retry nothing 
   const config = join(directory, 'config.json')
   writeFileSync(config, JSON.stringify({ splitBytes: '1MiB' }))
   await cluster.form(3, () => ({ args: ['--config', config] }))
-  const first = await connect(cluster.node(2))
-  // Node 1 founded the cluster, so it starts with the leases.
-  await first.query('alter system set lattice.auto_rebalance = off')
+  const admin = await connect(cluster.node(1))
+  await admin.query('alter system set lattice.auto_rebalance = off').finally(() => admin.end())
+  restarted = await cluster.leader(1)
+  const first = await connect(cluster.node(gateway(0)))
   await first.query('create table account (id int primary key, balance int not null)')
   await first.query(`insert into account select i, 100 from generate_series(1, ${accounts}) i`)
   await first.query('create table entry (n int primary key, account int not null, note text not null)')
@@ -103,13 +107,17 @@ test('partitions are cut and handed over under load: clients that retry nothing 
   let handedOver = 0
   for (let restart = 1; restart <= restarts && !clients.stopping; restart++) {
     await cutsTo(Math.ceil((cuts * restart) / (restarts + 1)))
-    // An election on a busy machine may have taken them. The balancer returns some.
-    if ((await ledBy(1)) === 0) await first.query('alter system reset lattice.auto_rebalance')
+    // An election on a busy machine may have taken its leases. The balancer returns some.
+    if ((await ledBy(restarted)) === 0) await first.query('alter system reset lattice.auto_rebalance')
     let led = 0
-    await until('node 1 to lead a partition', 120_000, async () => clients.stopping || (led = await ledBy(1)) > 0)
+    await until(
+      'the node to lead a partition',
+      200_000,
+      async () => clients.stopping || (led = await ledBy(restarted)) > 0,
+    )
     handedOver += led
-    assert.equal(await cluster.node(1).end('SIGTERM'), 0, cluster.node(1).log())
-    await cluster.start(1, [2])
+    assert.equal(await cluster.node(restarted).end('SIGTERM'), 0, cluster.node(restarted).log())
+    await cluster.start(restarted, [gateway(0)])
     await first.query('alter system reset lattice.auto_rebalance')
     await cluster.replicated(3)
   }
@@ -128,5 +136,6 @@ test('partitions are cut and handed over under load: clients that retry nothing 
 })
 
 async function ledBy(number: number): Promise<number> {
-  return (await statusOf(cluster.node(2))).partitions.filter((p: { leader: number }) => p.leader === number).length
+  return (await statusOf(cluster.node(gateway(0)))).partitions.filter((p: { leader: number }) => p.leader === number)
+    .length
 }

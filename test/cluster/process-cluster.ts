@@ -19,6 +19,7 @@ export interface NodeOptions {
   readonly advertise?: (listens: number) => Promise<number>
   readonly data?: string
   readonly launcher?: string
+  readonly env?: NodeJS.ProcessEnv
 }
 
 const readyMs = 90_000
@@ -80,6 +81,7 @@ export class ProcessCluster {
       host: options.host,
       under: options.under,
       launcher: options.launcher,
+      env: options.env,
       pgPort,
       args: [
         '--peer',

@@ -167,6 +167,24 @@ for (const [kind, query] of [
       assert.ok(wideRows <= 30, `${wideRows} rows`)
     }))
 
+for (const [kind, query] of [
+  ['a function', 'select id, body from t where twice(code) = 14'],
+  ['a pattern, in a range of keys', "select body from t where id between 4 and 300 and sku like '%10007'"],
+])
+  test(`wide columns are decoded after a filter with ${kind}`, () =>
+    atEachSize(async () => {
+      const { wideRows } = await workOf(async () => assert.equal((await rowsOf(query))[0].at(-1), 'common w1'))
+      assert.ok(wideRows <= 3, `${wideRows} rows`)
+    }))
+
+test('a row of a tiny table is found by its key, without a scan', async () => {
+  await db.query('create table tiny (id int primary key, n int); insert into tiny values (1, 0), (2, 0); analyze tiny')
+  const update = () => db.query('update tiny set n = n + 1 where id = $1', [1])
+  await update()
+  const { entries, seeks } = await workOf(update)
+  assert.deepEqual([entries, seeks], [0, 0])
+})
+
 test('an update leaves alone the indexes and generated columns whose inputs stay', () =>
   atEachSize(async (size) => {
     const update = (set: string) => workOf(() => db.query(`update t set ${set} where id > ${size - 100}`))

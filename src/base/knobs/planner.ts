@@ -22,7 +22,7 @@ export const plannerKnobs = {
   skipScan: fastPath(),
   /** Table partitions that cannot match are not read. */
   partitionPruning: fastPath(),
-  /** Wide columns are fetched after a sort and its limit. */
+  /** Wide columns are fetched after a sort and its limit, and decoded after a scan's filter. */
   lateColumns: fastPath(),
   /** LIMIT reaches the scans below window functions and UNION ALL. */
   limitPushdown: fastPath(),
@@ -172,6 +172,7 @@ export const plannerProbes = [
   'skipScan',
   'partitionPruning',
   'lateColumns',
+  'testedColumnsFirst',
   'limitPushdown',
   'minMaxByIndex',
   'batchExecution',

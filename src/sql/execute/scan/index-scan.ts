@@ -143,7 +143,7 @@ export class IndexScan extends BatchedScan {
       this.held = filterSuspends
       const pass = filter(x)
       this.held = false
-      if (pass === true) return ROW
+      if (pass === true) return this.passed(x)
     }
   }
 
@@ -305,7 +305,7 @@ export class IndexScan extends BatchedScan {
         if (step !== ROW) return step
       }
       if (this.options.index === undefined) {
-        this.load(x, this.at++)
+        this.loadToTest(x, this.at++)
         return ROW
       }
       const { batch } = this

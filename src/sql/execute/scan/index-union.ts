@@ -3,6 +3,7 @@
  * apart by their keys.
  */
 import { ROW, type Step } from '../../../base/index.ts'
+import { keyText } from '../../../transaction/index.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { Concatenation } from '../prefetch.ts'
 
@@ -44,7 +45,7 @@ export class IndexUnion extends Operator {
   }
   #isNew(x: Execution): boolean {
     const bytes: Uint8Array = x.r[this.key]
-    const key = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
+    const key = keyText(bytes, 0, bytes.length)
     if (this.#seen.has(key)) return false
     this.#seen.add(key)
     this.#bytes += 64 + key.length
@@ -54,7 +55,7 @@ export class IndexUnion extends Operator {
   #forget(x: Execution): void {
     x.shrink(this.#bytes)
     this.#bytes = 0
-    this.#seen = new Set()
+    if (this.#seen.size > 0) this.#seen = new Set()
   }
   close(x: Execution): void {
     this.#rows.close(x)

@@ -7,7 +7,7 @@
  * Not here: scans of key ranges (index-scan.ts).
  */
 
-import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { DbError, END, knobs, probe, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { copyOf, OutOfLine } from '../../../encoding/index.ts'
 import type { ColumnBlock, EngineCursor, EntryBatch, Slab, Span } from '../../../storage/index.ts'
 import { batchCapacity, gathered } from '../../../transaction/index.ts'
@@ -217,6 +217,10 @@ export abstract class BatchedScan extends TableScan {
   #values: readonly Value[] | undefined
   /** For rows that have passed the whole filter: it leaves out the columns that only the filter reads. */
   #passedDecoder: RowDecoder | undefined
+  /** The filter's columns and the others. Null if rows are decoded in one go. */
+  #halves: readonly [tested: RowDecoder, rest: RowDecoder] | null | undefined
+  /** The row of the batch that has only the filter's columns in the registers, or -1. */
+  #halfLoaded = -1
 
   /** Brings the next batch. See `EngineCursor.next` for `acceptsColumns`. */
   abstract fill(x: Execution, acceptsColumns?: boolean): Step
@@ -239,6 +243,37 @@ export abstract class BatchedScan extends TableScan {
     this.#block = undefined
     this.selects = batch !== undefined && batch.tests.length > 0 && batch.open(x)
     this.held = false
+    this.#halfLoaded = -1
+  }
+
+  /** Splitting pays if a rejected row would allocate a value or a copy of its key. */
+  #splitDecoder(): readonly [RowDecoder, RowDecoder] | null {
+    const { access, filter, filterUses, registers, remote } = this.options
+    if (!knobs.lateColumns || filter === undefined || remote?.gathers) return null
+    if ([...registers].some(([column, register]) => column <= 0 && filterUses.has(register))) return null
+    const decoded = this.decoder!.registers
+    const rest = this.decoderOf(new Set(decoded.filter((register) => !filterUses.has(register))))
+    if (this.keyRegister() < 0 && !rest.columns.some((n) => access.types[n - 1].storage === 'bytes')) return null
+    probe('testedColumnsFirst')
+    return [this.decoderOf(new Set(decoded.filter((register) => filterUses.has(register)))), rest]
+  }
+
+  /** As `load`, but only the filter's columns may be set until `passed` is called. */
+  protected loadToTest(x: Execution, i: number): void {
+    if (this.#halves === undefined) this.#halves = this.#splitDecoder()
+    const halves = this.#halves
+    if (halves === null) return this.load(x, i)
+    const { batch } = this
+    const slab = batch.slabs[batch.slab[i]]
+    halves[0].decode(x.r, slab.bytes, slab.view, batch.valueStart[i])
+    this.#halfLoaded = i
+  }
+
+  /** Completes the row that has passed the filter. Returns ROW. */
+  protected passed(x: Execution): Step {
+    if (this.#halfLoaded >= 0) this.load(x, this.#halfLoaded, this.#halves![1])
+    this.#halfLoaded = -1
+    return ROW
   }
 
   /** Rows for `next`: as many of the batch as may pass between two looks at the clock, or of the next one. */
@@ -280,16 +315,17 @@ export abstract class BatchedScan extends TableScan {
           if (step !== ROW) return step
         }
         const row = batch!.rows[this.at]
+        this.#halfLoaded = -1
         if (this.#values !== undefined) this.#loadValues(x, this.#values)
         else if (whole && row >= 0) this.load(x, row, (this.#passedDecoder ??= this.#decoderOfPassed()))
-        else this.load(x, row < 0 ? ~row : row)
+        else this.loadToTest(x, row < 0 ? ~row : row)
         this.at++
         if (this.gathered !== undefined || (whole && row >= 0)) return ROW
       }
       this.held = filterSuspends
       const pass = filter === undefined || filter(x)
       this.held = false
-      if (pass === true) return ROW
+      if (pass === true) return this.passed(x)
     }
   }
 
@@ -361,13 +397,13 @@ export class SeqScan extends BatchedScan {
           const step = this.refill(x)
           if (step !== ROW) return step
         }
-        this.load(x, this.at++)
+        this.loadToTest(x, this.at++)
       }
       if (filter === undefined || this.gathered !== undefined) return ROW
       this.held = suspends
       const pass = filter(x)
       this.held = false
-      if (pass === true) return ROW
+      if (pass === true) return this.passed(x)
     }
   }
 

@@ -31,7 +31,7 @@ import type { PlanScope } from '../scope.ts'
 import { exclusionPaths } from './exclusion-path.ts'
 import { withInlinedConditions } from './inlined-conditions.ts'
 import { intersectionPath, type KeyPath } from './intersection-path.ts'
-import { atLeast, boundsOf, compileBound, implied } from './key-bounds.ts'
+import { atLeast, boundsOf, compileBound, equal, implied } from './key-bounds.ts'
 import { replacedScan } from './replaced-path.ts'
 import { countIfBuilt, countScans } from './scan-counts.ts'
 import { unionPath } from './union-path.ts'
@@ -144,7 +144,7 @@ function wholeTablePaths(
   out.push(...indexPaths(implying === usable ? request : { ...request, conditions: implying }))
   const intersection = intersectionPath(request, out)
   if (intersection !== undefined) out.push(intersection)
-  if (out.length > 1 && isPageAfterKey(rel, access, usable)) out.shift()
+  if (out.length > 1 && (isPageAfterKey(rel, access, usable) || isKeyLookup(rel, access, usable))) out.shift()
   for (const c of usable) {
     const path = unionPath(rel, c, usable, rows, (chosen) => {
       const ways = indexPaths({ rel, access, conditions: chosen, total, rows: total })
@@ -153,6 +153,16 @@ function wholeTablePaths(
     if (path !== undefined) out.push(path)
   }
   return out
+}
+
+/** Whether the whole primary key is given. A scan of even two rows costs more: it steps over the versions of hot ones. */
+function isKeyLookup(rel: Rel, { primary, keyColumns }: TableAccess, conditions: readonly Condition[]): boolean {
+  if (primary === undefined || rel.scope.builder.penalty('indexscan') > 0) return false
+  return keyColumns.every((column) =>
+    conditions.some(
+      (c) => c.rels.size === 1 && boundsOf(rel, c, { column }).some(({ strategy }) => strategy === equal),
+    ),
+  )
 }
 
 /** Whether the query wants some rows above a primary key. A whole scan would read all lower keys first. */

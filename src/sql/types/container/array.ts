@@ -49,8 +49,19 @@ export function arrayOf(elementOid: number, items: readonly Value[]): SqlArray {
 export const maxArrayItems = 134217727
 export const maxDimensions = 6
 
+/** Recognizes most items that need no quotes, without a regular expression. */
+function isWord(text: string, delimiter: string): boolean {
+  const separator = delimiter.charCodeAt(0)
+  for (let i = 0; i < text.length; i++) {
+    const code = text.charCodeAt(i)
+    if (code <= 0x22 || code === 0x5c || code >= 0x7b || code === separator) return false
+  }
+  return text !== '' && (text.length !== 4 || (text.charCodeAt(0) | 0x20) !== 0x6e)
+}
+
 /** Whether an item must be quoted: it is empty, the word NULL, or has a character that means something. */
 function quoted(text: string, delimiter: string): string {
+  if (isWord(text, delimiter)) return text
   if (text !== '' && !/[ \t-\r{}"\\]/.test(text) && !text.includes(delimiter) && !/^null$/i.test(text)) return text
   return `"${text.replace(/["\\]/g, '\\$&')}"`
 }

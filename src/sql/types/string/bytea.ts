@@ -134,7 +134,7 @@ function parseUsualUuid(text: string): string | undefined {
     uuidText[place] = hexCodes[hexValues[code]]
     changed |= uuidText[place] ^ code
   }
-  return changed === 0 ? text : Buffer.prototype.latin1Slice.call(uuidText, 0, 36)
+  return changed === 0 ? text : String.fromCharCode.apply(null, uuidText)
 }
 
 /** uuid: 36 characters, lower case; 16 bytes when stored. */
@@ -176,7 +176,7 @@ export class UuidType extends BaseType {
       codes[uuidPlaces[i]] = hexCodes[bytes[start + i] >> 4]
       codes[uuidPlaces[i] + 1] = hexCodes[bytes[start + i] & 15]
     }
-    return Buffer.prototype.latin1Slice.call(codes, 0, 36)
+    return String.fromCharCode.apply(null, codes)
   }
 
   override compare(a: string, b: string): number {
@@ -193,7 +193,7 @@ export class UuidType extends BaseType {
 }
 
 /** A decoded UUID is put together here, so that it is one flat string: concatenated ones are slow to hash and compare. */
-const uuidText = new Uint8Array(36).fill(0x2d)
+const uuidText = Array.from({ length: 36 }, () => 0x2d)
 const uuidPlaces = Uint8Array.of(0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34)
 const hexCodes = Uint8Array.from('0123456789abcdef', (digit) => digit.charCodeAt(0))
 

@@ -216,6 +216,8 @@ function bindInserted(
   })
   for (const [column, value] of written.view?.defaults ?? []) {
     if (columns.includes(column.number)) continue
+    checkAssignable(column, overriding)
+    if (column.identity !== undefined && overriding === 'user') continue
     columns.push(column.number)
     values.push(assign(scope.context, column, value))
   }

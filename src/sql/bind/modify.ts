@@ -246,6 +246,8 @@ export function bindInsert(context: BindContext, parent: QueryScope | undefined,
   // A view's own defaults come before the table's.
   for (const [column, value] of view?.defaults ?? []) {
     if (used.includes(column.number)) continue
+    // Earlier releases accepted a view's default for stored and identity columns.
+    if (column.virtual) checkAssignable(column, overriding)
     used.push(column.number)
     targets.push({ expr: assign(context, column, value), name: column.name, junk: false })
   }
@@ -583,12 +585,21 @@ export function bindAssignments(scope: QueryScope, written: Written, nodes: read
     const at = columns.indexOf(column.number)
     if (at >= 0 && !res.indirection)
       throw new DbError('syntax_error', `multiple assignments to same column "${res.name}"`)
-    checkUpdatable(column, value === 'default')
+    // DEFAULT is the view's, which is a value for the table. Earlier releases accepted it in an UPDATE of other columns.
+    const takesViewDefault = written.view !== undefined && (column.virtual || scope.isMerge)
+    checkUpdatable(column, value === 'default' && !takesViewDefault)
     if (value === 'default') {
       if (res.indirection) throw noDefault(scope, { ResTarget: res } as Node)
       if (column.generated !== undefined) return
       columns.push(column.number)
-      values.push(defaultWritten(scope.context, written, column))
+      const isNull = takesViewDefault && !written.view!.defaults.has(column)
+      values.push(
+        defaultWritten(
+          scope.context,
+          written,
+          isNull ? { ...column, default: undefined, identitySequence: undefined } : column,
+        ),
+      )
       return
     }
     if (res.indirection) {

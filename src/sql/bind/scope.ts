@@ -530,6 +530,10 @@ const systemColumns: Readonly<Record<string, { number: number; type: number }>> 
   tableoid: { number: -6, type: 26 },
 }
 
+export function isSystemColumn(name: string): boolean {
+  return name === 'ctid' || Object.hasOwn(systemColumns, name)
+}
+
 /** A column that every table has; undefined when there is none of the name. */
 export function systemColumn(name: string, entry: number, up: number): Expr | undefined {
   if (name === 'ctid') {

@@ -254,7 +254,7 @@ export function describeRelation(session: DdlContext, r: RelationDescriptor): st
  * Tables that inherit from a relation and views that read it, those of theirs, and so on, by what each depends on. The
  * newest is followed first, as in PostgreSQL, which says what is listed as depending on what.
  */
-function relationsAbove(session: DdlContext, relation: RelationDescriptor): Map<number, Dependent> {
+export function relationsAbove(session: DdlContext, relation: RelationDescriptor): Map<number, Dependent> {
   const seen = new Set([relation.oid])
   const out: [number, Dependent][] = []
   const visit = (below: RelationDescriptor): void => {

@@ -125,5 +125,6 @@ function codeOf(message: string): ErrorCode {
     return 'feature_not_supported'
   if (/window function|frame (start|end)/.test(message)) return 'windowing_error'
   if (/invalid byte sequence|null character not permitted/.test(message)) return 'character_not_in_repertoire'
+  if (message.startsWith('unrecognized JSON encoding')) return 'invalid_parameter_value'
   return 'syntax_error'
 }

@@ -71,6 +71,17 @@ const domainConstraints = /^CONSTR_(NULL|NOTNULL|DEFAULT|CHECK)$/
 /** Their names have the table as a further part. */
 const tableMembers = /^OBJECT_(COLUMN|TRIGGER|RULE|POLICY|TABCONSTRAINT)$/
 
+/** Throws PostgreSQL's error for an attribute that only a table's constraint can have. */
+function isDomainConstraint({ contype, is_no_inherit }: NodeOf<'Constraint'>): boolean {
+  if (contype!.endsWith('ENFORCED'))
+    throw new DbError('invalid_object_definition', 'specifying constraint enforceability not supported for domains')
+  if (is_no_inherit) {
+    const kind = contype === 'CONSTR_CHECK' ? 'check' : 'not-null'
+    throw new DbError('invalid_object_definition', `${kind} constraints for domains cannot be marked NO INHERIT`)
+  }
+  return domainConstraints.test(contype!)
+}
+
 function objectName(object: Node | undefined, type: string | undefined, database: string | undefined): string | false {
   const parts = all('List', [object])[0]?.items
   return qualified(tableMembers.test(type!) ? parts?.slice(0, -1) : parts, database)
@@ -102,9 +113,7 @@ export const restrictions: { readonly [Type in KeysOf<Node>]?: Restriction<NodeO
     return starred ? `${starred} with *` : anyOf(options, ['default', 'on_error', 'reject_limit', 'log_verbosity'])
   },
   CreateDomainStmt: ({ constraints, domainname }, database) =>
-    all('Constraint', constraints).some(
-      ({ contype, is_no_inherit }) => is_no_inherit || !domainConstraints.test(contype!),
-    )
+    !all('Constraint', constraints).every(isDomainConstraint)
       ? 'a domain constraint other than CHECK and NOT NULL'
       : qualified(domainname, database),
   CreateEnumStmt: ({ typeName }, database) => qualified(typeName, database),

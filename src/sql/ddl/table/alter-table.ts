@@ -7,7 +7,6 @@ import { domainDefault } from '../../bind/modify.ts'
 import { columnsOf } from '../../bind/scope.ts'
 import type { Column, Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { declaredType } from '../../catalog/index-traits.ts'
-import { inheritsFrom } from '../../catalog/inheritance.ts'
 import { requireCapability, supports } from '../../catalog/table-traits.ts'
 import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
 import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
@@ -15,7 +14,7 @@ import type { Expr } from '../../query.ts'
 import { evaluate } from '../../session/statements/execute-arguments.ts'
 import { plainContext, type StorageKind } from '../../types/type.ts'
 import { giveRelation } from '../access/ownership.ts'
-import { policiesReading, policyWords, removePolicy } from '../access/policies.ts'
+import { removePolicy } from '../access/policies.ts'
 import { requireNewOwner } from '../access/privileges.ts'
 import { roleOf } from '../access/roles.ts'
 import {
@@ -29,26 +28,18 @@ import {
   openRelation,
   queueForForeignKeys,
 } from '../context.ts'
-import {
-  describeRelation,
-  dropIndex,
-  dropRelation,
-  requireCascade,
-  sequencesOf,
-  usersOfSequences,
-  viewsOver,
-  viewsReading,
-} from '../drop.ts'
+import { describeRelation, dropIndex, dropRelation, requireCascade, viewsOver } from '../drop.ts'
 import { containsNull, isEmpty, rewriteTable } from '../index/indexes.ts'
-import { publicationsUsing, removeFromPublication, requireNoMember } from '../publication/publication-dependents.ts'
-import { bodiesUsing, withReaders } from '../routine/function-dependents.ts'
-import { enableRule, removeRule, rulesUsing, ruleWords } from '../routine/rules.ts'
+import { removeFromPublication, requireNoMember } from '../publication/publication-dependents.ts'
+import { withReaders } from '../routine/function-dependents.ts'
+import { enableRule, removeRule } from '../routine/rules.ts'
 import { enableTriggers, removeTrigger } from '../routine/triggers.ts'
 import { alterSequence } from '../sequences.ts'
 import { changedOptions, kindOf } from '../storage-parameters.ts'
 import { hooksOf, interceptAlter, tableDefiners } from '../table-hooks.ts'
 import { alterConstraint } from './alter-constraint.ts'
-import { alterTypes, checkForeignKeys, readsColumn } from './column-type.ts'
+import { columnDependents, columnsOfKey } from './column-dependents.ts'
+import { alterTypes, checkForeignKeys } from './column-type.ts'
 import {
   bindDefault,
   bindGenerated,
@@ -88,7 +79,7 @@ import {
   sparesParts,
 } from './partitions.ts'
 import { withoutStatisticsOf } from './statistics.ts'
-import { holdersWithField, refuseSelfHolding, renewHolders, viewsOfField, withoutField } from './stored-rows.ts'
+import { holdersWithField, refuseSelfHolding, renewHolders, requireNoHolders, withoutField } from './stored-rows.ts'
 import { checkRows, recompute } from './table-rewrite.ts'
 import { mergeAttributes } from './tables.ts'
 import { addType, refuseTyped, removeType, tablesChangedWith } from './typed-tables.ts'
@@ -199,6 +190,7 @@ const ofTables: Readonly<Record<string, string>> = {
   AT_AddConstraint: 'ADD CONSTRAINT',
   AT_DropConstraint: 'DROP CONSTRAINT',
   AT_AddIdentity: 'ALTER COLUMN ... ADD IDENTITY',
+  AT_SetExpression: 'ALTER COLUMN ... SET EXPRESSION',
 }
 const otherKinds: Readonly<Record<string, string>> = {
   v: 'views',
@@ -444,6 +436,7 @@ function* addColumn(
   const layouts = [...table.layouts, columns.filter((c) => !c.dropped).map((c) => c.number)]
   let next: RelationDescriptor = { ...table, columns, layouts }
   refuseNestedGeneration(next)
+  if (column.virtual && table.partitioning === undefined) requireNoHolders(session, table)
   const holders = yield* holdersWithField(session, table, column)
   // An older snapshot may have rows in an empty table.
   if (column.virtual) {
@@ -496,79 +489,28 @@ function* missingValue(session: DdlContext, expr: Expr, isEmptyTable: boolean): 
   }
 }
 
-/** Whether an exclusion constraint reads the column in an expression. */
-function computesWith(session: DdlContext, { index }: Constraint, column: number): boolean {
-  const { columns, predicate } = session.catalog.relationOf(index!).index!
-  return [predicate, ...columns.map((c) => c.expr)].some((e) => e !== undefined && columnsOf(e).includes(column))
-}
-
-/** The columns of the index that enforces a constraint, or that a foreign key refers to. */
-function columnsOfKey(session: DdlContext, { index }: Constraint): number[] {
-  const { columns, include } = session.catalog.relationOf(index!).index!
-  return [...columns.map((c) => c.column), ...include]
-}
-
+/** @param reported the views that the drop of a generated column's input has reported, with all other dependents */
 export function* dropColumn(
   session: DdlContext,
   table: RelationDescriptor,
   name: string,
   cascade: boolean,
+  reported?: ReadonlySet<number>,
 ): Generator<Step, void, void> {
   const column = columnNamed(table, name)
   requireOutsideKey(table, column, 'drop')
-  const views = [
-    ...new Set([...viewsReading(session, table.oid, column.number), ...viewsOfField(session, table, column)]),
-  ]
-  const foreign = referencesTo(session.catalog, table.oid).filter((r) =>
-    columnsOfKey(session, r.constraint).includes(column.number),
-  )
-  const generated = table.columns.filter(
-    (c) =>
-      !c.dropped &&
-      c.generated !== undefined &&
-      c.number !== column.number &&
-      columnsOf(c.generated).includes(column.number),
-  )
-  const triggers = session.catalog.triggersOf(table.oid).filter((t) => readsColumn(t, column.number))
-  const policies = policiesReading(session, table.oid, column.number)
-  const rules = rulesUsing(session, table.oid, column.number).filter(
-    (r) => !views.some((v) => v.oid === r.relation.oid),
-  )
-  const excluding = table.constraints.filter((c) => c.type === 'x' && computesWith(session, c, column.number))
-  const what = `column ${name} of ${describeRelation(session, table)}`
-  const bodies = [
-    ...bodiesUsing(session, [table.oid], (uses) => uses.relations.get(table.oid)?.has(column.number) === true, what),
-  ]
-  const sequences = sequencesOf(session, table.oid).filter((r) => r.sequence!.ownedColumn === column.number)
-  const goes = (r: RelationDescriptor, c?: Column) =>
-    views.includes(r) || (c?.name === name && (r.oid === table.oid || inheritsFrom(session.catalog, r.oid, table.oid)))
-  const users = [...bodies, ...usersOfSequences(session, sequences, goes)]
-  const publications = publicationsUsing(session, table.oid, column.number)
-  const on = (name: string) => ({ name, needs: what })
-  const dependents = [
-    ...excluding.map((c) => on(`constraint ${c.name} on ${describeRelation(session, table)}`)),
-    ...views.map((v) => on(describeRelation(session, v))),
-    ...triggers.map((t) => on(`trigger ${t.name} on ${describeRelation(session, table)}`)),
-    ...policies.map((p) => on(policyWords(session, p))),
-    ...rules.map((r) => on(ruleWords(session, r))),
-    ...foreign.map(({ constraint: c, child }) => ({
-      name: `constraint ${c.name} on ${describeRelation(session, child)}`,
-      needs: c.foreign!.columns.includes(column.number)
-        ? what
-        : describeRelation(session, session.catalog.relationOf(c.index!)),
-    })),
-    ...generated.map((g) => on(`column ${g.name} of ${describeRelation(session, table)}`)),
-    ...publications.map((p) => on(`publication of ${describeRelation(session, table)} in publication ${p.name}`)),
-  ]
-  requireCascade(session, what, [...dependents, ...users], cascade)
+  const found = columnDependents(session, table, column)
+  const { views, foreign, generated, triggers, policies, rules, excluding, sequences, users, publications } = found
+  if (reported === undefined) requireCascade(session, found.what, found.dependents, cascade)
+  const going = reported ?? found.allViews
   for (const u of users) yield* u.drop()
-  for (const v of views) if (session.catalog.relation(v.oid) !== undefined) yield* dropRelation(session, v, true)
+  for (const v of views) if (session.catalog.relation(v.oid) !== undefined) yield* dropRelation(session, v, true, going)
   for (const p of publications) removeFromPublication(session, p, table.oid)
   for (const t of triggers) removeTrigger(session, t)
   for (const p of policies) removePolicy(session, p.table, p.policy)
   for (const r of rules) removeRule(session, r)
   for (const f of foreign) removeConstraint(session, f.child.oid, f.constraint.oid)
-  for (const g of generated) yield* dropColumn(session, session.catalog.relationOf(table.oid), g.name, true)
+  for (const g of generated) yield* dropColumn(session, session.catalog.relationOf(table.oid), g.name, true, going)
   for (const c of session.catalog.relationOf(table.oid).constraints) {
     const columns = c.type === 'c' || c.type === 'f' ? c.columns : columnsOfKey(session, c)
     if (!columns.includes(column.number) && !excluding.includes(c)) continue

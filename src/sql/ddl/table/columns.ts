@@ -141,19 +141,20 @@ export function bindDefault(session: DdlContext, column: Column, node: Node): Ex
   scope.clause = 'default'
   const raw = bindWithoutColumns(scope, node, 'DEFAULT expression')
   refuseSubqueries(raw, 'DEFAULT')
-  const expr = tryCoerce(context, raw, column.type, column.typmod, 'assignment')
-  if (expr === undefined) {
-    throw new DbError(
-      'datatype_mismatch',
-      `column "${column.name}" is of type ${formatType(context, column.type, -1)} but default expression is of type ${formatType(context, raw.type, -1)}`,
-      {
-        hint: 'You will need to rewrite or cast the expression.',
-      },
-    )
-  }
+  const expr = asColumnType(context, raw, column)
   if (expr.kind === 'const' && expr.text === undefined) return undefined
   if (expr.kind === 'const') validate(session, expr)
   return withObjectIds(session, stripped(session, expr))
+}
+
+function asColumnType(context: BindContext, raw: Expr, column: Column): Expr {
+  const expr = tryCoerce(context, raw, column.type, column.typmod, 'assignment')
+  if (expr !== undefined) return expr
+  throw new DbError(
+    'datatype_mismatch',
+    `column "${column.name}" is of type ${formatType(context, column.type, -1)} but default expression is of type ${formatType(context, raw.type, -1)}`,
+    { hint: 'You will need to rewrite or cast the expression.' },
+  )
 }
 
 function validate(session: DdlContext, e: Expr & { kind: 'const' }): void {
@@ -193,19 +194,28 @@ export function withObjectIds<T extends Expr>(session: DdlContext, expr: T): T {
   })
 }
 
-/** Columns GENERATED ALWAYS AS (…) are bound when all columns are known. */
-export function bindGenerated(session: DdlContext, relation: RelationDescriptor, column: Column, node: Node): Expr {
+/**
+ * Binds a generation expression, once all columns are known.
+ * @param allowsWholeRow earlier releases accepted a whole-row reference in a new stored column
+ */
+export function bindGenerated(
+  session: DdlContext,
+  relation: RelationDescriptor,
+  column: Column,
+  node: Node,
+  allowsWholeRow = !column.virtual,
+): Expr {
   const context = contextOf(session, session.latestStatement.text)
   const raw = bindOver(context, relation, node, 'generated')
   refuseSubqueries(raw, 'GENERATED')
   refuseSystemColumns(raw, 'GENERATED')
-  if (usesOf(raw, relation.oid).relations.get(relation.oid)?.has(0) && column.virtual)
+  if (usesOf(raw, relation.oid).relations.get(relation.oid)?.has(0) && !allowsWholeRow)
     throw new DbError('invalid_object_definition', 'cannot use whole-row variable in column generation expression', {
       detail: 'This would cause the generated column to depend on its own value.',
     })
   requireImmutable(context, raw, 'generation expression is not immutable')
   if (column.virtual) requireBuiltinsOnly(session, column, raw)
-  return stripped(session, coerce(context, raw, column.type, column.typmod, 'assignment'))
+  return stripped(session, asColumnType(context, raw, column))
 }
 
 /** Raises invalid_object_definition for a generated column that reads another. */

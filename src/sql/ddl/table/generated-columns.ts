@@ -3,7 +3,7 @@
 import type { AlterTableCmd } from '@pgsql/types'
 import { DbError, type ErrorCode, type Step } from '../../../base/index.ts'
 import { usesOf } from '../../bind/dependencies.ts'
-import { columnsOf } from '../../bind/scope.ts'
+import { columnsOf, isSystemColumn } from '../../bind/scope.ts'
 import type { Column, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import type { Expr } from '../../query.ts'
@@ -14,6 +14,7 @@ import { checkForeignKeys } from './column-type.ts'
 import { bindGenerated, refuseNestedGeneration } from './columns.ts'
 import { replaceColumn, saved } from './constraints.ts'
 import { requireNoNulls } from './not-null.ts'
+import { requireNoHolders } from './stored-rows.ts'
 import { checkRows, recompute } from './table-rewrite.ts'
 
 type Steps = Generator<Step, void, void>
@@ -69,6 +70,7 @@ export function* recheckColumn(session: DdlContext, oid: number, number: number)
 }
 
 export function* setExpression(session: DdlContext, table: RelationDescriptor, { name, def }: AlterTableCmd): Steps {
+  if (isSystemColumn(name!)) throw new DbError('feature_not_supported', `cannot alter system column "${name}"`)
   const column = columnNamed(table, name!)
   if (column.generated === undefined)
     throw new DbError(
@@ -85,12 +87,13 @@ export function* setExpression(session: DdlContext, table: RelationDescriptor, {
       `ALTER TABLE / SET EXPRESSION is not supported for virtual generated columns in tables ${obstacle}`,
       { detail: `Column "${name}" of relation "${table.name}" is a virtual generated column.` },
     )
-  const generated = bindGenerated(session, table, column, def!)
+  const generated = bindGenerated(session, table, column, def!, false)
   const next = { ...table, columns: table.columns.with(column.number - 1, { ...column, generated }) }
   refuseNestedGeneration(next)
   if (column.virtual || table.partitioning !== undefined) saved(session, next)
   else {
     requireCapability(table, 'rewrite', 'ALTER COLUMN … SET EXPRESSION')
+    requireNoHolders(session, table)
     yield* recompute(session, table, next, column.number, generated)
     yield* checkForeignKeys(session, catalog, table.oid, [column.name])
   }

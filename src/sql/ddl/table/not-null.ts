@@ -6,6 +6,7 @@
 import type { AlterTableCmd, Constraint as ConstraintNode } from '@pgsql/types'
 import { DbError, type Step, since } from '../../../base/index.ts'
 import { shareUpdateExclusive } from '../../../transaction/index.ts'
+import { isSystemColumn } from '../../bind/scope.ts'
 import { nameParts } from '../../bind/type-name.ts'
 import type { Column, NotNullConstraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { declaredType } from '../../catalog/index-traits.ts'
@@ -138,13 +139,20 @@ export function requireFitForPrimaryKey(
   })
 }
 
+function constrainedColumn(table: RelationDescriptor, node: ConstraintNode): Column {
+  const [key] = nameParts(node.keys)
+  if (isSystemColumn(key))
+    throw new DbError('feature_not_supported', `cannot add not-null constraint on system column "${key}"`)
+  return columnNamed(table, key)
+}
+
 /** Adds the NOT NULL constraints of a new table or column. */
 export function declareNotNulls(session: DdlContext, oid: number, written: readonly WrittenConstraint[]): void {
   const names = new Map<number, string>()
   for (const { node, column: at } of written) {
     if (node.contype !== 'CONSTR_NOTNULL' || (at !== undefined && !node.conname && !node.is_no_inherit)) continue
     const table = session.catalog.relationOf(oid)
-    const column = columnNamed(table, at?.name ?? nameParts(node.keys)[0])
+    const column = at === undefined ? constrainedColumn(table, node) : columnNamed(table, at.name)
     // PostgreSQL 15 accepts and discards any name in a column's definition.
     const cannotName =
       isTaken(table, node.conname) ||
@@ -313,10 +321,7 @@ export function* alterNotNull(
   if (def !== undefined && 'Constraint' in def) {
     const node = def.Constraint
     if (node.contype !== 'CONSTR_NOTNULL') return false
-    const [key] = nameParts(node.keys)
-    if (/^(ctid|[xc]m(in|ax)|tableoid)$/.test(key))
-      throw new DbError('feature_not_supported', `cannot add not-null constraint on system column "${key}"`)
-    const column = columnNamed(table, key)
+    const column = constrainedColumn(table, node)
     if (sparesChildren && !node.is_no_inherit && !rejectsNull(column))
       throw new DbError('invalid_table_definition', 'constraint must be added to child tables too')
     yield* add(session, table, column, node)

@@ -42,7 +42,12 @@ function exclusionCells(s: Planning, { columns, exclusion }: IndexInfo): Cells {
 function notNullRow(s: DdlContext, r: RelationDescriptor, column: Column): Cells {
   const parents = notNullParents(s.catalog, r, column)
   const check = notNullCheck(column)
-  const isInherited = parents.some((p) => p.notNullConstraint?.name === check.name && p.notNull === column.notNull)
+  // pg_dump writes only local constraints, so for it any difference from the parent's makes one local.
+  const isInherited = s.cachedSettings.isDump
+    ? parents.some((p) => p.notNullConstraint?.name === check.name && p.notNull === column.notNull)
+    : parents.some(
+        (p) => r.partitionOf !== undefined || [p.notNullConstraint?.name, column.notNullName].includes(check.name),
+      )
   return {
     ...constraintRow(s, r, check),
     contype: s.cachedSettings.isDump ? 'c' : 'n',

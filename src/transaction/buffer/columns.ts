@@ -43,3 +43,27 @@ export function growFloats(column: Float64Array<ArrayBuffer>, length: number): F
   if (column.length > 0) grown.set(column)
   return grown
 }
+
+const pageBits = 18
+const pageInts = 1 << pageBits
+
+/** A wide column. It grows by pages of 1 MiB, because copying all of it would stall the thread. */
+export class PagedInts {
+  readonly #pages = [noInts]
+
+  get(index: number): number {
+    return this.#pages[index >>> pageBits][index & (pageInts - 1)]
+  }
+
+  set(index: number, value: number): void {
+    this.#pages[index >>> pageBits][index & (pageInts - 1)] = value
+  }
+
+  /** Makes space for `length` numbers. New places are 0. */
+  grow(length: number): void {
+    const pages = this.#pages
+    if (length <= Math.min(pages[0].length, pageInts)) return
+    if (pages.length === 1) pages[0] = growInts(pages[0], Math.min(length, pageInts))
+    while (pages.length * pageInts < length) pages.push(new Int32Array(pageInts))
+  }
+}

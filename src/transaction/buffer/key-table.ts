@@ -6,7 +6,7 @@
  *
  * The hash index takes the ascending keys over, from the last one down, as fast as later keys arrive.
  *
- * A large hash index is sharded, so that no single resize blocks the event loop.
+ * A large hash index is sharded, and many keys are copied gradually, so that no single resize blocks the event loop.
  */
 import { DbError } from '../../base/index.ts'
 import { copyBytes } from '../../encoding/index.ts'
@@ -17,6 +17,8 @@ const maxUnindexed = 16
 const maxUnsharded = 8192
 const shardCount = 256
 const maxBytes = 2 ** 30
+/** Longer `bytes` are copied to their successor while their last eighth fills. */
+const maxCopiedBytes = 1 << 20
 
 interface Shard {
   /** Pairs of hash and id + 1. An id of 0 marks a free slot. */
@@ -30,6 +32,9 @@ export class KeyTable {
   ascending = 0
   /** All keys, end to end. Replaced when it grows. */
   bytes: Uint8Array = new Uint8Array(64)
+  #successor: Uint8Array | undefined
+  /** The leading bytes that `#successor` has. */
+  #copied = 0
   #offsets = noInts
   #shards: Shard[] | undefined
   /** The number of leading keys that the shards lack. Invariant: at most `ascending`. */
@@ -71,6 +76,7 @@ export class KeyTable {
     this.#offsets = growInts(this.#offsets, id + 2)
     const at = this.#offsets[id]
     if (at + end - start > this.bytes.length) this.#growBytes(at + end - start)
+    else if (at > maxCopiedBytes) this.#copyAhead(at)
     copyBytes(key, start, end, this.bytes, at)
     this.#offsets[++this.size] = at + end - start
     if (ascends) this.#searched = ++this.ascending
@@ -109,9 +115,28 @@ export class KeyTable {
       throw new DbError('program_limit_exceeded', 'the transaction writes or locks more than 1 GiB of keys', {
         hint: 'Split the work into smaller transactions.',
       })
-    const grown = new Uint8Array(Math.min(maxBytes, Math.max(1024, 2 * length)))
-    grown.set(this.bytes)
-    this.bytes = grown
+    if (this.#successor === undefined || this.#successor.length < length) this.#startSuccessor(length)
+    this.#copyTo(this.bytes.length)
+    this.bytes = this.#successor!
+    this.#successor = undefined
+  }
+
+  #startSuccessor(length: number): void {
+    this.#successor = new Uint8Array(Math.min(maxBytes, Math.max(1024, 2 * length)))
+    this.#copied = 0
+  }
+
+  #copyAhead(used: number): void {
+    const { length } = this.bytes
+    const due = length - 8 * (length - used)
+    if (due <= 0 || length === maxBytes) return
+    if (this.#successor === undefined) this.#startSuccessor(length)
+    if (due - this.#copied > maxCopiedBytes / 16) this.#copyTo(due)
+  }
+
+  #copyTo(end: number): void {
+    this.#successor!.set(this.bytes.subarray(this.#copied, end), this.#copied)
+    this.#copied = end
   }
 
   #shardOf(hash: number): Shard {

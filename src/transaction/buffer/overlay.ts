@@ -25,7 +25,7 @@ import {
   SpillFile,
   slabOf,
 } from '../../storage/index.ts'
-import { growInts, noInts } from './columns.ts'
+import { growInts, noInts, PagedInts } from './columns.ts'
 import { KeyTable } from './key-table.ts'
 import { fullRun, type KeyWalk, SortedKeys, sortIds } from './sorted-keys.ts'
 import { StagedWrites } from './staged-writes.ts'
@@ -117,7 +117,7 @@ export class Overlay {
   readonly #ceiling: WriteCeiling | undefined
   #storages = noStorages
   readonly #places: StorageWrites[] = []
-  #records = noInts
+  readonly #records = new PagedInts()
   /** The next version, which is also its offset in `#records`. */
   #next = 0
   #discarded = 0
@@ -215,20 +215,20 @@ export class Overlay {
   }
 
   statementOf(version: number): number {
-    return this.#records[version + statementField]
+    return this.#records.get(version + statementField)
   }
 
   /** Returns a version's bytes in an object that the next call reuses, or undefined: await `ready()` and call again. */
   read(version: number): OverlayEntry | undefined {
     const records = this.#records
-    const number = records[version + slabField]
+    const number = records.get(version + slabField)
     const slab = number >= 0 ? this.#slabs[number] : this.#file!.read(~number)
     if (slab === undefined) return undefined
-    const { keys } = this.#places[records[version + storageField]]
-    const id = records[version + keyField]
-    const valueLength = records[version + valueLengthField]
+    const { keys } = this.#places[records.get(version + storageField)]
+    const id = records.get(version + keyField)
+    const valueLength = records.get(version + valueLengthField)
     entry.slab = slab
-    entry.keyStart = records[version + startField]
+    entry.keyStart = records.get(version + startField)
     entry.keyEnd = entry.keyStart + keys.end(id) - keys.start(id)
     entry.valueEnd = valueLength < 0 ? -1 : entry.keyEnd + valueLength
     return entry
@@ -269,14 +269,15 @@ export class Overlay {
     if (value !== undefined) copyBytes(value, valueStart, valueEnd, bytes, this.#at + keyLength)
     const version = this.#next
     this.#next += fields
-    const records = (this.#records = growInts(this.#records, this.#next))
-    records[version + storageField] = writes.place
-    records[version + keyField] = id
-    records[version + slabField] = slab
-    records[version + startField] = this.#at
-    records[version + valueLengthField] = value === undefined ? -1 : valueEnd - valueStart
-    records[version + statementField] = statement
-    records[version + olderField] = older
+    const records = this.#records
+    records.grow(this.#next)
+    records.set(version + storageField, writes.place)
+    records.set(version + keyField, id)
+    records.set(version + slabField, slab)
+    records.set(version + startField, this.#at)
+    records.set(version + valueLengthField, value === undefined ? -1 : valueEnd - valueStart)
+    records.set(version + statementField, statement)
+    records.set(version + olderField, older)
     writes.newest[id] = version
     writes.versions++
     writes.hasValues ||= value !== undefined
@@ -371,7 +372,7 @@ export class Overlay {
   /** Stages a sorter's keys, which are new. Write one of them first: they follow that version, and share its storage. */
   adopt(sorter: ExternalSorter, statement: number): void {
     const version = this.#next - fields
-    const staged = this.#stagedOf(this.#places[this.#records[version + storageField]])
+    const staged = this.#stagedOf(this.#places[this.#records.get(version + storageField)])
     staged.seal()
     staged.begin(sorter, statement, version)
     staged.seal()
@@ -403,8 +404,8 @@ export class Overlay {
     const records = this.#records
     while (this.#next > mark) {
       this.#next -= fields
-      const writes = this.#places[records[this.#next + storageField]]
-      writes.newest[records[this.#next + keyField]] = records[this.#next + olderField]
+      const writes = this.#places[records.get(this.#next + storageField)]
+      writes.newest[records.get(this.#next + keyField)] = records.get(this.#next + olderField)
       if (writes.versions > 0) writes.versions--
       else this.#discarded--
     }
@@ -457,7 +458,7 @@ export class Overlay {
 
   #visible(newest: number, before: number): number {
     let version = newest
-    while (version >= 0 && this.statementOf(version) >= before) version = this.#records[version + olderField]
+    while (version >= 0 && this.statementOf(version) >= before) version = this.#records.get(version + olderField)
     return version
   }
 
@@ -526,8 +527,8 @@ export class Overlay {
       const { slab, keyStart, keyEnd, valueEnd } = this.read(version)!
       const end = Math.max(keyEnd, valueEnd)
       copyBytes(slab.bytes, keyStart, end, run, at)
-      records[version + slabField] = ~(file.blockCount + ends.length)
-      records[version + startField] = at - blockStart
+      records.set(version + slabField, ~(file.blockCount + ends.length))
+      records.set(version + startField, at - blockStart)
       at += end - keyStart
     }
     if (at > 0) file.append(run.subarray(0, at), [...ends, at])
@@ -540,10 +541,10 @@ export class Overlay {
     const first = this.#firstInSlab
     const written = new Map<StorageWrites, number[]>()
     for (let version = first; version < this.#next; version += fields) {
-      if (records[version + olderField] >= first) continue
-      const writes = this.#places[records[version + storageField]]
+      if (records.get(version + olderField) >= first) continue
+      const writes = this.#places[records.get(version + storageField)]
       if (!written.has(writes)) written.set(writes, [])
-      written.get(writes)!.push(records[version + keyField])
+      written.get(writes)!.push(records.get(version + keyField))
     }
     const versions = new Int32Array((this.#next - first) / fields)
     let count = 0
@@ -551,7 +552,7 @@ export class Overlay {
       const ids = new Int32Array(unsorted)
       sortIds(keys, ids)
       for (const id of ids)
-        for (let version = newest[id]; version >= first; version = records[version + olderField])
+        for (let version = newest[id]; version >= first; version = records.get(version + olderField))
           versions[count++] = version
     }
     return versions

@@ -1,0 +1,30 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { PagedInts } from './columns.ts'
+import { KeyTable } from './key-table.ts'
+
+test('large tables and columns grow without one long copy, and keep their contents', (t) => {
+  const count = 400_000
+  const key = Buffer.alloc(24)
+  const keyOf = (n: number) => key.fill(n % 251).writeUInt32BE(n)
+  const typed = Object.getPrototypeOf(Uint8Array.prototype)
+  const { set } = typed
+  let longest = 0
+  t.after(() => (typed.set = set))
+  typed.set = function (source, offset) {
+    longest = Math.max(longest, source.byteLength)
+    set.call(this, source, offset)
+  }
+  const [table, column] = [new KeyTable(), new PagedInts()]
+  for (let n = 0; n < count; n++) {
+    keyOf(n)
+    table.intern(key, 0, key.length)
+    column.grow(7 * n + 7)
+    column.set(7 * n + 6, n)
+  }
+  assert.ok(longest < 2 << 20, `${longest} bytes at once`)
+  for (let n = 0; n < count; n++) {
+    keyOf(n)
+    if (table.compare(n, key, 0, key.length) !== 0 || column.get(7 * n + 6) !== n) assert.fail(`entry ${n}`)
+  }
+})

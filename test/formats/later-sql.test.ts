@@ -52,6 +52,7 @@ for (const [file, checks] of Object.entries(contents))
 
 const gated = [
   'alter table t add v int generated always as (1)',
+  'alter table t add o oid generated always as (tableoid) stored',
   'alter table t add constraint present not null n',
   'alter table t add check (n > 0) not enforced',
   'alter table t add unique (r, s without overlaps)',

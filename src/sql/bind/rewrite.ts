@@ -175,6 +175,8 @@ class Row {
       type,
       typmod: column?.typmod ?? -1,
     }
+    if (row === newRow && number < 0 && command === 'insert')
+      return { kind: 'const', text: undefined, type, typmod: -1 }
     if (row === oldRow || number < 0) return there
     if (column.generated !== undefined && !column.dropped) {
       const computed = this.#replaced(column.generated, 0, (_, source) => this.#column(newRow, source))

@@ -530,6 +530,13 @@ const systemColumns: Readonly<Record<string, { number: number; type: number }>> 
   tableoid: { number: -6, type: 26 },
 }
 
+/** A row that is being written comes from no scan, so its expressions get `tableoid` as a constant. */
+export function withTableOid(expr: Expr, table: number): Expr {
+  return mapVars(expr, (v) =>
+    v.column === systemColumns.tableoid.number ? { kind: 'const', text: String(table), type: v.type, typmod: -1 } : v,
+  )
+}
+
 export function isSystemColumn(name: string): boolean {
   return name === 'ctid' || Object.hasOwn(systemColumns, name)
 }

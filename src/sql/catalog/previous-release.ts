@@ -75,6 +75,11 @@ function newValue(field: string, value: unknown): string | undefined {
   const { command, entries } = (value ?? {}) as Partial<Query>
   if (command === 'merge' && entries?.some((e) => e.kind === 'join' && e.view)) return 'a stored MERGE into a view'
   if (field === 'ctes' && (value as CommonTable).query.command === 'merge') return 'a stored MERGE in WITH'
+  if (
+    field === 'generated' &&
+    search(value, '', (name, inner) => (name === 'column' && (inner as number) < 0 ? name : undefined))
+  )
+    return 'tableoid in a generated column'
   if (typeof value !== 'string') return undefined
   if (field === 'acl' && /=[a-z*]*[mn][a-z*]*\/\d+$/i.test(value)) return 'the MAINTAIN privilege'
   const isSetting = field === 'values' || field === 'settings'

@@ -8,6 +8,7 @@
 import { DbError } from '../../base/index.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import { relationEntry } from '../bind/from.ts'
+import { systemColumnName } from '../bind/scope.ts'
 import { emptyQuery } from '../bind/select.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import type { Catalog } from '../catalog/catalog.ts'
@@ -66,7 +67,7 @@ export function deparserOver(
     groups: [],
     layout: { indent: 0 },
     column: (v) =>
-      `${qualifier}${v.column === 0 ? `${quoteIdentifier(relation?.name ?? '')}.*` : quoteIdentifier(relation?.columns[v.column - 1]?.name ?? '?')}`,
+      `${qualifier}${v.column === 0 ? `${quoteIdentifier(relation?.name ?? '')}.*` : quoteIdentifier(v.column < 0 ? systemColumnName(v.column) : (relation?.columns[v.column - 1]?.name ?? '?'))}`,
     query: (q) => queryText(context, q, { pretty, indent: 0, outer: outer() }),
   }
   return d

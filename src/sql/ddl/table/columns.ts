@@ -6,7 +6,7 @@ import { declaredCollation } from '../../bind/collation.ts'
 import { type BindContext, errorAt } from '../../bind/context.ts'
 import { usesOf } from '../../bind/dependencies.ts'
 import { bindExpr } from '../../bind/expression.ts'
-import { columnsOf, QueryScope, systemColumn } from '../../bind/scope.ts'
+import { columnsOf, QueryScope, systemColumn, withTableOid } from '../../bind/scope.ts'
 import { formatType, nameParts, resolveTypeName } from '../../bind/type-name.ts'
 import type { Column, RelationDescriptor, SequenceInfo } from '../../catalog/descriptors.ts'
 import type { Node } from '../../parse/parser.ts'
@@ -208,8 +208,10 @@ export function bindGenerated(
   const context = contextOf(session, session.latestStatement.text)
   const raw = bindOver(context, relation, node, 'generated')
   refuseSubqueries(raw, 'GENERATED')
-  refuseSystemColumns(raw, 'GENERATED')
-  if (usesOf(raw, relation.oid).relations.get(relation.oid)?.has(0) && !allowsWholeRow)
+  const overColumns = withTableOid(raw, relation.oid)
+  // A virtual column is also computed for policies and change streams, whose rows have no `tableoid`.
+  refuseSystemColumns(column.virtual ? raw : overColumns, 'GENERATED')
+  if (usesOf(overColumns, relation.oid).relations.get(relation.oid)?.has(0) && !allowsWholeRow)
     throw new DbError('invalid_object_definition', 'cannot use whole-row variable in column generation expression', {
       detail: 'This would cause the generated column to depend on its own value.',
     })

@@ -5,13 +5,14 @@
  */
 
 import { assert, DbError, knobs, type Step } from '../../../base/index.ts'
+import { withTableOid } from '../../bind/scope.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { checkParent } from '../../execute/constraints/foreign-keys.ts'
 import { type Eval, Execution } from '../../execute/execution.ts'
 import { forEachPrefetched } from '../../execute/prefetch.ts'
 import { compile } from '../../plan/expressions/compile.ts'
-import { retarget, standaloneWriter } from '../../plan/modify/plan-modify.ts'
+import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
 import { asOwner } from '../../session/restricted.ts'
 import type { Value } from '../../types/type.ts'
@@ -74,7 +75,7 @@ function compileOverRow(
 ): (values: readonly Value[]) => Value {
   const builder = session.planBuilder(contextOf(session))
   const { writer, scope } = standaloneWriter(builder, { ...table, constraints: [], indexes: [] })
-  const compiled: Eval = compile(scope, retarget(expr, 0)).eval
+  const compiled: Eval = compile(scope, withTableOid(expr, table.oid)).eval
   const x = new Execution(builder.registers + 64, [], session.transaction(), session)
   builder.running = x
   return (values) => {

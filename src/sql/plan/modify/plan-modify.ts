@@ -5,7 +5,7 @@ import { rowExclusive } from '../../../transaction/index.ts'
 import { coerce } from '../../bind/coerce.ts'
 import { relationEntry } from '../../bind/from.ts'
 import { defaultOf } from '../../bind/modify.ts'
-import { conjuncts, rowKey, rowPresence } from '../../bind/scope.ts'
+import { conjuncts, rowKey, rowPresence, withTableOid } from '../../bind/scope.ts'
 import { emptyQuery } from '../../bind/select.ts'
 import { byReferencedTable } from '../../catalog/descriptor-indexes.ts'
 import type { IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
@@ -99,7 +99,9 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
     .filter((c) => !c.dropped && c.generated !== undefined)
     .map((c) => ({
       column: c.number,
-      value: c.virtual ? () => null : on(converted(scope, c.generated!, c.type, c.typmod)),
+      value: c.virtual
+        ? () => null
+        : on(converted(scope, withTableOid(c.generated!, descriptor.oid), c.type, c.typmod)),
       inputs: inputsOf(c.generated!),
     }))
   const triggers = compileTriggers(scope.builder, descriptor)

@@ -28,11 +28,10 @@ export class MemoryGuard {
     const { heapBytes, bufferBytes } = io.machine!.footprint()
     const growth = heapBytes + bufferBytes - this.#baseline
     if (growth < 0) this.#baseline += growth
-    if (
-      !(growth > total / 10 && io.machine!.residentBytes() > 0.9 * total) &&
-      !(heapBytes > heapLimit && growth > heapLimit / 10)
-    )
-      return
+    // The further the process is over its budget, the less garbage it tolerates.
+    const resident = growth > total / 32 ? io.machine!.residentBytes() : 0
+    const isOverBudget = resident > (growth > total / 10 ? 0.9 : 1.08) * total
+    if (!isOverBudget && !(heapBytes > heapLimit && growth > heapLimit / 10)) return
     probe('collectionForced')
     io.threads!.collectGarbage()
     const live = io.machine!.footprint()

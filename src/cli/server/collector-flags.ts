@@ -19,7 +19,7 @@ export function tuneCollector(connections: number, budget: MemoryBudget): void {
   const percent = heapGrowthPercent(connections, budget)
   if (percent !== undefined) setFlagsFromString(`--heap-growing-percent=${percent}`)
   // Otherwise the planner and DDL, which run rarely, are compiled again inside a statement.
-  setFlagsFromString('--no-flush-bytecode')
+  if (budget.total >= smallBudgetBytes) setFlagsFromString('--no-flush-bytecode')
   // Otherwise buffers use up the heap's limit without raising it, and a bulk load collects fully after each 8 MB.
   if (Number.parseInt(process.versions.v8, 10) >= 14) setFlagsFromString('--external-memory-accounted-in-global-limit')
 }

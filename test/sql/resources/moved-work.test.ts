@@ -19,7 +19,8 @@ const schema = `create role app login; create role clerk; grant create on schema
   create function maybe_log(n int) returns int language plpgsql as $$ begin
     if n = 2999 then perform log(n); end if; return n; exception when others then return -1; end $$`
 
-const s = await server(eagerMoves, { memory })
+// New statistics would keep a query from moving.
+const s = await server({ ...eagerMoves, autoAnalyzeMs: 1e9 }, { memory })
 after(() => s[Symbol.asyncDispose]())
 const { admin, database } = s
 await admin.query(schema)
@@ -134,17 +135,6 @@ test('a moved routine that has an effect continues on the main thread', async (t
   assert.equal(await app.one('select count(*) from pg_temp.rate'), '7')
 })
 
-test('a handler in a moved routine does not catch an error of the worker thread', async (t) => {
-  const { compare } = await start(t)
-  // Such a check cannot wait, as it would have to there for the table's lock.
-  await admin.query('create domain rated int check (rate_of(value) > 0)')
-  for (const onError of ['error', 'null']) {
-    const text = `do $$ begin perform spin(10000);
-      begin raise notice '%', json_value('1', '$' returning rated ${onError} on error); exception when others then raise notice 'hidden'; end; end $$`
-    assert.equal(await compare(text), 'returned')
-  }
-})
-
 test('work that has had an effect stays', async (t) => {
   const { compare, app } = await start(t)
   assert.equal(await compare('insert into t values (0, 0); select min(n) from t'), 'stayed')
@@ -183,20 +173,33 @@ test('a moved volatile routine sees new commits, holds its table locks and can b
   assert.deepEqual([await endless, worker.grants.size], ['57014', 0])
 })
 
+/** Returns the length of the longest text that the session's role has memory for. */
+async function longestText(client) {
+  let length = 24 << 20
+  while ((await client.one("select length(repeat('x', $1))", [length])) === '53200') length -= 1 << 18
+  return length
+}
+
 test("a moved query counts against its role's memory ceiling", async (t) => {
-  const { worker } = await start(t)
   await admin.query("alter role app set lattice.role_memory = '24MB'")
-  const [first, second] = [await s.connect('app'), await s.connect('app')]
-  const longest = async () => {
-    let length = 24 << 20
-    while ((await second.one("select length(repeat('x', $1))", [length])) === '53200') length -= 1 << 18
-    return length
-  }
-  const alone = await longest()
+  const { app, worker } = await start(t)
+  const other = await s.connect('app')
+  const alone = await longestText(other)
   const hold = 'begin; declare c cursor for select repeat(md5(n::text), 20) || n from t order by 1; fetch 1 c'
-  assert.equal(await reached('movedQueries', () => first.query(hold)), 1)
+  assert.equal(await reached('movedQueries', () => app.query(hold)), 1)
   assert.equal(worker.grants.size, 1)
-  assert.ok((await longest()) < alone - (1 << 18))
-  await first.query('rollback')
-  await until('the release', 60_000, async () => (await longest()) === alone)
+  assert.ok((await longestText(other)) < alone - (1 << 18))
+  await app.query('rollback')
+  await until('the release', 60_000, async () => (await longestText(other)) === alone)
+})
+
+test('a handler in a moved routine does not catch an error of the worker thread', async (t) => {
+  await admin.query(`alter role app set lattice.role_memory = '24MB';
+    create function fits(n int) returns bool language plpgsql as $$ begin
+      return length(repeat('x', n)) = n; exception when others then return false; end $$`)
+  const { app, compare } = await start(t)
+  const length = Math.floor(0.8 * (await longestText(app)))
+  // Only the worker holds the 10 MB of earlier rows.
+  const text = `select repeat('y', 3500), n < 3000 or fits(${length}) from t where n > (select min(spin(g)) from t)`
+  assert.equal(await compare(text), 'returned')
 })

@@ -48,5 +48,8 @@ test('a report at a follower sees every transfer whole, also in fragments', asyn
     'select fresh_total() n',
   ])
     for (let i = 0; i < 2; i++) await check(report, { n: 200_000 })
+  await reader.query('set lattice.distributed_execution = on; begin; insert into total values (0)')
+  await check()
+  await reader.query('rollback')
   assert.doesNotMatch(node.log(), /worker-thread-ended|failed-internally/)
 })

@@ -12,6 +12,7 @@ export interface MovableQuery {
   /** The role whose privileges it was planned with. */
   readonly role: number
   readonly calls: Readonly<PlannedCalls>
+  readonly isDistributed?: boolean
 }
 
 /** Counts the calls that were compiled into a plan. */

@@ -40,6 +40,8 @@ export function moverFor(
   const { query, calls, role, operator } = movable
   if (!knobs.movedQueries || session.database.threads === undefined || placements.get(query) === 'stays')
     return undefined
+  // Its fragments run elsewhere, unless the transaction has written.
+  if (movable.isDistributed && session.block.tx!.overlay.empty) return undefined
   if (calls.effects > 0 || role !== session.role) return undefined
   return new QueryMover(session, operator, () => queryWork(session, movable), start, isStatement, query)
 }

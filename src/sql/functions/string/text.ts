@@ -111,6 +111,10 @@ function splitPart(text: string, delimiter: string, field: number): string {
 }
 
 function reverse(text: string): string {
+  if (utf8Length(text) === text.length) {
+    reserve(3 * text.length)
+    return Buffer.from(text, 'latin1').reverse().toString('latin1')
+  }
   const out = new TextBuilder()
   for (let end = text.length; end > 0; ) {
     const start = end - (end > 1 && text.codePointAt(end - 2)! > 0xffff ? 2 : 1)

@@ -73,15 +73,6 @@ export class PreparedStatement implements Prepared {
     return parseTreeBytes(text) + columnBytes * (fields?.length ?? 0) + plans.bytes(text.length)
   }
 
-  /** Returns the types of the values that it runs with: its lifted literals, or its parameters and lists. */
-  valueTypes(): number[] {
-    if (this.lifted !== undefined) return this.lifted.parameters.map(({ type }) => type.oid)
-    return [
-      ...this.parameterTypes.map(({ oid }) => oid),
-      ...(this.listColumns?.flat() ?? []).map(({ type }) => type.array),
-    ]
-  }
-
   get node(): Node | undefined {
     if (this.lists !== undefined) this.#node ??= parse(this.text)[0].node
     return this.#node

@@ -43,15 +43,12 @@ async function run(seed: number, role: string, source: Source, cluster: ProcessC
   )
   const login = from.replace('//postgres', `//${role}`)
   const changes: string[] = []
+  // The import's checks make a temporary slot, before it has read the schema.
+  const slots = `select from pg_replication_slots where database = '${name}' and not temporary`
   let hasEnded = false
   const started = importOutput(login, { url }).finally(() => (hasEnded = true))
   for (let step = 0; step < 80; step++) {
-    if (step === 10)
-      await until(
-        'the slot',
-        60_000,
-        async () => hasEnded || (await rowsAt(from, 'table pg_replication_slots')).length > 0,
-      )
+    if (step === 10) await until('the slot', 60_000, async () => hasEnded || (await rowsAt(from, slots)).length > 0)
     if (step > 10 && step % 20 === 0) changes.push(workload.change())
     // A statement that fails on the source fails the test.
     await rowsAt(from, step > 10 && step % 20 === 0 ? changes.at(-1)! : workload.write())

@@ -47,8 +47,9 @@ export async function startImport(servers: Servers, options: StartOptions): Prom
       report(servers, obstacles, options)
       throw error
     })
-    if (compareCatalogs(listing, await listCatalog(source, 'source')).length > 0)
-      throw new DbError('object_in_use', "the source's schema changed while it was being read", {
+    const [change] = compareCatalogs(listing, await listCatalog(source, 'source'))
+    if (change !== undefined)
+      throw new DbError('object_in_use', `the source's ${change.object} changed while its schema was being read`, {
         hint: 'Run the command again.',
       })
     obstacles.push(...(await copyRoles(servers, tx)), ...(await trySchema(tx, schema)))

@@ -2,7 +2,7 @@
  * Checks the process's real memory, because accounts see neither garbage nor every allocation. Near the budget it collects
  * garbage. If live objects are still too many, it fails the statement that most likely holds them.
  */
-import { probe } from '../base/index.ts'
+import { knobs, probe } from '../base/index.ts'
 import type { Database } from '../sql/session/database/database.ts'
 
 const periodMicros = 10_000
@@ -29,8 +29,8 @@ export class MemoryGuard {
     const growth = heapBytes + bufferBytes - this.#baseline
     if (growth < 0) this.#baseline += growth
     // The further the process is over its budget, the less garbage it tolerates.
-    const resident = growth > total / 32 ? io.machine!.residentBytes() : 0
-    const isOverBudget = resident > (growth > total / 10 ? 0.9 : 1.08) * total
+    const resident = growth > total * knobs.overBudgetGarbageShare ? io.machine!.residentBytes() : 0
+    const isOverBudget = resident > (growth > total * knobs.nearBudgetGarbageShare ? 0.9 : 1.08) * total
     if (!isOverBudget && !(heapBytes > heapLimit && growth > heapLimit / 10)) return
     probe('collectionForced')
     io.threads!.collectGarbage()

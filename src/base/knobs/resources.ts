@@ -24,6 +24,10 @@ export const resourceKnobs = {
   sharedRoutineCalls: threshold(256, 0, 2),
   /** A statement reserves memory in steps of this size, and gets the first without asking. */
   memoryQuantumBytes: threshold(64 * 1024, 16),
+  /** Near its memory budget, a process collects garbage once its heap and buffers have grown by this fraction of the budget. */
+  nearBudgetGarbageShare: threshold(1 / 10, 1 / 20),
+  /** The same, for a process above its budget. */
+  overBudgetGarbageShare: threshold(1 / 32, 1 / 64),
   /** A longer message or row is charged to its session, and an idle session keeps no copy of it. */
   largeMessageBytes: threshold(256 * 1024, 64),
   /** Sessions that keep the rows of system views between statements. */

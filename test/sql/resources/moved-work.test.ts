@@ -20,7 +20,7 @@ const schema = `create role app login; create role clerk; grant create on schema
     if n = 2999 then perform log(n); end if; return n; exception when others then return -1; end $$`
 
 // New statistics would keep a query from moving.
-const s = await server({ ...eagerMoves, autoAnalyzeMs: 1e9 }, { memory })
+const s = await server({ ...eagerMoves, autoAnalyzeMs: 1e9, maxHeldMovedBytes: 200_000 }, { memory })
 after(() => s[Symbol.asyncDispose]())
 const { admin, database } = s
 await admin.query(schema)
@@ -133,6 +133,12 @@ test('a moved routine that has an effect continues on the main thread', async (t
   await app.query('create temporary table rate as select g, 0 r from public.rate')
   assert.equal(await compare('select sum(rate_of(g)) from t'), 'returned')
   assert.equal(await app.one('select count(*) from pg_temp.rate'), '7')
+})
+
+test('a query that calls routines returns to the main thread if it has too many rows to hold back', async (t) => {
+  const { compare } = await start(t)
+  const rows = (width: number) => `select repeat('x', ${width}), fresh_rate(g) from t order by n`
+  assert.deepEqual([await compare(rows(10)), await compare(rows(100))], ['moved', 'returned'])
 })
 
 test('work that has had an effect stays', async (t) => {

@@ -111,7 +111,7 @@ export class SubscriptionWorker {
     }
     this.#versions = { ...known, ...versions }
     if (JSON.stringify(this.#versions) !== JSON.stringify(known)) await this.#copyAgain(local, stale)
-    this.#text = new TextStream(local.database.io, () => this.#open(), tables)
+    this.#text = new TextStream(local.database.io, local.database.memory.feeds, () => this.#open(), tables)
   }
 
   async #copyAgain(local: LocalProgress, tables: readonly number[]): Promise<void> {

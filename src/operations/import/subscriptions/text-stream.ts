@@ -4,7 +4,7 @@
  * Its BEGIN lacks the commit's position, which decides whether a table's copy contains the transaction. Where that matters, a
  * transaction is buffered up to its COMMIT. One that exceeds the buffer is skipped to learn the position, and then read again.
  */
-import { DbError, knobs, probe } from '../../../base/index.ts'
+import { DbError, knobs, type MemoryAccount, probe } from '../../../base/index.ts'
 import type { Io } from '../../../io/index.ts'
 import { sleep } from '../../../io/timers.ts'
 import type { PublisherConnection } from '../../../sql/ports/publisher.ts'
@@ -30,6 +30,7 @@ interface Line {
 
 export class TextStream {
   readonly #io: Io
+  readonly #accounts: MemoryAccount
   readonly #open: () => Promise<PublisherConnection>
   readonly #tables: ReadonlyMap<number, VersionedTable>
   readonly #parser: ChangeParser
@@ -37,8 +38,14 @@ export class TextStream {
   readonly #unchecked = new Set<number | undefined>([undefined])
   #catalog: PublisherConnection | undefined
 
-  constructor(io: Io, open: () => Promise<PublisherConnection>, tables: readonly VersionedTable[]) {
+  constructor(
+    io: Io,
+    accounts: MemoryAccount,
+    open: () => Promise<PublisherConnection>,
+    tables: readonly VersionedTable[],
+  ) {
     this.#io = io
+    this.#accounts = accounts
     this.#open = open
     this.#tables = new Map(tables.map((table) => [table.oid, table]))
     this.#parser = new ChangeParser(tables, (oid) => this.#unchecked.add(oid))
@@ -58,13 +65,15 @@ export class TextStream {
    * `horizon`.
    */
   async *changes(slot: string, from: Lsn, horizon: bigint, stored: () => Lsn): AsyncGenerator<StreamMessage[]> {
+    const buffered = this.#accounts.child(knobs.heldCommitBytes)
+    using _account = { [Symbol.dispose]: () => buffered.close() }
     /** Every commit before it has been yielded. */
     let sent = parseLsn(from)
     /** The position of the next commit, if it was skipped before. */
     let learned: bigint | undefined
     for (;;) {
       let state: 'idle' | 'passing' | 'buffering' | 'skipping' = 'idle'
-      let [held, heldBytes]: [StreamMessage[], number] = [[], 0]
+      let held: StreamMessage[] = []
       for await (const lines of this.#lines(slot, formatLsn(sent), stored)) {
         let out: StreamMessage[] = []
         let mustReread = false
@@ -76,7 +85,8 @@ export class TextStream {
           } else if (text.startsWith('BEGIN')) {
             state = learned !== undefined || sent >= horizon ? 'passing' : 'buffering'
             if (state === 'passing') out.push({ type: 'begin', commit: learned ?? sent })
-            ;[learned, held, heldBytes] = [undefined, [], 0]
+            ;[learned, held] = [undefined, []]
+            buffered.resize(0)
           } else if (text.startsWith('COMMIT')) {
             if (state === 'idle') continue
             mustReread = state === 'skipping'
@@ -87,13 +97,16 @@ export class TextStream {
             if (state === 'buffering') out = out.concat({ type: 'begin', commit: position - 1n }, held)
             out.push({ type: 'commit', end: position, micros: commitMicros(text) })
             ;[state, sent, held] = ['idle', position, []]
+            buffered.resize(0)
           } else if (text === 'message') this.#unchecked.add(undefined)
           else if (state !== 'skipping') {
             const change = this.#parser.parse(text)
             if (change === undefined) continue
             ;(state === 'passing' ? out : held).push(change)
-            if (state === 'buffering' && (heldBytes += text.length) > knobs.heldCommitBytes)
-              [state, held] = ['skipping', []]
+            if (state === 'buffering') buffered.charge(text.length)
+            if (!buffered.isExhausted) continue
+            ;[state, held] = ['skipping', []]
+            buffered.resize(0)
           }
         }
         yield out

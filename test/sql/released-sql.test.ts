@@ -23,3 +23,41 @@ test('an untyped array after ANY holds composite or reg* values if the left oper
   )
   assert.deepEqual(rows, [{ composite: true, named: true }])
 })
+
+test('a domain constraint holds whatever attributes of a table constraint it has', async () => {
+  for (const attribute of ['no inherit', 'enforced', 'deferrable', 'not deferrable', 'initially immediate']) {
+    await db.query(`create domain positive as int not null ${attribute} check (value > 0) ${attribute}`)
+    assert.deepEqual((await db.query('select 1::positive as n')).rows, [{ n: 1 }])
+    await assert.rejects(db.query('select 0::positive'), { code: 'check_violation' }, attribute)
+    await assert.rejects(db.query('select null::positive'), { code: 'not_null_violation' }, attribute)
+    const { rows } = await db.query(
+      "select pg_get_constraintdef(oid) as text from pg_constraint where contypid = 'positive'::regtype",
+    )
+    assert.deepEqual(rows, [{ text: 'CHECK ((VALUE > 0))' }])
+    await db.query('drop domain positive')
+  }
+})
+
+test('a clause that has no meaning in its statement is ignored', async () => {
+  await db.script(`create table item (id int generated always as identity); create role reader;
+    create procedure noop(int) language sql as 'select 1'`)
+  for (const [sql, expected] of [
+    ["create sequence a logged sequence name other; alter sequence a unlogged; select nextval('a')::int", 1],
+    ["create sequence b start 5 restart 5; select nextval('b')::int", 5],
+    ['alter table item alter id set logged set sequence name other; insert into item default values returning id', 1],
+    ['create table c (n int generated always as identity (restart 1)); insert into c default values returning n', 1],
+    ["create table d (n setof int options (a 'b')); insert into d values (7) returning n", 7],
+    [`select n from json_to_record('{"n": 7}') as r (n setof int)`, 7],
+    ["create function e() returns int transform for type int language sql as 'select 7'; select e()", 7],
+    ['create aggregate f (int) (sfunc = int4pl, stype = int, hypothetical); select f(7)', 7],
+    ['alter default privileges grant select on large objects to reader; select count(*)::int from pg_default_acl', 0],
+    ['call noop(1 order by 1)'],
+    ['copy item to stdout (header *)'],
+    ['vacuum (thorough) item'],
+    ['reindex (thorough) table item'],
+  ] as const) {
+    let result: unknown
+    for (const statement of sql.split('; ')) result = Object.values((await db.query(statement)).rows[0] ?? {})[0]
+    assert.equal(result, expected, sql)
+  }
+})

@@ -86,6 +86,15 @@ export function sequenceOptions(
     throw new DbError('invalid_parameter_value', `START value (${start}) cannot be less than MINVALUE (${min})`)
   if (BigInt(start) > BigInt(max))
     throw new DbError('invalid_parameter_value', `START value (${start}) cannot be greater than MAXVALUE (${max})`)
+  const restart = before === undefined ? seen.get('restart') : undefined
+  if (restart !== undefined && BigInt(numberOf(restart)) !== BigInt(start))
+    throw new DbError(
+      'feature_not_supported',
+      'RESTART at another value than START is not supported in a new sequence',
+      {
+        hint: 'Use START WITH, or ALTER SEQUENCE afterwards.',
+      },
+    )
   const cache = seen.has('cache') ? numberOf(seen.get('cache')) : (before?.cache ?? '1')
   if (BigInt(cache) <= 0n) throw new DbError('invalid_parameter_value', `CACHE (${cache}) must be greater than zero`)
   const cycle = seen.has('cycle') ? (seen.get('cycle')?.Boolean?.boolval ?? false) : (before?.cycle ?? false)

@@ -21,8 +21,6 @@ interface FieldRule {
 
 /** The SQL for rejected nodes, fields and enum values whose names do not spell it. */
 const clauseNames: Readonly<Record<string, string>> = {
-  'ColumnDef.fdwoptions': 'OPTIONS on a column',
-
   RangeTableFunc: 'XMLTABLE',
   TRANS_STMT_PREPARE: 'PREPARE TRANSACTION',
 }

@@ -252,6 +252,7 @@ export const ignoredFields: readonly { readonly reason: string; readonly fields:
     reason: 'Only plpgsql is accepted, which is built in.',
     fields: 'CreatePLangStmt.plhandler CreatePLangStmt.plinline CreatePLangStmt.plvalidator CreatePLangStmt.pltrusted',
   },
+  { reason: 'Only a foreign table reads the OPTIONS of a column.', fields: 'ColumnDef.fdwoptions' },
   { reason: 'ANALYZE samples all columns.', fields: 'VacuumRelation.va_cols' },
   { reason: 'Both kinds of refresh give the same rows.', fields: 'RefreshMatViewStmt.concurrent' },
 ]

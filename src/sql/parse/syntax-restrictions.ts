@@ -24,7 +24,7 @@ function otherThan(nodes: readonly Node[] | undefined, known: readonly string[])
   return option(nodes, (name) => !known.includes(name))
 }
 
-/** For commands that report misspelled options as PostgreSQL does. These names are valid there. */
+/** For commands that report or ignore misspelled options themselves. These names are valid in PostgreSQL. */
 function anyOf(nodes: readonly Node[] | undefined, unsupported: readonly string[]): string | undefined {
   return option(nodes, (name) => unsupported.includes(name))
 }
@@ -50,35 +50,22 @@ const functionOptions = [
   ...['as', 'language', 'strict', 'security', 'volatility', 'parallel', 'cost', 'rows', 'set'],
   // Ignored: they only permit optimizations.
   ...['leakproof', 'support'],
+  // Ignored: no supported language has transforms.
+  'transform',
 ]
-const aggregateOptions = [
-  ...['sfunc', 'stype', 'basetype', 'finalfunc', 'initcond'],
-  // Ignored: they only permit parallel, moving or indexed evaluation, or describe the state's memory.
-  ...['parallel', 'combinefunc', 'serialfunc', 'deserialfunc', 'sortop', 'sspace', 'finalfunc_modify'],
-  ...['msfunc', 'minvfunc', 'mstype', 'msspace', 'mfinalfunc', 'mfinalfunc_extra', 'mfinalfunc_modify', 'minitcond'],
-]
-const vacuumOptions = [
-  'analyze',
-  // Ignored: they tune or report work on heap pages.
-  ...['verbose', 'full', 'freeze', 'skip_locked', 'disable_page_skipping', 'index_cleanup', 'truncate', 'parallel'],
-  ...['process_main', 'process_toast', 'skip_database_stats', 'only_database_stats', 'buffer_usage_limit'],
-]
-const sequenceOptions = ['as', 'increment', 'minvalue', 'maxvalue', 'start', 'cache', 'cycle', 'owned_by']
-/** LOGGED and UNLOGGED are ignored: every sequence is durable. */
-const identityOptions = [...sequenceOptions, 'sequence_name', 'logged', 'unlogged']
+const unsupportedAggregateOptions = ['sfunc1', 'stype1', 'initcond1', 'finalfunc_extra']
+/** After a Boolean option, `*` means true. */
+const starredCopyOptions = ['force_quote', 'header', 'freeze']
 const laterSubscriptionOptions = ['origin', 'password_required', 'run_as_owner', 'failover']
-const domainConstraints = /^CONSTR_(NULL|NOTNULL|DEFAULT|CHECK)$/
+/** PostgreSQL rejects the attributes, and NO INHERIT. Earlier releases accepted them, and they change no result. */
+const domainConstraints = /^CONSTR_(NULL|NOTNULL|DEFAULT|CHECK|ATTR_(ENFORCED|IMMEDIATE|DEFERRABLE|NOT_DEFERRABLE))$/
 /** Their names have the table as a further part. */
 const tableMembers = /^OBJECT_(COLUMN|TRIGGER|RULE|POLICY|TABCONSTRAINT)$/
 
-/** Throws PostgreSQL's error for an attribute that only a table's constraint can have. */
-function isDomainConstraint({ contype, is_no_inherit }: NodeOf<'Constraint'>): boolean {
-  if (contype!.endsWith('ENFORCED'))
+/** Throws PostgreSQL's error for NOT ENFORCED. */
+function isDomainConstraint({ contype }: NodeOf<'Constraint'>): boolean {
+  if (contype === 'CONSTR_ATTR_NOT_ENFORCED')
     throw new DbError('invalid_object_definition', 'specifying constraint enforceability not supported for domains')
-  if (is_no_inherit) {
-    const kind = contype === 'CONSTR_CHECK' ? 'check' : 'not-null'
-    throw new DbError('invalid_object_definition', `${kind} constraints for domains cannot be marked NO INHERIT`)
-  }
   return domainConstraints.test(contype!)
 }
 
@@ -87,29 +74,17 @@ function objectName(object: Node | undefined, type: string | undefined, database
   return qualified(tableMembers.test(type!) ? parts?.slice(0, -1) : parts, database)
 }
 
-/** A bare RESTART changes nothing in a new sequence. */
-function newSequence(nodes: readonly Node[] | undefined, known: readonly string[]): string | undefined {
-  return option(nodes, (name, { arg }) => (name === 'restart' ? arg !== undefined : !known.includes(name)))
-}
-
 export const restrictions: { readonly [Type in KeysOf<Node>]?: Restriction<NodeOf<Type>> } = {
-  AlterDefaultPrivilegesStmt: ({ action }) => action?.objtype === 'OBJECT_LARGEOBJECT' && 'ON LARGE OBJECTS',
   AlterDomainStmt: ({ typeName }, database) => qualified(typeName, database),
   AlterEnumStmt: ({ typeName }, database) => qualified(typeName, database),
   AlterFunctionStmt: ({ actions }) => otherThan(actions, functionOptions),
-  AlterSeqStmt: ({ options }) => otherThan(options, [...sequenceOptions, 'restart']),
-  AlterStatsStmt: ({ stxstattarget }) => stxstattarget === undefined && 'SET STATISTICS DEFAULT',
   AlterSubscriptionStmt: ({ options }) => anyOf(options, laterSubscriptionOptions),
-  AlterTableCmd: ({ subtype, def }) =>
-    subtype === 'AT_SetIdentity'
-      ? otherThan(all('List', [def])[0]?.items, [...sequenceOptions, 'restart', 'generated'])
-      : subtype === 'AT_SetStatistics' && def === undefined && 'SET STATISTICS DEFAULT',
-  CallStmt: ({ funccall }) => funccall?.agg_order && 'ORDER BY in CALL',
-  ColumnDef: ({ typeName }) => typeName?.setof && 'SETOF in the type of a column',
   CommentStmt: ({ object, objtype }, database) => objectName(object, objtype, database),
-  Constraint: ({ contype, options }) => contype === 'CONSTR_IDENTITY' && newSequence(options, identityOptions),
   CopyStmt: ({ options }) => {
-    const starred = option(options, (name, { arg }) => name !== 'force_quote' && all('A_Star', [arg]).length > 0)
+    const starred = option(
+      options,
+      (name, { arg }) => !starredCopyOptions.includes(name) && all('A_Star', [arg]).length > 0,
+    )
     return starred ? `${starred} with *` : anyOf(options, ['default', 'on_error', 'reject_limit', 'log_verbosity'])
   },
   CreateDomainStmt: ({ constraints, domainname }, database) =>
@@ -121,7 +96,6 @@ export const restrictions: { readonly [Type in KeysOf<Node>]?: Restriction<NodeO
   CreateFunctionStmt: ({ options, funcname }, database) =>
     otherThan(options, functionOptions) ?? qualified(funcname, database),
   CreateRangeStmt: ({ typeName }, database) => qualified(typeName, database),
-  CreateSeqStmt: ({ options }) => newSequence(options, sequenceOptions),
   CreateSubscriptionStmt: ({ options }) => anyOf(options, laterSubscriptionOptions),
   CreatedbStmt: ({ options }) => anyOf(options, ['oid', 'location', 'icu_rules', 'builtin_locale']),
   DefineStmt: ({ kind, definition, args }) => {
@@ -129,7 +103,7 @@ export const restrictions: { readonly [Type in KeysOf<Node>]?: Restriction<NodeO
     const isVariadic = all('FunctionParameter', all('List', args)[0]?.items).some(
       ({ mode }) => mode === 'FUNC_PARAM_VARIADIC',
     )
-    return isVariadic ? 'a VARIADIC aggregate' : otherThan(definition, aggregateOptions)
+    return isVariadic ? 'a VARIADIC aggregate' : anyOf(definition, unsupportedAggregateOptions)
   },
   DropStmt: ({ objects, removeType }, database) =>
     objects?.map((object) => objectName(object, removeType, database)).find(Boolean),
@@ -147,8 +121,5 @@ export const restrictions: { readonly [Type in KeysOf<Node>]?: Restriction<NodeO
   AlterPublicationStmt: ({ options }) => anyOf(options, ['publish_generated_columns']),
   RangeVar: ({ catalogname, schemaname, relname }, database) =>
     catalogname && sameDatabase([catalogname, schemaname, relname], database),
-  // VERBOSE and TABLESPACE are ignored: neither changes the index.
-  ReindexStmt: ({ params }) => otherThan(params, ['concurrently', 'verbose', 'tablespace']),
   TypeName: ({ names, pct_type }, database) => !pct_type && qualified(names, database),
-  VacuumStmt: ({ options }) => otherThan(options, vacuumOptions),
 }

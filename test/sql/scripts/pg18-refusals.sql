@@ -78,6 +78,11 @@ create table t (a int, not null ctid)
 
 create domain e as int check (value > 0) not enforced
 
-create domain e as int not null no inherit
+create statistics target on a, b from s; alter statistics target set statistics 5; alter table s alter a set statistics 5
 
-create domain e as int check (value > 0) no inherit
+alter statistics target set statistics default; alter table s alter a set statistics default
+
+select coalesce(attstattarget, -1), coalesce(stxstattarget, -1) from pg_attribute, pg_statistic_ext
+where attrelid = 's'::regclass and attname = 'a' and stxname = 'target'
+
+create aggregate total (int) (sfunc = int4pl, stype = int, initcnd = 5); select total(n) from generate_series(1, 3) n

@@ -228,6 +228,15 @@ function checkTriggerFunction(name: string, languageName: string, args: number):
     })
 }
 
+const aggregateOptions = [
+  ...['sfunc', 'stype', 'basetype', 'finalfunc', 'initcond'],
+  // Ignored: they only permit parallel, moving or indexed evaluation, or describe the state's memory.
+  ...['parallel', 'combinefunc', 'serialfunc', 'deserialfunc', 'sortop', 'sspace', 'finalfunc_modify'],
+  ...['msfunc', 'minvfunc', 'mstype', 'msspace', 'mfinalfunc', 'mfinalfunc_extra', 'mfinalfunc_modify', 'minitcond'],
+  // Ignored: it describes only ordered-set aggregates.
+  'hypothetical',
+]
+
 /** CREATE AGGREGATE name (types) (SFUNC = …, STYPE = …). */
 function* define(session: DdlContext, node: any): Command {
   if (node.kind !== 'OBJECT_AGGREGATE')
@@ -243,6 +252,9 @@ function* define(session: DdlContext, node: any): Command {
   const options = new Map(
     ((node.definition ?? []) as any[]).map((o) => [String(o.DefElem.defname).toLowerCase(), o.DefElem.arg]),
   )
+  for (const option of options.keys())
+    if (!aggregateOptions.includes(option))
+      session.notice(`aggregate attribute "${option}" not recognized`, 'WARNING', { code: 'syntax_error' })
   // A name may be written as a text.
   const nameOption = (key: string) =>
     options.get(key)?.TypeName ?? { names: [{ String: { sval: optionText(options.get(key)) } }] }

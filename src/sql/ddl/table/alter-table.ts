@@ -293,7 +293,7 @@ function* action(session: DdlContext, oid: number, cmd: any): Generator<Step, vo
     case 'AT_SetStatistics':
       return replaceColumn(session, table.oid, {
         ...statisticsColumn(table, cmd),
-        statisticsTarget: cmd.def?.Integer?.ival ?? 0,
+        statisticsTarget: cmd.def === undefined ? undefined : (cmd.def.Integer.ival ?? 0),
       })
     case 'AT_SetOptions':
     case 'AT_ResetOptions': {

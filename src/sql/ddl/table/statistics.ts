@@ -188,7 +188,7 @@ function columnsWritten(session: DdlContext, table: RelationDescriptor, elements
 function* alter(session: DdlContext, node: any): Command {
   const parts = nameParts(node.defnames)
   const tag = 'ALTER STATISTICS'
-  const wanted: number = node.stxstattarget?.Integer.ival ?? 0
+  const wanted: number = node.stxstattarget === undefined ? -1 : (node.stxstattarget.Integer.ival ?? 0)
   if (wanted < -1) throw new DbError('invalid_parameter_value', `statistics target ${wanted} is too low`)
   if (wanted > highestTarget) session.notice(`lowering statistics target to ${highestTarget}`, 'WARNING')
   if (node.missing_ok && findStatistics(session, parts) === undefined) {

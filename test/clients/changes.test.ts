@@ -122,6 +122,17 @@ for (const kind of ['embedded', 'remote']) {
       assert.equal((await take(stream, 1))[0].new!.id, 2)
     })
 
+    test("a policy reads the tableoid of a row's table partition", async () => {
+      await db.script(`reset role; create role guest;
+        create table area (id int primary key, home oid generated always as (tableoid)) partition by list (id);
+        create table area_1 partition of area for values in (1); create table area_2 partition of area default;
+        alter table area enable row level security; create policy second on area using (home = 'area_2'::regclass);
+        grant select on area to guest; set role guest`)
+      await using stream = await follow(db, 'area')
+      await db.script('reset role; insert into area values (1), (2)')
+      assert.equal((await take(stream, 1))[0].new!.id, 2)
+    })
+
     test('cancellation and bad input', async () => {
       await db.script(
         'create table d (id int); create view v as select 1; create table q (id int primary key) with (replication = quorum)',

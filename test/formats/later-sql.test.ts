@@ -53,6 +53,7 @@ for (const [file, checks] of Object.entries(contents))
 const gated = [
   'alter table t add v int generated always as (1)',
   'alter table t add o oid generated always as (tableoid) stored',
+  'alter table t add check (tableoid <> 0)',
   'alter table t add constraint present not null n',
   'alter table t add check (n > 0) not enforced',
   'alter table t add unique (r, s without overlaps)',
@@ -80,6 +81,7 @@ const gated = [
 ]
 const released = [
   'grant all on t to team',
+  'create policy own on t with check (tableoid <> 0)',
   'create domain d int; grant usage on domain d to team; alter default privileges grant usage on types to team; create domain e int',
   'create table u (n int not null); create table w (like u); alter table u rename n to m',
   'create domain d int constraint present not null',

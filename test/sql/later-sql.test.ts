@@ -88,6 +88,17 @@ test('a live query follows a virtual column', async () => {
   await live.return()
 })
 
+test('COPY and EXCLUDED see tableoid', async () => {
+  await using db = await open(':memory:')
+  await db.script(`create table t (id int primary key, home oid generated always as (tableoid) not null,
+    constraint here check (tableoid = 't'::regclass)); create table heir () inherits (t)`)
+  await db.bulkInsert('t', [{ id: 1 }])
+  await assert.rejects(db.bulkInsert('heir', [{ id: 1 }]), { code: 'check_violation' })
+  // PostgreSQL 18.6 fails with an internal error here.
+  const upsert = "insert into t values (1) on conflict (id) do update set id = 2 where excluded.home = 't'::regclass"
+  assert.deepEqual((await db.query(`${upsert} returning id`)).rows, [{ id: 2 }])
+})
+
 test('a column that storage reads cannot be virtual', async () => {
   await using db = await open(':memory:')
   for (const option of ["ttl = 'infinity'", "time_column = 'expires_at'"])

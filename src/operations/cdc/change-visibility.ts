@@ -51,7 +51,7 @@ export class ChangeVisibility {
     const { x, columns, conditions, load } = this.#policies!
     const then = past.descriptor.columns
     if (columns.some((n) => then[n - 1]?.type !== this.#table.columns[n - 1].type || then[n - 1].dropped)) return false
-    load(row)
+    load(row, past.descriptor.oid)
     for (const condition of conditions) if ((yield* patiently(x, condition)) !== true) return false
     return true
   }

@@ -3,6 +3,7 @@
 import { ParameterTypes } from '../../sql/bind/context.ts'
 import { usesOf } from '../../sql/bind/dependencies.ts'
 import { relationEntry } from '../../sql/bind/from.ts'
+import { tableOidColumn } from '../../sql/bind/scope.ts'
 import { emptyQuery } from '../../sql/bind/select.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { Execution } from '../../sql/execute/execution.ts'
@@ -19,7 +20,8 @@ export interface RowTest {
   /** The attribute numbers that the conditions read. */
   readonly columns: readonly number[]
   readonly conditions: readonly ((x: Execution) => Value)[]
-  load(row: readonly Value[]): void
+  /** @param holder the table or table partition that stores the row */
+  load(row: readonly Value[], holder?: number): void
 }
 
 /** @param conditionsOf returns expressions that read the table as entry 0 */
@@ -35,10 +37,12 @@ export function compileRowTest(
   const used = usesOf(exprs, table.oid).relations.get(table.oid) ?? new Set()
   const columns = table.columns.filter((c) => !c.dropped && (used.has(c.number) || used.has(0))).map((c) => c.number)
   const registers = columns.map((column) => scope.register(0, column))
+  const tableoid = scope.register(0, tableOidColumn)
   const conditions = exprs.map((expr) => compile(scope, expr).eval)
   const x = new Execution(builder.registers + 64, [], tx, session)
   builder.running = x
-  const load = (row: readonly Value[]): void => {
+  const load = (row: readonly Value[], holder = table.oid): void => {
+    x.r[tableoid] = holder
     for (let i = 0; i < columns.length; i++) x.r[registers[i]] = row[columns[i] - 1]
   }
   return { x, columns, conditions, load }

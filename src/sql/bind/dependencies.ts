@@ -3,9 +3,10 @@
 import type { Entry, Modify, Query } from '../query.ts'
 import { firstUserOid, isCoreOid, regconfigOid, regdictionaryOid } from '../types/oids.ts'
 import { forEachUngrouped } from './grouping.ts'
-import { isTargetVersion } from './scope.ts'
+import { isTargetVersion, tableOidColumn } from './scope.ts'
 
 export interface Uses {
+  /** Attribute numbers by relation. 0 is the relation as a whole. Of the system columns, only the `tableoid` of `self` is listed. */
   readonly relations: Map<number, Set<number>>
   readonly functions: Set<number>
   readonly operators: Set<number>
@@ -61,7 +62,8 @@ export function usesOf(tree: unknown, self: number | undefined): Uses {
       const entries = levels[value.up]
       const entry = entries?.[isTargetVersion(entries[value.entry] as unknown as Entry) ? 0 : value.entry]
       const oid = value.up >= levels.length ? self : entry?.kind === 'relation' ? entry.relation : undefined
-      if (oid !== undefined) relation(oid, Math.max(0, value.column))
+      if (oid !== undefined)
+        relation(oid, oid === self && value.column === tableOidColumn ? tableOidColumn : Math.max(0, value.column))
     }
     if (value.kind === 'relation' && typeof value.relation === 'number' && value.columns !== undefined)
       relation(value.relation, 0)

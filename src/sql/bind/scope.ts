@@ -389,9 +389,14 @@ export function queryUsesLevel(query: Query, level: number): boolean {
 
 /** Attribute numbers of entry 0 that the expression reads. */
 export function columnsOf(expr: Expr): number[] {
+  return attributesOf(expr).filter((column) => column > 0)
+}
+
+/** Like `columnsOf`, with `tableoid`. */
+export function attributesOf(expr: Expr): number[] {
   const out = new Set<number>()
   const visit = (e: Expr): void => {
-    if (e.kind === 'var' && e.up === 0 && e.column > 0) out.add(e.column)
+    if (e.kind === 'var' && e.up === 0 && (e.column > 0 || e.column === tableOidColumn)) out.add(e.column)
     forEachChild(e, visit)
   }
   visit(expr)
@@ -521,20 +526,16 @@ export function ifPresent(value: Expr, entry: number, up = 0): Expr {
 /** row_ctid(bytea) */
 export const rowCtid = 15002
 
+/** The attribute number of `tableoid`. */
+export const tableOidColumn = -6
+
 /** System columns of relations, by negative attribute number. */
 const systemColumns: Readonly<Record<string, { number: number; type: number }>> = {
   xmin: { number: -2, type: 28 },
   cmin: { number: -3, type: 29 },
   xmax: { number: -4, type: 28 },
   cmax: { number: -5, type: 29 },
-  tableoid: { number: -6, type: 26 },
-}
-
-/** A row that is being written comes from no scan, so its expressions get `tableoid` as a constant. */
-export function withTableOid(expr: Expr, table: number): Expr {
-  return mapVars(expr, (v) =>
-    v.column === systemColumns.tableoid.number ? { kind: 'const', text: String(table), type: v.type, typmod: -1 } : v,
-  )
+  tableoid: { number: tableOidColumn, type: 26 },
 }
 
 export function isSystemColumn(name: string): boolean {
@@ -556,6 +557,14 @@ export function systemColumnName(column: number): string {
   if (column === rowKey) return 'ctid'
   for (const name in systemColumns) if (systemColumns[name].number === column) return name
   return '*'
+}
+
+/** Returns the name of a table's column or system column. */
+export function attributeName(
+  table: { readonly columns: readonly { readonly name: string }[] },
+  column: number,
+): string {
+  return column > 0 ? table.columns[column - 1].name : systemColumnName(column)
 }
 
 /** Whether an entry is another version of the written row: EXCLUDED, OLD or NEW. */

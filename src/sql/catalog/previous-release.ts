@@ -14,7 +14,7 @@ type Release = typeof previous | typeof last
 
 import { since } from '../../base/index.ts'
 import type { CommonTable, Expr, Modify, Query } from '../query.ts'
-import { type Descriptor, systemSettingsOid } from './descriptors.ts'
+import { type Constraint, type Descriptor, systemSettingsOid } from './descriptors.ts'
 import { maintainRole } from './privileges.ts'
 import { laterColumns } from './system-schema.ts'
 
@@ -67,6 +67,12 @@ function hasHigherDimensions({ type, base, typmod, text }: Readonly<Record<strin
   return isScalar && typeof text === 'string' && parseGeometry(text).dimensions !== 0
 }
 
+function readsSystemColumn(expr: unknown): boolean {
+  return (
+    search(expr, '', (name, inner) => (name === 'column' && (inner as number) < 0 ? name : undefined)) !== undefined
+  )
+}
+
 /** Finds the features that are new values, or new combinations, of known fields. */
 function newValue(field: string, value: unknown): string | undefined {
   if (field === 'memberOf' && value === maintainRole) return 'the role pg_maintain'
@@ -75,11 +81,8 @@ function newValue(field: string, value: unknown): string | undefined {
   const { command, entries } = (value ?? {}) as Partial<Query>
   if (command === 'merge' && entries?.some((e) => e.kind === 'join' && e.view)) return 'a stored MERGE into a view'
   if (field === 'ctes' && (value as CommonTable).query.command === 'merge') return 'a stored MERGE in WITH'
-  if (
-    field === 'generated' &&
-    search(value, '', (name, inner) => (name === 'column' && (inner as number) < 0 ? name : undefined))
-  )
-    return 'tableoid in a generated column'
+  if (field === 'generated' && readsSystemColumn(value)) return 'tableoid in a generated column'
+  if (field === 'constraints' && readsSystemColumn((value as Constraint).check)) return 'tableoid in a check constraint'
   if (typeof value !== 'string') return undefined
   if (field === 'acl' && /=[a-z*]*[mn][a-z*]*\/\d+$/i.test(value)) return 'the MAINTAIN privilege'
   const isSetting = field === 'values' || field === 'settings'

@@ -7,7 +7,7 @@ import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { bindExpr } from '../bind/expression.ts'
 import { lookUpRelation, relationEntry } from '../bind/from.ts'
 import { isMutableJson } from '../bind/json-queries.ts'
-import { type Clause, forEachChild, QueryScope, systemColumnName } from '../bind/scope.ts'
+import { type Clause, forEachChild, QueryScope, systemColumnName, tableOidColumn } from '../bind/scope.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
 import { creationSchema, findRelation, requireSchema, typeIn } from '../catalog/names.ts'
@@ -266,15 +266,18 @@ export function refuseSubqueries(expr: Expr, what: string): void {
   forEachChild(expr, (e) => refuseSubqueries(e, what))
 }
 
-/** What is computed while a row is written cannot read them: they would be NULL. */
+/** A row has no system columns while it is written, except `tableoid`, which checks and generated columns may read. */
 export function refuseSystemColumns(expr: Expr, what: string): void {
-  if (expr.kind === 'var' && expr.column < 0)
+  const readsTableOid = what === 'CHECK' || what === 'GENERATED'
+  if (expr.kind === 'var' && expr.column < 0 && !(readsTableOid && expr.column === tableOidColumn)) {
+    const column = `system column "${systemColumnName(expr.column)}"`
     throw new DbError(
-      systemColumnName(expr.column) === 'tableoid' || !/^(GENERATED|CHECK)$/.test(what)
-        ? 'feature_not_supported'
-        : 'invalid_column_reference',
-      `cannot use system column "${systemColumnName(expr.column)}" in ${places[what]}`,
+      readsTableOid ? 'invalid_column_reference' : 'feature_not_supported',
+      what === 'CHECK'
+        ? `${column} reference in check constraint is invalid`
+        : `cannot use ${column} in ${places[what]}`,
     )
+  }
   forEachChild(expr, (e) => refuseSystemColumns(e, what))
 }
 

@@ -28,7 +28,9 @@ export function virtualValue(catalog: Catalog, level: Level, { up, entry, column
   const found = table === undefined ? undefined : catalog.relation(table)?.columns[column - 1]
   if (!found?.virtual) return undefined
   const { type, typmod, collation } = found
-  const arg = mapVars(found.generated!, (input) => ({ ...input, up, entry }))
+  // EXCLUDED has no system columns. It belongs to the table of the row that it conflicts with.
+  const withOid = source.kind === 'excluded' ? level.modify!.target : entry
+  const arg = mapVars(found.generated!, (input) => ({ ...input, up, entry: input.column > 0 ? entry : withOid }))
   const isCollated =
     collation !== 0 &&
     [column, ...columnsOf(found.generated!)].some((n) => source.columns[n - 1]?.collation !== undefined)

@@ -24,6 +24,7 @@ const observations = `begin;
   select tablename, has_table_privilege('ann', tablename::text, 'maintain') from pg_tables where schemaname = 'public' order by 1;
   select cfgowner::regrole, obj_description('app.stops'::regdictionary) from pg_ts_config where cfgname = 'words';
   select * from item where count > 0; select count(*) from item; table log; table numbers; select recount();
+  select n, home::regclass, is_root from origin order by n;
   rollback`
 const observe = async (url: string) => (await psql(url, '-c', observations)).split('\n')
 

@@ -70,3 +70,9 @@ create table letter (p phase default 'draft', seen phase[]);
 insert into letter values ('draft', '{draft,sent}');
 alter type phase rename value 'draft' to 'open';
 alter type phase add value 'draft';
+create table origin (n int, home oid generated always as (tableoid) not null,
+  is_root bool generated always as (tableoid = 'origin'::regclass), check (tableoid::regclass::text ~ 'origin'));
+create table origin_heir (constraint own check (home = 'origin_heir'::regclass)) inherits (origin);
+alter table origin add constraint here check (tableoid = 'origin'::regclass) no inherit;
+insert into origin values (1);
+insert into origin_heir values (2);

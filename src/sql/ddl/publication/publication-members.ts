@@ -103,6 +103,7 @@ function readFilter(session: DdlContext, table: RelationDescriptor, node: Node):
   const visit = (e: Expr): void => {
     if (e.kind === 'var' && e.column <= 0)
       throw new DbError('feature_not_supported', message, { detail: 'System columns are not allowed.' })
+    if (e.kind === 'var' && table.columns[e.column - 1].virtual) visit(table.columns[e.column - 1].generated!)
     forEachChild(e, visit)
   }
   visit(where)

@@ -4,7 +4,7 @@ import { DbError, type Step } from '../../../base/index.ts'
 import { share } from '../../../transaction/index.ts'
 import { groupedByKey } from '../../bind/dependencies.ts'
 import { domainDefault } from '../../bind/modify.ts'
-import { columnsOf, withTableOid } from '../../bind/scope.ts'
+import { attributesOf, columnsOf } from '../../bind/scope.ts'
 import type { Column, Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { declaredType } from '../../catalog/index-traits.ts'
 import { requireCapability, supports } from '../../catalog/table-traits.ts'
@@ -472,7 +472,7 @@ function* addColumn(
 
 /** Whether every row gets the same value: no columns, nothing volatile. now() counts, as in PostgreSQL. */
 function isConstant(session: DdlContext, table: RelationDescriptor, expr: Expr): boolean {
-  if (columnsOf(expr).length > 0 || withTableOid(expr, table.oid) !== expr || expr.kind === 'nextval') return false
+  if (attributesOf(expr).length > 0 || expr.kind === 'nextval') return false
   const builder = session.planBuilder(contextOf(session))
   const { scope } = standaloneWriter(builder, { ...table, constraints: [], indexes: [] })
   return !scope.isVolatile(expr)

@@ -46,6 +46,7 @@ import { emptiedStorageOf } from './older-snapshots.ts'
 import { requireOutsideKey } from './partitions.ts'
 import { forgetStatisticsOf } from './statistics.ts'
 import { refuseSelfHolding, requireNoHolders, viewsOfField } from './stored-rows.ts'
+import { storedRowExpression } from './table-references.ts'
 import { checkRows, rewriteWith, rowExpression } from './table-rewrite.ts'
 import { requirePeriodType } from './temporal-keys.ts'
 
@@ -303,7 +304,10 @@ function retypeDependents(
   }
   const constraints = before.constraints.map((c) =>
     reads(c.check)
-      ? { ...c, check: stripped(session, bindCondition(context, after, written(c.check), 'check', 'CHECK')) }
+      ? {
+          ...c,
+          check: storedRowExpression(session, after, bindCondition(context, after, written(c.check), 'check', 'CHECK')),
+        }
       : c,
   )
   return { ...after, constraints }

@@ -4,9 +4,8 @@ import { DbError } from '../../../base/index.ts'
 import { coerce, tryCoerce } from '../../bind/coerce.ts'
 import { declaredCollation } from '../../bind/collation.ts'
 import { type BindContext, errorAt } from '../../bind/context.ts'
-import { usesOf } from '../../bind/dependencies.ts'
 import { bindExpr } from '../../bind/expression.ts'
-import { columnsOf, QueryScope, systemColumn, withTableOid } from '../../bind/scope.ts'
+import { columnsOf, forEachChild, QueryScope, systemColumn } from '../../bind/scope.ts'
 import { formatType, nameParts, resolveTypeName } from '../../bind/type-name.ts'
 import type { Column, RelationDescriptor, SequenceInfo } from '../../catalog/descriptors.ts'
 import type { Node } from '../../parse/parser.ts'
@@ -25,6 +24,7 @@ import {
 } from '../context.ts'
 import { createSequence, sequenceOptions } from '../sequences.ts'
 import { requireBuiltinsOnly } from './generated-columns.ts'
+import { storedRowExpression } from './table-references.ts'
 
 const serials: Record<string, number> = {
   serial: oid.int4Oid,
@@ -194,6 +194,14 @@ export function withObjectIds<T extends Expr>(session: DdlContext, expr: T): T {
   })
 }
 
+function readsWholeRow(expr: Expr): boolean {
+  let found = expr.kind === 'var' && expr.column === 0
+  forEachChild(expr, (child) => {
+    found ||= readsWholeRow(child)
+  })
+  return found
+}
+
 /**
  * Binds a generation expression, once all columns are known.
  * @param allowsWholeRow earlier releases accepted a whole-row reference in a new stored column
@@ -208,16 +216,14 @@ export function bindGenerated(
   const context = contextOf(session, session.latestStatement.text)
   const raw = bindOver(context, relation, node, 'generated')
   refuseSubqueries(raw, 'GENERATED')
-  const overColumns = withTableOid(raw, relation.oid)
-  // A virtual column is also computed for policies and change streams, whose rows have no `tableoid`.
-  refuseSystemColumns(column.virtual ? raw : overColumns, 'GENERATED')
-  if (usesOf(overColumns, relation.oid).relations.get(relation.oid)?.has(0) && !allowsWholeRow)
+  refuseSystemColumns(raw, 'GENERATED')
+  if (readsWholeRow(raw) && !allowsWholeRow)
     throw new DbError('invalid_object_definition', 'cannot use whole-row variable in column generation expression', {
       detail: 'This would cause the generated column to depend on its own value.',
     })
   requireImmutable(context, raw, 'generation expression is not immutable')
   if (column.virtual) requireBuiltinsOnly(session, column, raw)
-  return stripped(session, asColumnType(context, raw, column))
+  return storedRowExpression(session, relation, asColumnType(context, raw, column))
 }
 
 /** Raises invalid_object_definition for a generated column that reads another. */

@@ -4,7 +4,7 @@ import { DbError, type Step } from '../../../base/index.ts'
 import { shareRowExclusive } from '../../../transaction/index.ts'
 import { baseType, canCoerce } from '../../bind/coerce.ts'
 import { type BindContext, errorAt } from '../../bind/context.ts'
-import { columnsOf } from '../../bind/scope.ts'
+import { attributeName, attributesOf, columnsOf } from '../../bind/scope.ts'
 import { formatType, nameParts } from '../../bind/type-name.ts'
 import { isNondeterministic } from '../../catalog/collations.ts'
 import type { Column, Constraint, ForeignAction, RelationDescriptor } from '../../catalog/descriptors.ts'
@@ -26,10 +26,10 @@ import {
 import { addExclusion, createExclusion } from '../index/exclusion.ts'
 import { createIndex, indexColumn } from '../index/indexes.ts'
 import { checkDescriptor, hooksOf } from '../table-hooks.ts'
-import { stripped } from './columns.ts'
 import { mergeCheck } from './inheritance.ts'
 import { lockAndRenew } from './lock-levels.ts'
 import { requireKeyColumns } from './partitions.ts'
+import { storedRowExpression } from './table-references.ts'
 import { checkTemporalReference, requireSamePeriod, temporalKey } from './temporal-keys.ts'
 
 /** What stands in the way of a constraint's name, and which names this command has given. */
@@ -91,7 +91,8 @@ export function* addConstraint(
       return yield* addKey(session, relation, written, names)
     case 'CONSTR_CHECK': {
       const context = contextOf(session, session.latestStatement.text)
-      const check = stripped(session, bindCondition(context, relation, node.raw_expr, 'check', 'CHECK'))
+      const bound = bindCondition(context, relation, node.raw_expr, 'check', 'CHECK')
+      const check = storedRowExpression(session, relation, bound)
       refuseSystemColumns(check, 'CHECK')
       const columns = columnsOf(check)
       const validated = node.skip_validation !== true
@@ -112,7 +113,8 @@ export function* addConstraint(
         )
         return saved(session, { ...relation, constraints })
       }
-      const parts = columns.length === 1 ? [relation.name, relation.columns[columns[0] - 1].name] : [relation.name]
+      const read = attributesOf(check)
+      const parts = read.length === 1 ? [relation.name, attributeName(relation, read[0])] : [relation.name]
       const constraint: Constraint = {
         oid: session.newOid(),
         name: names.take(node.conname, parts, 'check', false),

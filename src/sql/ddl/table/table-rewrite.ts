@@ -5,7 +5,7 @@
  */
 
 import { assert, DbError, knobs, type Step } from '../../../base/index.ts'
-import { withTableOid } from '../../bind/scope.ts'
+import { tableOidColumn } from '../../bind/scope.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { checkParent } from '../../execute/constraints/foreign-keys.ts'
@@ -75,9 +75,11 @@ function compileOverRow(
 ): (values: readonly Value[]) => Value {
   const builder = session.planBuilder(contextOf(session))
   const { writer, scope } = standaloneWriter(builder, { ...table, constraints: [], indexes: [] })
-  const compiled: Eval = compile(scope, withTableOid(expr, table.oid)).eval
+  const compiled: Eval = compile(scope, expr).eval
+  const tableoid = scope.register(0, tableOidColumn)
   const x = new Execution(builder.registers + 64, [], session.transaction(), session)
   builder.running = x
+  x.r[tableoid] = table.oid
   return (values) => {
     session.running = x
     writer.load(x, values)

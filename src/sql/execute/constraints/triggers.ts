@@ -45,6 +45,8 @@ export interface TableTriggersOptions {
   /** Registers of OLD's and NEW's columns by attribute number − 1, for WHEN. */
   readonly oldRegisters: readonly number[]
   readonly newRegisters: readonly number[]
+  /** The `tableoid` of OLD and of NEW. */
+  readonly tableOidRegisters: readonly number[]
 }
 
 type Row = readonly Value[] | undefined
@@ -240,8 +242,9 @@ export class TableTriggers implements RowKeeper {
 
   *#applies(x: Execution, { when }: CompiledTrigger, old: Row, values: Row): Writing<boolean> {
     if (when === undefined) return true
-    const { oldRegisters, newRegisters } = this.#options
+    const { oldRegisters, newRegisters, tableOidRegisters, table } = this.#options
     return yield* patiently(x, () => {
+      for (const r of tableOidRegisters) x.r[r] = table.oid
       oldRegisters.forEach((r, i) => {
         x.r[r] = old?.[i] ?? null
       })

@@ -192,9 +192,9 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
 abstract class Write<Options extends WriteOptions> extends Modify<Options> {
   /** The row as it is written must be one that the views show. */
   protected *checkViews(x: Execution, values: readonly Value[]): Writing {
-    const { writer, rowRegisters } = this.options
+    const { writer } = this.options
     const checks = this.options.checks!
-    show(x, rowRegisters, values)
+    this.#show(x, values)
     const passed = yield* evaluate(
       x,
       checks.map((c) => c.test),
@@ -210,17 +210,22 @@ abstract class Write<Options extends WriteOptions> extends Modify<Options> {
 
   /** Raises insufficient_privilege for a row that policies do not allow. */
   protected *checkPolicies(x: Execution, values: readonly Value[], rules: readonly RowRule[]): Writing {
-    show(x, this.options.rowRegisters, values)
+    this.#show(x, values)
     yield* requireRules(x, rules)
   }
 
   /** Puts the row, as it is written, where RETURNING reads it. */
   protected showWritten(x: Execution, values: readonly Value[], key: Uint8Array): void {
-    const { rowRegisters, tableoid, rowKey, writer } = this.options
-    show(x, rowRegisters, values)
+    const { rowKey } = this.options
+    this.#show(x, values)
     if (rowKey !== undefined) x.r[rowKey] = key
-    if (tableoid !== undefined) x.r[tableoid] = writer.options.access.descriptor.oid
     this.noteVersion(x, 'new')
+  }
+
+  #show(x: Execution, values: readonly Value[]): void {
+    const { rowRegisters, tableoid, writer } = this.options
+    show(x, rowRegisters, values)
+    if (tableoid !== undefined) x.r[tableoid] = writer.options.access.descriptor.oid
   }
 
   /** Queues what foreign keys ask of a row that was inserted, changed or deleted. */

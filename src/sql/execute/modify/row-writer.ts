@@ -73,6 +73,8 @@ export interface WriterOptions {
   readonly access: TableAccess
   /** Register of each column by attribute number − 1, for checks, generated columns and index expressions. */
   readonly registers: readonly number[]
+  /** Register of `tableoid`, if an expression reads it. */
+  readonly tableoid?: number
   readonly indexes: readonly CompiledIndex[]
   readonly unordered: readonly IndexWriter[]
   readonly exclusions: readonly CompiledExclusion[]
@@ -173,8 +175,9 @@ export class RowWriter {
 
   /** Puts a row's values where compiled expressions read them. */
   load(x: Execution, values: readonly Value[]): void {
-    const { registers } = this.options
+    const { registers, tableoid, access } = this.options
     for (let i = 0; i < registers.length; i++) x.r[registers[i]] = values[i] ?? null
+    if (tableoid !== undefined) x.r[tableoid] = access.descriptor.oid
   }
 
   /** `complete` as a step of writing. */

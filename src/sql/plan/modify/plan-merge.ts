@@ -4,7 +4,7 @@
  */
 
 import { booleanType } from '../../bind/expression.ts'
-import { isPresent, rowKey, rowPresence } from '../../bind/scope.ts'
+import { isPresent, rowKey, rowPresence, tableOidColumn } from '../../bind/scope.ts'
 import { conjunction } from '../../bind/view-target.ts'
 import type { Eval } from '../../execute/execution.ts'
 import { Merge, type MergeAction } from '../../execute/modify/merge.ts'
@@ -85,7 +85,7 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
     triggers,
     checks: viewChecks(scope, modify),
     policies: undefined,
-    tableoid: registerOf(scope, modify.target, -6),
+    tableoid: registerOf(scope, modify.target, tableOidColumn),
     rowKey: key,
     returning: computations,
     versions,
@@ -108,9 +108,11 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
       command === 'update' || command === 'delete'
         ? rowRules(scope, descriptor, command === 'update' ? 'w' : 'd', 'merge')
         : undefined
+    const tableoid = registerOf(scope, modify.target, tableOidColumn)
+    if (tableoid !== undefined) uses.add(tableoid)
     const into = (table: TableAccess) => {
       const own = writerInto(table)
-      return { ...common, writer: own, triggers: own.options.triggers, policies }
+      return { ...common, writer: own, triggers: own.options.triggers, policies, tableoid }
     }
     const change = (table: TableAccess): ChangeOptions => ({ ...into(table), key, recheck, columns, values })
     const changeMember = ({ access: table, numbers }: Member): ChangeOptions => {

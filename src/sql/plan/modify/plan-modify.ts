@@ -5,7 +5,7 @@ import { rowExclusive } from '../../../transaction/index.ts'
 import { coerce } from '../../bind/coerce.ts'
 import { relationEntry } from '../../bind/from.ts'
 import { defaultOf } from '../../bind/modify.ts'
-import { conjuncts, rowKey, rowPresence, withTableOid } from '../../bind/scope.ts'
+import { conjuncts, rowKey, rowPresence, tableOidColumn } from '../../bind/scope.ts'
 import { emptyQuery } from '../../bind/select.ts'
 import { byReferencedTable } from '../../catalog/descriptor-indexes.ts'
 import type { IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
@@ -99,15 +99,26 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
     .filter((c) => !c.dropped && c.generated !== undefined)
     .map((c) => ({
       column: c.number,
-      value: c.virtual
-        ? () => null
-        : on(converted(scope, withTableOid(c.generated!, descriptor.oid), c.type, c.typmod)),
+      value: c.virtual ? () => null : on(converted(scope, c.generated!, c.type, c.typmod)),
       inputs: inputsOf(c.generated!),
     }))
   const triggers = compileTriggers(scope.builder, descriptor)
   const { context } = scope.builder
   const belongs = partitionTest(context.names.catalog, descriptor, context.types, keyCompiler(scope.builder))
-  const options = { access, registers, indexes, unordered, exclusions, checks, generated, triggers, belongs, isReplica }
+  const tableoid = registerOf(scope, entry, tableOidColumn)
+  const options = {
+    access,
+    registers,
+    tableoid,
+    indexes,
+    unordered,
+    exclusions,
+    checks,
+    generated,
+    triggers,
+    belongs,
+    isReplica,
+  }
   return tablePlanners.of(descriptor).writer(options, context.names.catalog)
 }
 
@@ -262,9 +273,9 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   const conflict = modify.conflict === undefined ? undefined : planConflict(scope, modify, access.descriptor)
   const { computations, outputs, versions } = returningOf(scope, modify.returning)
   const checks = viewChecks(scope, modify)
-  const tableoid = registerOf(scope, modify.target, -6)
   const key = registerOf(scope, modify.target, rowKey)
   const policies = rowRules(scope, access.descriptor, 'a')
+  const tableoid = registerOf(scope, modify.target, tableOidColumn)
   const keeper = keepingTriggers(scope.builder, access.descriptor)
   const sourceOf = (column: number): Expr =>
     targets[modify.columns.indexOf(column)]?.expr ??
@@ -347,9 +358,9 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   const { computations, outputs, versions } = returningOf(scope, modify.returning)
   addReturnedUses(uses, { computations, outputs, versions })
   const checks = viewChecks(scope, modify)
-  const tableoid = registerOf(scope, modify.target, -6)
   const { columns } = modify
   const policies = query.command === 'update' ? rowRules(scope, access.descriptor, 'w') : undefined
+  const tableoid = registerOf(scope, modify.target, tableOidColumn)
   const keeper = keepingTriggers(scope.builder, access.descriptor)
   const options = (writer: RowWriter, row = writer.options.registers): ChangeOptions => ({
     writer,

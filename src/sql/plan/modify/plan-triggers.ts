@@ -1,5 +1,6 @@
 /** The triggers of a table, with their WHEN conditions compiled: OLD is entry 0 of those, NEW entry 1. */
 import { relationEntry } from '../../bind/from.ts'
+import { tableOidColumn } from '../../bind/scope.ts'
 import { emptyQuery } from '../../bind/select.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { triggersFor } from '../../catalog/partitions.ts'
@@ -30,6 +31,7 @@ export function compileTriggers(builder: PlanBuilder, table: RelationDescriptor)
     })),
     oldRegisters: registers(0),
     newRegisters: registers(1),
+    tableOidRegisters: conditional ? [0, 1].map((entry) => scope.register(entry, tableOidColumn)) : [],
   })
 }
 

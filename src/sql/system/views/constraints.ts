@@ -6,6 +6,7 @@
 
 import { chooseOperator, equalityOperator } from '../../bind/calls.ts'
 import { ParameterTypes } from '../../bind/context.ts'
+import { attributesOf } from '../../bind/scope.ts'
 import type { Column, Constraint, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { factsOf } from '../../catalog/facts.ts'
 import { declaredType } from '../../catalog/index-traits.ts'
@@ -78,7 +79,7 @@ function constraintRow(s: DdlContext, r: RelationDescriptor, c: Constraint): Cel
     conislocal: !c.onlyInherited && c.partOf === undefined,
     coninhcount: c.partOf === undefined ? constraintParents(s.catalog, r, c) : 1,
     connoinherit: c.type !== 'c' || c.noInherit === true,
-    conkey: arrayOf(21, c.columns),
+    conkey: arrayOf(21, c.check === undefined ? c.columns : attributesOf(c.check)),
     conbin: c.check === undefined ? null : nodeTree(c.check),
   }
   if (c.type === 'x') return { ...base, ...exclusionCells(s, s.catalog.relationOf(c.index!).index!) }

@@ -59,7 +59,7 @@ function* ofTree(
   const uses = usesOf(tree, self)
   for (const [oid, columns] of uses.relations) {
     if (s.catalog.relation(oid) === undefined) continue
-    const real = [...columns].filter((c) => c > 0)
+    const real = [...columns].filter((c) => c !== 0)
     for (const c of real.length > 0 ? real : [0]) yield row(from, ['relation', oid, c], oid === self ? onSelf : 'n')
   }
   for (const f of uses.functions) yield row(from, ['proc', f], 'n')

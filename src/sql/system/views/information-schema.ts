@@ -6,6 +6,7 @@
  * Not here: routines, domains, grants and the constant relations (information-objects.ts).
  */
 
+import { attributeName, attributesOf } from '../../bind/scope.ts'
 import { quoteIdentifier } from '../../bind/type-name.ts'
 import { changeBits, changesTo, checkOption, hasInstead, takesValues } from '../../bind/view-target.ts'
 import type { Column, Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
@@ -152,21 +153,11 @@ function* keyColumns(s: CatalogAccess, from: Selection): Iterable<Cells> {
   }
 }
 
-/** Columns that a check reads, by their place in the JSON of the expression. */
-function checkColumns(c: Constraint): number[] {
-  const out = new Set<number>()
-  JSON.stringify(c.check, (_key, value) => {
-    if (value?.kind === 'var' && value.column > 0) out.add(value.column)
-    return value
-  })
-  return [...out].sort((a, b) => a - b)
-}
-
 function* constraintColumns(s: CatalogAccess, from: Selection): Iterable<Cells> {
   for (const { r, c, own } of constraints(s, from)) {
     const table = c.foreign === undefined ? r : s.catalog.relationOf(c.foreign.table)
-    const columns = c.foreign?.columns ?? (c.type === 'c' ? checkColumns(c) : c.columns)
-    for (const n of columns) yield { ...named(s, table), column_name: table.columns[n - 1].name, ...own }
+    const columns = c.foreign?.columns ?? (c.type === 'c' ? attributesOf(c.check!).sort((a, b) => a - b) : c.columns)
+    for (const n of columns) yield { ...named(s, table), column_name: attributeName(table, n), ...own }
   }
 }
 
@@ -242,12 +233,11 @@ function defineUses(): void {
   })
 }
 
-/** Object ids of a key that a stored tree mentions. */
-function mentioned(tree: unknown, key: 'func' | 'column'): number[] {
+/** Returns the OIDs of the functions that a stored tree calls. */
+function functionsIn(tree: unknown): number[] {
   const out = new Set<number>()
   JSON.stringify(tree, (_key, value) => {
-    const kind = key === 'column' ? value?.kind === 'var' : true
-    if (kind && typeof value?.[key] === 'number' && value[key] > 0) out.add(value[key])
+    if (typeof value?.func === 'number' && value.func > 0) out.add(value.func)
     return value
   })
   return [...out]
@@ -258,14 +248,14 @@ function defineColumnUses(): void {
     for (const r of visibleRelations(s, 'r')) {
       for (const c of r.columns) {
         if (c.dropped || c.generated === undefined) continue
-        for (const n of mentioned(c.generated, 'column'))
-          yield { ...named(s, r), column_name: r.columns[n - 1].name, dependent_column: c.name }
+        for (const n of attributesOf(c.generated))
+          yield { ...named(s, r), column_name: attributeName(r, n), dependent_column: c.name }
       }
     }
   })
   define('information_schema.view_routine_usage', function* (s) {
     for (const v of visibleRelations(s, 'v')) {
-      for (const oid of v.view === undefined ? [] : mentioned(v.view, 'func')) {
+      for (const oid of v.view === undefined ? [] : functionsIn(v.view)) {
         const f = s.catalog.function(oid)
         if (f === undefined) continue
         yield {

@@ -1,6 +1,7 @@
 /**
- * Partition pruning before a statement takes its locks. ATTACH PARTITION locks the default partition, so a statement whose constants
- * and parameters rule that partition out does not lock it. Writes lock it row by row (execute/modify/partition-targets.ts).
+ * Partition pruning before a statement takes its locks. It does not lock the table partitions that its constants and parameters
+ * rule out, so DDL on those does not block it. A statement that routes rows locks all but the default partition, and that one
+ * when a row reaches it (execute/modify/partition-targets.ts).
  */
 import { DbError } from '../../base/index.ts'
 import { functionRow } from '../bind/calls.ts'
@@ -26,7 +27,7 @@ export function isFixed(context: BindContext, e: Expr): boolean {
   return e.args.every((arg) => isFixed(context, arg))
 }
 
-/** Returns the plan's locks, without those of the default partitions that no scan can reach with these parameters. */
+/** Returns the plan's locks, without those of the table partitions that no scan can reach with these parameters. */
 export function locksFor(
   session: Execution['session'],
   tx: Execution['tx'],

@@ -9,6 +9,7 @@ import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.t
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { withHeirs } from '../catalog/inheritance.ts'
+import { withParts } from '../catalog/partitions.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
 import { supports } from '../catalog/table-traits.ts'
 import { referencesTo } from '../execute/constraints/foreign-keys.ts'
@@ -30,7 +31,7 @@ export interface Plan extends MovableQuery {
   readonly locks: readonly { readonly key: string; readonly mode: number }[]
   /** Tables across foreign keys, which an UPDATE locks only once it changes a key. */
   readonly related: readonly number[]
-  /** The default partitions among `locks` that an execution need not lock unless it can reach one (partition-reach.ts). */
+  /** The table partitions among `locks` that an execution need not lock unless it can reach one (partition-reach.ts). */
   readonly prunable: ReadonlySet<number>
   readonly command: Query['command']
   readonly writes: boolean
@@ -151,13 +152,12 @@ export function lockList(
   let guarded = false
   const modes = new Map<number, number>()
   const required = new Set<number>()
-  /** @param use 'entry' if the query names the table, and 'default' from its default partition down */
-  const add = (oid: number, mode: number, use?: 'entry' | 'default'): void => {
+  /** @param use 'entry' if the query names the table, and 'partition' below such a table */
+  const add = (oid: number, mode: number, use?: 'entry' | 'partition'): void => {
     if (oid < 16384) return
     modes.set(oid, Math.max(mode, modes.get(oid) ?? 0))
-    if (use !== 'default') required.add(oid)
-    for (const part of catalog.relation(oid)?.partitioning?.parts ?? [])
-      add(part, mode, use && catalog.relation(part)?.partitionOf?.bound.kind === 'default' ? 'default' : use)
+    if (use !== 'partition') required.add(oid)
+    for (const part of catalog.relation(oid)?.partitioning?.parts ?? []) add(part, mode, use && 'partition')
   }
   const seen = new Set<string>()
   const secured = new Set<number>()
@@ -236,7 +236,8 @@ export function lockList(
     if (rule !== undefined && catalog.role(catalog.relationOf(rule.relation).owner)?.superuser !== true) guarded = true
   }
   // A cascade may write a related table, and relies on the statement's lock if that lists it.
-  const prunable = [...modes.keys()].filter((oid) => !required.has(oid) && !related.has(oid))
+  for (const table of related) for (const { oid } of withParts(catalog, table)) required.add(oid)
+  const prunable = [...modes.keys()].filter((oid) => !required.has(oid))
   const locks = [...modes].map(([oid, mode]) => ({ key: String(oid), mode }))
   return { locks, related: [...related], prunable: prunable.length === 0 ? noTables : new Set(prunable), guarded }
 }

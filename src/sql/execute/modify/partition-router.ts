@@ -17,18 +17,17 @@ import { hashCode } from '../../functions/hash.ts'
 import type { Expr } from '../../query.ts'
 import { plainContext, type Type, type TypeContext, type Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
+import { type ColumnTest, RangePruning } from './range-pruning.ts'
 
 /** The columns that decide where a table's rows go. */
 export function readByKey(table: RelationDescriptor): number[] {
   return partitionKeyOf(table).flatMap((k) => columnsOf(k.expr))
 }
 
-/** What a query asks of a part of the key, by btree's strategies: 1 <, 2 ≤, 3 =, 4 ≥, 5 >; one of the values will do. */
-export interface KeyTest {
+/** A query's condition on a part of the key. */
+export interface KeyTest extends ColumnTest {
   /** `exprKey` of the part: partitions may be divided by it again. */
   readonly part: string
-  readonly strategy: number
-  readonly values: readonly Value[]
 }
 
 /** An expression of a partition key over a row's values, by attribute number − 1. May be suspended. */
@@ -97,6 +96,7 @@ export class PartitionRouter {
   readonly #parts: readonly Part[]
   readonly #default: Part | undefined
   readonly #byValue = new Map<unknown, Part>()
+  #ranges: RangePruning<Part> | undefined
 
   /** @param compile makes what `leafOf` computes; without it partitions are only looked for by values that are given. */
   constructor(catalog: Catalog, table: RelationDescriptor, context: TypeContext, compile?: KeyCompiler) {
@@ -193,70 +193,57 @@ export class PartitionRouter {
       }
     }
   }
-  /** The tables that may hold rows that pass the tests. */
+
+  /** Returns the leaf partitions that may hold rows that pass the tests. More tests never return more leaves. */
   leavesFor(tests: readonly KeyTest[]): RelationDescriptor[] {
-    const { columns, strategy } = this.table.partitioning!
-    const own = this.#names.map((name) => tests.filter((t) => t.part === name))
-    const equal = own.map((of) => of.find((t) => t.strategy === 3))
-    // One value a column: there is one partition.
-    const single = equal.every((t) => t?.values.length === 1)
-    const only = single ? this.partOf(equal.map((t) => t!.values[0])) : undefined
-    const all = this.#default === undefined ? this.#parts : [...this.#parts, this.#default]
-    const found = all.filter((part) => {
-      if (single) return part === only
-      if (part === this.#default) return columns.length > 1 || !(this.#elsewhere(equal[0]) || this.#covers(own[0]))
-      if (strategy === 'hash') return true
-      return own[0].every((t) =>
-        t.values.some((v) =>
-          strategy === 'list'
-            ? part.values.some((x) => this.#passes(x, t.strategy, v))
-            : this.#reaches(part, t.strategy, v),
-        ),
-      )
-    })
-    return found.flatMap((p) => (p.below === undefined ? [p.table] : p.below.leavesFor(tests)))
+    const own = this.#names.map((name) =>
+      tests.flatMap(({ part, strategy, values }) =>
+        part === name ? [{ strategy, values: values.filter((value) => value !== null) }] : [],
+      ),
+    )
+    return this.#matching(own).flatMap((p) => (p.below === undefined ? [p.table] : p.below.leavesFor(tests)))
   }
 
-  /** Whether all values that a column may have are of partitions other than the default one. */
-  #elsewhere(test: KeyTest | undefined): boolean {
-    return test?.values.every((v) => this.partOf([v]) !== this.#default) ?? false
-  }
-
-  /** Whether ranges without a gap hold every value that passes the tests. */
-  #covers(tests: readonly KeyTest[]): boolean {
-    const bounds = tests.filter(({ strategy, values }) => strategy !== 3 && values.length === 1 && values[0] !== null)
-    if (this.table.partitioning!.strategy !== 'range' || bounds.length === 0) return false
-    const order = (end: readonly End[], { values: [value] }: KeyTest): number =>
-      compareEnds(this.#types, end, [{ infinite: 0, value }])
-    const isBelowAll = (end: readonly End[]): boolean =>
-      end[0].infinite < 0 || bounds.some((t) => t.strategy > 3 && order(end, t) <= 0)
-    const isAboveAll = (end: readonly End[]): boolean =>
-      end[0].infinite > 0 || bounds.some((t) => t.strategy < 3 && order(end, t) >= (t.strategy === 1 ? 0 : 1))
-    const parts = this.#parts
-    for (let i = parts.findLastIndex(({ from }) => isBelowAll(from)); i >= 0 && i < parts.length; i++) {
-      if (isAboveAll(parts[i].to)) return true
-      if (i + 1 < parts.length && compareEnds(this.#types, parts[i].to, parts[i + 1].from) !== 0) break
+  /** @param tests by key column, without NULL values */
+  #matching(tests: readonly (readonly ColumnTest[])[]): readonly Part[] {
+    const { strategy } = this.table.partitioning!
+    const candidates = tests.map((ofColumn, i) => candidatesOf(this.#types[i], ofColumn))
+    if (candidates.some((values) => values?.length === 0)) return []
+    if (strategy === 'range')
+      return (this.#ranges ??= new RangePruning(this.#types, this.#parts)).matching(tests, this.#default)
+    if (candidates.every((values) => values?.length === 1)) {
+      const only = this.partOf(candidates.map((values) => values![0]))
+      return only === undefined ? [] : [only]
     }
-    return false
+    if (strategy === 'hash') return this.#parts
+    const all = this.#default === undefined ? this.#parts : [...this.#parts, this.#default]
+    const listed = candidates[0] && new Set(candidates[0].map((value) => this.partOf([value])))
+    if (listed !== undefined) return all.filter((part) => listed.has(part))
+    const [type] = this.#types
+    return all.filter(
+      (part) => part === this.#default || tests[0].every((test) => part.values.some((v) => passes(type, v, test))),
+    )
   }
+}
 
-  #passes(x: Value, strategy: number, v: Value): boolean {
-    if (x === null || v === null) return false
-    const order = this.#types[0].compare(x, v)
-    return [order < 0, order <= 0, order === 0, order >= 0, order > 0][strategy - 1]
-  }
+function passes(type: Type, value: Value, { strategy, values }: ColumnTest): boolean {
+  if (value === null) return false
+  return values.some((other) => {
+    const order = type.compare(value, other)
+    return order < 0 ? strategy < 3 : order > 0 ? strategy > 3 : strategy > 1 && strategy < 5
+  })
+}
 
-  /** Whether a range holds keys whose first column compares so with the value. */
-  #reaches({ from, to }: Part, strategy: number, value: Value): boolean {
-    if (value === null) return false
-    const first = [this.#types[0]]
-    const at: End[] = [{ infinite: 0, value }]
-    const low = compareEnds(first, from, at)
-    const high = compareEnds(first, to, at)
-    const above = high > 0 || (high === 0 && to.length > 1)
-    if (strategy === 3) return low <= 0 && above
-    return strategy > 3 ? above : low < 0 || (low === 0 && (strategy === 2 || from.length > 1))
+/** Returns the values that pass all tests of a column, or undefined if the tests do not list them. */
+function candidatesOf(type: Type, tests: readonly ColumnTest[]): readonly Value[] | undefined {
+  const listing = tests.find(({ strategy, values }) => strategy === 3 || values.length === 0)
+  let values = listing?.values
+  for (const test of tests) {
+    if (test === listing || values === undefined) continue
+    const keys = test.strategy === 3 && type.hashable ? new Set(test.values.map((v) => type.key(v))) : undefined
+    values = values.filter((value) => keys?.has(type.key(value)) ?? passes(type, value, test))
   }
+  return values
 }
 
 /** Whether rows belong in a partition, by what it is a part of; undefined when it is none. */

@@ -103,7 +103,7 @@ class Body {
     return this.#catalog === x.session.catalog && (this.#locks.length === 0 || x.shared.has(this))
   }
 
-  /** Plans the statements and locks their tables, which the caller's plan does not list. The arguments may spare default partitions. */
+  /** Plans the statements and locks their tables, which the caller's plan does not list. The arguments may spare table partitions. */
   *prepare(x: Execution, args: readonly Value[]): Generator<Step, void, void> {
     const { session, tx } = x
     let locks = this.#locks

@@ -1,6 +1,6 @@
 /** The operators that write to a table whose rows are in several: one of each kind for every one of those. */
 import type { Catalog } from '../../catalog/catalog.ts'
-import { ancestorsOf, indexOfPart, leavesOf } from '../../catalog/partitions.ts'
+import { ancestorsOf, indexOfPart, isUnderDefault, leavesOf } from '../../catalog/partitions.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
 import { MemberChange, type MemberWriters, PartitionInsert } from '../../execute/modify/member-change.ts'
 import { type ChangeOptions, type ConflictAction, Delete, Insert, Update } from '../../execute/modify/modify.ts'
@@ -30,6 +30,10 @@ function targetsOf(
   conflict?: ConflictAction,
 ): PartitionTargets<Insert> {
   const { names, types, replicated } = builder.context
+  const lockedFirst = leavesOf(names.catalog, descriptor).filter(
+    (leaf) => !isUnderDefault(names.catalog, leaf, descriptor),
+  )
+  builder.partitionReaches.push(() => lockedFirst)
   return new PartitionTargets({
     catalog: names.catalog,
     router: new PartitionRouter(names.catalog, descriptor, types, keyCompiler(builder)),

@@ -12,7 +12,7 @@ import { hasImportedSnapshot } from '../transaction/snapshot-import.ts'
 
 /**
  * Plans a statement that has no portal, and locks its tables. After a wait it plans again, because DDL may have changed them.
- * @param values its parameters. Without them it locks every default partition
+ * @param values its parameters. Without them it locks every table partition
  */
 export function* lockedPlan(
   session: StatementContext,

@@ -30,7 +30,13 @@ export const ddlLockPlants: readonly Plant[] = [
     'range-gap-pruned',
     'A scan across a gap between ranges skips the default partition.',
     /gap between ranges/,
-    edit('execute/modify/partition-router', 'parts[i + 1].from) !== 0) break', 'parts[i + 1].from) !== 0) continue'),
+    edit('execute/modify/range-pruning', 'meetsGap = true', 'meetsGap = false'),
+  ),
+  guardedBy('test/sql/partition-locks.test.ts')(
+    'null-key-pruned',
+    'A condition on a prefix of the partition key skips the rows with NULL in a later column.',
+    /misses no row/,
+    edit('execute/modify/range-pruning', 'column === tests.length - 1', 'true'),
   ),
   indexes(
     'concurrent-index-lost',

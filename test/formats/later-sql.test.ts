@@ -84,6 +84,8 @@ const released = [
   'create policy own on t with check (tableoid <> 0)',
   'create domain d int; grant usage on domain d to team; alter default privileges grant usage on types to team; create domain e int',
   'create table u (n int not null); create table w (like u); alter table u rename n to m',
+  'create table u (n int not null, m int); create table w (n int not null) inherits (u); alter table u alter m set not null',
+  'create table u (n int not null) partition by list (n); create table w (like u); alter table u attach partition w default',
   'create domain d int constraint present not null',
   'grant team to app with admin option',
   'create role lead; grant team to lead with admin option; set local role lead; grant team to app',
@@ -109,4 +111,18 @@ test('new definitions wait until the upgrade is finalized', async (t) => {
       await admin.query('rollback')
     }
   }
+})
+
+test('a NOT NULL that was inherited before the upgrade is local if its table declared the column', async (t) => {
+  const cluster = await start(t, 'reset role')
+  const admin = await session(cluster, 1)
+  const { versionGate } = cluster.opened(1).opened.store
+  versionGate.version = lastRelease.clusterVersion
+  const tables =
+    'create table u (n int not null); create table bare () inherits (u); create table own (n int not null) inherits (u)'
+  assert.equal(await send(admin, `reset role; ${tables}`).ended, 'ok')
+  versionGate.version = formats.cluster.current
+  await admin.query('alter table u drop constraint u_n_not_null')
+  assert.equal(await send(admin, 'insert into bare values (null)').ended, 'ok')
+  assert.equal(await send(admin, 'insert into own values (null)').ended, '23502')
 })

@@ -17,6 +17,7 @@ const runsAs: Readonly<Record<string, 'owner' | 'caller' | 'none'>> = {
   'Column.default': 'owner',
   'Column.generated': 'owner',
   'Column.notNullConstraint': 'none',
+  'Column.notNullLocal': 'none',
   'Column.notNullName': 'none',
   'Column.virtual': 'none',
   'Constraint.check': 'owner',

@@ -120,6 +120,11 @@ export interface Column {
   readonly notNullConstraint?: NotNullConstraint
   /** The default name that a plain NOT NULL got in another table, or before a rename. */
   readonly notNullName?: string
+  /**
+   * Whether the table declared its NOT NULL besides inheriting it. It means nothing while no parent passes one on.
+   * Absent if the column inherited it before the upgrade was finalized; readers then judge by the names.
+   */
+  readonly notNullLocal?: boolean
   readonly dropped: boolean
   readonly default?: Expr
   /** GENERATED ALWAYS AS (…). */

@@ -28,6 +28,30 @@ export function notNullParents(catalog: Catalog, table: RelationDescriptor, { na
   return parents.flatMap((oid) => liveColumn(catalog.relationOf(oid), name) ?? []).filter(passesOnNotNull)
 }
 
+/** `pg_constraint.conislocal` of a column's NOT NULL. */
+export function isLocalNotNull(catalog: Catalog, table: RelationDescriptor, column: Column): boolean {
+  const parents = notNullParents(catalog, table, column)
+  if (parents.length === 0) return true
+  if (column.notNullLocal !== undefined) return column.notNullLocal
+  const name = column.notNullConstraint?.name
+  return (
+    table.partitionOf === undefined &&
+    !parents.some((p) => [p.notNullConstraint?.name, column.notNullName].includes(name))
+  )
+}
+
+/**
+ * Whether a dump must declare a column's NOT NULL, which the restore then makes local. Otherwise the parent's restores it.
+ * ATTACH PARTITION makes it inherited again, so a partition's is declared whenever it differs from the parent's.
+ */
+export function isDumpedNotNull(catalog: Catalog, table: RelationDescriptor, column: Column): boolean {
+  const alike = notNullParents(catalog, table, column).filter((p) => p.notNull || !column.notNull)
+  if (table.partitionOf === undefined && column.notNullLocal !== undefined)
+    return column.notNullLocal || alike.length === 0
+  const name = column.notNullConstraint?.name
+  return name === undefined || !alike.some((p) => p.notNullConstraint?.name === name && p.notNull === column.notNull)
+}
+
 /** Returns the CHECK that is equivalent to a column's `notNullConstraint`. */
 export function notNullCheck(column: Column): Constraint {
   return {

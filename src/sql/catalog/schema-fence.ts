@@ -43,6 +43,7 @@ const unfencedFields = new Set([
   'acl',
   'statisticsObjects',
   'statisticsTarget',
+  'notNullLocal',
   'clustered',
   'name',
   'parts',

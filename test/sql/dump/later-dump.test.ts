@@ -15,8 +15,9 @@ const psql = (url: string, ...args: string[]) => run('psql', '-XqAt', '-v', 'ON_
 const objects = join(import.meta.dirname, 'later-objects.sql')
 
 const observations = `begin;
-  select conrelid::regclass::text, conname, contype, pg_get_constraintdef(oid), obj_description(oid) from pg_constraint
+  select conrelid::regclass::text, conname, contype, contype = 'n' and conislocal, coninhcount, pg_get_constraintdef(oid), obj_description(oid) from pg_constraint
     where connamespace = 2200 and conname !~ '_not_null$' order by 1, 2;
+  alter table base drop constraint has_n, drop constraint has_m, drop constraint base_k_not_null;
   select relname, attname, attnotnull, attgenerated from pg_attribute join pg_class c on c.oid = attrelid
     where relnamespace = 2200 and relkind in ('r', 'p') and attnum > 0 order by 1, 2;
   select indexdef from pg_indexes where schemaname = 'public' order by indexname;

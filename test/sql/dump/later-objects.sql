@@ -76,3 +76,12 @@ create table origin_heir (constraint own check (home = 'origin_heir'::regclass))
 alter table origin add constraint here check (tableoid = 'origin'::regclass) no inherit;
 insert into origin values (1);
 insert into origin_heir values (2);
+create table base (n int constraint has_n not null, m int, k int);
+create table base_bare () inherits (base);
+create table base_same (n int constraint has_n not null) inherits (base);
+create table base_own (constraint own_n not null n) inherits (base);
+alter table base add constraint has_m not null m, alter k set not null;
+comment on constraint base_k_not_null on base is 'plain in the children';
+alter table base_own alter m set not null;
+create table log_2 (id int not null, day int constraint own_day not null, next int generated always as (day + 1), during int4range);
+alter table log attach partition log_2 for values in (2);

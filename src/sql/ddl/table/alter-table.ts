@@ -70,6 +70,7 @@ import {
   requireValidNotNull,
   setNotNull,
 } from './not-null.ts'
+import { recordLocality } from './not-null-locality.ts'
 import {
   alignParts,
   attachPartition,
@@ -142,8 +143,9 @@ export function* actionWithOthers(
   only: boolean,
   byType = false,
 ): Generator<Step, void, void> {
-  const before = session.catalog.relationOf(oid)
-  if (yield* alterNotNull(session, before, cmd, only)) return
+  const { catalog } = session
+  const before = catalog.relationOf(oid)
+  if (yield* alterNotNull(session, before, cmd, only)) return yield* recordLocality(session, catalog, oid, cmd)
   if (!byType) refuseTyped(before, cmd.subtype)
   const typed = tablesChangedWith(session, before, cmd.behavior === 'DROP_CASCADE')
   if (before.partitionOf !== undefined || before.parents !== undefined) refuseInherited(session, before, cmd)
@@ -151,6 +153,7 @@ export function* actionWithOthers(
   if (before.heirs !== undefined) yield* changeHeirs(session, before, cmd, only, { action, addColumn })
   if (before.partitioning !== undefined && !(only && sparesParts(session, before, cmd)))
     yield* changeParts(session, before, cmd)
+  yield* recordLocality(session, catalog, oid, cmd)
   for (const table of typed) {
     yield* lockRelation(session, table.oid)
     yield* actionWithOthers(session, table.oid, cmd, false, true)

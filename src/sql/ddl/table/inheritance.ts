@@ -31,6 +31,7 @@ import { saved } from './constraints.ts'
 import { requireSameGeneration } from './generated-columns.ts'
 import { lockLevelOf } from './lock-levels.ts'
 import { copiedNotNull } from './not-null.ts'
+import { withLocality } from './not-null-locality.ts'
 import { checkRows } from './table-rewrite.ts'
 
 type Running<T = void> = Generator<Step, T, void>
@@ -156,7 +157,7 @@ export class NewColumns {
           storage,
           onlyInherited: true,
         }
-        this.list.push({ ...base, default: c.default })
+        this.list.push(withLocality(this.#session, { ...base, default: c.default }, false))
         continue
       }
       this.#session.notice(`merging multiple inherited definitions of column "${c.name}"`)
@@ -170,7 +171,8 @@ export class NewColumns {
         throw mismatch(`inherited column "${c.name}" has a generation conflict`)
       if (known.default !== undefined && c.default !== undefined && exprKey(known.default) !== exprKey(c.default))
         this.#conflicts.set(c.name, 'default values')
-      this.#put({ ...known, notNull: known.notNull || passesOnNotNull(c), default: known.default ?? c.default })
+      const notNull = !known.notNull && passesOnNotNull(c) ? copiedNotNull(this.#session, c, parent) : undefined
+      this.#put(withLocality(this.#session, { ...known, ...notNull, default: known.default ?? c.default }, false))
     }
     const to = (n: number) => numbers.get(n) ?? n
     for (const c of live) {
@@ -240,7 +242,7 @@ export class NewColumns {
         throw invalid(`column "${name}" inherits from generated column but specifies identity`)
     }
     if (hasDefault || given === 'generated' || column.identity !== undefined) this.#conflicts.delete(name)
-    return {
+    const merged: Column = {
       ...column,
       notNull: inherited.notNull || column.notNull,
       default:
@@ -250,6 +252,7 @@ export class NewColumns {
       notNullName: column.notNull ? column.notNullName : inherited.notNullName,
       notNullConstraint: column.notNull ? column.notNullConstraint : inherited.notNullConstraint,
     }
+    return inherited.notNull ? withLocality(this.#session, merged, column.notNull) : merged
   }
 
   /** Raises invalid_column_definition where parents do not agree, and nothing says what counts. */

@@ -122,6 +122,10 @@ function define(session: DdlContext, table: RelationDescriptor, column: Column, 
   recordNotNull(session, table, next, { name, noInherit })
 }
 
+function declaresNotNull({ node, column }: WrittenConstraint, { name }: Column): boolean {
+  return node.contype === 'CONSTR_NOTNULL' && (column?.name ?? nameParts(node.keys)[0]) === name
+}
+
 function declaresPrimaryKey({ node, column }: WrittenConstraint, { name }: Column): boolean {
   return node.contype === 'CONSTR_PRIMARY' && (column ? column.name === name : nameParts(node.keys).includes(name))
 }
@@ -146,8 +150,24 @@ function constrainedColumn(table: RelationDescriptor, node: ConstraintNode): Col
   return columnNamed(table, key)
 }
 
+/** A new table's own declaration replaces the constraint that it would only inherit, and so does not take that name. */
+function declareInherited(session: DdlContext, oid: number, written: readonly WrittenConstraint[]): void {
+  const table = session.catalog.relationOf(oid)
+  for (const column of table.columns) {
+    if (column.notNullLocal !== false || notNullParents(session.catalog, table, column).length === 0) continue
+    if (written.some((one) => declaresNotNull(one, column) || declaresPrimaryKey(one, column)))
+      replaceColumn(session, oid, {
+        ...column,
+        notNullLocal: true,
+        notNullConstraint: undefined,
+        notNullName: undefined,
+      })
+  }
+}
+
 /** Adds the NOT NULL constraints of a new table or column. */
 export function declareNotNulls(session: DdlContext, oid: number, written: readonly WrittenConstraint[]): void {
+  declareInherited(session, oid, written)
   const names = new Map<number, string>()
   for (const { node, column: at } of written) {
     if (node.contype !== 'CONSTR_NOTNULL' || (at !== undefined && !node.conname && !node.is_no_inherit)) continue
@@ -170,10 +190,8 @@ export function declareNotNulls(session: DdlContext, oid: number, written: reado
       )
     const isImplied =
       column.identity !== undefined || sequencesOf(session, oid).some((s) => s.sequence!.ownedColumn === column.number)
-    const isInheritable = ({ node: other, column: place }: WrittenConstraint): boolean =>
-      other.contype === 'CONSTR_NOTNULL' &&
-      !other.is_no_inherit &&
-      (place?.name ?? nameParts(other.keys)[0]) === column.name
+    const isInheritable = (other: WrittenConstraint): boolean =>
+      declaresNotNull(other, column) && !other.node.is_no_inherit
     if (
       node.is_no_inherit &&
       (isImplied || written.some(isInheritable) || written.some((other) => declaresPrimaryKey(other, column)))
@@ -263,7 +281,13 @@ export function dropNotNull(session: DdlContext, table: RelationDescriptor, name
     throw new DbError('invalid_table_definition', `column "${name}" is in a primary key`)
   if (column.identity !== undefined)
     throw new DbError('syntax_error', `column "${name}" of relation "${table.name}" is an identity column`)
-  replaceColumn(session, table.oid, { ...column, notNull: false, notNullConstraint: undefined, notNullName: undefined })
+  replaceColumn(session, table.oid, {
+    ...column,
+    notNull: false,
+    notNullConstraint: undefined,
+    notNullName: undefined,
+    notNullLocal: undefined,
+  })
 }
 
 function* drop(session: DdlContext, table: RelationDescriptor, column: Column, only: boolean): Steps {
@@ -271,16 +295,12 @@ function* drop(session: DdlContext, table: RelationDescriptor, column: Column, o
   dropNotNull(session, table, column.name)
   if (only || !passesOnNotNull(column)) return
   for (const [child, own] of yield* withChildren(session, table, column)) {
-    const hasOwnReason =
+    const seemsLocal =
       !(own.onlyInherited && own.notNullConstraint === undefined) &&
       nameOf(child, own) !== nameOf(table, column) &&
       child.partitionOf === undefined
-    if (
-      !hasOwnReason &&
-      !isInPrimaryKey(session, child, own) &&
-      notNullParents(session.catalog, child, own).length === 0
-    )
-      yield* drop(session, child, own, false)
+    const isLocal = own.notNullLocal ?? (seemsLocal || isInPrimaryKey(session, child, own))
+    if (!isLocal && notNullParents(session.catalog, child, own).length === 0) yield* drop(session, child, own, false)
   }
 }
 

@@ -53,6 +53,7 @@ import { requireSameGeneration } from './generated-columns.ts'
 import { refuseTwice, requireParentCollation, requireParentNotNull } from './inheritance.ts'
 import { lockAndRenew } from './lock-levels.ts'
 import { copiedNotNull, requireFitForPrimaryKey } from './not-null.ts'
+import { inheritNotNulls, withLocality } from './not-null-locality.ts'
 import { boundOf, requireRoom } from './partition-bounds.ts'
 import { checkRows } from './table-rewrite.ts'
 import { addConstraints, newTable } from './tables.ts'
@@ -205,7 +206,7 @@ export function* createPartition(
   const written: WrittenConstraint[] = []
   const columns = parent.columns.map((c): Column => {
     const { missing: _missing, acl: _acl, identity: _identity, identitySequence: _sequence, ...own } = c
-    return { ...own, ...copiedNotNull(session, c, parent) }
+    return withLocality(session, { ...own, ...copiedNotNull(session, c, parent) }, false)
   })
   for (const element of (node.tableElts ?? []) as any[]) {
     if (element.Constraint) {
@@ -328,6 +329,7 @@ export function* attachPartition(session: DdlContext, parent: RelationDescriptor
     if (c.type === 'c' && !constraints.some((own) => sameConstraint(session, c, own)))
       throw mismatch(`child table is missing constraint "${c.name}"`)
   saved(session, { ...session.catalog.relationOf(part.oid), partitionOf: { parent: parent.oid, bound } })
+  inheritNotNulls(session, part.oid)
   yield* join(session, session.catalog.relationOf(parent.oid), part.oid)
   yield* requireRows(
     session,

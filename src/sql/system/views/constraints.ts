@@ -11,7 +11,7 @@ import type { Column, Constraint, IndexInfo, RelationDescriptor } from '../../ca
 import { factsOf } from '../../catalog/facts.ts'
 import { declaredType } from '../../catalog/index-traits.ts'
 import { constraintParents } from '../../catalog/inheritance.ts'
-import { notNullCheck, notNullParents } from '../../catalog/not-null.ts'
+import { isDumpedNotNull, isLocalNotNull, notNullCheck, notNullParents } from '../../catalog/not-null.ts'
 import { systemRelations } from '../../catalog/system-schema.ts'
 import type { DdlContext } from '../../ddl/context.ts'
 import type { Planning } from '../../session/contexts.ts'
@@ -43,17 +43,11 @@ function exclusionCells(s: Planning, { columns, exclusion }: IndexInfo): Cells {
 function notNullRow(s: DdlContext, r: RelationDescriptor, column: Column): Cells {
   const parents = notNullParents(s.catalog, r, column)
   const check = notNullCheck(column)
-  // pg_dump writes only local constraints, so for it any difference from the parent's makes one local.
-  const isInherited = s.cachedSettings.isDump
-    ? parents.some((p) => p.notNullConstraint?.name === check.name && p.notNull === column.notNull)
-    : parents.some(
-        (p) => r.partitionOf !== undefined || [p.notNullConstraint?.name, column.notNullName].includes(check.name),
-      )
   return {
     ...constraintRow(s, r, check),
     contype: s.cachedSettings.isDump ? 'c' : 'n',
     conbin: null,
-    conislocal: !isInherited,
+    conislocal: (s.cachedSettings.isDump ? isDumpedNotNull : isLocalNotNull)(s.catalog, r, column),
     coninhcount: parents.length,
   }
 }

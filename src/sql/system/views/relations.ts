@@ -13,7 +13,7 @@ import type { Column, IndexInfo, RelationDescriptor, TriggerDescriptor } from '.
 import { schemaOfFact } from '../../catalog/extensions.ts'
 import { builtinLayout, factsOf, type TypeLayout } from '../../catalog/facts.ts'
 import { columnParents } from '../../catalog/inheritance.ts'
-import { rejectsNull } from '../../catalog/not-null.ts'
+import { isDumpedNotNull, notNullParents, rejectsNull } from '../../catalog/not-null.ts'
 import { isValidIndex, partitionKeyOf } from '../../catalog/partitions.ts'
 import { systemAcl } from '../../catalog/privileges.ts'
 import { findAccessMethod } from '../../ddl/index/index-definer.ts'
@@ -208,6 +208,13 @@ function* systemAttributes(relation: number): Iterable<Cells> {
   }
 }
 
+/** pg_dump omits the NOT NULL that a parent's `attnotnull` implies, but does not see a parent's named one there. */
+function dumpsPlainNotNull({ catalog }: DdlContext, table: RelationDescriptor | undefined, c: Column): boolean {
+  if (!c.notNull || c.notNullConstraint !== undefined) return false
+  const hasNamedParent = table !== undefined && notNullParents(catalog, table, c).some((p) => p.notNullConstraint)
+  return !hasNamedParent || isDumpedNotNull(catalog, table, c)
+}
+
 function attribute(s: DdlContext, relation: number, c: Column, named: string): Cells {
   const layout = c.dropped ? layoutOf(s, 23) : layoutOf(s, c.type)
   const table = s.catalog.relation(relation)
@@ -227,7 +234,7 @@ function attribute(s: DdlContext, relation: number, c: Column, named: string): C
     attalign: layout.align,
     attstorage: storageCodes[c.storage ?? ''] ?? layout.storage,
     attcompression: compressionCodes[c.compression ?? ''] ?? '',
-    attnotnull: !c.dropped && (s.cachedSettings.isDump ? c.notNull && !c.notNullConstraint : rejectsNull(c)),
+    attnotnull: !c.dropped && (s.cachedSettings.isDump ? dumpsPlainNotNull(s, table, c) : rejectsNull(c)),
     atthasdef: !c.dropped && (c.default !== undefined || c.generated !== undefined),
     atthasmissing: c.missing !== undefined,
     attidentity: c.identity ?? '',

@@ -244,7 +244,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   }
 
   #readStaged(key: Uint8Array, before: number): Step | undefined {
-    const staged = this.overlay.staged(storageOfKey(key))
+    const staged = this.overlay.staged(storageOfKey(key), before)
     const step = staged?.find(key, before) ?? END
     if (step === END) return undefined
     return step === WAIT

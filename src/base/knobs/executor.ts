@@ -28,7 +28,7 @@ export const executorKnobs = {
   maxLockRunRows: threshold(1024, 3),
   /** A statement's later constraint checks and AFTER triggers are packed into blocks outside the heap. */
   maxUnpackedChecks: threshold(65_536, 0, 3),
-  /** REFRESH … CONCURRENTLY replaces a view's storage if more rows change, because deleted keys stay in memory until the commit. */
+  /** REFRESH … CONCURRENTLY stages all of a view's rows again if more change, because single changes stay in memory until the commit. */
   maxInPlaceRefreshRows: threshold(100_000, 2),
   /** Rows store a longer enum label as another text, as after a rename. No label exceeds the default. */
   maxStoredLabelLength: threshold(63, 0),
@@ -200,6 +200,8 @@ export const executorProbes = [
   'inPlaceRefresh',
   'refreshByDifference',
   'refreshByReplacement',
+  'refreshAtOlderSnapshot',
+  'supersededWrites',
   'dryRunPrefetch',
   'runtimeFilters',
   'indexOnlyScans',

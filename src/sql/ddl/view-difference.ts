@@ -4,15 +4,19 @@
  *
  *   spool     ordinal ─► row
  *   digests   digest of the row │ side ─► the stored row's key, or the new row's ordinal
+ *
+ * As in PostgreSQL, the result is compared with the rows at the transaction's snapshot. If that may be old, the latest rows are a
+ * third side. They are matched by digest too, because a refresh may give a new key to a row that it does not change.
  */
 import { hash } from 'node:crypto'
-import { END, knobs, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { DbError, END, knobs, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import { ExternalSorter, type RunCursor, RunMerge } from '../../storage/index.ts'
 import { keyText } from '../../transaction/index.ts'
 import { awaited } from '../execute/awaited.ts'
+import { LargeValueReader } from '../execute/large-values.ts'
 import { RowSerializer } from '../execute/spill.ts'
-import type { TableAccess } from '../execute/tables.ts'
+import { rowSpan, type TableAccess } from '../execute/tables.ts'
 import type { Value } from '../types/type.ts'
 import type { DdlContext } from './context.ts'
 import { forEachRow } from './index/indexes.ts'
@@ -23,13 +27,28 @@ export type RowSink = (row: Value[]) => Steps | undefined
 export interface RowChanges {
   /** The keys of stored rows that the result lacks, as `keyText`. */
   readonly deleted: ReadonlySet<string>
+  /** The keys that those rows had at the snapshot, where they have changed since. */
+  readonly hidden: ReadonlySet<string>
   /** The ordinals of the result's rows that are not stored. */
   readonly inserted: ReadonlySet<number>
 }
 
 /** Format: the bytes of SHA-256 by which rows are compared. */
 const digestBytes = 16
-const [storedSide, newSide] = [0, 1]
+const [latestSide, snapshotSide, newSide] = [0, 1, 2]
+
+/** The rows of one side that have the same digest. The identities are incomplete if there are too many. */
+interface EqualRows<Identity> {
+  count: number
+  readonly identities: Identity[]
+}
+
+function note<Identity>(rows: EqualRows<Identity>, identity: Identity): void {
+  if (rows.count++ < knobs.maxInPlaceRefreshRows) rows.identities.push(identity)
+}
+
+const concurrentRefresh = (): DbError =>
+  new DbError('serialization_failure', 'could not serialize access due to concurrent delete')
 
 export class ViewDifference {
   readonly #session: DdlContext
@@ -48,6 +67,11 @@ export class ViewDifference {
     this.#digests = new ExternalSorter(session.transaction().store)
     // A command that is cancelled while it waits is not resumed.
     session.block.open().onEnd(() => this.close())
+  }
+
+  /** The rows of the result so far. */
+  get count(): number {
+    return this.#spool.count
   }
 
   /** Takes the next row of the result. */
@@ -73,28 +97,51 @@ export class ViewDifference {
     return backlog && awaited(this.#session, backlog)
   }
 
-  /** Call it once, after the last `add`. Returns undefined if too many rows differ to change them one by one. */
-  *changes(): Steps<RowChanges | undefined> {
-    yield* forEachRow(this.#session, this.#access, (key, values) =>
-      this.#addDigest(this.#serialized(values), storedSide, key),
-    )
-    const [deleted, inserted] = [new Set<string>(), new Set<number>()]
-    // The stored rows with the current digest that no new row has matched. They sort before the new ones.
-    const unmatched: string[] = []
-    let current = ''
-    const isSmall = (): boolean =>
-      Math.max(deleted.size + unmatched.length, inserted.size) <= knobs.maxInPlaceRefreshRows + 1
-    yield* scanSorted(this.#session, this.#digests, ({ slab: { bytes, view }, keyStart, keyEnd, valueEnd, tag }) => {
+  /**
+   * Call it once, after the last `add`. Returns undefined if too many rows differ to change them one by one.
+   * @param isSnapshotOld others may have refreshed the view since the snapshot. Throws serialization_failure if they have deleted
+   * a row that has to go, or have changed any row and too many differ
+   */
+  *changes(isSnapshotOld: boolean): Steps<RowChanges | undefined> {
+    const [session, access] = [this.#session, this.#access]
+    const addTo = (side: number) => (key: Uint8Array, values: Value[]) =>
+      this.#addDigest(this.#serialized(values), side, key)
+    yield* forEachRow(session, access, addTo(latestSide))
+    if (isSnapshotOld) yield* forEachRowAtSnapshot(session, access, addTo(snapshotSide))
+    const changes = { deleted: new Set<string>(), hidden: new Set<string>(), inserted: new Set<number>() }
+    const none = <Identity>(): EqualRows<Identity> => ({ count: 0, identities: [] })
+    let [latest, atSnapshot, result] = [none<string>(), none<string>(), none<number>()]
+    let [current, isSmall, hasChanged] = ['', true, false]
+    const endDigest = (): void => {
+      const seen = isSnapshotOld ? atSnapshot : latest
+      const surplus = seen.count - result.count
+      hasChanged ||= seen.count !== latest.count
+      if (surplus > 0 && latest.count < seen.count) throw concurrentRefresh()
+      isSmall &&= surplus === 0 || Math.max(seen.count, latest.count, result.count) <= knobs.maxInPlaceRefreshRows
+      if (isSmall && surplus < 0) for (const ordinal of result.identities.slice(surplus)) changes.inserted.add(ordinal)
+      if (isSmall && surplus > 0) {
+        const [live, visible] = [new Set(latest.identities), new Set(seen.identities)]
+        const unseen = latest.identities.filter((key) => !visible.has(key))
+        for (const key of seen.identities.slice(-surplus)) {
+          if (!live.has(key)) changes.hidden.add(key)
+          changes.deleted.add(live.has(key) ? key : unseen.pop()!)
+        }
+      }
+      isSmall &&= Math.max(changes.deleted.size, changes.inserted.size) <= knobs.maxInPlaceRefreshRows
+      if (hasChanged && !isSmall) throw concurrentRefresh()
+      ;[latest, atSnapshot, result] = [none(), none(), none()]
+    }
+    yield* scanSorted(session, this.#digests, ({ slab: { bytes, view }, keyStart, keyEnd, valueEnd, tag }) => {
       const digest = keyText(bytes, keyStart, keyStart + digestBytes)
-      if (digest !== current) while (unmatched.length > 0) deleted.add(unmatched.pop()!)
+      if (digest !== current) endDigest()
       current = digest
-      if (tag === storedSide) unmatched.push(keyText(bytes, keyEnd, valueEnd))
-      else if (unmatched.pop() === undefined) inserted.add(ordinalAt(view, keyEnd))
-      return isSmall() ? undefined : 'stop'
+      if (tag === newSide) note(result, ordinalAt(view, keyEnd))
+      else note(tag === latestSide ? latest : atSnapshot, keyText(bytes, keyEnd, valueEnd))
+      return isSmall || isSnapshotOld ? undefined : 'stop'
     })
-    for (const key of unmatched) deleted.add(key)
+    endDigest()
     this.#digests.close()
-    return Math.max(deleted.size, inserted.size) <= knobs.maxInPlaceRefreshRows ? { deleted, inserted } : undefined
+    return isSmall ? changes : undefined
   }
 
   /** Passes the result's rows on in their order: all, or those with the given ordinals. */
@@ -108,6 +155,17 @@ export class ViewDifference {
     this.#spool.close()
     this.#digests.close()
   }
+}
+
+/** As `forEachRow`, for the rows that the transaction's snapshot sees. */
+export function forEachRowAtSnapshot(
+  session: DdlContext,
+  access: TableAccess,
+  visit: (key: Uint8Array, values: Value[]) => Steps | undefined,
+): Steps {
+  const tx = session.transaction()
+  const largeValues = new LargeValueReader(tx, session, access, 'snapshot', undefined, false)
+  return forEachRow(session, access, visit, tx.cursor(rowSpan(access.descriptor)), undefined, undefined, largeValues)
 }
 
 /** Finishes a sorter and visits its records in order. */

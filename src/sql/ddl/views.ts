@@ -1,20 +1,18 @@
 /** Views, materialized views, CREATE TABLE AS and SELECT INTO. */
 
 import type { ExecuteStmt } from '@pgsql/types'
-import { DbError, END, knobs, probe, ROW, type Step, YIELD } from '../../base/index.ts'
-import { exclusive, keyText } from '../../transaction/index.ts'
+import { DbError, END, ROW, type Step, YIELD } from '../../base/index.ts'
+import { exclusive } from '../../transaction/index.ts'
 import { commonCollation, typeCollation } from '../bind/collation.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { bindSelectNode } from '../bind/select.ts'
 import { formatType } from '../bind/type-name.ts'
 import { checkOption, obstacle } from '../bind/view-target.ts'
-import { descriptorKey } from '../catalog/catalog-store.ts'
 import { collationName, defaultCollation, sameOrder } from '../catalog/collations.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { runChecks } from '../execute/constraints/checks.ts'
 import { Execution, suspended } from '../execute/execution.ts'
 import { Movable } from '../execute/operators/movable.ts'
-import type { TableAccess } from '../execute/tables.ts'
 import type { Node } from '../parse/parser.ts'
 import { locksFor } from '../plan/partition-reach.ts'
 import { makePlan } from '../plan/plan.ts'
@@ -23,7 +21,6 @@ import type { Variables } from '../session/modules.ts'
 import { relyOnWritten } from '../session/portals/plan-locks.ts'
 import { asOwner } from '../session/restricted.ts'
 import { executed } from '../session/statements/execute-arguments.ts'
-import { newestVersion } from '../session/transaction/table-locks.ts'
 import { textOid, unknownOid } from '../types/oids.ts'
 import type { Value } from '../types/type.ts'
 import { initialAcl } from './access/grants.ts'
@@ -41,15 +38,15 @@ import {
   targetSchema,
 } from './context.ts'
 import { relationsOf } from './drop.ts'
-import { forEachRow, insertRow, relay, writerFor } from './index/indexes.ts'
+import { insertRow, relay, writerFor } from './index/indexes.ts'
 import { checkParameters, optionsOf } from './storage-parameters.ts'
 import { columnType, stripped, withObjectIds } from './table/columns.ts'
 import { saved } from './table/constraints.ts'
 import { replacedStoragesOf } from './table/older-snapshots.ts'
 import { emptyTable, newTable } from './table/tables.ts'
 import { sharedTableHooks, storageReplaced, tableCreated, tableDefiners } from './table-hooks.ts'
-import { type RowSink, ViewDifference } from './view-difference.ts'
-import { canReplaceRows, replaceRows } from './view-replacement.ts'
+import type { RowSink } from './view-difference.ts'
+import { refreshInPlace } from './view-refresh.ts'
 
 type Steps = Generator<Step, void, void>
 
@@ -351,69 +348,19 @@ function* refresh(session: DdlContext, node: any, text: string): Command {
   const access = session.tables.access(session.catalog, view)
   // Without a unique index, which PostgreSQL requires here, `fill` is a bulk load.
   const hasKey = access.indexes.some(({ info }) => info.unique)
-  if (node.concurrent && !node.skipData && !view.unpopulated && hasKey && !(yield* isNewerThanSnapshot(session, view)))
-    yield* refreshInPlace(session, access, sent(node, text))
-  else {
+  if (node.concurrent && !node.skipData && !view.unpopulated && hasKey) {
+    const run = (sink: RowSink) => runQuery(session, view.view!, sent(node, text), () => sink)
+    yield* refreshInPlace(session, access, run, () => rowsInto(session, session.catalog.relationOf(view.oid)))
+  } else {
     yield* replaceStorage(session, view, node.skipData === true)
     if (!node.skipData) yield* fill(session, session.catalog.relationOf(view.oid), view.view!, sent(node, text))
+    // Readers use the old storage until here.
+    yield* lockRelation(session, view.oid)
   }
-  // Readers use the old storage until here.
-  if (session.catalog.relationOf(view.oid).storage !== view.storage) yield* lockRelation(session, view.oid)
   return { tag: 'REFRESH MATERIALIZED VIEW' }
-}
-
-/** Whether the view may have rows that a lasting snapshot cannot see, and so cannot delete. Every refresh writes the descriptor. */
-function* isNewerThanSnapshot(session: DdlContext, { oid }: RelationDescriptor): Generator<Step, boolean, void> {
-  const tx = session.transaction()
-  if (tx.isolation === 'read committed' || tx.snapshot === 0) return false
-  return (yield* newestVersion(session, descriptorKey(session.databaseOid, 'relation', oid, 0))) > tx.snapshot
 }
 
 function* replaceStorage(session: DdlContext, view: RelationDescriptor, unpopulated: boolean): Steps {
   emptyTable(session, { ...view, replacedStorages: replacedStoragesOf(session, view, view), unpopulated }, false)
   yield* storageReplaced(session, [view])
-}
-
-/** Deletes and inserts rows, which blocks no reader. If the transaction cannot hold the changes, it replaces the storage instead. */
-function* refreshInPlace(session: DdlContext, access: TableAccess, source: Source): Steps {
-  const view = access.descriptor
-  let rows = 0
-  yield* forEachRow(session, access, () => void rows++, undefined, knobs.maxInPlaceRefreshRows + 1, [])
-  // A small view is written whole, and so keeps the order of its query.
-  if (rows <= knobs.maxInPlaceRefreshRows) {
-    probe('inPlaceRefresh')
-    yield* deleteRows(session, access)
-    return void (yield* fill(session, session.catalog.relationOf(view.oid), view.view!, source))
-  }
-  const difference = new ViewDifference(session, access)
-  try {
-    yield* asOwner(session, view.owner, () => runQuery(session, view.view!, source, () => difference.add))
-    const changes = yield* difference.changes()
-    if (changes !== undefined) {
-      probe('refreshByDifference')
-      yield* deleteRows(session, access, changes.deleted)
-    } else if (canReplaceRows(session, access)) {
-      // Raises the schema fence.
-      saved(session, { ...view })
-      return yield* asOwner(session, view.owner, () => replaceRows(session, access, difference))
-    } else yield* replaceStorage(session, view, false)
-    yield* asOwner(session, view.owner, () =>
-      difference.replay(rowsInto(session, session.catalog.relationOf(view.oid)), changes?.inserted),
-    )
-  } finally {
-    difference.close()
-  }
-}
-
-/** @param only the rows' keys, as `keyText` */
-function deleteRows(session: DdlContext, access: TableAccess, only?: ReadonlySet<string>): Steps {
-  const view = access.descriptor
-  // Raises the schema fence.
-  saved(session, { ...view })
-  return asOwner(session, view.owner, () => {
-    const { writer, x } = writerFor(session, view)
-    return forEachRow(session, access, (key, values) =>
-      only?.has(keyText(key, 0, key.length)) === false ? undefined : relay(session, x, writer.delete(x, key, values)),
-    )
-  })
 }

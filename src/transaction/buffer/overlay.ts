@@ -93,6 +93,8 @@ class StorageWrites {
   changedBytes = 0
   changedIn = 0
   staged: StagedWrites | undefined
+  /** The writes that `supersede` set aside, with its statement and the first version after it. */
+  superseded: { readonly writes: StorageWrites; readonly statement: number; readonly version: number } | undefined
   #order: SortedKeys | undefined
 
   constructor(place: number) {
@@ -134,6 +136,7 @@ export class Overlay {
   /** The bytes of new keys that one statement has written since the last savepoint. */
   #streak = 0
   #streakStatement = 0
+  #hasSuperseded = false
 
   constructor(policy: SpillPolicy, ceiling?: WriteCeiling) {
     this.#policy = policy
@@ -154,8 +157,9 @@ export class Overlay {
     return undefined
   }
 
-  staged(storage: number): StagedWrites | undefined {
-    return this.#staged && this.#storages.get(storage)?.staged
+  /** @param before the reader's statement */
+  staged(storage: number, before = Number.POSITIVE_INFINITY): StagedWrites | undefined {
+    return this.#staged && this.#seenBy(storage, before)?.staged
   }
 
   /** Whether it may have written a key in a span of one storage. */
@@ -187,14 +191,14 @@ export class Overlay {
   /** Returns the newest version of a key that was written before statement `before`. */
   find(key: Uint8Array, before = Number.POSITIVE_INFINITY): number {
     if (this.#next === 0) return -1
-    const writes = this.#storages.get(storageOfKey(key))
+    const writes = this.#seenBy(storageOfKey(key), before)
     const id = writes === undefined ? -1 : writes.keys.find(key, 0, key.length)
     return id < 0 ? -1 : this.#visible(writes!.newest[id], before)
   }
 
   /** Walks the keys of a storage in order, rolled-back ones included. Returns undefined if there are none in the span. */
-  walk(storage: number, span?: Span, reverse = false): KeyWalk | undefined {
-    const writes = this.#storages.get(storage)
+  walk(storage: number, span?: Span, reverse = false, before = Number.POSITIVE_INFINITY): KeyWalk | undefined {
+    const writes = this.#seenBy(storage, before)
     if (writes === undefined) return undefined
     writes.changedBytes = 0
     const walk = writes.order.walk(span?.start, span?.end, reverse)
@@ -203,7 +207,7 @@ export class Overlay {
 
   /** As `find`, for the key id of a walk. */
   versionOf(storage: number, id: number, before = Number.POSITIVE_INFINITY): number {
-    return this.#visible(this.#storages.get(storage)?.newest[id] ?? -1, before)
+    return this.#visible(this.#seenBy(storage, before)?.newest[id] ?? -1, before)
   }
 
   /** Returns the number of the last statement that wrote the key, or -1. A staged key must have just been read. */
@@ -410,6 +414,34 @@ export class Overlay {
       else this.#discarded--
     }
     this.#firstInSlab = Math.min(this.#firstInSlab, this.#next)
+    if (this.#hasSuperseded)
+      for (let [storage, { superseded }] of this.#storages)
+        for (; superseded !== undefined && superseded.version >= mark; superseded = superseded.writes.superseded)
+          this.#storages.set(storage, superseded.writes)
+  }
+
+  /**
+   * Sets aside all writes to a storage, so that a statement that rewrites it can stage its keys again. Earlier statements still
+   * read them, and rollback restores them. Write some key before the next savepoint.
+   */
+  supersede(storage: number, statement: number): void {
+    const writes = this.#storages.get(storage)
+    if (writes === undefined) return
+    probe('supersededWrites')
+    this.#endStreak()
+    this.#storages.delete(storage)
+    const next = this.#writesOf(storage)
+    next.superseded = { writes, statement, version: this.#next }
+    next.hasValues = writes.hasValues
+    this.#hasSuperseded = true
+  }
+
+  /** Returns a storage's writes as a statement reads them. */
+  #seenBy(storage: number, statement: number): StorageWrites | undefined {
+    let writes = this.#storages.get(storage)
+    while (writes?.superseded !== undefined && statement < writes.superseded.statement)
+      writes = writes.superseded.writes
+    return writes
   }
 
   /** Drops all writes to a storage. Rollback does not restore them. */

@@ -38,8 +38,8 @@ export class OwnWrites implements OverlayEntry {
     before = Number.POSITIVE_INFINITY,
     reverse = false,
   ): OwnWrites | undefined {
-    const walk = overlay.walk(storage, span, reverse)
-    const staged = overlay.staged(storage)?.scan(span ?? allKeys, before, reverse)
+    const walk = overlay.walk(storage, span, reverse, before)
+    const staged = overlay.staged(storage, before)?.scan(span ?? allKeys, before, reverse)
     return walk === undefined && staged === undefined
       ? undefined
       : new OwnWrites(overlay, storage, before, walk, staged)

@@ -2,12 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { probeCounts } from '../../../src/base/index.ts'
+import { Overlay } from '../../../src/transaction/buffer/overlay.ts'
+import { digests, large, refresh, smallBuffers, strongestLock } from './refreshed-view.ts'
 import { accounts, column, send, sessions, start } from './sessions.ts'
 
 const schema = `${accounts};
   create materialized view shown as select *, repeat(md5(balance::text), case id when 1 then 9000 else 1 end) as note from account;
   create unique index on shown (id); create index on shown (balance)`
-const refresh = 'refresh materialized view concurrently shown'
 const raise = 'update account set balance = balance + 1'
 const repeatable = 'begin isolation level repeatable read; select 1'
 
@@ -73,21 +74,6 @@ for (const nodes of [1, 3])
     assert.deepEqual(await contents('shown'), await contents('base'))
   })
 
-const large = `create table base (id int, n int, tags text[], note text);
-  insert into base select i, 0, array['t' || i % 3], repeat(md5(i::text), i % 100 / 99 * 900 + 1) from generate_series(1, 200) i;
-  create function twice(int) returns int immutable language plpgsql as 'begin return 2 * $1; end';
-  create materialized view shown as table base; create unique index on shown (id) include (n); create unique index on shown (twice(id));
-  create index on shown (n); create index on shown using gin (tags)`
-const smallBuffers = { maxInPlaceRefreshRows: 10, minListedRows: 2, minSortedChangeBytes: 64, largeCommitBytes: 2048 }
-
-/** Returns a digest of the rows as each index finds them. */
-async function digests(client: Parameters<typeof column>[0], table: string): Promise<unknown[]> {
-  const found = []
-  for (const where of ['true', 'id >= 0', 'twice(id) >= 0', 'n >= 0', "tags @> '{t1}'", 'id = 99'])
-    found.push(await column(client, `select md5(string_agg(t::text, '' order by id)) from ${table} t where ${where}`))
-  return [...found, await column(client, `select sum(n) from ${table} where id >= 0`)]
-}
-
 for (const nodes of [1, 3])
   test(`a refresh that changes every row blocks no reader, on ${nodes} nodes`, async (t) => {
     const cluster = await start(t, large, smallBuffers, nodes)
@@ -116,13 +102,106 @@ for (const nodes of [1, 3])
     assert.deepEqual(await digests(reader, 'shown'), await digests(reader, 'base'))
   })
 
-test('a refresh at a snapshot that precedes another refresh leaves only its own rows', async (t) => {
-  const cluster = await start(t, schema)
-  const [early, late] = await sessions(cluster, 3, 2)
-  await early.query(`${repeatable} from account`)
-  await late.query(`${raise}; ${refresh}`)
-  await early.query(refresh)
-  assert.deepEqual(await column(early, 'select balance from shown'), Array(30).fill(100))
-  await early.query('commit')
-  assert.deepEqual(await column(late, 'select balance from shown'), Array(30).fill(100))
+for (const nodes of [1, 3])
+  test(`a refresh of a view that its transaction has bulk-written blocks no reader, on ${nodes} nodes`, async (t) => {
+    const cluster = await start(t, large, smallBuffers, nodes)
+    const [reader, refresher] = await sessions(cluster, 1, nodes)
+    for (const client of [reader, refresher]) await client.query("set lock_timeout = '1s'; set enable_seqscan = off")
+    const all = `update base set n = n + 1, id = id + 3; ${refresh}`
+    const few = `update base set n = n + 1 where id = 99; ${refresh}`
+    for (const steps of [
+      [all, all, all],
+      [few, all, few, all, few],
+      ['create index on shown (n, id); create index on shown using gin (tags)', all],
+      [all, 'savepoint s', all, all, 'rollback to s', few],
+      [all, `savepoint s; ${all}; rollback to s`, all, `savepoint t; ${few}; rollback to t`],
+      [
+        `insert into base select -i, 0 from generate_series(1, 50) i; ${refresh}`,
+        `delete from base where id < 0; ${refresh}`,
+      ],
+    ]) {
+      await reader.query('begin')
+      const before = await digests(reader, 'shown')
+      await refresher.query('begin')
+      for (const step of steps) {
+        await refresher.query(step)
+        assert.deepEqual(await digests(refresher, 'shown'), await digests(refresher, 'base'), step)
+      }
+      assert.deepEqual(await digests(reader, 'shown'), before)
+      await refresher.query('commit')
+      assert.deepEqual(await digests(reader, 'shown'), await digests(reader, 'base'), String(steps))
+      await reader.query('commit')
+    }
+    await refresher.query(`begin; ${all}`)
+    const expected = await column(refresher, 'select n + id from shown')
+    await refresher.query('declare c cursor for select n + id from shown')
+    const first = await column(refresher, 'fetch 5 c')
+    await refresher.query(all)
+    assert.deepEqual([...first, ...(await column(refresher, 'fetch all c'))], expected)
+    await refresher.query('commit')
+    await refresher.query(`begin; refresh materialized view shown; ${all}; ${few}; commit`)
+    assert.deepEqual(await digests(reader, 'shown'), await digests(reader, 'base'))
+    assert.ok(probeCounts.get('supersededWrites')! > 0)
+  })
+
+for (const nodes of [1, 3])
+  test(`a refresh of a view with a vector index blocks no reader, on ${nodes} nodes`, async (t) => {
+    const cluster = await start(t, '', smallBuffers, nodes)
+    await cluster.connect(1).query('create extension vector')
+    const [reader, refresher] = await sessions(cluster, 1, nodes)
+    for (const client of [reader, refresher])
+      await client.query("set lock_timeout = '1s'; set enable_seqscan = off; set hnsw.ef_search = 1000")
+    await refresher.query(`create table base as select i as id, i as n from generate_series(1, 600) i;
+      create view source as select id, array[n, n % 7]::vector(2) as v from base;
+      create materialized view shown as table source; create unique index on shown (id);
+      create index near on shown using hnsw (v vector_l2_ops)`)
+    const search = (table: string): string => `select id from ${table} order by v <-> '[300.3, 0]' limit 20`
+    assert.match(String(await column(reader, `explain ${search('shown')}`)), /near/)
+    const all = `update base set n = (n + 100) % 601; ${refresh}`
+    for (const change of [all, `update base set n = 1000 where n = 301; ${refresh}`, `${all}; ${all}`]) {
+      await reader.query('begin')
+      const before = await column(reader, search('shown'))
+      await refresher.query(`begin; ${change}`)
+      assert.deepEqual(await column(reader, search('shown')), before)
+      assert.deepEqual(await column(refresher, search('shown')), await column(refresher, search('source')))
+      await refresher.query('commit')
+      assert.deepEqual(await column(reader, search('shown')), await column(reader, search('source')))
+      await reader.query('commit')
+    }
+    assert.equal(probeCounts.get('refreshByReplacement'), 3)
+    await refresher.query(`begin; ${all}; update base set n = n + 1`)
+    const buffered = t.mock.method(Overlay.prototype, 'write').mock
+    await refresher.query(`${refresh}; commit`)
+    // Rows are staged only after megabytes. The 600 tombstones and each index's 600 entries must be staged here.
+    assert.ok(buffered.callCount() < 1200, `${buffered.callCount()} keys stayed in memory`)
+    await refresher.query('vacuum shown')
+    assert.deepEqual(await column(reader, search('shown')), await column(reader, search('source')))
+  })
+
+test('a large refresh maintains an index that is being built', async (t) => {
+  const cluster = await start(t, large, smallBuffers)
+  const [reader, builder, refresher] = await sessions(cluster, 1, 2, 3)
+  await reader.query(`${repeatable} from shown`)
+  const building = send(builder, 'create unique index concurrently late on shown ((-id))')
+  await cluster.advance('5s')
+  assert.equal(building.state, 'waiting')
+  await refresher.query(`set lock_timeout = '1s'; update base set n = 1, id = id + 5; ${refresh}`)
+  await reader.query('commit; set enable_seqscan = off')
+  assert.equal(await building.ended, 'ok')
+  const found = (table: string) => column(reader, `select id from ${table} where -id < 0 order by -id`)
+  assert.deepEqual(await found('shown'), await found('base'))
+})
+
+test('a serializable refresh commits after an ALTER, and not after another refresh', async (t) => {
+  const [early, late] = await sessions(await start(t, schema), 3, 2)
+  for (const [other, expected] of [
+    ['alter materialized view shown set (fillfactor = 50)', 'ok'],
+    [`${raise}; ${refresh}`, '40001'],
+  ]) {
+    await early.query('begin isolation level serializable; select 1 from account')
+    await late.query(other)
+    await early.query(refresh)
+    assert.deepEqual(await strongestLock(early), ['ExclusiveLock'])
+    assert.equal(await send(early, 'commit').ended, expected)
+  }
 })

@@ -16,7 +16,10 @@ export interface RowVersion {
 
 export interface IndexWriter {
   readonly index: CompiledIndex
-  /** Reads what `insert` needs, because `insert` cannot wait. Defining it rules out the bulk append path. */
+  /**
+   * Reads what `insert` needs, because `insert` cannot wait. It may run for many rows before the first is inserted.
+   * Defining it rules out the bulk append path.
+   */
   prepare?(x: Execution, table: RowWriter, row: readonly Value[]): Writing
   /** @param isNew no entry has ever named the row's key; see `Transaction.put` */
   insert(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array, isNew?: boolean): void

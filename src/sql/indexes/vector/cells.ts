@@ -147,8 +147,18 @@ export function putChildren(tx: Transaction, cells: readonly Cell[]): void {
 const key = new ByteWriter(64)
 const value = new ByteWriter(1024)
 
-/** @param row the key of the row that has the vector */
-export function putEntry(x: Execution, cell: Cell, storage: number, v: Vector, row: Uint8Array): void {
+/**
+ * @param row the key of the row that has the vector
+ * @param mayStage see `isNew` of `Transaction.put`
+ */
+export function putEntry(
+  x: Execution,
+  cell: Cell,
+  storage: number,
+  v: Vector,
+  row: Uint8Array,
+  mayStage = false,
+): void {
   cell.added++
   key.reset()
   key.raw(cell.key)
@@ -157,7 +167,7 @@ export function putEntry(x: Execution, cell: Cell, storage: number, v: Vector, r
   value.reset()
   for (let i = 0; i < v.length; i++) value.f32(v[i])
   value.range(row, 4, row.length)
-  x.tx.put(key.copy(), value.buffer, 0, value.length)
+  x.tx.put(key.copy(), value.buffer, 0, value.length, mayStage)
 }
 
 // ---- what is known of the trees

@@ -19,13 +19,13 @@ export class VectorWriter implements IndexWriter {
     if (v !== undefined && !isDry(x)) yield* findCell(x, x.session.service(KnownCells), this.index.access, v)
   }
 
-  insert(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): void {
+  insert(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array, isNew = false): void {
     const v = indexedVector(x, table, this.index, row)
     if (v === undefined || isDry(x)) return
     const { info, codec } = this.index.access
     const cells = x.session.service(KnownCells)
     const cell = cells.find(codec.storage, v, scaleOf(metricOf(info), v))
-    putEntry(x, cell, codec.storage, v, key)
+    putEntry(x, cell, codec.storage, v, key, isNew)
     if (cell.added % fewEntries === 0) cells.wear(codec.storage, cell.key)
   }
 

@@ -28,6 +28,8 @@ export class OwnCatalog {
   /** On a standby, the catalog of a lasting snapshot: no table lock holds back replayed DDL. */
   #pinned: Catalog | undefined
   #override: Catalog | undefined
+  /** Storages whose rows it has all replaced, each with the number of its changes by then. */
+  #refilled: readonly { readonly storage: number; readonly changes: number }[] = []
   readonly #privileges = new PresentPrivileges()
   readonly #epoch: SessionEpoch
 
@@ -91,6 +93,7 @@ export class OwnCatalog {
   cutTo(count: number): void {
     if (count < this.#changes.length) this.#epoch.advance()
     this.#changes.length = count
+    this.#refilled = this.#refilled.filter(({ changes }) => changes <= count)
     this.#laid = undefined
   }
 
@@ -103,10 +106,15 @@ export class OwnCatalog {
     this.#pinned ??= this.#everybodys()
   }
 
+  /** Call it after the change of the table's descriptor, whose rollback undoes it. */
+  noteRefilled(storage: number): void {
+    this.#refilled = [...this.#refilled, { storage, changes: this.#changes.length }]
+  }
+
   /** Whether another transaction filled a table or index after the snapshot, at which it would seem empty. */
   readonly isNewerThanSnapshot = ({ oid, storage, index }: RelationDescriptor): boolean => {
     const then = this.#atSnapshot
-    if (then === undefined) return false
+    if (then === undefined || this.#refilled.some((one) => one.storage === storage)) return false
     const before = then.relation(oid)
     if (before?.storage === storage && (before.index?.build ?? 'filled') === 'filled') return false
     // A new table had no rows at the snapshot, and a transaction sees the storages that it has filled itself.
@@ -148,6 +156,7 @@ export class OwnCatalog {
     this.#atSnapshot = undefined
     this.#pinned = undefined
     if (this.#changes.length > 0) this.#changes = []
+    if (this.#refilled.length > 0) this.#refilled = []
     this.#base = undefined
     this.#laid = undefined
   }

@@ -69,6 +69,11 @@ export class CatalogWriter {
     this.#change(this.#databaseOid, { kind: 'relation', oid, sub: 0, descriptor }, false)
   }
 
+  /** The transaction has replaced all rows of a storage, so it can read that at a snapshot older than the storage. */
+  noteRefilled(storage: number): void {
+    this.#own.noteRefilled(storage)
+  }
+
   #change(database: number, change: Change, fenced: boolean): void {
     const tx = this.#block.open()
     const { kind, oid, sub, descriptor } = change

@@ -62,10 +62,22 @@ export const ddlLockPlants: readonly Plant[] = [
     /every row.*on 1 /,
     edit('ddl/view-replacement', 'if (isPut) {', 'if (false) {'),
   ),
-  refresh(
+  guardedBy('test/sql/refresh-races.test.ts')(
     'refresh-behind-snapshot',
-    'A refresh changes rows in place although its snapshot sees older ones.',
-    /precedes another/,
-    edit('ddl/views', ' > tx.snapshot', ' < 0'),
+    'A refresh ignores that its snapshot sees older rows of the view.',
+    /repeatable read, on 1 nodes, small/,
+    edit('ddl/view-refresh', ' > tx.snapshot', ' < 0'),
+  ),
+  refresh(
+    'refresh-stages-twice',
+    'A second large refresh stages keys that its transaction has staged already.',
+    /bulk-written.*on 1 /,
+    edit('ddl/view-replacement', 'tx.overlay.supersede(storage, tx.statement)', 'void storage'),
+  ),
+  refresh(
+    'superseded-writes-lost',
+    'Rollback to a savepoint does not restore the writes that a large refresh set aside.',
+    /bulk-written.*on 1 /,
+    { file: 'transaction/buffer/overlay.ts', find: 'if (this.#hasSuperseded)', replace: 'if (false)' },
   ),
 ]

@@ -1,0 +1,90 @@
+/** REFRESH MATERIALIZED VIEW CONCURRENTLY: deletes and inserts rows in the view's present storage, which blocks no reader. */
+import { knobs, probe, type Step } from '../../base/index.ts'
+import { keyText } from '../../transaction/index.ts'
+import { descriptorKey } from '../catalog/catalog-store.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import type { Execution } from '../execute/execution.ts'
+import type { RowWriter } from '../execute/modify/row-writer.ts'
+import type { TableAccess } from '../execute/tables.ts'
+import { asOwner } from '../session/restricted.ts'
+import { newestVersion } from '../session/transaction/table-locks.ts'
+import type { Value } from '../types/type.ts'
+import { contextOf, type DdlContext } from './context.ts'
+import { forEachRow, relay, writerFor } from './index/indexes.ts'
+import { saved } from './table/constraints.ts'
+import { forEachRowAtSnapshot, type RowChanges, type RowSink, ViewDifference } from './view-difference.ts'
+import { replaceRows } from './view-replacement.ts'
+
+type Steps<T = void> = Generator<Step, T, void>
+
+/**
+ * Call it under the view's EXCLUSIVE lock.
+ * @param runQuery passes the rows of the view's query to a sink
+ * @param openInserter returns a sink that inserts into the view and checks its unique indexes
+ */
+export function* refreshInPlace(
+  session: DdlContext,
+  access: TableAccess,
+  runQuery: (sink: RowSink) => Steps<unknown>,
+  openInserter: () => RowSink,
+): Steps {
+  const view = access.descriptor
+  // PostgreSQL's plain REFRESH writes rows that every snapshot sees, so a later refresh replaces them without a conflict.
+  const isRebuilt = contextOf(session).isNewerThanSnapshot?.(view) === true
+  const isSnapshotOld = !isRebuilt && (yield* isChangedSinceSnapshot(session, view))
+  if (isSnapshotOld) probe('refreshAtOlderSnapshot')
+  const result = new ViewDifference(session, access)
+  function* write(): Steps {
+    yield* runQuery(result.add)
+    // A small view is written whole, and so keeps the order of its query.
+    const isWhole = !isSnapshotOld && result.count <= knobs.maxInPlaceRefreshRows && (yield* isSmall(session, access))
+    const changes = isWhole || isRebuilt ? undefined : yield* result.changes(isSnapshotOld)
+    if (!isWhole && changes === undefined) return yield* replaceRows(session, access, result, isSnapshotOld)
+    if (isWhole) probe('inPlaceRefresh')
+    else probe('refreshByDifference')
+    // Raises the schema fence.
+    saved(session, { ...view })
+    yield* deleteRows(session, access, changes)
+    yield* result.replay(openInserter(), changes?.inserted)
+  }
+  try {
+    yield* asOwner(session, view.owner, write)
+  } finally {
+    result.close()
+  }
+  if (isRebuilt) session.catalogWriter.noteRefilled(view.storage)
+}
+
+/** Whether a lasting snapshot may see other rows than the latest. Every refresh writes the descriptor. */
+function* isChangedSinceSnapshot(session: DdlContext, { oid }: RelationDescriptor): Steps<boolean> {
+  const tx = session.transaction()
+  if (tx.isolation === 'read committed' || tx.snapshot === 0) return false
+  return (yield* newestVersion(session, descriptorKey(session.databaseOid, 'relation', oid, 0))) > tx.snapshot
+}
+
+function* isSmall(session: DdlContext, access: TableAccess): Steps<boolean> {
+  let rows = 0
+  yield* forEachRow(session, access, () => void rows++, undefined, knobs.maxInPlaceRefreshRows + 1, [])
+  return rows <= knobs.maxInPlaceRefreshRows
+}
+
+/** Without `changes`, it deletes all rows. */
+function* deleteRows(session: DdlContext, access: TableAccess, changes: RowChanges | undefined): Steps {
+  const { writer, x } = writerFor(session, access.descriptor)
+  const isIn = (keys: ReadonlySet<string>, key: Uint8Array): boolean => keys.has(keyText(key, 0, key.length))
+  yield* forEachRow(session, access, (key, values) =>
+    changes === undefined || isIn(changes.deleted, key) ? relay(session, x, writer.delete(x, key, values)) : undefined,
+  )
+  if (changes === undefined || changes.hidden.size === 0) return
+  yield* forEachRowAtSnapshot(session, access, (key, values) =>
+    isIn(changes.hidden, key) ? relay(session, x, hideRow(writer, x, key, values)) : undefined,
+  )
+}
+
+/** Hides from the transaction's own snapshot a row that another one has deleted. */
+function* hideRow(writer: RowWriter, x: Execution, key: Uint8Array, values: readonly Value[]): Steps {
+  x.tx.delete(key)
+  yield* writer.deleteEntries(x, key, values)
+  // These indexes choose what to delete by their latest entries, which no longer include the row's.
+  for (const index of writer.options.unordered) if (index.deleteWaiting) index.delete(x, writer, values, key)
+}

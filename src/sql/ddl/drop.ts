@@ -33,6 +33,7 @@ import {
   requireUser,
 } from './context.ts'
 import { dropExtension } from './database/extensions.ts'
+import { type DependencyNode, findDependents } from './dependency-walk.ts'
 import { dropPublication } from './publication/publications.ts'
 import {
   bodiesUsing,
@@ -250,25 +251,15 @@ export function describeRelation(session: DdlContext, r: RelationDescriptor): st
   return `${kindNames[r.relkind]} ${visible ? r.name : `${schemaName(session.names, r.schema)}.${r.name}`}`
 }
 
-/**
- * Tables that inherit from a relation and views that read it, those of theirs, and so on, by what each depends on. The
- * newest is followed first, as in PostgreSQL, which says what is listed as depending on what.
- */
-export function relationsAbove(session: DdlContext, relation: RelationDescriptor): Map<number, Dependent> {
-  const seen = new Set([relation.oid])
-  const out: [number, Dependent][] = []
-  const visit = (below: RelationDescriptor): void => {
-    const needs = describeRelation(session, below)
-    const heirs = (below.heirs ?? []).map((oid) => session.catalog.relationOf(oid))
-    for (const r of [...heirs, ...viewsOver(session, below.oid)].sort((a, b) => b.oid - a.oid)) {
-      if (seen.has(r.oid)) continue
-      seen.add(r.oid)
-      visit(r)
-      out.push([r.oid, { name: describeRelation(session, r), needs }])
-    }
-  }
-  visit(relation)
-  return new Map(out.reverse())
+/** Returns the tables that inherit from a relation and the views that read it, directly or not, by OID. */
+function relationsAbove(session: DdlContext, relation: RelationDescriptor): Map<number, Dependent> {
+  const nodeOf = (r: RelationDescriptor): DependencyNode => ({
+    name: describeRelation(session, r),
+    oid: r.oid,
+    dependents: () =>
+      [...(r.heirs ?? []).map((oid) => session.catalog.relationOf(oid)), ...viewsOver(session, r.oid)].map(nodeOf),
+  })
+  return new Map(findDependents([nodeOf(relation)]).map((found) => [found.node.oid, found]))
 }
 
 /** What depends on something, and what it needs of it, both as errors call them. */
@@ -277,19 +268,26 @@ export interface Dependent {
   readonly needs: string
 }
 
-/** Without CASCADE nothing may depend on what is dropped; with it the client is told what goes along. */
+/**
+ * Throws if there are dependents and no CASCADE. With CASCADE, a notice lists them.
+ * @param what the dropped object, or undefined for several
+ */
 export function requireCascade(
   session: DdlContext,
-  what: string,
+  what: string | undefined,
   dependents: readonly Dependent[],
   cascade: boolean,
 ): void {
   if (dependents.length === 0) return
   if (!cascade)
-    throw new DbError('dependent_objects_still_exist', `cannot drop ${what} because other objects depend on it`, {
-      detail: dependents.map(({ name, needs }) => `${name} depends on ${needs}`).join('\n'),
-      hint: 'Use DROP ... CASCADE to drop the dependent objects too.',
-    })
+    throw new DbError(
+      'dependent_objects_still_exist',
+      `cannot drop ${what ?? 'desired object(s)'} because other objects depend on ${what === undefined ? 'them' : 'it'}`,
+      {
+        detail: dependents.map(({ name, needs }) => `${name} depends on ${needs}`).join('\n'),
+        hint: 'Use DROP ... CASCADE to drop the dependent objects too.',
+      },
+    )
   const lines = dependents.map(({ name }) => `drop cascades to ${name}`)
   if (lines.length === 1) session.notice(lines[0])
   else session.notice(`drop cascades to ${lines.length} other objects`, 'NOTICE', { detail: lines.join('\n') })
@@ -420,7 +418,7 @@ function requireNoIdentity({ catalog }: DdlContext, { oid, name, sequence }: Rel
 }
 
 /** Defaults and views. @param goes whether a relation, or its column, is dropped anyway */
-export function* usersOfSequences(
+function* usersOfSequences(
   session: DdlContext,
   sequences: readonly RelationDescriptor[],
   goes: (table: RelationDescriptor, column?: Column) => boolean,

@@ -19,7 +19,11 @@ export async function answersTo(
   await client.connect()
   const answers: string[] = []
   let lines: string[] = []
-  client.on('notice', (n) => lines.push(`${n.severity}: ${n.message}`))
+  const showsDetails = script.startsWith('-- with notice details')
+  client.on('notice', ({ severity, message, detail }) => {
+    lines.push(`${severity}: ${message}`)
+    if (showsDetails && detail !== undefined) lines.push(`DETAIL: ${detail}`)
+  })
   for (const paragraph of script.split(/\n{2,}/)) {
     const sql = paragraph.trim()
     if (sql === '') continue

@@ -2,7 +2,7 @@
  * Scripts whose every answer is PostgreSQL 15's: rows, tags, notices and errors, kept beside them.
  *
  * A script is a list of paragraphs; each is sent as one query string. What a run must not depend on (oids, times) is not
- * asked for.
+ * asked for. A script that starts with `-- with notice details` also records the DETAIL of notices.
  *
  *   PGURL=postgres://… UPDATE=1 node --test test/sql/scripts/scripts.test.ts     asks PostgreSQL again
  *

@@ -9,6 +9,7 @@ import type { Step } from '../../../base/index.ts'
 import { accessExclusive } from '../../../transaction/index.ts'
 import { type Uses, usesOf } from '../../bind/dependencies.ts'
 import {
+  type Column,
   type ExtensionDescriptor,
   type FunctionDescriptor,
   type IndexInfo,
@@ -47,12 +48,24 @@ export interface User extends Dependent {
   drop(): Dropping
 }
 
+/** A dependent with its place in the dependency graph (dependency-walk.ts). */
+export interface DirectUser extends Omit<User, 'needs'> {
+  readonly oid: number
+  /** Present if it can have dependents itself: a view, a function, a type, or the table of `column`. */
+  readonly object?: RelationDescriptor | FunctionDescriptor | TypeDescriptor
+  readonly column?: Column
+}
+
+type Found = User & DirectUser
+
 /** What goes, as errors call it; undefined: none of it is used. */
 interface Going {
   /** Every dependent mentions one of these (`Catalog.mentioning`). */
   readonly oids: readonly number[]
   /** Objects that go anyway. */
   readonly along?: ReadonlySet<number>
+  /** Skips the dependents of dependents. */
+  readonly isDirect?: boolean
   /** Whether columns of a type go, and with them what is made of them. */
   column(type: number): boolean
   func(oid: number): string | undefined
@@ -76,16 +89,40 @@ export function* dropFunctions(
   for (const f of functions) session.change('function', f.oid, undefined)
 }
 
-/** @param seen functions that are known to go */
-export function usersOfFunction(session: DdlContext, f: FunctionDescriptor, seen = new Set([f.oid])): Iterable<User> {
+function goingFunction(session: DdlContext, f: FunctionDescriptor): Going {
   const words = functionWords(session, f)
-  const going: Going = {
+  return {
     oids: [f.oid],
     column: () => false,
     func: (oid) => (oid === f.oid ? words : undefined),
     in: (tree) => (usesOf(tree, undefined).functions.has(f.oid) ? words : undefined),
   }
-  return usersOf(session, going, seen)
+}
+
+/** @param seen functions that are known to go */
+export function usersOfFunction(session: DdlContext, f: FunctionDescriptor, seen = new Set([f.oid])): Iterable<Found> {
+  return usersOf(session, goingFunction(session, f), seen)
+}
+
+/** Returns the objects that use a function or a type themselves. A type's array is a type of its own here. */
+export function directUsers(session: DdlContext, used: FunctionDescriptor | TypeDescriptor): DirectUser[] {
+  if (used.kind === 'function') return [...usersOf(session, { ...goingFunction(session, used), isDirect: true })]
+  const isUsed = (type: number): boolean => type === used.oid
+  const going: Going = {
+    oids: [used.oid],
+    isDirect: true,
+    column: isUsed,
+    func: () => undefined,
+    in: (tree) => {
+      const { types, relations } = usesOf(tree, undefined)
+      // A query that reads a column of the type depends on that column.
+      const readsColumn = [...relations].some(([oid, numbers]) =>
+        session.catalog.relation(oid)?.columns.some((c) => numbers.has(c.number) && isUsed(c.type)),
+      )
+      return types.has(used.oid) && !readsColumn ? used.name : undefined
+    },
+  }
+  return [...usersOfTypes(session, going, () => used.name), ...usersOf(session, going)]
 }
 
 /** Functions that take or return values of the types, and what uses those. */
@@ -118,27 +155,28 @@ export function bodiesUsing(
   needs: string,
   seen = new Set<number>(),
 ): Iterable<User> {
-  return bodiesWith(session, oids, (tree) => (has(usesOf(tree, undefined)) ? needs : undefined), seen)
+  return bodiesWith(session, { oids, in: (tree) => (has(usesOf(tree, undefined)) ? needs : undefined) }, seen)
 }
 
 function* bodiesWith(
   session: DdlContext,
-  oids: readonly number[],
-  needsOf: Going['in'],
+  going: Pick<Going, 'oids' | 'in' | 'isDirect'>,
   seen: Set<number>,
-): Iterable<User> {
-  for (const f of session.catalog.mentioning('function', oids)) {
-    const needs = f.sqlBody === undefined || seen.has(f.oid) ? undefined : needsOf(f.sqlBody.statements)
+): Iterable<Found> {
+  for (const f of session.catalog.mentioning('function', going.oids)) {
+    const needs = f.sqlBody === undefined || seen.has(f.oid) ? undefined : going.in(f.sqlBody.statements)
     if (needs === undefined) continue
     seen.add(f.oid)
     yield {
       name: functionWords(session, f),
+      oid: f.oid,
+      object: f,
       needs,
       drop: function* () {
         session.change('function', f.oid, undefined)
       },
     }
-    yield* usersOfFunction(session, f, seen)
+    if (!going.isDirect) yield* usersOfFunction(session, f, seen)
   }
 }
 
@@ -253,7 +291,7 @@ function* dropUsers(session: DdlContext, what: string, found: readonly User[], c
 }
 
 /** Columns with the views that show them, functions that take or return values, domains. */
-function* usersOfTypes(session: DdlContext, going: Going, typeWords: (type: number) => string): Iterable<User> {
+function* usersOfTypes(session: DdlContext, going: Going, typeWords: (type: number) => string): Iterable<Found> {
   const { catalog } = session
   const isPart = going.column
   const columns = catalog
@@ -268,7 +306,7 @@ function* usersOfTypes(session: DdlContext, going: Going, typeWords: (type: numb
       const now = session.catalog.relation(r.oid)
       if (now !== undefined) yield* dropColumn(session, now, c.name, true)
     }
-    yield { name, needs: typeWords(c.type), drop }
+    yield { name, oid: r.oid, object: r, column: c, needs: typeWords(c.type), drop }
     for (const v of viewsReading(session, r.oid, c.number))
       if (going.in(v.view) === name) yield* withReaders(session, v, name, going)
   }
@@ -279,16 +317,23 @@ function* usersOfTypes(session: DdlContext, going: Going, typeWords: (type: numb
       const now = session.catalog.function(f.oid)
       if (now !== undefined) yield* dropFunctions(session, functionWords(session, now), [now], true)
     }
-    if (type !== undefined) yield { name: functionWords(session, f), needs: typeWords(type), drop }
+    if (type !== undefined)
+      yield { name: functionWords(session, f), oid: f.oid, object: f, needs: typeWords(type), drop }
   }
   for (const t of catalog.mentioning('type', going.oids)) {
     const inner = t.base ?? t.subtype
     if (inner !== undefined && isPart(inner) && !going.along?.has(t.oid))
-      yield { name: typeWords(t.oid), needs: typeWords(inner), drop: () => dropTypeWithUsers(session, t, true) }
+      yield {
+        name: typeWords(t.oid),
+        oid: t.oid,
+        object: t,
+        needs: typeWords(inner),
+        drop: () => dropTypeWithUsers(session, t, true),
+      }
   }
 }
 
-function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): Iterable<User> {
+function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): Iterable<Found> {
   const { catalog } = session
   for (const r of catalog.mentioning('relation', going.oids)) {
     const name = describeRelation(session, r)
@@ -298,6 +343,7 @@ function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): 
     if (indexed !== undefined)
       yield {
         name,
+        oid: r.oid,
         needs: indexed,
         drop: function* () {
           const now = session.catalog.relation(r.oid)
@@ -311,7 +357,7 @@ function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): 
       const drop = function* () {
         removeRule(session, dependent)
       }
-      yield { name: ruleWords(session, dependent), needs, drop }
+      yield { name: ruleWords(session, dependent), oid: rule.oid, needs, drop }
     }
     if (r.relkind !== 'r') continue
     for (const policy of r.policies ?? []) {
@@ -322,7 +368,7 @@ function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): 
         const now = session.catalog.relation(r.oid)
         if (now?.policies !== undefined) removePolicy(session, now, policy)
       }
-      yield { name: policyWords(session, { table: r, policy }), needs, drop }
+      yield { name: policyWords(session, { table: r, policy }), oid: policy.oid, needs, drop }
     }
     const divided = going.in(r.partitioning?.exprs)
     if (divided !== undefined) {
@@ -330,7 +376,7 @@ function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): 
         const now = session.catalog.relation(r.oid)
         if (now !== undefined) yield* dropRelation(session, now, true)
       }
-      yield { name, needs: divided, drop }
+      yield { name, oid: r.oid, needs: divided, drop }
     }
     for (const c of r.columns) {
       const needs = c.dropped || going.column(c.type) ? undefined : going.in(c.generated ?? c.default)
@@ -341,7 +387,8 @@ function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): 
               removeDefault(session, r.oid, c.number)
             }
           : () => dropColumn(session, session.catalog.relationOf(r.oid), c.name, true)
-      yield { name: `${c.generated ? '' : 'default value for '}column ${c.name} of ${name}`, needs, drop }
+      const words = `${c.generated ? '' : 'default value for '}column ${c.name} of ${name}`
+      yield { name: words, oid: r.oid, object: c.generated && r, column: c, needs, drop }
     }
     for (const c of r.constraints) {
       const needs = going.in(c.check)
@@ -350,7 +397,7 @@ function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): 
         const now = session.catalog.relationOf(r.oid)
         saved(session, { ...now, constraints: now.constraints.filter((o) => o.oid !== c.oid) })
       }
-      yield { name: `constraint ${c.name} on ${name}`, needs, drop }
+      yield { name: `constraint ${c.name} on ${name}`, oid: c.oid, needs, drop }
     }
   }
   for (const t of catalog.mentioning('type', going.oids)) {
@@ -358,7 +405,7 @@ function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): 
     const byDefault = going.in(t.default)
     if (byDefault !== undefined) {
       const name = `type ${session.types.names.display('regtype', t.oid)}`
-      yield { name, needs: byDefault, drop: () => dropTypeWithUsers(session, t, true) }
+      yield { name, oid: t.oid, object: t, needs: byDefault, drop: () => dropTypeWithUsers(session, t, true) }
     }
     for (const c of t.checks ?? []) {
       const needs = going.in(c.check)
@@ -368,7 +415,7 @@ function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): 
         if (now !== undefined)
           session.change('type', t.oid, { ...now, checks: now.checks!.filter((o) => o.oid !== c.oid) })
       }
-      yield { name: `constraint ${c.name}`, needs, drop }
+      yield { name: `constraint ${c.name}`, oid: c.oid, needs, drop }
     }
   }
   for (const t of catalog.mentioning('trigger', going.oids)) {
@@ -377,6 +424,7 @@ function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): 
     const name = `trigger ${t.name} on ${describeRelation(session, catalog.relationOf(t.table))}`
     yield {
       name,
+      oid: t.oid,
       needs,
       drop: function* () {
         if (session.catalog.trigger(t.oid) === undefined) return
@@ -390,13 +438,15 @@ function* usersOf(session: DdlContext, going: Going, seen = new Set<number>()): 
     if (needs !== undefined)
       yield {
         name: functionWords(session, a),
+        oid: a.oid,
+        object: a,
         needs,
         drop: function* () {
           session.change('function', a.oid, undefined)
         },
       }
   }
-  yield* bodiesWith(session, going.oids, going.in, seen)
+  yield* bodiesWith(session, going, seen)
 }
 
 /** What an index needs; undefined also when a column goes that it is made of: it goes with that. */
@@ -418,7 +468,7 @@ export function* withReaders(
   view: RelationDescriptor,
   needs: string,
   going?: Going,
-): Iterable<User> {
+): Iterable<Found> {
   const name = describeRelation(session, view)
   const above = viewsOver(session, view.oid)
   const others = new Set(above.map((v) => v.oid))
@@ -426,6 +476,6 @@ export function* withReaders(
     const now = session.catalog.relation(view.oid)
     if (now !== undefined) yield* dropRelation(session, now, true, others)
   }
-  yield { name, needs, drop }
-  for (const v of above) yield* withReaders(session, v, going?.in(v.view) ?? name, going)
+  yield { name, oid: view.oid, object: view, needs, drop }
+  for (const v of going?.isDirect ? [] : above) yield* withReaders(session, v, going?.in(v.view) ?? name, going)
 }

@@ -4,7 +4,7 @@ import { DbError, type Step } from '../../../base/index.ts'
 import { share } from '../../../transaction/index.ts'
 import { groupedByKey } from '../../bind/dependencies.ts'
 import { domainDefault } from '../../bind/modify.ts'
-import { attributesOf, columnsOf } from '../../bind/scope.ts'
+import { attributesOf } from '../../bind/scope.ts'
 import type { Column, Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { declaredType } from '../../catalog/index-traits.ts'
 import { requireCapability, supports } from '../../catalog/table-traits.ts'
@@ -14,7 +14,6 @@ import type { Expr } from '../../query.ts'
 import { evaluate } from '../../session/statements/execute-arguments.ts'
 import { plainContext, type StorageKind } from '../../types/type.ts'
 import { giveRelation } from '../access/ownership.ts'
-import { removePolicy } from '../access/policies.ts'
 import { requireNewOwner } from '../access/privileges.ts'
 import { roleOf } from '../access/roles.ts'
 import {
@@ -28,17 +27,17 @@ import {
   openRelation,
   queueForForeignKeys,
 } from '../context.ts'
-import { describeRelation, dropIndex, dropRelation, requireCascade, viewsOver } from '../drop.ts'
+import { describeRelation, dropIndex, requireCascade, sequencesOf, viewsOver } from '../drop.ts'
 import { containsNull, isEmpty, rewriteTable } from '../index/indexes.ts'
-import { removeFromPublication, requireNoMember } from '../publication/publication-dependents.ts'
+import { requireNoMember } from '../publication/publication-dependents.ts'
 import { withReaders } from '../routine/function-dependents.ts'
-import { enableRule, removeRule } from '../routine/rules.ts'
-import { enableTriggers, removeTrigger } from '../routine/triggers.ts'
+import { enableRule } from '../routine/rules.ts'
+import { enableTriggers } from '../routine/triggers.ts'
 import { alterSequence } from '../sequences.ts'
 import { changedOptions, kindOf } from '../storage-parameters.ts'
 import { hooksOf, interceptAlter, tableDefiners } from '../table-hooks.ts'
 import { alterConstraint } from './alter-constraint.ts'
-import { columnDependents, columnsOfKey } from './column-dependents.ts'
+import { columnsOfKey, computesWith, dropColumnDependents, inheritedColumns } from './column-dependents.ts'
 import { alterTypes, checkForeignKeys } from './column-type.ts'
 import {
   bindDefault,
@@ -149,7 +148,7 @@ export function* actionWithOthers(
   if (!byType) refuseTyped(before, cmd.subtype)
   const typed = tablesChangedWith(session, before, cmd.behavior === 'DROP_CASCADE')
   if (before.partitionOf !== undefined || before.parents !== undefined) refuseInherited(session, before, cmd)
-  yield* action(session, oid, cmd)
+  yield* action(session, oid, cmd, !only)
   if (before.heirs !== undefined) yield* changeHeirs(session, before, cmd, only, { action, addColumn })
   if (before.partitioning !== undefined && !(only && sparesParts(session, before, cmd)))
     yield* changeParts(session, before, cmd)
@@ -202,7 +201,8 @@ const otherKinds: Readonly<Record<string, string>> = {
   S: 'sequences',
 }
 
-function* action(session: DdlContext, oid: number, cmd: any): Generator<Step, void, void> {
+/** @param recurses the action goes on to the table's descendants */
+function* action(session: DdlContext, oid: number, cmd: any, recurses = false): Generator<Step, void, void> {
   const table = session.catalog.relationOf(oid)
   const [name, { relkind }] = [ofTables[cmd.subtype], table]
   if (name !== undefined && relkind in otherKinds) {
@@ -221,7 +221,7 @@ function* action(session: DdlContext, oid: number, cmd: any): Generator<Step, vo
         session.notice(`column "${cmd.name}" of relation "${table.name}" does not exist, skipping`)
         return
       }
-      return yield* dropColumn(session, table, cmd.name, cascade)
+      return yield* dropColumn(session, table, cmd.name, cascade, recurses)
     case 'AT_AlterColumnType':
       return yield* alterTypes(session, table, cmd.together)
     case 'AT_ColumnDefault':
@@ -492,46 +492,34 @@ function* missingValue(session: DdlContext, expr: Expr, isEmptyTable: boolean): 
   }
 }
 
-/** @param reported the views that the drop of a generated column's input has reported, with all other dependents */
+/** @param withChildren also reports and drops the dependents in the descendants, which then lose the column one by one */
 export function* dropColumn(
   session: DdlContext,
   table: RelationDescriptor,
   name: string,
   cascade: boolean,
-  reported?: ReadonlySet<number>,
+  withChildren = false,
 ): Generator<Step, void, void> {
   const column = columnNamed(table, name)
   requireOutsideKey(table, column, 'drop')
-  const found = columnDependents(session, table, column)
-  const { views, foreign, generated, triggers, policies, rules, excluding, sequences, users, publications } = found
-  if (reported === undefined) requireCascade(session, found.what, found.dependents, cascade)
-  const going = reported ?? found.allViews
-  for (const u of users) yield* u.drop()
-  for (const v of views) if (session.catalog.relation(v.oid) !== undefined) yield* dropRelation(session, v, true, going)
-  for (const p of publications) removeFromPublication(session, p, table.oid)
-  for (const t of triggers) removeTrigger(session, t)
-  for (const p of policies) removePolicy(session, p.table, p.policy)
-  for (const r of rules) removeRule(session, r)
-  for (const f of foreign) removeConstraint(session, f.child.oid, f.constraint.oid)
-  for (const g of generated) yield* dropColumn(session, session.catalog.relationOf(table.oid), g.name, true, going)
+  const inherited = withChildren ? yield* inheritedColumns(session, table, name) : []
+  for (const child of inherited) requireOutsideKey(child.table, child.column, 'drop')
+  yield* dropColumnDependents(session, [...inherited, { table, column }], cascade)
   for (const c of session.catalog.relationOf(table.oid).constraints) {
     const columns = c.type === 'c' || c.type === 'f' ? c.columns : columnsOfKey(session, c)
-    if (!columns.includes(column.number) && !excluding.includes(c)) continue
+    const isComputed = c.type === 'x' && computesWith(session.catalog.relationOf(c.index!), column.number)
+    if (!columns.includes(column.number) && !isComputed) continue
     if (c.type === 'p') yield* dropPrimary(session, session.catalog.relationOf(table.oid), c)
     else removeConstraint(session, table.oid, c.oid)
   }
   for (const oid of session.catalog.relationOf(table.oid).indexes) {
     const index = session.catalog.relationOf(oid)
-    const info = index.index!
-    const uses =
-      info.columns.some(
-        (c) => c.column === column.number || (c.expr !== undefined && columnsOf(c.expr).includes(column.number)),
-      ) ||
-      info.include.includes(column.number) ||
-      (info.predicate !== undefined && columnsOf(info.predicate).includes(column.number))
-    if (uses) dropIndex(session, index, true)
+    const { columns, include } = index.index!
+    const isKey = columns.some((c) => c.column === column.number) || include.includes(column.number)
+    if (isKey || computesWith(index, column.number)) dropIndex(session, index, true)
   }
-  for (const r of sequences) {
+  for (const r of sequencesOf(session, table.oid)) {
+    if (r.sequence!.ownedColumn !== column.number) continue
     session.catalogWriter.dropStorage(r.storage)
     session.change('relation', r.oid, undefined)
   }

@@ -61,6 +61,7 @@ import { addParent, changeHeirs, dropParent, refuseInherited } from './inheritan
 import { isTriggerSwitch, lockAndRenew, lockLevelOf } from './lock-levels.ts'
 import {
   alterNotNull,
+  checkSpreadNotNull,
   copiedNotNull,
   declareNotNulls,
   dropNotNull,
@@ -148,6 +149,7 @@ export function* actionWithOthers(
   if (!byType) refuseTyped(before, cmd.subtype)
   const typed = tablesChangedWith(session, before, cmd.behavior === 'DROP_CASCADE')
   if (before.partitionOf !== undefined || before.parents !== undefined) refuseInherited(session, before, cmd)
+  if (!only) yield* checkSpreadNotNull(session, before, cmd)
   yield* action(session, oid, cmd, !only)
   if (before.heirs !== undefined) yield* changeHeirs(session, before, cmd, only, { action, addColumn })
   if (before.partitioning !== undefined && !(only && sparesParts(session, before, cmd)))

@@ -10,6 +10,7 @@ import { isSystemColumn } from '../../bind/scope.ts'
 import { nameParts } from '../../bind/type-name.ts'
 import type { Column, NotNullConstraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { declaredType } from '../../catalog/index-traits.ts'
+import { liveColumn } from '../../catalog/inheritance.ts'
 import { notNullCheck, notNullParents, passesOnNotNull, rejectsNull } from '../../catalog/not-null.ts'
 import { asOwner } from '../../session/restricted.ts'
 import { columnNamed, type DdlContext, lockRelation, objectName } from '../context.ts'
@@ -268,7 +269,36 @@ export function* setNotNull(session: DdlContext, table: RelationDescriptor, name
   const column = columnNamed(table, name)
   if (column.notNull) return
   yield* requireNoNulls(session, table, [column])
-  replaceColumn(session, table.oid, { ...column, notNull: true })
+  const isNamed = !rejectsNull(column) && session.database.store.versionGate.allows(since.postgres18Definitions)
+  // A CHECK that has proved the column often has the default name.
+  let free = nameOf(table, column)
+  for (let n = 1; isNamed && isTaken(table, free); n++) free = objectName([table.name, column.name], `not_null${n}`)
+  const numbered = free === nameOf(table, column) ? undefined : { notNullName: free }
+  replaceColumn(session, table.oid, { ...column, ...numbered, notNull: true })
+}
+
+/** Throws if SET NOT NULL, or a new primary key, would reach a constraint of the table or a descendant that cannot serve it. */
+function* requireInheritable(session: DdlContext, table: RelationDescriptor, column: Column, isForKey: boolean): Steps {
+  if (!rejectsNull(column))
+    for (const [child, own] of yield* withChildren(session, table, column))
+      yield* requireInheritable(session, child, own, isForKey)
+  else if (isForKey) requireCompatible(table, column, {}, true)
+  else if (!passesOnNotNull(column))
+    throw new DbError(
+      'feature_not_supported',
+      `cannot change NO INHERIT status of NOT NULL constraint "${nameOf(table, column)}" on relation "${table.name}"`,
+    )
+}
+
+/** Checks an action that passes a plain NOT NULL on to the table's children. */
+export function* checkSpreadNotNull(session: DdlContext, table: RelationDescriptor, cmd: AlterTableCmd): Steps {
+  const node = cmd.def !== undefined && 'Constraint' in cmd.def ? cmd.def.Constraint : undefined
+  const isForKey = node?.contype === 'CONSTR_PRIMARY'
+  for (const name of isForKey ? nameParts(node.keys ?? []) : cmd.subtype === 'AT_SetNotNull' ? [cmd.name!] : []) {
+    const column = liveColumn(table, name)
+    if (column !== undefined && !(isForKey && rejectsNull(column)))
+      yield* requireInheritable(session, table, column, isForKey)
+  }
 }
 
 function isInPrimaryKey({ catalog }: DdlContext, table: RelationDescriptor, { number }: Column): boolean {

@@ -70,7 +70,7 @@ export const laterSqlPlants: readonly Plant[] = [
     name: 'refresh-loses-unchanged-rows',
     breaks: 'A concurrent refresh deletes rows that have not changed, and does not insert them again.',
     edits: [
-      { file: 'sql/ddl/view-difference.ts', find: 'seen.count - result.count', replace: 'seen.count || -result.count' },
+      { file: 'sql/ddl/view-difference.ts', find: 'seen.identities.slice(-surplus)', replace: 'seen.identities' },
     ],
     wishes: {},
     test: 'test/sim/transactions/concurrent-refresh.test.ts',

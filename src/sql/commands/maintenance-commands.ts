@@ -1,7 +1,7 @@
 /** VACUUM, ANALYZE, CHECKPOINT, REINDEX: work on tables that changes no rows. */
 
 import type { DefElem } from '@pgsql/types'
-import { DbError } from '../../base/index.ts'
+import { DbError, type Step } from '../../base/index.ts'
 import { waitAtMost } from '../../io/index.ts'
 import { diskFull } from '../../storage/index.ts'
 import { share, shareUpdateExclusive } from '../../transaction/index.ts'
@@ -17,7 +17,7 @@ import { withClaims } from '../ddl/object-locks.ts'
 import { optionText } from '../ddl/storage-parameters.ts'
 import { storageReplaced } from '../ddl/table-hooks.ts'
 import { awaited } from '../execute/awaited.ts'
-import type { CallContext, CatalogAccess, DdlContext, Notices } from '../session/contexts.ts'
+import type { CallContext, CatalogAccess, DdlContext, Notices, WorkerContext } from '../session/contexts.ts'
 import { vacuumEverywhere } from '../session/database/vacuum.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
 import { lockTable } from '../session/transaction/table-locks.ts'
@@ -30,7 +30,6 @@ export const maintenanceCommands: CommandTable = {
   ReindexStmt: { transactional: 'inside', writes: false, run: (s, node) => withClaims(s, () => reindex(s, node)) },
 }
 
-/** How many rows statistics are made from: 300 per histogram bucket, as PostgreSQL samples. */
 /** pg_checkpoint. */
 const checkpointRole = 4544
 /** How often CHECKPOINT looks whether the disk has run full. */
@@ -47,31 +46,39 @@ function isOn(options: readonly { readonly DefElem: DefElem }[] | undefined, nam
   return value
 }
 
-function* vacuum(session: DdlContext, node: any): Command {
+function* vacuum(session: WorkerContext, node: any): Command {
   const isVacuum = node.is_vacuumcmd === true
   if (isVacuum) refuseInBlock(session, 'VACUUM')
   const analyze = !isVacuum || isOn(node.options, 'analyze')
+  const skipsLocked = isOn(node.options, 'skip_locked')
+  const verb = isVacuum ? 'vacuum' : 'analyze'
   const named = ((node.rels ?? []) as any[]).map((r) => lookUpRelation(contextOf(session), r.VacuumRelation.relation))
   const isOurs = (r: RelationDescriptor) => r.persistence !== 't' || r.schema === session.temporarySchema
   const relations = named.length > 0 ? named : [...session.catalog.relations()].filter(hasStatistics).filter(isOurs)
-  const owned = relations.filter((r) => mayMaintain(session, r, isVacuum ? 'vacuum' : 'analyze'))
-  // Outside a block PostgreSQL releases each table before the next, and these locks last to the end.
-  const locks = !isVacuum && !isOn(node.options, 'skip_locked') && (owned.length === 1 || session.block.isExplicit)
-  for (const { oid } of analyze ? owned : []) {
-    if (locks && session.catalog.relation(oid) !== undefined)
-      for (const part of withParts(session.catalog, oid)) yield* lockTable(session, part.oid, shareUpdateExclusive)
-    // It may have been changed or dropped while the others were read.
-    const now = session.catalog.relation(oid)
-    if (now !== undefined && hasStatistics(now)) yield* analyzeTable(session, now)
+  const owned = relations
+    .filter((r) => mayMaintain(session, r, verb))
+    .flatMap((r) => (r.partitioning === undefined || named.length === 0 ? [r] : withParts(session.catalog, r.oid)))
+  // As in PostgreSQL, each table gets its own transaction, so the command never waits while it holds another table's lock.
+  const commitsEach = !session.block.outlastsCommand && session.transaction().statement === 1
+  for (const [i, table] of owned.entries()) {
+    if (i > 0 && commitsEach) {
+      yield* session.endWithin(false, { commit: true, chain: false })
+      session.startStatement()
+    }
+    const warn = (reason: string, code: 'lock_not_available' | 'undefined_table'): void => {
+      if (named.includes(table))
+        session.notice(`skipping ${verb} of "${table.name}" --- ${reason}`, 'WARNING', { code })
+    }
+    if (!(yield* lockForMaintenance(session, table.oid, skipsLocked))) {
+      warn('lock not available', 'lock_not_available')
+      continue
+    }
+    // It may have been changed or dropped meanwhile.
+    const now = table.oid < 16384 ? table : session.catalog.relation(table.oid)
+    if (now === undefined) warn('relation no longer exists', 'undefined_table')
+    else yield* maintainTable(session, now, analyze, isVacuum)
   }
-  const { database, databaseOid } = session
-  let over = false
-  const background = { database, databaseOid, name: 'maintenance command', stopped: () => over || database.io.dead }
-  try {
-    for (const r of owned) if (r.oid >= 16384) yield* awaited(session, maintainIndexes(background, r, isVacuum))
-  } finally {
-    over = true
-  }
+  const { database } = session
   if (isVacuum) database.store.collect()
   const storages = owned
     .flatMap((r) => [r.oid, ...r.indexes])
@@ -81,7 +88,43 @@ function* vacuum(session: DdlContext, node: any): Command {
   return { tag: isVacuum ? 'VACUUM' : 'ANALYZE' }
 }
 
-/** Others' tables are passed over. */
+/** Takes SHARE UPDATE EXCLUSIVE. Returns false if it skips the table instead of waiting. */
+function* lockForMaintenance(
+  session: WorkerContext,
+  oid: number,
+  skipsLocked: boolean,
+): Generator<Step, boolean, void> {
+  const tx = session.block.open()
+  const before = tx.savepoint()
+  try {
+    yield* lockTable(session, oid, shareUpdateExclusive, !skipsLocked)
+    return true
+  } catch (error) {
+    if (!skipsLocked || !(error instanceof DbError) || error.code !== 'lock_not_available') throw error
+    // Some nodes may have granted it.
+    tx.rollbackTo(before)
+    return false
+  }
+}
+
+function* maintainTable(
+  session: DdlContext,
+  table: RelationDescriptor,
+  analyze: boolean,
+  isVacuum: boolean,
+): Generator<Step, void, void> {
+  if (analyze && hasStatistics(table)) yield* analyzeTable(session, table)
+  const { database, databaseOid } = session
+  let isOver = false
+  const background = { database, databaseOid, name: 'maintenance command', stopped: () => isOver || database.io.dead }
+  try {
+    if (table.oid >= 16384) yield* awaited(session, maintainIndexes(background, table, isVacuum))
+  } finally {
+    isOver = true
+  }
+}
+
+/** Warns if the role may not maintain the table. */
 function mayMaintain(session: CatalogAccess & Notices, relation: RelationDescriptor, doing: string): boolean {
   const database = session.catalog.database(session.databaseOid)
   if (

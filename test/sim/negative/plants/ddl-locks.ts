@@ -38,6 +38,12 @@ export const ddlLockPlants: readonly Plant[] = [
     /misses no row/,
     edit('execute/modify/range-pruning', 'column === tests.length - 1', 'true'),
   ),
+  guardedBy('test/sql/maintenance-locks.test.ts')(
+    'maintenance-keeps-locks',
+    'VACUUM waits for a table while it holds the locks of earlier ones.',
+    /released the earlier ones, on 1 /,
+    edit('commands/maintenance-commands', 'i > 0 && commitsEach', 'false'),
+  ),
   indexes(
     'concurrent-index-lost',
     "A build writes its table's descriptor without an index that was committed meanwhile.",

@@ -149,7 +149,7 @@ for (const where of ['alone', 'in a cluster'])
     })
   })
 
-test('ANALYZE without locks: tables may go, and columns change their types, while it runs', async () => {
+test('a table may go before ANALYZE reaches it, and a waiting change of type outdates its statistics', async () => {
   await using cluster = await simCluster({ nodes: 3, seed: 1 })
   const [one, two] = [cluster.connect(1), cluster.connect(2)]
   await one.script(`create table t as select 'x' || least(i, 15000) as v from generate_series(1, 20000) i;
@@ -158,8 +158,7 @@ test('ANALYZE without locks: tables may go, and columns change their types, whil
   await using tx = await one.begin()
   cluster.delay('5ms')
   await Promise.all([tx.query('analyze (skip_locked) t, t, t, t, gone'), two.query('drop table gone')])
-  await two.query('alter table t alter v type int using substr(v, 2)::int')
-  await tx.commit()
+  await Promise.all([two.query('alter table t alter v type int using substr(v, 2)::int'), tx.commit()])
   assert.equal((await one.query('select from t where v < 3 or v = 7')).rowCount, 3)
   await one.query('table pg_stats')
 })

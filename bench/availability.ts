@@ -75,8 +75,8 @@ const scenarios: Record<string, (site: Site) => Promise<void>> = {
       faultSeconds: options.number('fault-seconds', 120),
       projects: options.number('projects', 100),
     })
-    const percent = (100 * load.succeeded) / (load.succeeded + load.errors.length)
-    figure('requests that succeed', percent, '%', percent >= 99.99)
+    const perMillion = (1e6 * load.errors.length) / (load.succeeded + load.errors.length)
+    figure('errors in a million requests', perMillion, '', perMillion <= 100)
     figure(`peak memory of a node, of ${memoryMiB} MiB`, peakMiB, 'MiB', peakMiB <= memoryMiB)
     figure('restores that differ', Number(!isRestoredEqual), '', isRestoredEqual)
     figure('completed reports, migrations and backups', maintenance.succeeded)

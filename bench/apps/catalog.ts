@@ -13,6 +13,17 @@ const cases: Record<string, readonly string[]> = {
   'create and drop a table': ['create table t (id int primary key, n int)', 'drop table t'],
   'create and drop a schema': ['create schema x create table t (id int primary key)', 'drop schema x cascade'],
   'add and drop a column': ['alter table s0.t0 add c int', 'alter table s0.t0 drop c'],
+  'create and drop a temporary table': ['create temporary table t (id int primary key)', 'drop table t'],
+  'describe a table after DDL': [
+    "comment on table s0.t1 is 'described'",
+    "select attname, format_type(atttypid, atttypmod) from pg_attribute where attrelid = 's0.t1'::regclass and attnum > 0",
+    "select pg_get_indexdef(indexrelid) from pg_index where indrelid = 's0.t1'::regclass",
+    "select column_name, data_type from information_schema.columns where table_schema = 's0' and table_name = 't1'",
+  ],
+  "list a schema's tables after DDL": [
+    "comment on table s0.t1 is 'listed'",
+    "select table_name from information_schema.tables where table_schema = 's1'",
+  ],
 }
 
 export async function catalog(name: SystemName, options: Options, report: Report): Promise<void> {

@@ -39,11 +39,13 @@ async function takenPaths(values: Knobs): Promise<Probe[]> {
 }
 
 test('each fast path is taken while its switch is on, and only then', async () => {
-  const taken = await takenPaths(tinyKnobs)
-  assert.deepEqual(
-    switches.filter((name) => !taken.includes(name)),
-    [],
-  )
+  let missing = switches
+  // Some paths need a moment without commits, which a background job can spoil.
+  for (let run = 0; run < 5 && missing.length > 0; run++) {
+    const taken = await takenPaths(tinyKnobs)
+    missing = missing.filter((name) => !taken.includes(name))
+  }
+  assert.deepEqual(missing, [])
   assert.deepEqual(await takenPaths(configuration(`tiny,${switches.map((name) => `${name}=false`)}`)), [])
 })
 

@@ -4,6 +4,8 @@
  */
 export class TextCache<V> {
   readonly #made = new Map<string, { readonly value: V; readonly size: number }>()
+  /** The last entry of `#made`, if known. Moving it would only make the map rehash. */
+  #newest: { readonly value: V; readonly size: number } | undefined
   readonly #mostTexts: number
   readonly #mostCharacters: number
   readonly #gone: ((value: V) => void) | undefined
@@ -28,16 +30,16 @@ export class TextCache<V> {
   /** Gets it and makes it the newest, where the least recently used are to go first. */
   use(text: string): V | undefined {
     const known = this.#made.get(text)
-    if (known === undefined) return undefined
+    if (known === undefined || known === this.#newest) return known?.value
     this.#made.delete(text)
-    this.#made.set(text, known)
+    this.#made.set(text, (this.#newest = known))
     return known.value
   }
 
   /** @param size of what was made, where a short text can make much; in characters that would make as much */
   set(text: string, value: V, size = text.length): void {
     this.delete(text)
-    this.#made.set(text, { value, size })
+    this.#made.set(text, (this.#newest = { value, size }))
     this.length += size
     while (this.#made.size > 1 && (this.#made.size > this.#mostTexts || this.length > this.#mostCharacters))
       this.delete(this.#made.keys().next().value!)
@@ -48,6 +50,7 @@ export class TextCache<V> {
     const known = this.#made.get(text)
     if (known === undefined) return false
     this.#made.delete(text)
+    if (known === this.#newest) this.#newest = undefined
     this.length -= known.size
     this.#gone?.(known.value)
     return true

@@ -43,6 +43,11 @@ export class FairQueue<T extends Queued> {
     return true
   }
 
+  /** Whether there are items, and all belong to the share. */
+  hasOnly(share: Share): boolean {
+    return this.#items.size === 1 && this.#items.has(share)
+  }
+
   /** Returns the item to run next, without removing it. The queue must not be empty. */
   next(): T {
     let first: Share | undefined

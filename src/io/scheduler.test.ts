@@ -136,6 +136,38 @@ test('overload keeps turns short, and a quiet role overtakes the backlog', async
   assert.deepEqual([order.indexOf(2), order.length, m.scheduler.isOverloaded], [before, 101, false])
 })
 
+/** Runs statements of 10 µs as callers in this process do: each begins in the turn in which the last one ended. */
+async function closedLoops(m: ReturnType<typeof machine>, roles: readonly number[], statements: number) {
+  let [left, queued] = [statements, 0]
+  const counts = await Promise.all(
+    roles.map(async (role) => {
+      const task = m.taskOf(role)
+      let count = 0
+      for (; left-- > 0; count++) {
+        if (m.scheduler.mustQueue(task)) await new Promise<void>((go) => m.scheduler.admit(task, go) && queued++)
+        m.run(task, 10)
+        for (let hop = 0; hop < 4; hop++) await null
+      }
+      return count
+    }),
+  )
+  return { queued, counts }
+}
+
+test('callers in this process queue about twice in a turn, not for each statement', async () => {
+  using m = machine()
+  const { queued, counts } = await closedLoops(m, Array(32).fill(1), 20_000)
+  const turns = (20_000 * 10) / knobs.turnBudgetMicros
+  assert.ok(queued <= 2 * 32 * turns, `${queued} were queued`)
+  assert.ok(Math.max(...counts) < 1.5 * Math.min(...counts))
+})
+
+test('a backlog of several turns is served in order', async () => {
+  using m = machine()
+  const { counts } = await closedLoops(m, Array(2000).fill(1), 20_000)
+  assert.ok(Math.max(...counts) - Math.min(...counts) <= 2)
+})
+
 test('the detector names a task that holds the thread for over 10 ms', () => {
   using m = machine()
   for (const micros of [9_000, 11_000, 30_000]) m.run(m.taskOf(7), micros)

@@ -62,6 +62,8 @@ export class Scheduler {
   #hasRunShort = false
   #hasAdmitted = false
   #hasRunLong = false
+  /** The transactions that were queued when the turn began, less those admitted since. */
+  #admissionsDue = 0
   /** When a short statement last ran, its task, and when that of another task last did. */
   #shortAt = Number.NEGATIVE_INFINITY
   #shortTask: Task | undefined
@@ -117,9 +119,20 @@ export class Scheduler {
     this.#requestTurn()
   }
 
-  /** Whether a new transaction has to wait for `admit`. */
+  /** Whether transactions are queued, or the turn's budget is spent. */
   get isOverloaded(): boolean {
     return this.#admissions.size > 0 || this.#turnMicros >= knobs.turnBudgetMicros
+  }
+
+  /**
+   * Whether the task's next transaction has to wait for `admit`. Once a turn has served its backlog, a transaction may overtake
+   * those of its own role. Otherwise callers in this process, which return within the turn, would never let the queue empty.
+   */
+  mustQueue(task: Task): boolean {
+    if (!this.isOverloaded) return false
+    return (
+      this.#turnMicros >= knobs.turnBudgetMicros || this.#admissionsDue > 0 || !this.#admissions.hasOnly(task.share)
+    )
   }
 
   /** Whether the task, or a new one, competes with other tasks for this thread. */
@@ -238,6 +251,7 @@ export class Scheduler {
     this.#dispatched = undefined
     this.#turnMicros = 0
     this.#shortDue = this.#short.size
+    this.#admissionsDue = this.#admissions.size
     this.onTurn()
     for (const callback of callbacks) callback()
     this.#dispatch()
@@ -255,6 +269,7 @@ export class Scheduler {
       this.#grant(this.#short, waiter, waiter.task.isLong ? 2 * knobs.contendedSliceMicros : knobs.shortSliceMicros)
     } else if (this.#admissions.size > 0 && (hasBudget || !this.#hasAdmitted)) {
       this.#hasAdmitted = true
+      this.#admissionsDue--
       this.#grant(this.#admissions, this.#admissions.next(), knobs.shortSliceMicros)
     } else if (this.#long.size > 0) this.#dispatchLong()
   }

@@ -40,11 +40,18 @@ export class RowMaker<Field extends Pick<FieldInfo, 'name' | 'dataTypeID'> = Fie
 
 /** The count at the end of a command tag, 0 when there is none. */
 export function rowCountOf(tag: string): number {
-  const match = /(\d+)$/.exec(tag)
-  return match === null ? 0 : Number(match[1])
+  let count = 0
+  for (let at = tag.length - 1, unit = 1; isDigit(tag, at); at--, unit *= 10) count += unit * (tag.charCodeAt(at) - 48)
+  return count
 }
 
 /** The words of a command tag. */
 export function commandOf(tag: string): string {
-  return tag.replace(/[ \d]+$/, '')
+  let end = tag.length
+  while (isDigit(tag, end - 1) || tag[end - 1] === ' ') end--
+  return tag.slice(0, end)
+}
+
+function isDigit(text: string, at: number): boolean {
+  return at >= 0 && text.charCodeAt(at) >= 48 && text.charCodeAt(at) <= 57
 }

@@ -379,7 +379,7 @@ export class Session implements SqlSession, CommandContext {
     return !this.block.isExplicit ? 'I' : this.block.failed ? 'E' : 'T'
   }
   admit(): Step {
-    if (!this.task.scheduler.isOverloaded || this.block.tx !== undefined || this.block.isExplicit) return END
+    if (!this.task.scheduler.mustQueue(this.task) || this.block.tx !== undefined || this.block.isExplicit) return END
     this.#called()
     return awaitAdmission(this)
   }

@@ -8,7 +8,7 @@ import { addParts, type PreparedParts } from './parts.ts'
 import { ReadSet } from './read-set.ts'
 import { UnloggedParts } from './sliced-apply.ts'
 import type { StandaloneStore } from './standalone-store.ts'
-import { type ClaimPolicy, type LockPolicy, rowLockNotAvailable } from './transaction.ts'
+import { type LockPolicy, type RowLockPolicy, rowLockNotAvailable } from './transaction.ts'
 import type { TransactionImage } from './transaction-image.ts'
 import { checkLocks, checkReads } from './validation.ts'
 
@@ -33,22 +33,28 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
     for (const { start, end } of image.reads) (this.reads ??= new ReadSet()).add(start, end)
   }
 
-  lockRow(key: Uint8Array, mode: number, policy: LockPolicy | ClaimPolicy = 'wait'): Step {
+  lockRow(key: Uint8Array, mode: number, policy: RowLockPolicy = 'wait'): Step {
     if (policy === 'generated') return END
+    if (policy === 'uncontested')
+      return this.tails === undefined && !this.isMade(key) && this.#addToSet(key, mode) ? ROW : END
     if (this.isMade(key)) return ROW
     const appended = this.tails === undefined ? END : this.findAppended(key)
     return appended === END ? this.acquireRow(key, mode, policy === 'new' ? 'skip' : policy) : appended
   }
 
+  #addToSet(key: Uint8Array, mode: number): boolean {
+    const { rowLocks, store } = this
+    if (!rowLocks.large || store.appenders.size > 0 || !store.rows.isUncontested(this.owner, key)) return false
+    const id = rowLocks.internKey(key, key.length)
+    if (rowLocks.mode(id) < mode) this.noteLock(id, mode, store.visible)
+    return true
+  }
+
   acquireRow(key: Uint8Array, mode: number, policy: LockPolicy): Step {
+    if (this.#addToSet(key, mode)) return ROW
     const { owner, rowLocks } = this
     const { rows, visible, appenders } = this.store
     const isLarge = rowLocks.large
-    if (isLarge && appenders.size === 0 && rows.isUncontested(owner, key)) {
-      const id = rowLocks.internKey(key, key.length)
-      if (rowLocks.mode(id) < mode) this.noteLock(id, mode, visible)
-      return ROW
-    }
     const text = this.text(key)
     if (rowLocks.modeOf(text) >= mode) return ROW
     if (appenders.size > 0)

@@ -27,6 +27,9 @@ export type LockPolicy = 'wait' | 'nowait' | 'skip'
  */
 export type ClaimPolicy = 'new' | 'generated'
 
+/** 'uncontested' grants a lock only by adding it to a large set in this process, and otherwise returns END. It does not keep the key's array. */
+export type RowLockPolicy = LockPolicy | ClaimPolicy | 'uncontested'
+
 /** Thrown to restart a READ COMMITTED statement with a newer snapshot. Its locks stay. */
 export const rerunStatement = Symbol('rerun')
 
@@ -118,7 +121,7 @@ export interface Transaction {
   append(key: Uint8Array, keyLength: number, value: Uint8Array, valueLength: number, line?: number): boolean
 
   /** ROW: granted. */
-  lockRow(key: Uint8Array, mode: number, policy?: LockPolicy | ClaimPolicy): Step
+  lockRow(key: Uint8Array, mode: number, policy?: RowLockPolicy): Step
   hasLocked(key: Uint8Array): boolean
   readonly lockCount: number
   /** Releases the row locks taken since `lockCount` was `count`, except the one on `kept`. SERIALIZABLE keeps them all. */

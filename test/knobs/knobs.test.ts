@@ -34,6 +34,7 @@ async function takenPaths(values: Knobs): Promise<Probe[]> {
     await using directory = await mkdtempDisposable(`${tmpdir()}/lattice-`)
     await using stored = await open(directory.path)
     await stored.script('create table t as select md5(i::text) from generate_series(1, 500) i; create index on t (md5)')
+    await stored.query('delete from t')
   })
   return switches.filter((name) => probeCounts.has(name))
 }

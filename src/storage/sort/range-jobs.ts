@@ -1,5 +1,4 @@
 /** The last pass of an external sort, as pure jobs for workers. Each merges one range of keys (run-ranges.ts). */
-import { ROW } from '../../base/index.ts'
 import { copyOf, WriteSetBuilder } from '../../encoding/index.ts'
 import type { CpuJob, Pause } from '../../io/index.ts'
 import type { Slab } from '../engine.ts'
@@ -7,8 +6,10 @@ import { compareAt } from '../lsm/order.ts'
 import { deletionBit } from '../lsm/run.ts'
 import { TableBuilder, type TableFormat } from '../lsm/table-builder.ts'
 import { encodeSegment } from '../lsm/table-segment.ts'
-import { mergeOf, type RunRange } from './run-ranges.ts'
-import { recordHeader } from './sorted-run.ts'
+import { mergedOffsets, type RunRange } from './run-ranges.ts'
+import { prefetch } from './sort-records.ts'
+import { recordEnd, recordHeader } from './sorted-run.ts'
+import { slabOf } from './spill-file.ts'
 
 /** The tag of a record that deletes its key. */
 export const deletionTag = 0xffff_ffff
@@ -29,50 +30,78 @@ export interface PartsInput extends RunRange {
   readonly format: TableFormat | undefined
 }
 
+/** The result of a job returns the range's memory, for `RunRanges.recycle`. */
+export interface RangeParts extends Pick<RunRange, 'records'> {
+  readonly parts: SortedWrites[]
+}
+
+/** Records between two pauses. Short calls also let V8 optimize a loop once, and not again while it runs. */
+const stepRecords = 512
+
+/** Where this thread puts a segment together. */
+let room = Buffer.alloc(0)
+
+/** Removes the records whose key the first run has too. The sort is stable, so that run's record precedes them. */
+function withoutHidden(view: DataView, order: Int32Array, firstEnd: number): Int32Array {
+  let count = 0
+  for (let i = 0, last = firstEnd; i < order.length; i++) {
+    const at = order[i]
+    const hides =
+      last < firstEnd &&
+      compareAt(view, at + recordHeader, view.getUint16(at), view, last + recordHeader, view.getUint16(last)) === 0
+    if (!hides) order[count++] = last = at
+  }
+  return order.subarray(0, count)
+}
+
+/** Adds the records at the offsets, and returns the size of their keys and values. */
+function addRecords(slab: Slab, offsets: Int32Array, out: TableBuilder | WriteSetBuilder): number {
+  const { bytes, view } = slab
+  let size = 0
+  for (let i = 0; i < offsets.length; i++) {
+    const at = offsets[i]
+    const start = at + recordHeader
+    const keyLength = view.getUint16(at)
+    const end = recordEnd(view, at)
+    const isDeletion = view.getInt32(at + 6) === (deletionTag | 0)
+    if (out instanceof TableBuilder) out.add(bytes, view, start, end, keyLength | (isDeletion ? deletionBit : 0), 0)
+    else if (isDeletion) out.deleteEntry(slab, start, start + keyLength)
+    else out.putEntry(slab, start, start + keyLength, end)
+    size += end - start
+  }
+  return size
+}
+
+/** Returns the index after the records from `from` on that fill `bytes`, or after `stepRecords` of them. */
+function stepEnd({ bytes: records, view }: Slab, order: Int32Array, from: number, bytes: number): number {
+  const most = Math.min(order.length, from + stepRecords)
+  prefetch(records, order.subarray(from, most))
+  let to = from
+  for (let size = 0; to < most && size < bytes; to++) size += recordEnd(view, order[to]) - order[to] - recordHeader
+  return to
+}
+
 /** A key of the first run hides the same key in the others. */
-export function partsJob(input: PartsInput, pause: Pause): SortedWrites[] {
+export function partsJob(input: PartsInput, pause: Pause): RangeParts {
   const { records, ends, partBytes, format } = input
-  const { merge, count } = mergeOf(input)
-  const total = records.length - recordHeader * count
+  const slab = slabOf(records)
+  const { view } = slab
+  const merged = mergedOffsets(input, pause)
+  const total = records.length - recordHeader * merged.length
   const target = total / Math.max(1, Math.round(total / partBytes))
+  const order = ends[0] > 0 ? withoutHidden(view, merged, ends[0]) : merged
+  const keyAt = (at: number): Uint8Array => copyOf(records, at + recordHeader, at + recordHeader + view.getUint16(at))
   const parts: SortedWrites[] = []
-  const room = format && Buffer.allocUnsafeSlow(2 * partBytes)
-  let last: Slab | undefined
-  let lastStart = 0
-  let lastEnd = 0
-  let hides = false
-  const nextRecord = (): boolean => {
-    for (; merge.current() === ROW; merge.advance()) {
-      const { slab, keyStart, keyEnd } = merge.record
-      if (!hides || compareAt(slab.view, keyStart, keyEnd - keyStart, last!.view, lastStart, lastEnd - lastStart) !== 0)
-        return true
-    }
-    return false
+  if (format !== undefined && room.length < 2 * partBytes) room = Buffer.allocUnsafeSlow(2 * partBytes)
+  for (let i = 0; i < order.length; ) {
+    const low = keyAt(order[i])
+    const out = format === undefined ? new WriteSetBuilder() : new TableBuilder(0, format, room)
+    for (let left = target; left > 0 && i < order.length; pause())
+      left -= addRecords(slab, order.subarray(i, (i = stepEnd(slab, order, i, left))), out)
+    const writes = out instanceof TableBuilder ? encodeSegment(out.finishSegment()) : out.finish(0)
+    parts.push({ low, high: keyAt(order[i - 1]), writes })
   }
-  for (let seen = 0; nextRecord(); ) {
-    const low = copyOf(merge.record.slab.bytes, merge.record.keyStart, merge.record.keyEnd)
-    const table = format && new TableBuilder(0, format, room)
-    const set = new WriteSetBuilder()
-    let bytes = 0
-    do {
-      const { slab, keyStart, keyEnd, valueEnd, tag, rank } = merge.record
-      const isDeletion = tag === deletionTag
-      if (table !== undefined)
-        table.add(slab.bytes, slab.view, keyStart, valueEnd, (keyEnd - keyStart) | (isDeletion ? deletionBit : 0), 0)
-      else if (isDeletion) set.deleteEntry(slab, keyStart, keyEnd)
-      else set.putEntry(slab, keyStart, keyEnd, valueEnd)
-      last = slab
-      lastStart = keyStart
-      lastEnd = keyEnd
-      hides = rank === 0 && ends[0] > 0
-      bytes += valueEnd - keyStart
-      merge.advance()
-      if (++seen % 1024 === 0) pause()
-    } while (bytes < target && nextRecord())
-    const writes = table === undefined ? set.finish(0) : encodeSegment(table.finishSegment())
-    parts.push({ low, high: copyOf(last.bytes, lastStart, lastEnd), writes })
-  }
-  return parts
+  return { parts, records }
 }
 
 /** A record's key up to the length in its tag, and its value. */
@@ -81,7 +110,7 @@ export interface TaggedPrefix {
   readonly value: Uint8Array
 }
 
-export interface RangeRepeats {
+export interface RangeRepeats extends Pick<RunRange, 'records'> {
   readonly first: TaggedPrefix
   /** The last record that was read: the first that repeats its predecessor, if there is one. */
   readonly last: TaggedPrefix
@@ -89,31 +118,41 @@ export interface RangeRepeats {
   readonly count: number
 }
 
+/** Returns the index of the first record in [from, to) that repeats its predecessor, or `to`. */
+function findRepeat(view: DataView, order: Int32Array, from: number, to: number): number {
+  for (let i = from; i < to; i++) {
+    const at = order[i]
+    const last = order[i - 1]
+    const tag = view.getInt32(at + 6)
+    if (tag === 0 || tag !== view.getInt32(last + 6)) continue
+    if (compareAt(view, at + recordHeader, tag, view, last + recordHeader, tag) === 0) return i
+  }
+  return to
+}
+
 /** Looks for neighbours whose keys are equal up to the length in their tags. A tag of 0 equals nothing. The range is not empty. */
 export function repeatsJob(range: RunRange, pause: Pause): RangeRepeats {
-  const { merge, count } = mergeOf(range)
-  const current = (): TaggedPrefix => {
-    const { slab, keyStart, keyEnd, valueEnd, tag } = merge.record
-    return { prefix: copyOf(slab.bytes, keyStart, keyStart + tag), value: copyOf(slab.bytes, keyEnd, valueEnd) }
-  }
-  merge.current()
-  const first = current()
-  let last: Slab | undefined
-  for (let seen = 1, lastStart = 0, lastTag = 0; ; seen++) {
-    const { slab, keyStart, tag } = merge.record
-    const isRepeated =
-      tag !== 0 && tag === lastTag && compareAt(slab.view, keyStart, tag, last!.view, lastStart, tag) === 0
-    if (isRepeated || seen === count) return { first, last: current(), isRepeated, count }
-    last = slab
-    lastStart = keyStart
-    lastTag = tag
-    merge.advance()
-    merge.current()
-    if (seen % 1024 === 0) pause()
+  const { records } = range
+  const { view } = slabOf(records)
+  const order = mergedOffsets(range, pause)
+  const count = order.length
+  const recordAt = (at: number): TaggedPrefix => ({
+    prefix: copyOf(records, at + recordHeader, at + recordHeader + view.getUint32(at + 6)),
+    value: copyOf(records, at + recordHeader + view.getUint16(at), recordEnd(view, at)),
+  })
+  let i = 1
+  for (let to = 1; i === to && to < count; pause())
+    i = findRepeat(view, order, i, (to = Math.min(count, to + stepRecords)))
+  return {
+    first: recordAt(order[0]),
+    last: recordAt(order[Math.min(i, count - 1)]),
+    isRepeated: i < count,
+    count,
+    records,
   }
 }
 
-export const buildParts: CpuJob<PartsInput, SortedWrites[]> = {
+export const buildParts: CpuJob<PartsInput, RangeParts> = {
   module: import.meta.url,
   name: 'partsJob',
   run: partsJob,

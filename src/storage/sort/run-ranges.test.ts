@@ -49,7 +49,7 @@ test('ranges of any size yield each key once and in order, and the first run hid
         (n) => n % 7 === 0 && keyOf(n).compare(start) >= 0 && !(end && keyOf(n).compare(end) >= 0),
       )
       const range = await ranges.take(end, recordsOf(deleted, undefined))
-      for (const { low, high, writes } of partsJob({ ...range, partBytes: 200, format }, () => {})) {
+      for (const { low, high, writes } of partsJob({ ...range, partBytes: 200, format }, () => {}).parts) {
         const from = found.length
         for (const set = new WriteSetReader(writeSetOf(writes)); set.next(); )
           found.push([256 * set.bytes[set.keyEnd - 2] + set.bytes[set.keyEnd - 1], set.bytes[set.valueStart] ?? -1])
@@ -71,4 +71,19 @@ test('a large range is copied in small steps', async () => {
   const { records } = await new RunRanges([run], async () => pauses++).take(undefined)
   assert.deepEqual(Buffer.from(records), Buffer.from(recordsOf(numbers, 1)))
   assert.ok(records.length / pauses <= 128 * 1024, `${pauses} pauses in ${records.length} bytes`)
+})
+
+test('a range reuses the memory of an earlier one', async (t) => {
+  setKnobs({ sortedRunBlockBytes: 100 })
+  t.after(() => setKnobs())
+  const run = new SortedRun()
+  run.extend(recordsOf([...Array(6000).keys()], 1))
+  const ranges = new RunRanges([run], async () => {})
+  const buffers = new Set<ArrayBufferLike>()
+  for (let start = await ranges.firstKey(); start !== undefined; start = await ranges.firstKey()) {
+    const range = await ranges.take(ranges.endAfter(start, 1000))
+    buffers.add(range.records.buffer)
+    ranges.recycle(partsJob({ ...range, partBytes: 200, format: undefined }, () => {}).records)
+  }
+  assert.ok(buffers.size <= 2, `${buffers.size} buffers`)
 })

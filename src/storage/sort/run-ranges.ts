@@ -1,10 +1,11 @@
 /** Divides sorted runs by key into ranges that workers can merge. It copies blocks, and reads only the records at each boundary. */
 import { knobs } from '../../base/index.ts'
+import type { Pause } from '../../io/index.ts'
 import type { Slab } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
 import { compareAt } from '../lsm/order.ts'
-import { RunMerge } from './run-merge.ts'
-import { recordEnd, recordHeader, SortedRun } from './sorted-run.ts'
+import { RecordIndex } from './sort-records.ts'
+import { recordEnd, recordHeader, type SortedRun } from './sorted-run.ts'
 import { slabOf } from './spill-file.ts'
 
 /** The records of one range, run after run. */
@@ -27,6 +28,7 @@ export class RunRanges {
   /** The blocks of all runs by their first keys. */
   readonly #blocks: SortedRun['blocks']
   #nextBlock = 0
+  readonly #spareBuffers: ArrayBufferLike[] = []
   readonly #pause: () => Promise<unknown>
 
   /** @param pause is awaited between small steps */
@@ -88,7 +90,7 @@ export class RunRanges {
       }
       ends.push(length)
     }
-    const records = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer)
+    const records = this.#allocate(length)
     // The page faults of fresh memory make this copy slow.
     for (let i = 0, at = 0; i < parts.length; at += parts[i++].length)
       for (let from = 0; from < parts[i].length; from += knobs.copySliceBytes) {
@@ -98,6 +100,19 @@ export class RunRanges {
     return { records, ends }
   }
 
+  /** Takes back the records of a range that is done, so that a later range needs no fresh memory. */
+  recycle({ buffer }: Uint8Array): void {
+    this.#spareBuffers.push(buffer)
+  }
+
+  /** Ranges differ in size by about a block of each run. A worker's result moves a buffer only if it is half full. */
+  #allocate(length: number): Uint8Array {
+    const spare = this.#spareBuffers.pop()
+    if (spare !== undefined && length <= spare.byteLength && 2 * length >= spare.byteLength)
+      return new Uint8Array(spare, 0, length)
+    return new Uint8Array(Buffer.allocUnsafeSlow(length + (length >> 1)).buffer, 0, length)
+  }
+
   async #open(position: Position): Promise<Slab> {
     const { slab, position: offset, length } = position.run.blocks[position.block]
     position.slab ??= slab ?? (await position.run.file!.load(offset, length))
@@ -105,17 +120,13 @@ export class RunRanges {
   }
 }
 
-/** On the worker: returns the merge of a range, and the count of its records. */
-export function mergeOf({ records, ends }: RunRange): { merge: RunMerge; count: number } {
-  const runs = ends.flatMap((end, i) => {
-    const start = ends[i - 1] ?? 0
-    if (end === start) return []
-    const run = new SortedRun()
-    run.extend(records.subarray(start, end))
-    return [run]
-  })
-  return {
-    merge: new RunMerge(runs),
-    count: runs.flatMap(({ blocks }) => blocks).reduce((sum, { count }) => sum + count, 0),
-  }
+/**
+ * On the worker: returns the offsets of a range's records in key order. Equal keys keep the order of their runs.
+ * A radix sort is no slower than a merge by comparisons, and the worker has compiled it already.
+ */
+export function mergedOffsets({ records, ends }: RunRange, pause: Pause): Int32Array {
+  const { view } = slabOf(records)
+  const index = new RecordIndex(view, records.length, 1024)
+  const isOneRun = ends.every((end) => end === 0 || end === records.length)
+  return isOneRun ? index.offsets : index.sort(pause)
 }

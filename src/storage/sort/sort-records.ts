@@ -8,6 +8,7 @@
 import { knobs } from '../../base/index.ts'
 import { copyWords } from '../../encoding/index.ts'
 import type { CpuJob, Pause } from '../../io/index.ts'
+import type { Slab } from '../engine.ts'
 import { addToFilter, hashKey } from '../lsm/hash.ts'
 import { commonPrefix, compareAt, keyWord } from '../lsm/order.ts'
 import { recordEnd, recordHeader } from './sorted-run.ts'
@@ -22,32 +23,49 @@ export interface SortBuffers {
   readonly filter: Uint8Array | undefined
 }
 
+/** The working arrays of this thread's last sort. Fresh ones would cost a page fault for every thousand words. */
+let scratch = new Int32Array(0)
+/** Limit: the memory that an idle thread keeps for that. */
+const maxScratchBytes = 4 << 20
+
+/** The word of a record's key at `depth`, as a signed number of the same order. */
+function wordAt(view: DataView, at: number, depth: number): number {
+  return keyWord(view, at + recordHeader, view.getUint16(at), depth) ^ 0x8000_0000
+}
+
 class RadixSort {
   readonly #view: DataView
   /** The offsets of the records. */
-  readonly order: Uint32Array
-  readonly #words: Uint32Array
-  readonly #otherOrder: Uint32Array
-  readonly #otherWords: Uint32Array
-  readonly #counts = new Uint32Array(256)
+  readonly #order: Int32Array
+  readonly #words: Int32Array
+  readonly #otherOrder: Int32Array
+  readonly #otherWords: Int32Array
+  readonly #counts = new Int32Array(256)
   /** The unsorted ranges, each as its start, its end and the length of its keys' common prefix. */
   readonly #ranges: number[] = []
+  /** The shortest key that `#loadWords` saw last. */
+  #shortest = 0
 
-  constructor(view: DataView, count: number) {
+  constructor(view: DataView, order: Int32Array) {
+    const count = order.length
     this.#view = view
-    this.order = new Uint32Array(count)
-    this.#words = new Uint32Array(count)
-    this.#otherOrder = new Uint32Array(count)
-    this.#otherWords = new Uint32Array(count)
-    for (let i = 0, at = 0; i < count; i++, at = recordEnd(view, at)) this.order[i] = at
+    this.#order = order
+    const space = scratch.length >= 3 * count ? scratch : new Int32Array(4 * count)
+    if (space.byteLength <= maxScratchBytes) scratch = space
+    this.#words = space.subarray(0, count)
+    this.#otherOrder = space.subarray(count, 2 * count)
+    this.#otherWords = space.subarray(2 * count, 3 * count)
   }
 
-  run(pause: Pause): void {
+  /** @param prefix a length that all keys share */
+  run(prefix: number, pause: Pause): void {
     const ranges = this.#ranges
-    this.#add(0, this.order.length, 0)
+    this.#add(0, this.#order.length, prefix)
     while (ranges.length > 0) {
-      const [depth, end, start] = [ranges.pop()!, ranges.pop()!, ranges.pop()!]
-      if (!this.#isSorted(start, end, depth)) this.#split(start, end, this.#prefixOf(start, end))
+      const depth = ranges.pop()!
+      const end = ranges.pop()!
+      const start = ranges.pop()!
+      if (!this.#isSorted(start, end, depth)) this.#split(start, end, this.#prefixOf(start, end, depth))
       pause()
     }
   }
@@ -59,103 +77,206 @@ class RadixSort {
     return compareAt(view, a + recordHeader, x, view, b + recordHeader, y, Math.min(depth, x, y))
   }
 
+  /** Queues a range, or sorts a short one by insertion. */
   #add(start: number, end: number, depth: number): void {
     if (end - start >= knobs.minRadixRecords) {
       this.#ranges.push(start, end, depth)
       return
     }
-    const { order } = this
+    const order = this.#order
+    const words = this.#words
+    for (let i = start; i < end; i++) words[i] = wordAt(this.#view, order[i], depth)
     for (let i = start + 1; i < end; i++) {
       const record = order[i]
+      const word = words[i]
       let at = i
-      for (; at > start && this.#compare(order[at - 1], record, depth) > 0; at--) order[at] = order[at - 1]
+      for (; at > start && words[at - 1] >= word; at--) {
+        if (words[at - 1] === word && this.#compare(order[at - 1], record, depth) <= 0) break
+        order[at] = order[at - 1]
+        words[at] = words[at - 1]
+      }
       order[at] = record
+      words[at] = word
     }
   }
 
   #isSorted(start: number, end: number, depth: number): boolean {
-    for (let i = start + 1; i < end; i++) if (this.#compare(this.order[i - 1], this.order[i], depth) > 0) return false
+    for (let i = start + 1; i < end; i++) if (this.#compare(this.#order[i - 1], this.#order[i], depth) > 0) return false
     return true
   }
 
-  /** Returns the length of the range's common prefix. */
-  #prefixOf(start: number, end: number): number {
+  /** Returns the length of the range's common prefix, which is at least `depth`. */
+  #prefixOf(start: number, end: number, depth: number): number {
     const view = this.#view
-    const first = this.order[start]
-    let prefix = view.getUint16(first)
-    for (let i = start + 1; i < end; i++) {
-      const at = this.order[i]
-      prefix = commonPrefix(view, first + recordHeader, prefix, view, at + recordHeader, view.getUint16(at))
+    const first = this.#order[start] + recordHeader + depth
+    let prefix = view.getUint16(this.#order[start]) - depth
+    for (let i = start + 1; i < end && prefix > 0; i++) {
+      const at = this.#order[i]
+      prefix = commonPrefix(view, first, prefix, view, at + recordHeader + depth, view.getUint16(at) - depth)
     }
-    return prefix
+    return depth + prefix
+  }
+
+  /** Returns the bits in which the words differ. */
+  #loadWords(start: number, end: number, depth: number): number {
+    const order = this.#order
+    const words = this.#words
+    const view = this.#view
+    const first = wordAt(view, order[start], depth)
+    let differences = 0
+    let shortest = 0xffff
+    for (let i = start; i < end; i++) {
+      differences |= (words[i] = wordAt(view, order[i], depth)) ^ first
+      shortest = Math.min(shortest, view.getUint16(order[i]))
+    }
+    this.#shortest = shortest
+    return differences
   }
 
   /** Sorts a range by the word at `depth`, and queues the parts whose words are equal. */
   #split(start: number, end: number, depth: number): void {
-    const { order } = this
-    const words = this.#words
-    const view = this.#view
-    let differences = 0
-    let shortest = Number.POSITIVE_INFINITY
-    for (let i = start; i < end; i++) {
-      const length = view.getUint16(order[i])
-      words[i] = keyWord(view, order[i] + recordHeader, length, depth)
-      differences |= words[i] ^ words[start]
-      shortest = Math.min(shortest, length)
-    }
+    const differences = this.#loadWords(start, end, depth)
     if (differences === 0) {
       // Some keys end within the word, and the others continue with zeros.
-      const sorted = [...order.subarray(start, end)].sort((a, b) => this.#compare(a, b, depth))
-      order.set(sorted, start)
+      const sorted = [...this.#order.subarray(start, end)].sort((a, b) => this.#compare(a, b, depth))
+      this.#order.set(sorted, start)
       return
     }
     for (let shift = 0; shift < 32; shift += 8) if ((differences >>> shift) & 0xff) this.#distribute(start, end, shift)
+    this.#addEqualWords(start, end, Math.min(this.#shortest, depth + 4))
+  }
+
+  #addEqualWords(start: number, end: number, depth: number): void {
+    const words = this.#words
     for (let from = start, to = start + 1; from < end; from = to++) {
       while (to < end && words[to] === words[from]) to++
-      if (to - from > 1) this.#add(from, to, Math.min(shortest, depth + 4))
+      if (to - from > 1) this.#add(from, to, depth)
     }
   }
 
   /** One pass of a counting sort, by the byte of the words at `shift`. */
   #distribute(start: number, end: number, shift: number): void {
-    const { order } = this
-    const [words, counts, otherOrder, otherWords] = [this.#words, this.#counts, this.#otherOrder, this.#otherWords]
-    counts.fill(0)
-    for (let i = start; i < end; i++) counts[(words[i] >>> shift) & 0xff]++
-    for (let digit = 0, at = start; digit < 256; digit++) {
-      const count = counts[digit]
-      counts[digit] = at
-      at += count
-    }
+    countDigits(this.#words, start, end, shift, this.#counts)
+    this.#scatter(start, end, shift)
+    this.#order.set(this.#otherOrder.subarray(start, end), start)
+    this.#words.set(this.#otherWords.subarray(start, end), start)
+  }
+
+  #scatter(start: number, end: number, shift: number): void {
+    const order = this.#order
+    const words = this.#words
+    const counts = this.#counts
+    const otherOrder = this.#otherOrder
+    const otherWords = this.#otherWords
     for (let i = start; i < end; i++) {
-      const at = counts[(words[i] >>> shift) & 0xff]++
+      const at = counts[digitOf(words[i], shift)]++
       otherOrder[at] = order[i]
       otherWords[at] = words[i]
     }
-    order.set(otherOrder.subarray(start, end), start)
-    words.set(otherWords.subarray(start, end), start)
   }
 }
 
-/** Returns the offsets of the first `count` records, in the order of their keys. */
-export function sortedOffsets(records: DataView, count: number, pause: Pause = () => {}): Uint32Array {
-  const sort = new RadixSort(records, count)
-  sort.run(pause)
-  return sort.order
+function digitOf(word: number, shift: number): number {
+  return ((word ^ 0x8000_0000) >> shift) & 0xff
+}
+
+/** Sets each digit's count to the position of its first word. */
+function countDigits(words: Int32Array, start: number, end: number, shift: number, counts: Int32Array): void {
+  counts.fill(0)
+  for (let i = start; i < end; i++) counts[digitOf(words[i], shift)]++
+  for (let digit = 0, at = start; digit < 256; digit++) {
+    const count = counts[digit]
+    counts[digit] = at
+    at += count
+  }
+}
+
+/** The offsets of records, found in one pass with the prefix of their keys: each pass has to fetch them from memory again. */
+export class RecordIndex {
+  readonly #view: DataView
+  #offsets: Int32Array
+  #count = 0
+  #at = 0
+  /** The length of the prefix that all keys share. */
+  #prefix: number
+
+  /** @param end of the last record */
+  constructor(view: DataView, end: number, expectedCount: number) {
+    this.#view = view
+    this.#offsets = new Int32Array(Math.max(1, expectedCount))
+    this.#prefix = end === 0 ? 0 : view.getUint16(0)
+    while (this.#at < end) {
+      if (this.#count === this.#offsets.length) {
+        const grown = new Int32Array(Math.ceil((1.1 * this.#count * end) / this.#at) + 1)
+        grown.set(this.#offsets)
+        this.#offsets = grown
+      }
+      this.#read(Math.min(this.#offsets.length, this.#count + 1024), end)
+    }
+  }
+
+  get offsets(): Int32Array {
+    return this.#offsets.subarray(0, this.#count)
+  }
+
+  /** Sorts the offsets by the records' keys, and returns them. */
+  sort(pause: Pause): Int32Array {
+    const { offsets } = this
+    new RadixSort(this.#view, offsets).run(this.#prefix, pause)
+    return offsets
+  }
+
+  #read(maxCount: number, end: number): void {
+    const view = this.#view
+    const offsets = this.#offsets
+    let count = this.#count
+    let at = this.#at
+    let prefix = this.#prefix
+    for (; count < maxCount && at < end; at = recordEnd(view, at)) {
+      offsets[count++] = at
+      prefix = commonPrefix(view, recordHeader, prefix, view, at + recordHeader, view.getUint16(at))
+    }
+    this.#count = count
+    this.#at = at
+    this.#prefix = prefix
+  }
+}
+
+/** Returns the offsets of the `count` records before `end`, in the order of their keys. */
+export function sortedOffsets(records: DataView, end: number, count: number, pause: Pause = () => {}): Int32Array {
+  return new RecordIndex(records, end, count).sort(pause)
+}
+
+/** Keeps the loads of `prefetch` from being optimized away. */
+const loaded = new Int32Array(1)
+
+/** Loads records into the processor's cache. These loads overlap, unlike those of a loop that branches on each record. */
+export function prefetch(bytes: Uint8Array, offsets: Int32Array): void {
+  const last = bytes.length - 1
+  let sum = 0
+  for (let i = 0; i < offsets.length; i++) sum ^= bytes[offsets[i]] ^ bytes[Math.min(last, offsets[i] + 48)]
+  loaded[0] = sum
+}
+
+/** Copies the records at the offsets to `at`, and returns their end. */
+function gather(from: Slab, offsets: Int32Array, to: Slab, at: number, filter: Uint8Array | undefined): number {
+  const { view } = from
+  prefetch(from.bytes, offsets)
+  for (let i = 0; i < offsets.length; i++) {
+    const start = offsets[i]
+    const end = recordEnd(view, start)
+    copyWords(from, start, end, to, at)
+    if (filter !== undefined) addToFilter(filter, hashKey(view, start + recordHeader, view.getUint16(start)))
+    at += end - start
+  }
+  return at
 }
 
 export function sortJob(buffers: SortBuffers, pause: Pause): SortBuffers {
   const { count, filter } = buffers
   const [from, to] = [slabOf(buffers.records), slabOf(buffers.sorted)]
-  const order = sortedOffsets(from.view, count, pause)
-  for (let i = 0, at = 0; i < count; i++) {
-    const start = order[i]
-    const end = recordEnd(from.view, start)
-    copyWords(from, start, end, to, at)
-    if (filter !== undefined) addToFilter(filter, hashKey(from.view, start + recordHeader, from.view.getUint16(start)))
-    at += end - start
-    if (i % 1024 === 0) pause()
-  }
+  const order = sortedOffsets(from.view, from.bytes.length, count, pause)
+  for (let i = 0, at = 0; i < count; i += 256, pause()) at = gather(from, order.subarray(i, i + 256), to, at, filter)
   return buffers
 }
 

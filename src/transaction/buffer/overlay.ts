@@ -53,6 +53,8 @@ const olderField = 6
 const fields = 7
 /** A version record, a short key and a row lock, with the slack of their arrays. */
 const bytesPerKey = 160
+/** The tombstones of a row with an integer key and of one index entry. */
+const minRowChangeBytes = 23
 
 export interface SpillPolicy extends SortSpace {
   /** New keys are staged after this many bytes of them in a row. */
@@ -137,6 +139,9 @@ export class Overlay {
   #streak = 0
   #streakStatement = 0
   #hasSuperseded = false
+  /** The bytes that statement `#expectedIn` is expected to write. */
+  #expectedBytes = 0
+  #expectedIn = 0
 
   constructor(policy: SpillPolicy, ceiling?: WriteCeiling) {
     this.#policy = policy
@@ -336,6 +341,12 @@ export class Overlay {
     return true
   }
 
+  /** A statement that will make the transaction large stages its index changes before it has. */
+  expectRows(rows: number, statement: number): void {
+    this.#expectedBytes = Math.min(2 ** 30, rows * minRowChangeBytes) | 0
+    this.#expectedIn = statement
+  }
+
   /** As `write`, for the first change of an index entry (`Transaction.delete`). A long series of them is staged. */
   change(
     key: Uint8Array,
@@ -365,7 +376,9 @@ export class Overlay {
     if (staged !== undefined) staged.wasRead = false
     if (writes.changedIn !== statement) writes.changedBytes = 0
     writes.changedIn = statement
-    if ((writes.changedBytes += length) < knobs.minSortedChangeBytes || this.bytes <= this.#policy.largeBytes) return
+    if ((writes.changedBytes += length) < knobs.minSortedChangeBytes) return
+    if (Math.max(this.bytes, statement === this.#expectedIn ? this.#expectedBytes : 0) <= this.#policy.largeBytes)
+      return
     // A worker thread hands its writes over as one write set.
     if (thread.isWorker || staged?.hasNewKeys || staged?.open !== undefined) return
     if (staged !== undefined && staged.batchCount >= knobs.maxSortedChangeBatches) return

@@ -77,6 +77,10 @@ export async function* stagedParts(
       account.charge(length)
       const built = io.tasks
         .cpu(buildParts, { ...range, partBytes, format }, [buffer])
+        .then(({ parts, records }) => {
+          ranges.recycle(records)
+          return parts
+        })
         .finally(() => account.release(length))
       // The error is thrown when the range's turn comes.
       built.catch(() => {})

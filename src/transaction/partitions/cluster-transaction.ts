@@ -25,15 +25,7 @@ import { abandoned, type PendingUpdate } from '../batched-access.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
 import { type LockOwner, rowExclusive } from '../lock-table.ts'
 import type { Intent, OwnedTransaction, Savepoint } from '../owned-transaction.ts'
-import {
-  type ClaimPolicy,
-  conflict,
-  type Isolation,
-  type LockPolicy,
-  rowsEnd,
-  type ScanProgram,
-  storageEnd,
-} from '../transaction.ts'
+import { conflict, type Isolation, type RowLockPolicy, rowsEnd, type ScanProgram, storageEnd } from '../transaction.ts'
 import type { TransactionImage } from '../transaction-image.ts'
 import { type LatestScan, TransactionState } from '../transaction-state.ts'
 import { passBarrier } from './barrier-gateway.ts'
@@ -340,7 +332,8 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     return this.run.mode !== 'dry'
   }
 
-  lockRow(key: Uint8Array, mode: number, policy: LockPolicy | ClaimPolicy = 'wait'): Step {
+  lockRow(key: Uint8Array, mode: number, policy: RowLockPolicy = 'wait'): Step {
+    if (policy === 'uncontested') return END
     if (policy === 'generated') return this.defersClaims ? this.claimAtCommit(key) : END
     if (this.isMade(key)) return ROW
     if (this.#hasReadStale) throw staleReader()

@@ -21,7 +21,7 @@ import { keyText } from '../buffer/key-text.ts'
 import type { LockOwner } from '../lock-table.ts'
 import type { Intent, Savepoint } from '../owned-transaction.ts'
 import type { Version } from '../partitions/requests.ts'
-import type { ClaimPolicy, Isolation, LockPolicy, ScanProgram } from '../transaction.ts'
+import type { Isolation, RowLockPolicy, ScanProgram } from '../transaction.ts'
 import type { TransactionImage } from '../transaction-image.ts'
 import { type LatestScan, TransactionState } from '../transaction-state.ts'
 import type { Counter } from './draws.ts'
@@ -227,7 +227,8 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     return this.run.mode !== 'dry'
   }
 
-  lockRow(key: Uint8Array, mode: number, policy: LockPolicy | ClaimPolicy = 'wait'): Step {
+  lockRow(key: Uint8Array, mode: number, policy: RowLockPolicy = 'wait'): Step {
+    if (policy === 'uncontested') return END
     if (policy === 'generated') return this.defersClaims ? this.#claimAtCommit(key) : END
     if (policy === 'new') return this.lockRow(key, mode, 'skip')
     this.mayLeave = true

@@ -19,7 +19,7 @@ import {
 import type { Span } from '../../storage/index.ts'
 import { LocalTransaction } from '../local-transaction.ts'
 import type { LockOwner } from '../lock-table.ts'
-import { type ClaimPolicy, type Isolation, type LockPolicy, rowLockNotAvailable } from '../transaction.ts'
+import { type Isolation, type RowLockPolicy, rowLockNotAvailable } from '../transaction.ts'
 import type { TransactionImage } from '../transaction-image.ts'
 import type { LatestScan } from '../transaction-state.ts'
 import type { Counter } from './draws.ts'
@@ -154,8 +154,8 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
     return false
   }
 
-  lockRow(key: Uint8Array, mode: number, policy: LockPolicy | ClaimPolicy = 'wait'): Step {
-    if (policy === 'generated') return END
+  lockRow(key: Uint8Array, mode: number, policy: RowLockPolicy = 'wait'): Step {
+    if (policy === 'generated' || policy === 'uncontested') return END
     const text = this.text(key)
     const request = this.#request
     this.mayLeave = true

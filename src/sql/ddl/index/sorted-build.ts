@@ -6,6 +6,7 @@ import {
   type EntryBatch,
   ExternalSorter,
   findRepeats,
+  maxKeyBytes,
   type RangeRepeats,
   type RunCursor,
   RunMerge,
@@ -18,12 +19,11 @@ import { awaited } from '../../execute/awaited.ts'
 import type { Execution } from '../../execute/execution.ts'
 import type { EntrySink, TermSink, TermWriter } from '../../execute/modify/index-writer.ts'
 import type { CompiledIndex, RowWriter } from '../../execute/modify/row-writer.ts'
+import { StoredKeys, takesSlices } from '../../execute/modify/stored-keys.ts'
 import type { Progress } from '../../execute/progress.ts'
 import type { TableAccess } from '../../execute/tables.ts'
 import type { DdlContext } from '../../session/contexts.ts'
-import { UuidType } from '../../types/string/bytea.ts'
-import { TextType } from '../../types/string/text.ts'
-import type { Type, Value } from '../../types/type.ts'
+import type { Value } from '../../types/type.ts'
 import { ValueSlice } from '../../types/value-slice.ts'
 import { looseEntries, PostingLists } from './posting-lists.ts'
 
@@ -47,6 +47,8 @@ export class SortedBuild implements EntrySink {
   readonly #terms: TermWriter | undefined
   readonly #mayList: boolean
   #sink: TermSink | undefined
+  /** Null if the index's keys have to be computed from values. */
+  #storedKeys: StoredKeys | null | undefined
   #hasUniqueKeys = false
   #isAdopted = false
 
@@ -128,7 +130,28 @@ export class SortedBuild implements EntrySink {
     }
   }
 
-  #addEntries(batch: EntryBatch, { x, access, writer, index }: Source): void {
+  #addEntries(batch: EntryBatch, source: Source): void {
+    const { access, writer, index } = source
+    if (this.#storedKeys === undefined)
+      this.#storedKeys = (index.access.info.include.length === 0 && StoredKeys.of(access, index)) || null
+    const from = this.#storedKeys === null ? 0 : this.#copyEntries(batch, this.#storedKeys, writer.entryKey)
+    if (from < batch.count) this.#computeEntries(batch, from, source)
+  }
+
+  /** Returns the first row that has to be decoded, if only to report that its key is too long. */
+  #copyEntries(batch: EntryBatch, keys: StoredKeys, key: ByteWriter): number {
+    const { slabs, keyStart, keyEnd, valueStart, count } = batch
+    for (let i = 0; i < count; i++) {
+      const slab = slabs[batch.slab[i]]
+      if (!keys.accepts(slab, valueStart[i])) return i
+      const unique = keys.write(slab, keyStart[i], keyEnd[i], valueStart[i], key)
+      if (key.length > maxKeyBytes) return i
+      this.add(key, slab, keyStart[i] + 4, keyEnd[i], unique)
+    }
+    return count
+  }
+
+  #computeEntries(batch: EntryBatch, from: number, { x, access, writer, index }: Source): void {
     const { slabs, keyStart, keyEnd, valueStart } = batch
     const { info, codec } = index.access
     const { current, positions } = access
@@ -138,7 +161,7 @@ export class SortedBuild implements EntrySink {
       info.columns.every((one, at) => one.column !== column || takesSlices(codec.columns[at].type))
     const slices = columns.map((column) => (isPassedOn(column) ? new ValueSlice() : undefined))
     const values: Value[] = new Array(access.types.length).fill(null)
-    for (let i = 0; i < batch.count; i++) {
+    for (let i = from; i < batch.count; i++) {
       const slab = slabs[batch.slab[i]]
       const { bytes, view } = slab
       const start = valueStart[i]
@@ -213,7 +236,8 @@ export class SortedBuild implements EntrySink {
         if (searches.push(search) < knobs.maxMergingRanges) continue
       }
       if (searches.length === 0) return undefined
-      const { first, last, isRepeated, count } = yield* awaited(session, searches.shift()!)
+      const { first, last, isRepeated, count, records } = yield* awaited(session, searches.shift()!)
+      ranges.recycle(records)
       if (previous.length > 0 && sameBytes(previous, first.prefix)) return first.value
       if (isRepeated) return last.value
       previous = last.prefix
@@ -238,9 +262,4 @@ export class SortedBuild implements EntrySink {
     this.#postingMemory.close()
     if (!this.#isAdopted) this.#sorter.close()
   }
-}
-
-/** Whether a `ValueSlice` of a stored value can stand for it. A collation or a subtype has keys of its own. */
-function takesSlices({ encode, encodeKey }: Type): boolean {
-  return [TextType.prototype, UuidType.prototype].some((type) => encode === type.encode && encodeKey === type.encodeKey)
 }

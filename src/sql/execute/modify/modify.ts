@@ -5,7 +5,7 @@
  * Not here: locking the rows that were found (lock-rows.ts).
  */
 
-import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { DbError, END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { forNoKeyUpdate, forUpdate } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
 import { checkChildrenLater, checkParentsLater, type WriterOf } from '../constraints/foreign-keys.ts'
@@ -18,6 +18,7 @@ import { IndexScan } from '../scan/index-scan.ts'
 import { relationOf } from '../scan/scan.ts'
 import { resultIfSettled, settled } from '../settled.ts'
 import { requireRealRun } from '../speculation.ts'
+import { DeleteRuns } from './delete-run.ts'
 import { lockFound, type Recheck } from './lock-rows.ts'
 import { markMoved } from './moved-rows.ts'
 import { concurrent, isBacklogged, latest, newest } from './row-locks.ts'
@@ -35,6 +36,8 @@ export interface ModifyOptions {
   readonly rowRegisters: readonly number[]
   /** Needed from the input. */
   readonly uses: ReadonlySet<number>
+  /** The planner's estimate for an UPDATE or DELETE. */
+  readonly expectedRows?: number
 }
 
 /** A test of a row by row-level security. */
@@ -98,9 +101,10 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
     this.input.require(this.options.uses)
   }
   open(x: Execution): void {
-    const { triggers } = this.options
+    const { triggers, expectedRows } = this.options
     this.#running = triggers === undefined ? undefined : this.#begin(x, triggers)
     this.#finished = this.#hasRow = false
+    if (expectedRows !== undefined) x.tx.overlay.expectRows(expectedRows, x.tx.statement)
     this.#returned = Number.POSITIVE_INFINITY
     if (x.tx.isRemote() && this.#rows === this.input && this.options.writer?.locks !== false) {
       const single = this.options.writer?.locksSeveralKeys
@@ -145,12 +149,22 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
       this.#running = undefined
       if (!result.value) continue
       x.affected++
-      if (returning === undefined) continue
+      if (returning === undefined) {
+        const count = x.tx.lockCount <= knobs.explicitRowLocks || this.#rows !== this.input ? 0 : this.writeRun(x)
+        x.affected += count
+        if (count > 0 && isBacklogged(x)) return WAIT
+        if (count > 0 && x.spent) return YIELD
+        continue
+      }
       // A statement that read ahead of these rows would change the order of AFTER triggers.
       if (this.options.triggers?.hasAfter) x.tableCalls++
       this.#returned = 0
       return this.#answer(x, returning)
     }
+  }
+  /** Writes some of the input's next rows at once, in a large statement without RETURNING. Returns their count. */
+  protected writeRun(_x: Execution): number {
+    return 0
   }
   #answer(x: Execution, returning: readonly Computation[]): Step {
     for (; this.#returned < returning.length; this.#returned++) {
@@ -451,6 +465,9 @@ function lockAsFound(input: Operator, mode: number): void {
 }
 
 export class Delete extends Write<ChangeOptions> {
+  /** Of the current execution. Null if its rows are deleted one by one. */
+  #runs: DeleteRuns | null | undefined
+
   constructor(input: Operator, options: ChangeOptions) {
     super(input, options)
     lockAsFound(input, forUpdate)
@@ -458,6 +475,18 @@ export class Delete extends Write<ChangeOptions> {
 
   protected override rowLock(): LookaheadOptions['rowLock'] {
     return onlyRowLock(this.options, forUpdate)
+  }
+
+  override open(x: Execution): void {
+    this.#runs = undefined
+    super.open(x)
+  }
+
+  protected override writeRun(x: Execution): number {
+    const { writer, triggers, keeper, moves } = this.options
+    if (this.#runs === undefined)
+      this.#runs = (!(triggers ?? keeper ?? moves) && DeleteRuns.of(x, this.input, writer)) || null
+    return this.#runs?.next(x) ?? 0
   }
 
   /** Begins when it is called (../settled.ts). Most rows need no generator. */

@@ -26,7 +26,7 @@ export class RowWindow {
   readonly #keyStarts: number[] = []
   readonly #starts: number[] = []
   readonly #timestamps: number[] = []
-  #order: Uint32Array | undefined
+  #order: Int32Array | undefined
   #fetched = 0
 
   constructor(storage: number) {
@@ -68,7 +68,7 @@ export class RowWindow {
   /** Copies the rows until they take `maxBytes`: ROW, WAIT or YIELD. */
   copyRows(x: Execution, maxBytes: number): Step {
     const { view } = this.#keys.slab
-    const order = (this.#order ??= sortedOffsets(view, this.count))
+    const order = (this.#order ??= sortedOffsets(view, this.#keys.length, this.count))
     for (const { tx } = x; this.#fetched < this.count && this.tuples.length < maxBytes; this.#fetched++) {
       if (x.tick()) return YIELD
       const i = view.getUint32(order[this.#fetched] + 6)

@@ -290,10 +290,20 @@ export abstract class BatchedScan extends TableScan {
     return ROW
   }
 
-  /** Rows that no filter tests are counted, and neither fetched nor decoded. */
+  /** Returns the batch's row that `next` would return after `ahead` others, or -1 if that takes a test or another batch. */
+  passedRow(ahead: number): number {
+    const at = this.at + ahead
+    if (at >= this.count) return -1
+    const { filter, batch, remote } = this.options
+    if (!this.selects) return filter === undefined ? at : -1
+    return batch!.whole && this.#values === undefined && !remote?.gathers ? Math.max(-1, batch!.rows[at]) : -1
+  }
+
+  /** Rows that need no further test are counted, and neither fetched nor decoded. */
   override skip(rows: number): number {
-    if (this.options.filter !== undefined || this.selects) return 0
-    const skipped = Math.min(rows, this.count - this.at)
+    let skipped = 0
+    if (this.selects) while (skipped < rows && this.passedRow(skipped) >= 0) skipped++
+    else if (this.options.filter === undefined) skipped = Math.min(rows, this.count - this.at)
     this.at += skipped
     return skipped
   }

@@ -379,6 +379,7 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
     recheck,
     columns,
     values,
+    expectedRows: from.rows,
     isSelfContained: !suspends && !computations?.some((c) => c.suspends),
   })
   const own = () => options(makeWriter(scope, modify.target, access))

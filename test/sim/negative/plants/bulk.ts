@@ -25,10 +25,32 @@ const ofMerges = plantsOf('test/sql/set-writes.test.ts', /workers merge the entr
 const ofRanges = plantsOf('src/storage/sort/run-ranges.test.ts', /ranges of any size/)
 const ofOverlying = plantsOf('test/sql/set-writes.test.ts', /goes to level 0/)
 const ofIndexOnly = plantsOf('test/sql/key-batches.test.ts', /a cascade reads its rows/)
+const ofDeleteRuns = plantsOf('test/sql/delete-runs.test.ts', /runs and stored keys|a run stops|rows with children/)
 const ofCrashes = plantsOf('test/sim/transactions/direct-commits.test.ts', /a crash at any/)
 const ofFullDisks = plantsOf('test/sim/transactions/direct-commits.test.ts', /find no space/)
 
 export const bulkPlants: readonly Plant[] = [
+  ofDeleteRuns(
+    'run-deletes-changed-row',
+    'A large DELETE removes a row that no longer satisfies its condition.',
+    'sql/execute/modify/delete-run.ts',
+    '!tx.store.isLatest(tx.snapshot, storage) || ',
+    '',
+  ),
+  ofDeleteRuns(
+    'run-ignores-children',
+    'A large DELETE removes a row that a foreign key refers to.',
+    'sql/execute/modify/delete-run.ts',
+    'access.descriptor).length > 0',
+    'access.descriptor).length < 0',
+  ),
+  ofDeleteRuns(
+    'run-reads-old-layout',
+    "A large DELETE reads a row of an older layout at the current layout's offsets, and leaves its index entries.",
+    'sql/execute/modify/delete-run.ts',
+    'if (view.getUint16(valueStart[i]) !== id) break',
+    '',
+  ),
   ofIndexOnly(
     'cascade-deletes-moved-child',
     'An index-only cascade deletes a child that left its parent before it was locked.',
@@ -68,8 +90,8 @@ export const bulkPlants: readonly Plant[] = [
     'staged-key-not-hidden',
     'A commit writes a staged key after the later write that hides it.',
     'storage/sort/range-jobs.ts',
-    'hides = rank === 0 && ends[0] > 0',
-    '',
+    'if (!hides) order[count++]',
+    'order[count++]',
   ),
   ofBatches(
     'batch-keeps-later-locks',

@@ -28,11 +28,18 @@ export type Places = readonly number[]
 export class TsVector {
   readonly words: readonly string[]
   readonly places: readonly (Places | undefined)[]
+  #storedBytes = -1
 
   /** Words must be ordered and distinct; `vectorOf` takes them as they come. */
   constructor(words: readonly string[], places: readonly (Places | undefined)[]) {
     this.words = words
     this.places = places
+  }
+
+  /** The size of PostgreSQL's form without its header. It settles most comparisons. */
+  get storedBytes(): number {
+    if (this.#storedBytes < 0) this.#storedBytes = this.words.length * 4 + sizeOf(this)
+    return this.#storedBytes
   }
 
   /** The number of the first word that is not before this one. */
@@ -94,6 +101,13 @@ function sizeOf({ words, places }: TsVector): number {
     if (own !== undefined) size += (size & 1) + 2 + own.length * 2
   }
   return size
+}
+
+function comparePlaces(a: Places, b: Places): number {
+  let order = b.length - a.length
+  for (let i = 0; order === 0 && i < a.length; i++)
+    order = positionOf(b[i]) - positionOf(a[i]) || weightOf(b[i]) - weightOf(a[i])
+  return order
 }
 
 export interface LexemeText {
@@ -236,8 +250,15 @@ export class TsVectorType extends BaseType {
     return vectorOf(new Map(words.map((word, i) => [word, [...(places[i] ?? [])]])))
   }
 
+  /** The order of `encodeKey`. */
   override compare(a: TsVector, b: TsVector): number {
-    return Buffer.compare(keyOf(this, a), keyOf(this, b))
+    let order = a.storedBytes - b.storedBytes || a.words.length - b.words.length
+    for (let i = 0; order === 0 && i < a.words.length; i++) {
+      const [own, other] = [a.places[i], b.places[i]]
+      order = Number(own === undefined) - Number(other === undefined) || compareText(a.words[i], b.words[i])
+      if (order === 0 && own !== undefined) order = comparePlaces(own, other!)
+    }
+    return Math.sign(order)
   }
 
   override key(value: TsVector): string {
@@ -246,7 +267,7 @@ export class TsVectorType extends BaseType {
 
   /** By size, then word by word: those with places first, more of them first, later ones first, greater weights first. */
   override encodeKey(value: TsVector, out: ByteWriter): void {
-    out.u32(value.words.length * 4 + sizeOf(value))
+    out.u32(value.storedBytes)
     out.u32(value.words.length)
     value.words.forEach((word, i) => {
       const own = value.places[i]

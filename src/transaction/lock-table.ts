@@ -9,6 +9,7 @@
  */
 import { assert, DbError, knobs } from '../base/index.ts'
 import { KeyFilter } from './buffer/key-filter.ts'
+import { keyText } from './buffer/key-text.ts'
 import type { LockSet } from './buffer/lock-set.ts'
 import type { WriteCeiling } from './buffer/overlay.ts'
 
@@ -291,7 +292,9 @@ export class LockTable {
 
   /** True if no other owner holds or awaits the key. An owner of implicit locks then locks it by adding it to its set. */
   isUncontested(owner: LockOwner, key: Uint8Array): boolean {
-    if (owner.waiting !== undefined || (this.#filter ??= new KeyFilter(this.#locks.keys())).mayHave(key)) return false
+    if (owner.waiting !== undefined) return false
+    const filter = (this.#filter ??= new KeyFilter(this.#locks.keys()))
+    if (filter.mayHave(key) && this.#locks.has(keyText(key, 0, key.length))) return false
     if (this.#implicit.size > 1)
       for (const [holder, locks] of this.#implicit) if (holder !== owner && locks.modeOfKey(key) >= 0) return false
     return true

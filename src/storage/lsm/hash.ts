@@ -45,6 +45,10 @@ export function addToFilter(filter: Uint8Array, hash: number): void {
   }
 }
 
+export function addAllToFilter(filter: Uint8Array, hashes: Uint32Array): void {
+  for (let i = 0; i < hashes.length; i++) addToFilter(filter, hashes[i])
+}
+
 /** False when the key is certainly not in the table. */
 export function filterHas(filter: Uint8Array, hash: number): boolean {
   const line = lineOf(hash, filter.length / lineBytes)

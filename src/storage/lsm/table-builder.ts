@@ -22,7 +22,7 @@ import {
 } from './codec.ts'
 import { encodeColumnar } from './columnar/columnar-encoder.ts'
 import { maxColumnarEntries } from './columnar/number-codec.ts'
-import { addToFilter, filterBytes, hashKey } from './hash.ts'
+import { addAllToFilter, filterBytes, hashKey } from './hash.ts'
 import { KeyCounts, storageIdBytes } from './key-counts.ts'
 import { deletionBit, type ExpandableBlock, keyLengthMask, sameKeyBit } from './run.ts'
 import type { TableProperties } from './table-meta.ts'
@@ -55,6 +55,9 @@ interface IndexRow {
 
 /** Estimate: the size of the out-of-line value that a tombstone hides in an older SSTable. */
 const assumedLargeValueBytes = 128 * 1024
+
+/** The file number of a builder that ends with `finishSegment`. A segment's blocks get their checksums in a file. */
+export const noFile = -1
 
 export class TableBuilder {
   readonly #file: number
@@ -193,7 +196,7 @@ export class TableBuilder {
   finish(): TableImage {
     if (this.#block.count > 0) this.#endBlock()
     const filter = new Uint8Array(filterBytes(this.#keys))
-    for (let i = 0; i < this.#keys; i++) addToFilter(filter, this.#hashes[i])
+    addAllToFilter(filter, this.#hashes.subarray(0, this.#keys))
     const properties: TableProperties = {
       entries: this.#entries,
       deletions: this.#deletions,
@@ -320,7 +323,7 @@ export class TableBuilder {
     if (timestamp !== undefined) out.writeDoubleLE(timestamp, at + sectionHeader)
     const end = at + sectionHeader + length
     out.set(stored, end - stored.length)
-    out.writeUInt32LE(sectionChecksum(out, at, end, this.#file, at), at)
+    if (this.#file !== noFile) out.writeUInt32LE(sectionChecksum(out, at, end, this.#file, at), at)
     this.#length = end
     return at
   }

@@ -2,12 +2,13 @@
 import { copyOf, WriteSetBuilder } from '../../encoding/index.ts'
 import type { CpuJob, Pause } from '../../io/index.ts'
 import type { Slab } from '../engine.ts'
+import { hashKey } from '../lsm/hash.ts'
 import { compareAt } from '../lsm/order.ts'
 import { deletionBit } from '../lsm/run.ts'
-import { TableBuilder, type TableFormat } from '../lsm/table-builder.ts'
+import { noFile, TableBuilder, type TableFormat } from '../lsm/table-builder.ts'
 import { encodeSegment } from '../lsm/table-segment.ts'
 import { mergedOffsets, type RunRange } from './run-ranges.ts'
-import { prefetch } from './sort-records.ts'
+import { prefetch, RecordIndex, stepRecords, workSpace } from './sort-records.ts'
 import { recordEnd, recordHeader } from './sorted-run.ts'
 import { slabOf } from './spill-file.ts'
 
@@ -34,9 +35,6 @@ export interface PartsInput extends RunRange {
 export interface RangeParts extends Pick<RunRange, 'records'> {
   readonly parts: SortedWrites[]
 }
-
-/** Records between two pauses. Short calls also let V8 optimize a loop once, and not again while it runs. */
-const stepRecords = 512
 
 /** Where this thread puts a segment together. */
 let room = Buffer.alloc(0)
@@ -95,7 +93,7 @@ export function partsJob(input: PartsInput, pause: Pause): RangeParts {
   if (format !== undefined && room.length < 2 * partBytes) room = Buffer.allocUnsafeSlow(2 * partBytes)
   for (let i = 0; i < order.length; ) {
     const low = keyAt(order[i])
-    const out = format === undefined ? new WriteSetBuilder() : new TableBuilder(0, format, room)
+    const out = format === undefined ? new WriteSetBuilder() : new TableBuilder(noFile, format, room)
     for (let left = target; left > 0 && i < order.length; pause())
       left -= addRecords(slab, order.subarray(i, (i = stepEnd(slab, order, i, left))), out)
     const writes = out instanceof TableBuilder ? encodeSegment(out.finishSegment()) : out.finish(0)
@@ -118,38 +116,89 @@ export interface RangeRepeats extends Pick<RunRange, 'records'> {
   readonly count: number
 }
 
-/** Returns the index of the first record in [from, to) that repeats its predecessor, or `to`. */
-function findRepeat(view: DataView, order: Int32Array, from: number, to: number): number {
-  for (let i = from; i < to; i++) {
-    const at = order[i]
-    const last = order[i - 1]
-    const tag = view.getInt32(at + 6)
-    if (tag === 0 || tag !== view.getInt32(last + 6)) continue
-    if (compareAt(view, at + recordHeader, tag, view, last + recordHeader, tag) === 0) return i
-  }
-  return to
+/** As `RangeRepeats`, with the offsets of the records. */
+type RangeOrder = Pick<RangeRepeats, 'isRepeated' | 'count'> & { readonly first: number; readonly last: number }
+
+/** Whether two records have the same tagged prefix. A tag of 0 equals nothing. */
+function repeats(view: DataView, a: number, b: number): boolean {
+  const tag = view.getInt32(a + 6)
+  return (
+    tag !== 0 &&
+    tag === view.getInt32(b + 6) &&
+    compareAt(view, a + recordHeader, tag, view, b + recordHeader, tag) === 0
+  )
 }
 
-/** Looks for neighbours whose keys are equal up to the length in their tags. A tag of 0 equals nothing. The range is not empty. */
+/** A hash set of records by their tagged prefixes, with linear probing. */
+class PrefixSet {
+  readonly #view: DataView
+  /** Pairs of hash and offset + 1. */
+  readonly #slots: Int32Array
+
+  constructor(view: DataView, count: number) {
+    this.#view = view
+    this.#slots = workSpace(2 ** (33 - Math.clz32(count + (count >> 1)))).fill(0)
+  }
+
+  /** Returns false at the first record whose prefix the set has. */
+  addAll(offsets: Int32Array): boolean {
+    const view = this.#view
+    const slots = this.#slots
+    const mask = slots.length - 1
+    for (let i = 0; i < offsets.length; i++) {
+      const at = offsets[i]
+      const tag = view.getInt32(at + 6)
+      if (tag === 0) continue
+      const hash = hashKey(view, at + recordHeader, tag) | 0
+      let slot = (hash << 1) & mask
+      for (; slots[slot + 1] !== 0; slot = (slot + 2) & mask)
+        if (slots[slot] === hash && repeats(view, at, slots[slot + 1] - 1)) return false
+      slots[slot] = hash
+      slots[slot + 1] = at + 1
+    }
+    return true
+  }
+}
+
+function lastBelow(ascending: Int32Array, bound: number): number {
+  let low = 0
+  for (let high = ascending.length - 1; low < high; ) {
+    const middle = (low + high + 1) >>> 1
+    if (ascending[middle] < bound) low = middle
+    else high = middle - 1
+  }
+  return ascending[low]
+}
+
+/** Returns the lowest and the highest record of a range in which none repeats another. That needs no sort. */
+function boundsIfDistinct({ records, ends }: RunRange, view: DataView, pause: Pause): RangeOrder | undefined {
+  const { offsets } = new RecordIndex(view, records.length, stepRecords)
+  const set = new PrefixSet(view, offsets.length)
+  for (let i = 0; i < offsets.length; i += stepRecords, pause())
+    if (!set.addAll(offsets.subarray(i, i + stepRecords))) return undefined
+  const filled = ends.map((end, i) => [ends[i - 1] ?? 0, end]).filter(([start, end]) => start < end)
+  const outer = filled.flatMap(([start, end]) => [start, lastBelow(offsets, end)])
+  outer.sort((a, b) => compareAt(view, a + recordHeader, view.getUint16(a), view, b + recordHeader, view.getUint16(b)))
+  return { first: outer[0], last: outer.at(-1)!, isRepeated: false, count: offsets.length }
+}
+
+/** Sorts a range that has a repeat, to find the lowest one. */
+function firstRepeat(range: RunRange, view: DataView, pause: Pause): RangeOrder {
+  const order = mergedOffsets(range, pause)
+  const last = order.find((at, i) => i > 0 && repeats(view, at, order[i - 1]))!
+  return { first: order[0], last, isRepeated: true, count: order.length }
+}
+
+/** Looks for records whose keys are equal up to the length in their tags. The range is not empty. */
 export function repeatsJob(range: RunRange, pause: Pause): RangeRepeats {
   const { records } = range
   const { view } = slabOf(records)
-  const order = mergedOffsets(range, pause)
-  const count = order.length
   const recordAt = (at: number): TaggedPrefix => ({
     prefix: copyOf(records, at + recordHeader, at + recordHeader + view.getUint32(at + 6)),
     value: copyOf(records, at + recordHeader + view.getUint16(at), recordEnd(view, at)),
   })
-  let i = 1
-  for (let to = 1; i === to && to < count; pause())
-    i = findRepeat(view, order, i, (to = Math.min(count, to + stepRecords)))
-  return {
-    first: recordAt(order[0]),
-    last: recordAt(order[Math.min(i, count - 1)]),
-    isRepeated: i < count,
-    count,
-    records,
-  }
+  const found = boundsIfDistinct(range, view, pause) ?? firstRepeat(range, view, pause)
+  return { ...found, first: recordAt(found.first), last: recordAt(found.last), records }
 }
 
 export const buildParts: CpuJob<PartsInput, RangeParts> = {

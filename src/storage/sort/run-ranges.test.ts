@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { setKnobs } from '../../base/index.ts'
 import { ByteWriter, WriteSetReader } from '../../encoding/index.ts'
 import { writeSetOf } from '../lsm/table-segment.ts'
-import { deletionTag, partsJob } from './range-jobs.ts'
+import { deletionTag, partsJob, repeatsJob } from './range-jobs.ts'
 import { RunRanges } from './run-ranges.ts'
 import { SortedRun } from './sorted-run.ts'
 
@@ -86,4 +86,24 @@ test('a range reuses the memory of an earlier one', async (t) => {
     ranges.recycle(partsJob({ ...range, partBytes: 200, format: undefined }, () => {}).records)
   }
   assert.ok(buffers.size <= 2, `${buffers.size} buffers`)
+})
+
+test('a range without repeats is not sorted, and one with repeats reports the lowest', async () => {
+  let pauses = 0
+  const search = async (...lists: number[][]) => {
+    const runs = lists.map((numbers, value) => {
+      const [run, records] = [new SortedRun(), recordsOf(numbers, value)]
+      // The tag: all six bytes of the key are unique, except in key 0.
+      for (const [i, n] of numbers.entries()) records[17 * i + 9] = n === 0 ? 0 : 6
+      run.extend(records)
+      return run
+    })
+    const range = await new RunRanges(runs, async () => {}).take(undefined)
+    const { first, last, isRepeated, count } = repeatsJob(range, () => void pauses++)
+    return [first.prefix.at(-1), last.prefix.at(-1), last.value[0], isRepeated, count]
+  }
+  assert.deepEqual(await search([5, 9], [2, 7], [3, 11], [4]), [2, 11, 2, false, 7])
+  assert.equal(pauses, 1)
+  assert.deepEqual(await search([0, 0, 8], [0, 3]), [undefined, 8, 0, false, 5])
+  assert.deepEqual(await search([1, 9, 20], [6, 20], [4, 6]), [1, 6, 2, true, 7])
 })

@@ -23,6 +23,17 @@ interface Position {
   slab: Slab | undefined
 }
 
+/**
+ * Returns the offset of the first record in [from, to) whose key is not below the bound, or `to`.
+ * As a loop of `take`, it made V8 optimize that whole function again in each statement.
+ */
+function lowerBound(view: DataView, from: number, to: number, bound: DataView, boundLength: number): number {
+  let at = from
+  while (at < to && compareAt(view, at + recordHeader, view.getUint16(at), bound, 0, boundLength) < 0)
+    at = recordEnd(view, at)
+  return at
+}
+
 export class RunRanges {
   readonly #positions: Position[]
   /** The blocks of all runs by their first keys. */
@@ -77,9 +88,7 @@ export class RunRanges {
         const { bytes, view } = await this.#open(position)
         const size = blocks[position.block].length
         const isWhole = end === undefined || compareKeys(blocks[position.block + 1]?.firstKey ?? lastKey, end) < 0
-        let at = isWhole ? size : position.offset
-        while (at < size && compareAt(view, at + recordHeader, view.getUint16(at), bound!.view, 0, end!.length) < 0)
-          at = recordEnd(view, at)
+        const at = isWhole ? size : lowerBound(view, position.offset, size, bound!.view, end!.length)
         parts.push(bytes.subarray(position.offset, at))
         length += at - position.offset
         position.offset = at

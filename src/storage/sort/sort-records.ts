@@ -23,10 +23,20 @@ export interface SortBuffers {
   readonly filter: Uint8Array | undefined
 }
 
+/** Loops take this many records in one call. V8 compiles a longer one twice, and leaves it slowly each time that it ends. */
+export const stepRecords = 256
+
 /** The working arrays of this thread's last sort. Fresh ones would cost a page fault for every thousand words. */
 let scratch = new Int32Array(0)
 /** Limit: the memory that an idle thread keeps for that. */
 const maxScratchBytes = 4 << 20
+
+/** Returns an array with arbitrary contents, which the next call reuses. */
+export function workSpace(length: number): Int32Array {
+  const space = scratch.length >= length ? scratch : new Int32Array(length + (length >> 2))
+  if (space.byteLength <= maxScratchBytes) scratch = space
+  return space.subarray(0, length)
+}
 
 /** The word of a record's key at `depth`, as a signed number of the same order. */
 function wordAt(view: DataView, at: number, depth: number): number {
@@ -43,15 +53,15 @@ class RadixSort {
   readonly #counts = new Int32Array(256)
   /** The unsorted ranges, each as its start, its end and the length of its keys' common prefix. */
   readonly #ranges: number[] = []
-  /** The shortest key that `#loadWords` saw last. */
+  /** Of the range that is being split: the bits in which its words differ, and the length of its shortest key. */
+  #differences = 0
   #shortest = 0
 
   constructor(view: DataView, order: Int32Array) {
     const count = order.length
     this.#view = view
     this.#order = order
-    const space = scratch.length >= 3 * count ? scratch : new Int32Array(4 * count)
-    if (space.byteLength <= maxScratchBytes) scratch = space
+    const space = workSpace(3 * count)
     this.#words = space.subarray(0, count)
     this.#otherOrder = space.subarray(count, 2 * count)
     this.#otherWords = space.subarray(2 * count, 3 * count)
@@ -65,7 +75,7 @@ class RadixSort {
       const depth = ranges.pop()!
       const end = ranges.pop()!
       const start = ranges.pop()!
-      if (!this.#isSorted(start, end, depth)) this.#split(start, end, this.#prefixOf(start, end, depth))
+      if (!this.#isSorted(start, end, depth)) this.#split(start, end, depth + this.#prefixOf(start, end, depth))
       pause()
     }
   }
@@ -105,7 +115,7 @@ class RadixSort {
     return true
   }
 
-  /** Returns the length of the range's common prefix, which is at least `depth`. */
+  /** Returns the number of bytes after `depth` that the range's keys share. */
   #prefixOf(start: number, end: number, depth: number): number {
     const view = this.#view
     const first = this.#order[start] + recordHeader + depth
@@ -114,28 +124,30 @@ class RadixSort {
       const at = this.#order[i]
       prefix = commonPrefix(view, first, prefix, view, at + recordHeader + depth, view.getUint16(at) - depth)
     }
-    return depth + prefix
+    return prefix
   }
 
-  /** Returns the bits in which the words differ. */
-  #loadWords(start: number, end: number, depth: number): number {
+  #loadWords(start: number, end: number, depth: number, first: number): void {
     const order = this.#order
     const words = this.#words
     const view = this.#view
-    const first = wordAt(view, order[start], depth)
-    let differences = 0
-    let shortest = 0xffff
+    let differences = this.#differences
+    let shortest = this.#shortest
     for (let i = start; i < end; i++) {
       differences |= (words[i] = wordAt(view, order[i], depth)) ^ first
       shortest = Math.min(shortest, view.getUint16(order[i]))
     }
+    this.#differences = differences
     this.#shortest = shortest
-    return differences
   }
 
   /** Sorts a range by the word at `depth`, and queues the parts whose words are equal. */
   #split(start: number, end: number, depth: number): void {
-    const differences = this.#loadWords(start, end, depth)
+    const first = wordAt(this.#view, this.#order[start], depth)
+    this.#differences = 0
+    this.#shortest = 0xffff
+    for (let i = start; i < end; i += stepRecords) this.#loadWords(i, Math.min(end, i + stepRecords), depth, first)
+    const differences = this.#differences
     if (differences === 0) {
       // Some keys end within the word, and the others continue with zeros.
       const sorted = [...this.#order.subarray(start, end)].sort((a, b) => this.#compare(a, b, depth))
@@ -143,21 +155,30 @@ class RadixSort {
       return
     }
     for (let shift = 0; shift < 32; shift += 8) if ((differences >>> shift) & 0xff) this.#distribute(start, end, shift)
-    this.#addEqualWords(start, end, Math.min(this.#shortest, depth + 4))
+    const shared = Math.min(this.#shortest, depth + 4)
+    for (let from = start; from < end; ) from = this.#addEqualWords(from, end, shared)
   }
 
-  #addEqualWords(start: number, end: number, depth: number): void {
+  /** Adds some parts from `start` on, and returns the start of the next. */
+  #addEqualWords(start: number, end: number, depth: number): number {
     const words = this.#words
-    for (let from = start, to = start + 1; from < end; from = to++) {
+    const limit = Math.min(end, start + stepRecords)
+    let to = start
+    while (to < limit) {
+      const from = to++
       while (to < end && words[to] === words[from]) to++
       if (to - from > 1) this.#add(from, to, depth)
     }
+    return to
   }
 
   /** One pass of a counting sort, by the byte of the words at `shift`. */
   #distribute(start: number, end: number, shift: number): void {
-    countDigits(this.#words, start, end, shift, this.#counts)
-    this.#scatter(start, end, shift)
+    const counts = this.#counts.fill(0)
+    for (let i = start; i < end; i += stepRecords)
+      countDigits(this.#words, i, Math.min(end, i + stepRecords), shift, counts)
+    toPositions(counts, start)
+    for (let i = start; i < end; i += stepRecords) this.#scatter(i, Math.min(end, i + stepRecords), shift)
     this.#order.set(this.#otherOrder.subarray(start, end), start)
     this.#words.set(this.#otherWords.subarray(start, end), start)
   }
@@ -180,10 +201,12 @@ function digitOf(word: number, shift: number): number {
   return ((word ^ 0x8000_0000) >> shift) & 0xff
 }
 
-/** Sets each digit's count to the position of its first word. */
 function countDigits(words: Int32Array, start: number, end: number, shift: number, counts: Int32Array): void {
-  counts.fill(0)
   for (let i = start; i < end; i++) counts[digitOf(words[i], shift)]++
+}
+
+/** Replaces each digit's count by the position of its first word. */
+function toPositions(counts: Int32Array, start: number): void {
   for (let digit = 0, at = start; digit < 256; digit++) {
     const count = counts[digit]
     counts[digit] = at
@@ -211,7 +234,7 @@ export class RecordIndex {
         grown.set(this.#offsets)
         this.#offsets = grown
       }
-      this.#read(Math.min(this.#offsets.length, this.#count + 1024), end)
+      this.#read(Math.min(this.#offsets.length, this.#count + stepRecords), end)
     }
   }
 
@@ -276,7 +299,8 @@ export function sortJob(buffers: SortBuffers, pause: Pause): SortBuffers {
   const { count, filter } = buffers
   const [from, to] = [slabOf(buffers.records), slabOf(buffers.sorted)]
   const order = sortedOffsets(from.view, from.bytes.length, count, pause)
-  for (let i = 0, at = 0; i < count; i += 256, pause()) at = gather(from, order.subarray(i, i + 256), to, at, filter)
+  for (let i = 0, at = 0; i < count; i += stepRecords, pause())
+    at = gather(from, order.subarray(i, i + stepRecords), to, at, filter)
   return buffers
 }
 

@@ -31,6 +31,18 @@ interface Block {
   offsets?: Int32Array
 }
 
+/** Consecutive records: their end, the offset of the last one, and their count. */
+interface Extent {
+  end: number
+  last: number
+  count: number
+}
+
+/** Moves the extent to the records that follow it and begin before `limit`. */
+function measure(view: DataView, limit: number, extent: Extent): void {
+  for (extent.count = 0; extent.end < limit; extent.count++) extent.end = recordEnd(view, (extent.last = extent.end))
+}
+
 export class SortedRun {
   readonly blocks: Block[] = []
   lastKey: Uint8Array = new Uint8Array(0)
@@ -50,14 +62,14 @@ export class SortedRun {
     const { bytes, view } = slabOf(records)
     const keyAt = (at: number): Uint8Array => copyOf(bytes, at + recordHeader, at + recordHeader + view.getUint16(at))
     this.file ??= file
-    let last = 0
-    for (let start = 0, end = 0; start < bytes.length; start = end) {
-      let count = 0
-      for (; end < bytes.length && end - start < knobs.sortedRunBlockBytes; count++) end = recordEnd(view, (last = end))
+    const block: Extent = { end: 0, last: 0, count: 0 }
+    for (let start = 0; start < bytes.length; start = block.end) {
+      measure(view, Math.min(bytes.length, start + knobs.sortedRunBlockBytes), block)
+      const { end, count } = block
       const slab = file === undefined ? slabOf(bytes.subarray(start, end)) : undefined
       this.blocks.push({ firstKey: keyAt(start), length: end - start, count, slab, position: position + start })
     }
-    this.lastKey = keyAt(last)
+    this.lastKey = keyAt(block.last)
   }
 }
 

@@ -144,7 +144,7 @@ export class SortedBuild implements EntrySink {
     for (let i = 0; i < count; i++) {
       const slab = slabs[batch.slab[i]]
       if (!keys.accepts(slab, valueStart[i])) return i
-      const unique = keys.write(slab, keyStart[i], keyEnd[i], valueStart[i], key)
+      const unique = keys.write(batch, i, key)
       if (key.length > maxKeyBytes) return i
       this.add(key, slab, keyStart[i] + 4, keyEnd[i], unique)
     }

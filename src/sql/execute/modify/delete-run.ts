@@ -72,10 +72,8 @@ export class DeleteRuns {
   #deleteEntries({ tx }: Execution, index: StoredKeys, count: number): void {
     const scan = this.#scan
     const entry = this.#entry
-    const { slabs, slab, keyStart, keyEnd, valueStart } = scan.batch
     for (let n = 0; n < count; n++) {
-      const i = scan.passedRow(n)
-      index.write(slabs[slab[i]], keyStart[i], keyEnd[i], valueStart[i], entry)
+      index.write(scan.batch, scan.passedRow(n), entry)
       tx.delete(entry.buffer, entry.length, true)
     }
   }

@@ -4,7 +4,7 @@
  */
 import { knobs, probe } from '../../../base/index.ts'
 import { type ByteWriter, columnWidths, copyWords, type RowLayout } from '../../../encoding/index.ts'
-import type { Slab } from '../../../storage/index.ts'
+import type { EntryBatch, Slab } from '../../../storage/index.ts'
 import { DateType, TimestampType } from '../../types/datetime/datetime-types.ts'
 import { Int8Type, SmallIntegerType } from '../../types/number/integers.ts'
 import { UuidType } from '../../types/string/bytea.ts'
@@ -18,6 +18,8 @@ interface StoredColumn {
   readonly position: number
   /** 0 for a column of variable width. */
   readonly width: number
+  /** From the start of the tuple, if the width is fixed. */
+  readonly offset: number
   readonly endsWithZero: boolean
   readonly descending: boolean
   readonly nullMarker: number
@@ -63,6 +65,7 @@ export class StoredKeys {
       columns.push({
         position,
         width: columnWidths[current.kinds[position]],
+        offset: current.offsets[position],
         endsWithZero: type.encodeKey === TextType.prototype.encodeKey,
         descending,
         nullMarker: nullsFirst ? nullFirst : nullLast,
@@ -78,41 +81,56 @@ export class StoredKeys {
   }
 
   /** Writes the key of an accepted row's entry. Returns the length of the prefix that a unique constraint compares, or 0. */
-  write(row: Slab, keyStart: number, keyEnd: number, tuple: number, out: ByteWriter): number {
+  write(batch: EntryBatch, i: number, out: ByteWriter): number {
     const columns = this.#columns
-    let hasNull = false
+    const row = batch.slabs[batch.slab[i]]
+    const tuple = batch.valueStart[i]
+    const suffix = batch.keyStart[i] + 4
+    const keyEnd = batch.keyEnd[i]
     out.reset()
-    out.reserve(4)
-    out.slab.view.setInt32(0, this.#storage)
-    out.length = 4
-    for (let i = 0; i < columns.length; i++) {
-      const column = columns[i]
+    out.reserve(4 + columns.length * (2 + batch.valueEnd[i] - tuple) + keyEnd - suffix)
+    const key = out.slab
+    key.view.setInt32(0, this.#storage)
+    let at = 4
+    let hasNull = false
+    for (let n = 0; n < columns.length; n++) {
+      const column = columns[n]
       const { position } = column
       const isNull = (row.view.getUint8(tuple + 2 + (position >> 3)) & (1 << (position & 7))) !== 0
-      if (isNull) out.u8(column.nullMarker)
-      else this.#writeValue(column, row, tuple, out)
+      key.view.setUint8(at++, isNull ? column.nullMarker : present)
       hasNull ||= isNull
+      if (isNull) continue
+      const start = at
+      at =
+        column.width > 0
+          ? writeSigned(row.view, tuple + column.offset, column.width, key.view, at)
+          : this.#writeBytes(column, row, tuple, key, at)
+      if (column.descending) invert(key.view, start, at)
     }
-    const compared = this.#isChecked && (!hasNull || this.#nullsAreEqual) ? out.length : 0
-    if (!this.#isUnique || compared === 0) out.words(row, keyStart + 4, keyEnd)
+    const compared = this.#isChecked && (!hasNull || this.#nullsAreEqual) ? at : 0
+    const hasSuffix = !this.#isUnique || compared === 0
+    if (hasSuffix) copyWords(row, suffix, keyEnd, key, at)
+    out.length = hasSuffix ? at + keyEnd - suffix : at
     return compared
   }
 
-  #writeValue(column: StoredColumn, row: Slab, tuple: number, out: ByteWriter): void {
+  #writeBytes({ position, endsWithZero }: StoredColumn, row: Slab, tuple: number, key: Slab, at: number): number {
     const bounds = this.#bounds
-    const { position, width } = column
-    if (width === 0) this.#layout.locate(position, row.view, tuple, bounds)
-    else bounds.end = (bounds.start = tuple + this.#layout.offsets[position]) + width
-    const at = out.length + 1
-    let end = at + bounds.end - bounds.start
-    out.reserve(end + 1 - out.length)
-    const { slab } = out
-    const { view } = slab
-    view.setUint8(at - 1, present)
-    copyWords(row, bounds.start, bounds.end, slab, at)
-    if (width > 0) view.setUint8(at, row.view.getUint8(bounds.start) ^ 0x80)
-    if (column.endsWithZero) view.setUint8(end++, 0)
-    if (column.descending) for (let i = at; i < end; i++) view.setUint8(i, ~view.getUint8(i))
-    out.length = end
+    this.#layout.locate(position, row.view, tuple, bounds)
+    copyWords(row, bounds.start, bounds.end, key, at)
+    const end = at + bounds.end - bounds.start
+    if (endsWithZero) key.view.setUint8(end, 0)
+    return endsWithZero ? end + 1 : end
   }
+}
+
+function writeSigned(row: DataView, from: number, width: number, key: DataView, at: number): number {
+  if (width === 2) key.setInt16(at, row.getInt16(from) ^ 0x8000)
+  else key.setInt32(at, row.getInt32(from) ^ 0x8000_0000)
+  if (width === 8) key.setInt32(at + 4, row.getInt32(from + 4))
+  return at + width
+}
+
+function invert(key: DataView, start: number, end: number): void {
+  for (let at = start; at < end; at++) key.setUint8(at, ~key.getUint8(at))
 }

@@ -3,7 +3,7 @@ import type { Timestamp } from '../../../base/index.ts'
 import { WriteSetReader } from '../../../encoding/index.ts'
 import type { CpuJob, Pause } from '../../../io/index.ts'
 import { deletionBit } from '../run.ts'
-import { TableBuilder, type TableFormat, type TableImage } from '../table-builder.ts'
+import { noFile, TableBuilder, type TableFormat, type TableImage } from '../table-builder.ts'
 import { decodeSegment, encodeSegment } from '../table-segment.ts'
 
 export interface SegmentInput {
@@ -22,7 +22,7 @@ function addWriteSet(builder: TableBuilder, writeSet: Uint8Array, timestamp: Tim
 }
 
 export function segmentJob({ writeSet, format }: SegmentInput, pause: Pause): Uint8Array {
-  const builder = new TableBuilder(0, format)
+  const builder = new TableBuilder(noFile, format)
   addWriteSet(builder, writeSet, 0, pause)
   return encodeSegment(builder.finishSegment())
 }

@@ -96,6 +96,7 @@ export const since = {
   lockRuns: 5,
   postgres18Definitions: 5,
   postingLists: 5,
+  relayedSessions: 5,
   replacedStorages: 5,
   resumableCopies: 5,
   retakenLocks: 5,

@@ -1,6 +1,10 @@
 /** The probes of SQL in a cluster: fragments, exclusion constraints and sessions on worker threads. */
 
 export const gatewayProbes = [
+  'sessionRelayed',
+  'relayReturned',
+  'relayLost',
+  'relayNotResumed',
   'fragmentStarted',
   'fragmentDelegated',
   'fragmentFallback',

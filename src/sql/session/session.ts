@@ -122,8 +122,10 @@ export class Session implements SqlSession, CommandContext {
   acting = 0
   restricted = false
   temporarySchema = 0
-  readonly startedMicros: number
+  startedMicros: number
   onWorker: ClientSession['onWorker']
+  onNode: ClientSession['onNode']
+  reportToGateway: ClientSession['reportToGateway']
   closed = false
   readonly notifications = new Notifications(this)
   readonly asOf = new AsOf(this)
@@ -369,9 +371,11 @@ export class Session implements SqlSession, CommandContext {
     }
   }
   reportChanges(report: (name: string, value: string) => void): void {
-    this.#reports.send(report)
+    if (this.reportToGateway === undefined) this.#reports.send(report)
+    else this.reportToGateway(report)
   }
   get mobility(): SqlSession['mobility'] {
+    if (this.options.isBorrowed) return 'movable'
     if (!this.cachedSettings.tracksState) return undefined
     return this.notifications.channels.size > 0 ? 'listening' : 'movable'
   }
@@ -458,6 +462,7 @@ export class Session implements SqlSession, CommandContext {
   }
   cancel(error = new DbError('query_canceled', 'canceling statement due to user request')): void {
     if (this.onWorker !== undefined) return this.onWorker.cancel()
+    if (this.onNode !== undefined) return this.onNode.cancel()
     this.cancelled = error
     this.owner.waiting?.abort(error)
     this.owner.remote?.abort(error)

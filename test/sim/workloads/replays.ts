@@ -9,15 +9,10 @@ import { connectWithFailover } from '../../../src/client/failover/index.ts'
 import type { Io, Network, Socket } from '../../../src/io/index.ts'
 import { PgServer } from '../../../src/wire/index.ts'
 import { parseConnectionString } from '../../../src/wire/pg-client/connection-string.ts'
-import type { Operation, Violation } from '../history.ts'
+import { checkEntries, type Entry } from '../checkers/entries.ts'
+import type { Violation } from '../history.ts'
 import { replacePorts } from '../swarm/sim-threads.ts'
 import type { Bench, Turn, Workload } from './workload.ts'
-
-interface Entry extends Operation {
-  readonly id: number
-  /** The counter, as each of its statements returned it. */
-  readonly seen: readonly number[]
-}
 
 interface Application {
   channel?: RemoteChannel
@@ -105,14 +100,6 @@ export class Replays implements Workload {
     const rows = await this.#bench.read<{ id: number; seen: number[] }>(
       'select id, array_agg(seen order by step) as seen from replay_entry group by id',
     )
-    const stored = new Map(rows.map(({ id, seen }) => [id, seen]))
-    for (const { id, seen, status, index } of this.#entries) {
-      const found = stored.get(id) ?? []
-      if (status === 'unknown' || `${found}` === (status === 'ok' ? `${seen}` : '')) continue
-      const byLength = ['lost-write', 'wrong-value', 'applied-twice'][1 + Math.sign(found.length - seen.length)]
-      const message = `entry ${id} (${status}) returned [${seen}], and the table has [${found}]`
-      this.#violations.push({ kind: status === 'ok' ? byLength : 'failed-write-visible', message, operations: [index] })
-    }
-    return this.#violations
+    return [...this.#violations, ...checkEntries(this.#entries, rows)]
   }
 }

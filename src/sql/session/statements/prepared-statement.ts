@@ -89,7 +89,7 @@ export class StatementHandle implements Prepared {
   /** Where the statement was last found. */
   entry: CacheEntry<PreparedStatement> | undefined
 
-  constructor({ text, parameterTypes, fields, source, entry }: PreparedStatement, now: number) {
+  constructor({ text, parameterTypes, fields, source, entry }: Omit<StatementHandle, 'preparedMicros'>, now: number) {
     this.text = text
     this.parameterTypes = parameterTypes
     this.fields = fields

@@ -28,6 +28,7 @@ import { queryPlants } from './queries.ts'
 import { quorumPlants } from './quorum.ts'
 import { raftPlants } from './raft.ts'
 import { readLeasePlants } from './read-leases.ts'
+import { relayPlants } from './relay.ts'
 import { repairPlants } from './repair.ts'
 import { resourcePlants } from './resources.ts'
 import { resultPlants } from './results.ts'
@@ -50,6 +51,7 @@ export const plants: readonly Plant[] = [
   ...parallelCommitPlants,
   ...hotRowPlants,
   ...failoverPlants,
+  ...relayPlants,
   ...transactionPlants,
   ...partitionPlants,
   ...poolPlants,

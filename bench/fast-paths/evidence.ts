@@ -87,4 +87,5 @@ export const counted: Readonly<Record<string, readonly [Unit, Scenario]>> = {
   onePhaseChecks: ['bytes', { request: 'show', isSplit: true }],
   parallelCommits: ['messages', { request: 'reply', isSplit: true }],
   earlyInstall: ['messages', { request: 'reply', isSplit: true }],
+  sharedLogs: ['log entries', { request: 'reply', isSplit: true, clients: 6 }],
 }

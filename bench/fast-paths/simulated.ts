@@ -28,7 +28,7 @@ const directed: Record<string, Request> = {
 }
 const requestsPerClient = 8
 
-export type Unit = 'round trips' | 'messages' | 'bytes'
+export type Unit = 'round trips' | 'messages' | 'bytes' | 'log entries'
 
 /** Returns the means of one request. Its round trips include those that it waits for behind other clients. */
 export async function count(scenario: Scenario, knobs: string): Promise<Record<Unit, number>> {
@@ -63,13 +63,17 @@ export async function count(scenario: Scenario, knobs: string): Promise<Record<U
       }),
     )
   await cluster.advance('20s')
+  const leader = await cluster.leaderOf('ticket')
   await work()
   await cluster.advance('200ms')
   const writes = mock.method(SimSocket.prototype, 'write').mock
+  const { host } = cluster.opened(leader).opened.store
+  const { proposals } = host
   await work()
   writes.restore()
   const total = clients * requestsPerClient
   return {
+    'log entries': (host.proposals - proposals) / total,
     messages: writes.callCount() / total,
     bytes: writes.calls.reduce((sum, call) => sum + call.arguments[0].length, 0) / total,
     'round trips': (await countTrips(cluster, work)) / requestsPerClient,

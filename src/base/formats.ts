@@ -71,7 +71,7 @@ export const formats = {
   /** Version 2 adds merges, 3 staged prepares, 4 their installation, and 5 joint commits. */
   partitionLog: { title: 'partition log entry', current: 5, oldest: 1, media: ['disk', 'peer'] },
   /** Replica records, prepares, commit records and chunks under storage id 0. Version 2 adds the merge state, 3 staged prepares, and 4 those without rows. */
-  partitionState: { title: 'partition state', current: 4, oldest: 1, media: ['disk', 'peer'] },
+  partitionState: { title: 'partition state', current: 5, oldest: 1, media: ['disk', 'peer'] },
   /** The reserves of identifiers and the accepted addresses of nodes. */
   pool: { title: 'pool record', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** Job records, with the payloads and checkpoints of all job kinds. Version 2 adds backups, restores and `awaited`, and 3 index drops. */

@@ -100,6 +100,7 @@ export const since = {
   replacedStorages: 5,
   resumableCopies: 5,
   retakenLocks: 5,
+  sharedLogs: 5,
   storedLabels: 5,
   textDecoding: 5,
 } as const

@@ -32,3 +32,5 @@ export const serviceDirectory = 20
 export const serviceRegion = 21
 /** Lists and releases single strong table locks. */
 export const serviceTableLockRegistry = 22
+/** Confirmations and handbacks of shared logs. */
+export const serviceSharedLogs = 26

@@ -1,5 +1,5 @@
 /** The knobs and probes of replication and cluster membership. */
-import { threshold } from './knob.ts'
+import { fastPath, threshold } from './knob.ts'
 
 export const replicationKnobs = {
   /** Membership updates in one gossip message. */
@@ -22,6 +22,22 @@ export const replicationKnobs = {
   raftLogCacheBytes: threshold(4 * 1024 * 1024, 2048),
   /** Entries applied between two turns of the loop. */
   appliedEntriesPerTurn: threshold(512, 1),
+  /** Partitions with one leader that commit together use one log. */
+  sharedLogs: fastPath(),
+  /** Joint commits of one anchor within a second, after which its partitions share a log. */
+  sharedLogCommits: threshold(20, 1, 2),
+  /** A partition detaches after this time without a commit with another. */
+  sharedLogIdleMicros: threshold(2_000_000, 100_000, 20_000_000),
+  /** The first pause before a partition attaches again, after other work has needed its log. */
+  sharedLogPauseMicros: threshold(1_000_000, 5_000, 50_000),
+  /** The time between a carrier's checkpoints. */
+  sharedLogCheckpointMicros: threshold(200_000, 1_000, 3_000_000),
+  /** Shared writes after a checkpoint, beyond which commits wait for the next. It bounds a detach entry. */
+  sharedLogBytes: threshold(2 * 1024 * 1024, 512),
+  /** Partitions detach if a node takes longer to confirm a checkpoint. */
+  sharedLogConfirmMs: threshold(250, 20),
+  /** Partitions that one leader keeps attached. */
+  attachedPartitions: threshold(64, 1),
   /** Extensions of a read lease before it is granted again in full. */
   minReadLeaseExtensions: threshold(20, 1),
   /** Renewals of a read lease after its last read. */
@@ -75,6 +91,12 @@ export const replicationProbes = [
   'partitionSplit',
   'partitionsMerged',
   'mergeAbandoned',
+  'partitionAttached',
+  'sharedWrite',
+  'sharedLogFull',
+  'sharedLogAbandoned',
+  'sharedLogAwaited',
+  'sharedRowsHandedBack',
   'clockStepped',
   'readLeaseExtended',
   'readLeasePartlyRejected',

@@ -43,7 +43,8 @@ export async function examineRange(range: KeyRange, source: Source): Promise<Rec
       evidence.records.set(transaction, { transaction, timestamp, anchor, participants: staging!.participants })
   }
   let frontier = evidence.last
-  if (frontier === 0)
+  // An attached partition's newest writes are in its carrier's log.
+  if (frontier === 0 || replica.isAttached)
     await visitAll(survivor.engine.cursor(range, maxTimestamp, { deletions: true }), (_key, _value, timestamp) => {
       frontier = Math.max(frontier, timestamp)
     })
@@ -140,6 +141,12 @@ function findTorn(
         : (outcome ?? (range.frontier >= timestamp ? timestamp : 0)) > 0
       if (!isWhole) note(range, timestamp)
     }
+  }
+  // A partition that has detached without a shared write shows that the write was in an uncommitted tail.
+  const byPartition = new Map(ranges.map((range) => [range.source.replica.partition.id, range]))
+  for (const { partition, attachIndex, index, timestamp } of ranges.flatMap(({ evidence }) => evidence.carried)) {
+    const range = byPartition.get(partition)
+    if (index > (range?.evidence.handedBack.get(attachIndex) ?? index)) note(range!, timestamp)
   }
   for (const range of ranges)
     for (const { transaction, timestamp, anchor } of range.state.prepared.values()) {

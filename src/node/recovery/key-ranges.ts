@@ -17,7 +17,8 @@ export interface KeyRange extends Span {
 export function chooseRanges(survivors: readonly Survivor[]): KeyRange[] {
   const all = survivors.flatMap((survivor) => survivor.replicas.map((replica) => ({ survivor, replica })))
   const groups = Map.groupBy(all, ({ replica }) => replica.partition.id)
-  const newest = [...groups.values()].map((group) => group.sort(byRecency)[0])
+  for (const group of groups.values()) group.sort(byRecency)
+  const newest = [...groups.values()].map((group) => besideCarrier(group, groups))
   const candidates = newest
     .filter((source) => !newest.some((other) => undoesSplit(other, source)))
     .sort((a, b) => b.replica.partition.generation - a.replica.partition.generation)
@@ -31,6 +32,15 @@ export function chooseRanges(survivors: readonly Survivor[]): KeyRange[] {
     ranges.push({ start, end: undefined, source })
   }
   return ranges
+}
+
+/** Returns a group's most recent replica. An attached one has only the rows of its own node's carrier, so the two are taken together. */
+function besideCarrier(group: readonly Source[], groups: ReadonlyMap<number, readonly Source[]>): Source {
+  const { attachment } = group[0].replica.state
+  const carrier = attachment && groups.get(attachment.carrier)?.[0]
+  const isBeside = ({ survivor, replica }: Source): boolean =>
+    survivor === carrier?.survivor && replica.applied >= attachment!.index
+  return group.find(isBeside) ?? group[0]
 }
 
 /** Raft's order of logs, the most recent first. */

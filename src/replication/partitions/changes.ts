@@ -49,7 +49,7 @@ const configurationMs = 10_000
 const quiescenceMs = 3_000
 const transferMs = 2_000
 
-type ChangeHost = MergeHost & Pick<Host, 'transport' | 'clockGuard' | 'newId'>
+type ChangeHost = MergeHost & Pick<Host, 'transport' | 'clockGuard' | 'newId' | 'sharedLogs'>
 
 export class Changes {
   readonly #host: ChangeHost
@@ -99,11 +99,15 @@ export class Changes {
     const { id } = replica.partition
     if (!replica.serving) throw notLeading(id)
     if (this.#running.has(id)) throw inProgress(id)
+    const { sharedLogs } = this.#host
     this.#running.add(id)
+    sharedLogs.changing.add(replica)
     try {
+      if (sharedLogs.involves(replica)) await sharedLogs.awaitSeparation(replica)
       return await work()
     } finally {
       this.#running.delete(id)
+      sharedLogs.changing.delete(replica)
     }
   }
 

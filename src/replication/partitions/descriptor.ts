@@ -13,7 +13,19 @@
  * Not here: who leads and leases (replica), where others' replicas are (router).
  */
 
-import { type Codec, decode, encode, flag, i64, maybe, ownBlock, struct, u32 } from '../../encoding/codec.ts'
+import {
+  type Codec,
+  decode,
+  encode,
+  flag,
+  i64,
+  listOf,
+  maybe,
+  ownBlock,
+  struct,
+  trailing,
+  u32,
+} from '../../encoding/codec.ts'
 import { ByteWriter, type WriteSetBuilder } from '../../encoding/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { compareKeys } from '../../storage/index.ts'
@@ -40,6 +52,27 @@ export interface MergeState {
 
 export const noMerge: MergeState = { right: 0, rightEpoch: 0, sealed: false, epoch: 0 }
 
+/** A partition's commits go into the log of its carrier. */
+export interface Attachment {
+  readonly carrier: number
+  /** The carrier's term. Only its leader logs commits of this partition there. */
+  readonly term: number
+  /** Of the attach entry. It names the attachment. */
+  readonly index: number
+}
+
+/** A carrier's replicated part in a shared log. */
+export interface Carried {
+  /** Every node applies the log up to this index, even after a crash. 0 at first. */
+  readonly checkpoint: number
+  /** Never empty. A partition stays until its detach entry is committed. */
+  readonly partitions: readonly {
+    readonly partition: number
+    readonly attachIndex: number
+    readonly carryIndex: number
+  }[]
+}
+
 export interface ReplicaState {
   readonly partition: PartitionDescriptor
   readonly replica: number
@@ -51,6 +84,8 @@ export interface ReplicaState {
   readonly initialized: boolean
   /** Absent until the partition takes part in a merge. */
   readonly merge?: MergeState
+  readonly attachment?: Attachment
+  readonly carried?: Carried
 }
 
 const replicasPerNode = 0x1_0000_0000
@@ -150,12 +185,16 @@ export const configurationCodec: Codec<Configuration> = {
 const mergeFields = struct<MergeState>({ right: u32, rightEpoch: u32, sealed: flag, epoch: u32 })
 
 /** An optional last field of replica records and snapshot headers. */
-export const mergeCodec: Codec<MergeState | undefined> = {
-  write: (out, merge) => merge && mergeFields.write(out, merge),
-  read: (from) => (from.done ? undefined : mergeFields.read(from)),
-}
+export const mergeCodec: Codec<MergeState | undefined> = trailing(mergeFields)
 
-const replicaState = struct<ReplicaState>({
+const sharingFields = struct<Pick<ReplicaState, 'attachment' | 'carried'>>({
+  attachment: maybe(struct({ carrier: u32, term: i64, index: i64 })),
+  carried: maybe(
+    struct({ checkpoint: i64, partitions: listOf(struct({ partition: u32, attachIndex: i64, carryIndex: i64 })) }),
+  ),
+})
+
+const replicaFields = struct<Omit<ReplicaState, 'attachment' | 'carried'>>({
   partition: descriptorCodec,
   replica: i64,
   configuration: configurationCodec,
@@ -164,6 +203,16 @@ const replicaState = struct<ReplicaState>({
   initialized: flag,
   merge: mergeCodec,
 })
+
+/** The fields of a shared log follow only while there is one. */
+const replicaState: Codec<ReplicaState> = {
+  write(out, state) {
+    if ((state.attachment ?? state.carried) === undefined) return replicaFields.write(out, state)
+    replicaFields.write(out, { ...state, merge: state.merge ?? noMerge })
+    sharingFields.write(out, state)
+  },
+  read: (from) => ({ ...replicaFields.read(from), ...(!from.done && sharingFields.read(from)) }),
+}
 
 export const encodeReplicaState = (state: ReplicaState): Uint8Array => encode(replicaState, state)
 export const decodeReplicaState = (bytes: Uint8Array): ReplicaState => decode(replicaState, bytes)

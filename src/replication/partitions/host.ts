@@ -5,6 +5,7 @@
  *   transport ─► host ─► replica ─► raft
  *                 ├─ lifecycle   creates and removes replicas
  *                 ├─ entries     applies configurations, splits and merges
+ *                 ├─ sharedLogs  lets partitions that commit together use one log; sharedLogApplier is every replica's side
  *                 ├─ ticker      drives Raft's timers
  *                 ├─ heartbeats  renews the promises between nodes (liveness) and closes timestamps
  *                 ├─ readLeases  lets followers serve linearizable reads; readLeaseGrants is the leader's side
@@ -35,6 +36,8 @@ import { ReplicaLifecycle } from './replica-lifecycle.ts'
 import { type GossipRoute, RouteDirectory } from './route-directory.ts'
 import { RoutePublisher } from './route-publisher.ts'
 import { Router } from './router.ts'
+import { SharedLogApplier } from './shared-log-applier.ts'
+import { SharedLogs } from './shared-logs.ts'
 import { SnapshotReceiver, SnapshotSender } from './snapshot.ts'
 
 export interface HostOptions {
@@ -81,6 +84,8 @@ export class Host {
   readLeaseRules: ReadLeaseRules | undefined
   readonly lifecycle: ReplicaLifecycle
   readonly entries = new PartitionEntries(this)
+  readonly sharedLogs: SharedLogs
+  readonly sharedLogApplier = new SharedLogApplier(this)
   readonly ticker: RaftTicker
   readonly idle: IdleReplicas = new IdleReplicas(this)
   readonly routes: RoutePublisher
@@ -134,6 +139,7 @@ export class Host {
     this.closings = new Closings(options.incarnation, clock, () => this.clockGuard.wallMicros())
     this.closed = new ClosedTimestamps((partition) => this.#readable(partition)?.applied ?? -1)
     this.readLeases = new ReadLeases(this)
+    this.sharedLogs = new SharedLogs(this)
     this.lifecycle = new ReplicaLifecycle(this)
     this.ticker = new RaftTicker(this, (replica) => this.lifecycle.checkOrphan(replica))
     this.directory = new RouteDirectory(this, options.publish)
@@ -181,6 +187,7 @@ export class Host {
     void this.ticker.task.stop()
     void this.heartbeats.task.stop()
     void this.readLeases.task.stop()
+    void this.sharedLogs.task.stop()
   }
 
   replicaFor(key: Uint8Array): PartitionReplica | undefined {
@@ -269,6 +276,10 @@ export class Host {
    */
   closedHere(partition: number): { readonly replica: PartitionReplica; readonly at: Timestamp } | undefined {
     const replica = this.clockGuard.trusted ? this.#readable(partition) : undefined
-    return replica === undefined ? undefined : { replica, at: this.closed.closedAt(partition, replica.applied) }
+    if (replica === undefined) return undefined
+    const own = { replica, at: this.closed.closedAt(partition, replica.applied) }
+    const { attachment } = replica.state
+    if (attachment === undefined) return own
+    return { replica, at: Math.min(own.at, this.closed.closedAt(attachment.carrier, replica.carrier?.applied ?? -1)) }
   }
 }

@@ -109,7 +109,7 @@ export class IdleReplicas {
 
   #maySleep(replica: PartitionReplica, at: Timestamp): boolean {
     const { raft } = replica
-    const isSettled = replica.isSteady && !replica.frozen && replica.applied === raft.lastIndex
+    const isSettled = replica.isSteady && !replica.frozen && !replica.sharesLog && replica.applied === raft.lastIndex
     if (!isSettled || !raft.quiet || raft.leader === 0 || raft.configuration.outgoing.length > 0) return false
     if (raft.role !== 'leader') return replica.leaderNode !== this.#host.nodeId
     return replica.holdsLease(at) && raft.progress().every(({ countsForLease }) => countsForLease)

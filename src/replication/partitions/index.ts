@@ -4,7 +4,15 @@ export { ClockGuard } from './clock-guard.ts'
 export * from './descriptor.ts'
 export { Host, type HostOptions, type LocalNode } from './host.ts'
 export { heartbeatMs, leaseMicros, uncertaintyMicros } from './liveness.ts'
-export { firstMachineKind, kindSplit, type LeaseEvents, type PartitionMachine } from './machine.ts'
+export {
+  firstMachineKind,
+  kindSharedWrite,
+  kindSharing,
+  kindSplit,
+  type LeaseEvents,
+  type PartitionMachine,
+  type SharedRows,
+} from './machine.ts'
 export { mergeCommitOf } from './merge-entry.ts'
 export { nodeStream } from './node-stream.ts'
 export { type Outcome, PartitionReplica } from './partition-replica.ts'
@@ -14,3 +22,4 @@ export type { GossipRoute } from './route-directory.ts'
 export { RoutePublisher } from './route-publisher.ts'
 export { keySpan } from './route-table.ts'
 export { decodeRoute, encodeRoute, type Route, Router, readRoute } from './router.ts'
+export { decodeSharedWrite, decodeSharingStep, handbackOf } from './shared-log-entries.ts'

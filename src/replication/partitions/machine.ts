@@ -12,8 +12,19 @@ export const kindSplit = 2
 export const kindMerge = 3
 /** In a node's own log only, in the place of an entry that its tables hold: the log of the partition begins behind it. */
 export const kindBase = 4
+/** A commit of partitions that share this log, and a step of that sharing (shared-log-entries.ts). */
+export const kindSharedWrite = 5
+export const kindSharing = 6
 /** First kind that belongs to the machine. */
 export const firstMachineKind = 16
+
+/** One partition's rows of a commit in a shared log. */
+export interface SharedRows {
+  readonly replica: PartitionReplica
+  readonly set: Uint8Array
+  /** 0 unless this replica keeps the transaction's outcome. */
+  readonly transaction: number
+}
 
 /** Tells the leaseholder when a lease begins, ends or moves. */
 export interface LeaseEvents {
@@ -46,6 +57,15 @@ export interface PartitionMachine {
     transactionId: number,
     index: number,
   ): Promise<() => unknown> | undefined
+  /** Applies an entry of a shared log in one step: committed rows, and a write set with the replica's new state. */
+  applyShared(
+    replica: PartitionReplica,
+    rows: readonly SharedRows[],
+    state: Uint8Array | undefined,
+    index: number,
+  ): void
+  /** Whether no transaction needs another entry in the partition's own log. */
+  mayAttach(replica: PartitionReplica): boolean
   /** Whether the partition may be cut now: nothing prepared or in flight lies in it. False: ask again a little later. */
   quiescent(replica: PartitionReplica): boolean
   /** Whether a large commit is in progress. A split would block other writers while it waited for that. */

@@ -9,6 +9,7 @@
  */
 import { DbError, probe } from '../../base/index.ts'
 import type { Configuration } from '../raft/index.ts'
+import { confirmApplied } from './confirm.ts'
 import { nodeOfReplica } from './descriptor.ts'
 import type { Host, LocalNode } from './host.ts'
 import { encodeMerge, type MergeEntry } from './merge-entry.ts'
@@ -80,23 +81,13 @@ export class MergeCoordinator {
   }
 
   async serve(replica: PartitionReplica, request: MergeRequest): Promise<void> {
-    if (request.kind === 'confirm') return this.#confirm(replica, request.index)
+    if (request.kind === 'confirm') return confirmApplied(this.#host.log, replica, request.index)
     if (replica.merge.epoch <= request.epoch) await this.#log(replica, { step: 'unseal', epoch: request.epoch })
   }
 
   #confirmAll(replica: PartitionReplica, index: number): Promise<unknown> {
     const request = { kind: 'confirm', partition: replica.partition.id, index } as const
     return Promise.all(replica.nodes().map((node) => this.#ask(node, request, stepMs)))
-  }
-
-  async #confirm(replica: PartitionReplica, index: number): Promise<void> {
-    const { log } = this.#host
-    await replica.appliedTo(index)
-    await replica.settled()
-    if (replica.removed) throw notMerged('a replica was removed')
-    const state = log.hardState(replica.stream)
-    const commit = Math.max(state.commit, index)
-    await new Promise<void>((done) => log.saveHardState(replica.stream, { ...state, commit }, done))
   }
 
   /** Returns the entry's index once it is applied here. */
@@ -113,7 +104,7 @@ export class MergeCoordinator {
   }
 }
 
-function hasSameNodes(left: PartitionReplica, right: PartitionReplica): boolean {
+export function hasSameNodes(left: PartitionReplica, right: PartitionReplica): boolean {
   const show = ({ voters, outgoing, learners }: Configuration): string =>
     [voters, outgoing, learners].map((ids) => ids.map(nodeOfReplica).sort((a, b) => a - b)).join(';')
   const all = [left, right].flatMap(({ raft, state }) => [raft.configuration, state.configuration])

@@ -68,8 +68,8 @@ export class PartitionEntries {
     left.state = { ...left.state, partition: { ...partition, end: key, generation: generation + 1 } }
     left.load = left.newLoadSampler()
     // The right side's log records follow this one, so a restart that finds them knows that the split is committed.
-    const { term, vote } = this.#host.log.hardState(left.stream)
-    this.#host.log.saveHardState(left.stream, { term, vote, commit: index }, undefined)
+    const { term, vote, commit } = this.#host.log.hardState(left.stream)
+    this.#host.log.saveHardState(left.stream, { term, vote, commit: Math.max(commit, index) }, undefined)
     probe('partitionSplit')
     const exists = this.#host.lifecycle.isKnown(id, right.replica)
     const set = new WriteSetBuilder()

@@ -39,7 +39,7 @@ import {
 import type { Host, LocalNode } from './host.ts'
 import { LoadSampler } from './load-sampler.ts'
 import type { LogWindow } from './log-window.ts'
-import { firstMachineKind, kindBase, kindConfiguration, kindMerge, kindNoop, kindSplit } from './machine.ts'
+import { kindBase, kindConfiguration, kindMerge, kindNoop, kindSharedWrite, kindSharing, kindSplit } from './machine.ts'
 import { readLeaseMicros } from './read-lease-messages.ts'
 
 export type Outcome =
@@ -63,6 +63,7 @@ interface Sync {
 
 export type ReplicaHost = LocalNode &
   Pick<Host, 'clockGuard' | 'liveness' | 'keptEntries' | 'proposals' | 'leaseSerial' | 'sendRaft' | 'idle'> &
+  Pick<Host, 'sharedLogs' | 'sharedLogApplier'> &
   Pick<Host, 'ticker' | 'entries' | 'routes' | 'snapshots' | 'readLeases' | 'readLeaseGrants' | 'onUnsettled'>
 
 export class PartitionReplica {
@@ -97,6 +98,8 @@ export class PartitionReplica {
   #formerTerm = 0
   /** A seal is proposed and not yet applied. No entry may follow it. */
   #sealing = false
+  /** The index of the attach entry that it has proposed in this term. */
+  #attachIndex = 0
   readonly #host: ReplicaHost
   readonly #log: CommitLog
   readonly #pending = new Map<number, Pending>()
@@ -157,6 +160,33 @@ export class PartitionReplica {
   /** While it is either side of a merge, its span and replicas must not change otherwise. */
   get merging(): boolean {
     return this.#sealing || this.merge.sealed || this.merge.right !== 0
+  }
+
+  /** Whether it leads and has applied an entry of its own term. It is also `serving`, unless it must detach first. */
+  get leads(): boolean {
+    return !this.#removed && this.raft.role === 'leader' && this.window.term(this.applied) === this.raft.term
+  }
+
+  /** While its commits go into a carrier's log, or are about to, its own log takes none. */
+  get isAttached(): boolean {
+    return this.state.attachment !== undefined || this.applied < this.#attachIndex
+  }
+
+  /** While it is attached or a carrier, its span and replicas must not change, and it sends no snapshot. */
+  get sharesLog(): boolean {
+    return this.isAttached || this.state.carried !== undefined
+  }
+
+  /** The local replica of its carrier. It has the rows of this one's commits as far as it has applied its log. */
+  get carrier(): PartitionReplica | undefined {
+    const { attachment } = this.state
+    return attachment && this.#host.replicas.get(attachment.carrier)
+  }
+
+  /** Whether this node still leads its carrier as it did at the attachment, and so knows all commits in flight. */
+  get isCarried(): boolean {
+    const { carrier } = this
+    return carrier?.serving === true && carrier.raft.term === this.state.attachment!.term
   }
 
   /** A snapshot is taking the place of what is here: nothing is applied meanwhile. */
@@ -221,6 +251,7 @@ export class PartitionReplica {
     const { raft } = this
     if (raft.role !== 'leader' || !this.serving || raft.transferring !== 0 || this.merge.sealed) return false
     if (!this.#host.clockGuard.trusted) return false
+    if (this.state.attachment !== undefined && !this.isCarried) return false
     // Followers may apply a committed split first, and elect a leader for its right side.
     if (this.frozen && this.applied < raft.commit) return false
     if (this.#host.now() < this.#leaseUntil && at <= this.#ceiling) return true
@@ -279,8 +310,15 @@ export class PartitionReplica {
    * frozen, or too much is under way.
    */
   propose(payload: Uint8Array, transactionId: number, done: (outcome: Outcome) => void, force = false): boolean {
-    if ((this.frozen && !force) || this.#sealing || this.merge.sealed) return false
+    if (this.isAttached || (this.frozen && !force) || this.#sealing || this.merge.sealed) return false
     return this.#propose(payload, transactionId, done)
+  }
+
+  /** As `propose`, for the steps of a shared log. */
+  proposeSharing(payload: Uint8Array, attaches: boolean, done: (outcome: Outcome) => void): boolean {
+    const isTaken = this.#propose(payload, 0, done, this.leads)
+    if (isTaken && attaches) this.#attachIndex = this.raft.lastIndex
+    return isTaken
   }
 
   /** As `propose`, for the steps of a merge, which a sealed partition accepts too. */
@@ -294,13 +332,13 @@ export class PartitionReplica {
     return taken
   }
 
-  #propose(payload: Uint8Array, transactionId: number, done: (outcome: Outcome) => void): boolean {
-    if (this.#removed || !this.serving) return false
+  #propose(payload: Uint8Array, transactionId: number, done: (outcome: Outcome) => void, may = this.serving): boolean {
+    if (this.#removed || !may) return false
     const index = this.raft.propose([{ kind: entryData, transactionId, payload }])
     if (index === undefined) return false
     this.#host.proposals++
     this.#host.readLeaseGrants.noteProposal(this)
-    if (payload[0] < firstMachineKind) this.#noteChange(index)
+    if (payload[0] <= kindMerge) this.#noteChange(index)
     // What was proposed there in an earlier term is in this log no more; elsewhere it may be, and be committed yet.
     this.#pending.get(index)?.done({ kind: 'unknown' })
     this.#pending.set(index, { term: this.raft.term, done })
@@ -321,7 +359,8 @@ export class PartitionReplica {
   }
 
   proposeConfiguration(next: { voters: readonly number[]; learners: readonly number[] }): boolean {
-    if (this.frozen || this.merging || this.raft.proposeConfiguration(next) === undefined) return false
+    if (this.frozen || this.merging || this.sharesLog || this.raft.proposeConfiguration(next) === undefined)
+      return false
     this.#noteChange(this.raft.lastIndex)
     this.forgetLease()
     this.schedule()
@@ -463,7 +502,7 @@ export class PartitionReplica {
     for (let i = 0; i < entries.length; i++) {
       const entry = entries[i]
       this.window.append(entry)
-      if (entry.kind !== entryData || entry.payload[0] < firstMachineKind) this.#noteChange(entry.index)
+      if (entry.kind !== entryData || entry.payload[0] <= kindMerge) this.#noteChange(entry.index)
       const { index, term, transactionId } = entry
       const record = { stream: this.stream, index, term, transactionId, payload: toLog(entry) }
       this.#log.append(record, i === entries.length - 1 ? durable : undefined)
@@ -501,8 +540,12 @@ export class PartitionReplica {
       else if (count++ >= knobs.appliedEntriesPerTurn) rest = io.tasks.yield()
       else if (entry.kind === entryData && entry.payload[0] === kindMerge)
         rest = this.#host.entries.awaitRightSide(this, entry.payload)
+      else if (entry.kind === entryData && (entry.payload[0] === kindSharedWrite || entry.payload[0] === kindSharing))
+        rest = this.#host.sharedLogApplier.awaitOtherLog(this, entry.payload)
       if (rest !== undefined) {
         this.#applying = true
+        // Another replica's entry may be waiting for those that this one has applied.
+        this.#settleWaiters()
         rest.then(() => {
           this.#applying = false
           if (!io.dead) this.#apply()
@@ -528,12 +571,14 @@ export class PartitionReplica {
   /** True when the entry takes several turns: whatever follows waits for it. */
   #applyEntry(entry: Entry): boolean {
     const { index, payload, transactionId } = entry
-    const { machine, entries } = this.#host
+    const { machine, entries, sharedLogApplier } = this.#host
     let result: unknown
     if (entry.kind === entryNoop) entries.applyNothing(this, index)
     else if (entry.kind === entryConfiguration) entries.applyConfiguration(this, payload, index)
     else if (payload[0] === kindSplit) result = entries.applySplit(this, payload, index)
     else if (payload[0] === kindMerge) entries.applyMerge(this, payload, index)
+    else if (payload[0] === kindSharedWrite) sharedLogApplier.applyWrite(this, payload, transactionId, index)
+    else if (payload[0] === kindSharing) sharedLogApplier.applyStep(this, payload, index)
     else {
       const slices = machine.applySlices(this, payload, transactionId, index)
       if (slices !== undefined) {
@@ -579,10 +624,17 @@ export class PartitionReplica {
     this.applied = index
     // Every holder has received the change and given its lease up, or has lost it.
     if (index === this.#changeIndex) this.gate.clear()
+    if (entry.kind === entryNoop) this.#dropProposalsBefore(entry.term)
     const pending = this.#pending.get(index)
     if (pending === undefined) return
     this.#pending.delete(index)
     pending.done(pending.term === entry.term ? { kind: 'applied', result } : { kind: 'dropped' })
+  }
+
+  /** An entry of the term is committed, so no unapplied one of an earlier term can be. Its keys may belong to an attached partition. */
+  #dropProposalsBefore(term: number): void {
+    for (const [index, pending] of this.#pending)
+      if (pending.term < term && this.#pending.delete(index)) pending.done({ kind: 'dropped' })
   }
 
   #settleWaiters(): void {
@@ -593,7 +645,10 @@ export class PartitionReplica {
   }
 
   #noteServing(): void {
-    if (this.serving || this.raft.role !== 'leader' || this.window.term(this.applied) !== this.raft.term) return
+    if (this.serving || !this.leads) return
+    if (this.sharesLog) this.#host.sharedLogs.noteLeader(this)
+    // Its carrier's log may hold commits that this node lacks.
+    if (this.isAttached) return
     this.serving = true
     this.load = this.newLoadSampler()
     this.forgetLease()
@@ -609,6 +664,7 @@ export class PartitionReplica {
     // `frozen` tells a transfer from a lapse.
     if (wasServing) this.#host.machine.events.leaseLost(this)
     this.frozen = this.#sealing = false
+    this.#attachIndex = 0
     if (wasServing) this.#host.routes.update(this)
   }
 
@@ -669,7 +725,10 @@ export class PartitionReplica {
    * @param overdue entries up to this one keep the log above its budget: who lacks them gets a snapshot. 0: none.
    */
   reclaim(flushed: number, overdue: number): void {
-    const stored = Math.min(flushed, this.applied)
+    const { carried } = this.state
+    // Any replica may have to hand the commits after the checkpoint back.
+    const needed = carried && Math.max(carried.checkpoint, Math.min(...carried.partitions.map((one) => one.carryIndex)))
+    const stored = Math.min(flushed, this.applied, needed ?? this.applied)
     let index = stored - 1
     if (this.raft.role === 'leader') {
       for (const p of this.raft.progress())

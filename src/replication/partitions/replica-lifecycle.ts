@@ -45,6 +45,8 @@ export class ReplicaLifecycle {
   opened = false
   /** Once set, no replica is removed. */
   stopped = false
+  /** Resolves once the stored replicas have applied their committed entries. */
+  replayed: Promise<void> = Promise.resolve()
   readonly #host: LifecycleHost
   readonly #node: NodeStream
   /** By partition: the id of the last replica that was removed here. */
@@ -62,7 +64,12 @@ export class ReplicaLifecycle {
   }
 
   /** Opens every stored replica and applies its committed entries. */
-  async replay(): Promise<void> {
+  replay(): Promise<void> {
+    this.replayed = this.#replay()
+    return this.replayed
+  }
+
+  async #replay(): Promise<void> {
     await this.#node.replay()
     const states: { stream: number; state: ReplicaState }[] = []
     await visitAll(this.#host.engine.cursor(replicaStates, maxTimestamp), (key, value) => {
@@ -286,10 +293,12 @@ export class ReplicaLifecycle {
 
   /** Deletes a replica and its data, and leaves a tombstone. */
   async remove(replica: PartitionReplica): Promise<void> {
+    await this.replayed
     await replica.settled()
     // A committed split must create its right side, which may have voted in an earlier incarnation.
     await replica.replay()
     if (this.#host.replicas.get(replica.partition.id) !== replica) return
+    if (this.#host.sharedLogApplier.isCarrying(replica)) return this.removeSoon(replica)
     this.detach(replica)
     const { partition, initialized } = replica.state
     if (initialized) this.#leaving.add(partition)

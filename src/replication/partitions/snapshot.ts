@@ -64,8 +64,8 @@ interface Sending {
   timer: { cancel(): void }
 }
 
-type SenderHost = LocalNode & Pick<Host, 'transport'>
-type ReceiverHost = SenderHost & Pick<Host, 'newId' | 'lifecycle' | 'routes'>
+type SenderHost = LocalNode & Pick<Host, 'transport' | 'sharedLogs'>
+type ReceiverHost = SenderHost & Pick<Host, 'newId' | 'lifecycle' | 'routes' | 'sharedLogApplier'>
 
 export class SnapshotSender {
   readonly #host: SenderHost
@@ -92,6 +92,10 @@ export class SnapshotSender {
     if (replica?.applyingSlowly) await replica.wholeEntries()
     if (replica === undefined || !replica.state.initialized || replica.raft.role !== 'leader')
       throw new DbError('object_not_in_prerequisite_state', `node ${host.nodeId} does not lead partition ${partition}`)
+    if (replica.sharesLog) {
+      host.sharedLogs.separate(replica)
+      throw new DbError('object_not_in_prerequisite_state', `partition ${partition} shares its log with another`)
+    }
     const { state, applied } = replica
     const token = ++this.#token
     const cursors = [
@@ -232,6 +236,10 @@ export class SnapshotReceiver {
     const host = this.#host
     const { transport, engine } = host
     const node = nodeOfReplica(offer.from)
+    // The replay may have yet to reach an attach entry, or entries that this node has confirmed.
+    await host.lifecycle.replayed
+    if (host.sharedLogApplier.isCarrying(replica))
+      throw new DbError('object_not_in_prerequisite_state', 'a local replica has yet to detach from this one')
     replica.rebuilding = replica.damage !== undefined
     if (replica.rebuilding) probe('damagedReplicaRebuilt')
     if (replica.rebuilding) await sleep(host.io.tasks, catchUpMs)
@@ -292,6 +300,7 @@ export class SnapshotReceiver {
     const rebuilds = replica.rebuilding && replica.raft.acceptsRebuild(state.baseIndex)
     if (!rebuilds && !replica.raft.acceptsSnapshot(state.baseIndex, state.baseTerm)) return
     if (host.lifecycle.overlaps(state.partition, replica, absorbed) || absorbed?.installing) return
+    if (host.sharedLogApplier.isCarrying(replica)) return
     replica.installing = true
     // The vote goes with the replica into its new stream, before anything depends on it.
     const old = replica.stream

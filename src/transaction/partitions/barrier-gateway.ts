@@ -82,11 +82,16 @@ async function caughtUp(
   { store: { host, leaseholder } }: ClusterTransaction,
   { spans, response }: Part,
 ): Promise<Barrier['replicas'][number] | undefined> {
-  const { partition, index, at } = response!
+  const { partition, index, at, carrierIndex } = response!
   const replica = host.closedHere(partition)?.replica
   if (replica === undefined) return undefined
   if (replica.applied < index) await waitAtMost(host.io.tasks, knobs.barrierCatchUpMs, replica.appliedTo(index))
   if (replica.applied < index) return undefined
+  const { carrier } = replica
+  if (carrier !== undefined && carrier.applied < carrierIndex) {
+    await waitAtMost(host.io.tasks, knobs.barrierCatchUpMs, carrier.appliedTo(carrierIndex))
+    if (carrier.applied < carrierIndex) return undefined
+  }
   // The leaseholder may have installed a staged prepare whose other shares this node still lacks (early-install.ts).
   for (const span of spans)
     for (let one: Prepared | undefined; (one = leaseholder.followers.blockingSpan(span, at)) !== undefined; ) {

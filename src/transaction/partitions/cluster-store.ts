@@ -116,6 +116,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
     }
     this.leaseholder.locks.namesLeases = () => this.versionGate.allows(since.retakenLocks)
     this.leaseholder.pending.allowsJointCommits = () => this.versionGate.allows(since.jointCommits)
+    this.host.sharedLogs.isAllowed = () => this.versionGate.allows(since.sharedLogs)
     this.leaseholder.handover.recall = (route) => this.#recallLocks(route)
     this.leaseholder.handover.onRecall = (route) => {
       this.host.lifecycle.learn(route)

@@ -2,7 +2,7 @@
  * The leaseholder's side of commits: of one partition, and the prepare, record and resolve steps of several (staging.ts).
  * Validating, choosing the timestamp and proposing happen in one synchronous step, under a lease checked in that step.
  */
-import { maxTimestamp, probe, storageOfKey, type Timestamp } from '../../base/index.ts'
+import { knobs, maxTimestamp, probe, storageOfKey, type Timestamp } from '../../base/index.ts'
 import { coversSpan, type PartitionReplica } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { conflict } from '../transaction.ts'
@@ -64,6 +64,13 @@ export class Commits {
         await this.#at.host.engine.unstalled()
         continue
       }
+      const { sharedLogs } = this.#at.host
+      const carrier =
+        sharedLogs.isInUse && payload.length < knobs.slicedEntryBytes ? sharedLogs.route([replica]) : undefined
+      if (carrier instanceof Promise) {
+        await carrier
+        continue
+      }
       const wait =
         this.fences.check(replica, request.checks) ??
         this.#at.validator.check({ checks, owner, transaction }, keys, maxTimestamp, isAlone)
@@ -75,7 +82,8 @@ export class Commits {
       const timestamp = this.#at.host.clock.next()
       if (checks !== request.checks) this.fences.noteUse(replica, timestamp)
       stampWrite(payload, replica.partition.generation, timestamp)
-      const applied = await this.#at.pending.propose(replica, payload, transaction, timestamp, keys)
+      const entry = carrier ? sharedLogs.entryFor(carrier, [{ replica, set: payload.subarray(writeHeader) }]) : payload
+      const applied = await this.#at.pending.propose(carrier ?? replica, entry, transaction, timestamp, keys)
       if (applied === 'stale') continue
       if (applied === 0) throw conflict('recovery intervened while its outcome was unknown')
       this.#at.locks.releaseCommitted(owner)
@@ -222,6 +230,8 @@ export class Commits {
     // Recovery asks only while a prepare is unresolved, and the commit record stays for as long.
     if (outcome !== 0 || started === undefined) return outcome
     if (started > this.#at.machine.state(this.#at.leases.serving(key, 0)).recent.commitMark) return 0
+    const carried = this.#at.machine.commitTimestampOf(request.transaction)
+    if (carried > 0) return carried
     probe('outcomeForgotten')
     throw new OutcomeUnknown()
   }

@@ -21,7 +21,7 @@ import { type Checks, chooseTimestamp, latestTimestamp, type ReadRequest } from 
 import { Uncertainty } from './uncertainty.ts'
 
 export type LeaseHost = LocalNode &
-  Pick<Host, 'replicaFor' | 'router' | 'routes' | 'clockGuard' | 'liveness' | 'full' | 'leaseSerial'>
+  Pick<Host, 'replicaFor' | 'router' | 'routes' | 'clockGuard' | 'liveness' | 'full' | 'leaseSerial' | 'sharedLogs'>
 
 export class Leases {
   /** The gateway of the request that is starting in this step. */

@@ -1,13 +1,21 @@
 /** Reads from a replica's log and state which distributed transactions it took part in, for recovery after quorum loss. */
 import type { Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
-import { mergeCommitOf, type PartitionReplica } from '../../replication/index.ts'
+import {
+  decodeSharedWrite,
+  decodeSharingStep,
+  kindSharedWrite,
+  kindSharing,
+  mergeCommitOf,
+  type PartitionReplica,
+} from '../../replication/index.ts'
 import type { CommitLog } from '../../storage/index.ts'
 import {
   anchorEntry,
   decodeEntry,
   decodePrepare,
   isPrepare,
+  keysOf,
   kindForget,
   kindRecord,
   kindResolve,
@@ -31,6 +39,10 @@ export interface LogEvidence {
   readonly anchors: Map<number, Uint8Array>
   readonly commits: Map<number, Timestamp>
   readonly records: Map<number, RecordEntry>
+  /** The rows of attached partitions in this log's shared writes. */
+  readonly carried: { partition: number; attachIndex: number; index: number; timestamp: Timestamp }[]
+  /** By the index of an attach entry: the carrier's index of the last commit before the partition detached. */
+  readonly handedBack: Map<number, number>
 }
 
 /** The replica must have applied its whole log. */
@@ -46,12 +58,22 @@ export async function readLogEvidence(
     anchors: new Map(),
     commits: new Map(),
     records: new Map(),
+    carried: [],
+    handedBack: new Map(),
   }
   const noteWrites = (set: Uint8Array): void => {
     const { timestamp } = new WriteSetReader(set)
     evidence.first ||= timestamp
     evidence.last = Math.max(evidence.last, timestamp)
   }
+  const noteShared = (transaction: number, payload: Uint8Array): void => {
+    const parts = decodeSharedWrite(payload)
+    const [anchor, ...participants] = parts.map(({ set }) => new Uint8Array(keysOf(set, 0).first))
+    const { timestamp } = new WriteSetReader(parts[0].set)
+    evidence.records.set(transaction, { transaction, timestamp, anchor, participants })
+    evidence.commits.set(transaction, timestamp)
+  }
+  let attachedAt = 0
   const records: RecordEntry[] = []
   /** Only the record of a commit is deleted. */
   const deleted = new Set<number>()
@@ -59,9 +81,22 @@ export async function readLogEvidence(
   const participantsOf = new Map<number, readonly Uint8Array[]>()
   const [from, to] = [Math.max(1, log.firstIndex(stream)), log.lastIndex(stream)]
   if (from <= to)
-    await log.read(stream, from, to, ({ payload }) => {
+    await log.read(stream, from, to, ({ payload, transactionId, index }) => {
       const merge = mergeCommitOf(payload)
-      if (merge !== undefined) {
+      const step = payload[0] === kindSharing ? decodeSharingStep(payload) : undefined
+      if (payload[0] === kindSharedWrite) {
+        noteShared(transactionId, payload)
+        const parts = decodeSharedWrite(payload)
+        noteWrites(parts[0].set)
+        for (const { partition, attachIndex } of parts)
+          if (attachIndex > 0) evidence.carried.push({ partition, attachIndex, index, timestamp: evidence.last })
+      } else if (step?.step === 'attach') attachedAt = index
+      else if (step?.step === 'detach') {
+        for (const commit of step.commits) noteShared(commit.transaction, commit.payload)
+        evidence.last = Math.max(evidence.last, step.timestamp)
+        evidence.handedBack.set(attachedAt, step.commits.at(-1)?.index ?? step.checkpoint)
+        attachedAt = 0
+      } else if (merge !== undefined) {
         evidence.merged = true
         evidence.first = evidence.last = merge.timestamp
       } else if (payload[0] === kindWrite) noteWrites(payload.subarray(writeHeader))

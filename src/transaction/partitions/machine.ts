@@ -23,14 +23,18 @@ import type { Io } from '../../io/index.ts'
 import {
   addressedSpan,
   covers,
+  decodeSharedWrite,
   entryData,
   firstMachineKind,
+  handbackOf,
+  kindSharedWrite,
   kindSplit,
   type LeaseEvents,
   mergeCommitOf,
   type PartitionMachine,
   type PartitionReplica,
   type Parts,
+  type SharedRows,
 } from '../../replication/index.ts'
 import { type Engine, visitAll, writeSetOf } from '../../storage/index.ts'
 import { NodeHistory } from '../feed/node-history.ts'
@@ -185,6 +189,10 @@ export class TransactionMachine implements PartitionMachine {
       }
       if (entry?.kind !== entryData) continue
       const { payload, transactionId } = entry
+      // The outcomes of an attached partition are in its carrier's log.
+      state.recent.raiseMarks(handbackOf(payload)?.timestamp ?? 0, 0)
+      if (payload[0] === kindSharedWrite)
+        state.recent.note(transactionId, setTimestamp(decodeSharedWrite(payload)[0].set), index)
       if (payload[0] < firstMachineKind || generationOf(payload) !== generations[index - first]) continue
       if (payload[0] === kindSettle)
         for (const one of decodeEntry(settleEntry, payload).settled)
@@ -199,6 +207,28 @@ export class TransactionMachine implements PartitionMachine {
       }
     }
     state.recent.raiseMarks(forgotten)
+    if (replica.isAttached) state.recent.raiseMarks(this.#clock.last, 0)
+  }
+
+  /** Returns the commit timestamp if any local replica remembers it, and otherwise 0. */
+  commitTimestampOf(transaction: number): Timestamp {
+    return Math.max(0, ...Array.from(this.#states.values(), (state) => state.outcome(transaction) ?? 0))
+  }
+
+  applyShared(
+    logging: PartitionReplica,
+    rows: readonly SharedRows[],
+    state: Uint8Array | undefined,
+    index: number,
+  ): void {
+    for (const { replica, set, transaction } of rows) {
+      const timestamp = setTimestamp(set)
+      this.#clock.observe(timestamp)
+      this.#installer.addRows(set, timestamp)
+      if (transaction !== 0) this.state(replica).recent.note(transaction, timestamp, replica.applied + 1)
+    }
+    if (state !== undefined) this.#installer.add(state)
+    this.#installer.apply(logging, index)
   }
 
   apply(replica: PartitionReplica, payload: Uint8Array, transactionId: number, index: number): Applied {
@@ -602,6 +632,10 @@ export class TransactionMachine implements PartitionMachine {
   quiescent(replica: PartitionReplica): boolean {
     const { prepared, chunks } = this.state(replica)
     return this.events.quiescent(replica) && prepared.size === 0 && chunks.size === 0
+  }
+
+  mayAttach(replica: PartitionReplica): boolean {
+    return this.quiescent(replica) && this.state(replica).records.size === 0
   }
 
   isLoading(replica: PartitionReplica): boolean {

@@ -38,7 +38,8 @@ export class Outcomes {
     if (++this.#notes <= knobs.keptOutcomes >> 6) return
     this.#notes = 0
     for (const [old, outcome] of this.#recent) {
-      if (index - outcome.index <= knobs.keptOutcomes) break
+      // The index of an attached partition stands still.
+      if (Math.max(index - outcome.index, this.#recent.size - 1) <= knobs.keptOutcomes) break
       this.#recent.delete(old)
       this.commitMark = Math.max(this.commitMark, outcome.timestamp)
       if (outcome.timestamp === 0) this.#retireAbort(old)

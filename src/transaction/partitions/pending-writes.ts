@@ -3,11 +3,11 @@
  * applied, prepared transactions (prepared-keys.ts), and large commits from their registration to their end.
  */
 import { probe, type Timestamp } from '../../base/index.ts'
-import type { Host, Outcome, PartitionReplica } from '../../replication/index.ts'
+import { type Host, kindSharedWrite, type Outcome, type PartitionReplica } from '../../replication/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { keyText } from '../buffer/key-text.ts'
 import type { Chunked } from './chunks.ts'
-import { encodeAnnouncement, isPrepare, kindFence, kindJoint, kindWrite } from './entry.ts'
+import { encodeAnnouncement, isPrepare, kindChunk, kindFence, kindJoint, kindWrite } from './entry.ts'
 import type { Applied, TransactionMachine } from './machine.ts'
 import { Misrouted, OutcomeUnknown } from './misrouted.ts'
 import type { Prepared } from './partition-state.ts'
@@ -80,7 +80,7 @@ const none: readonly never[] = []
 export class PendingWrites {
   /** Whether the cluster version has joint and settle entries. */
   allowsJointCommits: () => boolean = () => false
-  readonly #host: Pick<Host, 'now'>
+  readonly #host: Pick<Host, 'now' | 'sharedLogs'>
   readonly #machine: TransactionMachine
   readonly #prepared: PreparedKeys
   /** In the order of proposal. */
@@ -89,7 +89,7 @@ export class PendingWrites {
   readonly #large = new Set<Flight<Chunked>>()
   readonly #fences = new Set<Proposal>()
 
-  constructor(host: Pick<Host, 'now'>, machine: TransactionMachine) {
+  constructor(host: Pick<Host, 'now' | 'sharedLogs'>, machine: TransactionMachine) {
     this.#host = host
     this.#machine = machine
     this.#prepared = machine.prepared
@@ -143,6 +143,7 @@ export class PendingWrites {
 
   /**
    * Replicates an entry; its keys are in flight until it is applied. Throws Misrouted, statement_completion_unknown.
+   * An attached partition first detaches, and the result is 'stale'.
    * @param announced the prepares that the entry announces. For a joint entry, all of `toAnnounce`
    */
   propose(
@@ -153,18 +154,22 @@ export class PendingWrites {
     keys: readonly string[],
     announced: readonly Prepared[] = none,
   ): Promise<Applied> {
+    const { sharedLogs } = this.#host
+    if (replica.isAttached) return sharedLogs.useOwnLogs([replica])!.then(() => 'stale')
+    // Commits of other partitions would wait while a large one is applied.
+    if (payload[0] === kindChunk) sharedLogs.separate(replica)
     return new Promise((done, fail) => {
       const flight = new Proposal(transaction, timestamp, keys, replica)
       flight.sinceMicros = this.#host.now()
       flight.giveUp = () => fail(new OutcomeUnknown())
       const end = (outcome: Outcome) => {
         this.#land(flight)
-        if (outcome.kind === 'applied') done(outcome.result as Applied)
+        if (outcome.kind === 'applied') done(payload[0] === kindSharedWrite ? timestamp : (outcome.result as Applied))
         else if (outcome.kind === 'dropped') fail(new Misrouted(undefined))
         else fail(new OutcomeUnknown())
       }
       const force = keys.length === 0
-      const writesRows = payload[0] === kindWrite || isPrepare(payload)
+      const writesRows = payload[0] === kindWrite || payload[0] === kindSharedWrite || isPrepare(payload)
       const mayFollow = !writesRows || payload[0] === kindJoint || this.#announce(replica, force)
       if (!mayFollow || !replica.propose(payload, transaction, end, force)) {
         fail(new Misrouted(undefined))

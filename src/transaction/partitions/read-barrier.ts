@@ -9,7 +9,7 @@
  */
 
 import { ROW, type Timestamp, WAIT } from '../../base/index.ts'
-import { flag, i64, listOf, struct } from '../../encoding/codec.ts'
+import { type Codec, i64, listOf, struct } from '../../encoding/codec.ts'
 import { covers, coversSpan, type PartitionReplica } from '../../replication/index.ts'
 import { intersection, type Span } from '../../storage/index.ts'
 import { span as spanCodec } from './codec.ts'
@@ -37,6 +37,8 @@ export interface BarrierResponse {
   /** The leaseholder's clock, above every commit that it has acknowledged in the spans. */
   readonly clock: Timestamp
   readonly uncertain: boolean
+  /** The applied index of the partition's carrier, or 0 if it is not attached. */
+  readonly carrierIndex: number
 }
 
 export const barrierRequest = struct<BarrierRequest>({
@@ -45,13 +47,21 @@ export const barrierRequest = struct<BarrierRequest>({
   uncertainTo: i64,
   chosenBy: i64,
 })
-export const barrierResponse = struct<BarrierResponse>({
-  partition: i64,
-  index: i64,
-  at: i64,
-  clock: i64,
-  uncertain: flag,
-})
+const position = struct({ partition: i64, index: i64, at: i64, clock: i64 })
+const [isUncertain, isAttached] = [1, 2]
+/** A clock may follow the response (routing.ts), so a flag tells whether it has the last field. */
+export const barrierResponse: Codec<BarrierResponse> = {
+  write(out, response) {
+    const { uncertain, carrierIndex } = response
+    position.write(out, response)
+    out.u8((uncertain ? isUncertain : 0) | (carrierIndex > 0 ? isAttached : 0))
+    if (carrierIndex > 0) out.i64(carrierIndex)
+  },
+  read(from) {
+    const [fields, flags] = [position.read(from), from.u8()]
+    return { ...fields, uncertain: (flags & isUncertain) !== 0, carrierIndex: flags & isAttached ? from.i64() : 0 }
+  },
+}
 
 export async function serveBarrier(leaseholder: BarrierParts, request: BarrierRequest): Promise<BarrierResponse> {
   const { spans } = request
@@ -79,6 +89,7 @@ export async function serveBarrier(leaseholder: BarrierParts, request: BarrierRe
       at,
       clock: leaseholder.host.clock.last,
       uncertain,
+      carrierIndex: replica.carrier?.applied ?? 0,
     }
   }
 }

@@ -49,21 +49,30 @@ export class ReadLeaseView {
     if (replica === undefined || replica.raft.role === 'leader' || !covers(replica.partition, key)) return undefined
     const observation = this.#observation(replica) ?? this.#observe(replica)
     if (observation === undefined) return undefined
-    const { generation, term, stream, index } = observation.lease.partitions.get(replica)!
-    if (replica.partition.generation !== generation || replica.stream !== stream || !replica.isReadable)
+    const { lease } = observation
+    const { carrier } = replica
+    if (!hasLeasedLog(lease, replica) || (replica.isAttached && !(carrier && hasLeasedLog(lease, carrier))))
       return undefined
-    if (replica.applied < index && replica.window.term(index) !== term) return undefined
     this.limit = machine.resolved.limit(snapshot.at, snapshot.uncertainTo, observation.observed)
-    if (observation.lease.isWhole && observation.observed <= snapshot.at) this.limit = snapshot.at
+    if (lease.isWhole && observation.observed <= snapshot.at) this.limit = snapshot.at
+    if (carrier !== undefined && !areWritesKnown(carrier, this.limit)) return undefined
     return areWritesKnown(replica, this.limit) ? replica : undefined
   }
 
   /** Returns a wait if an undecided write to the key may be visible to the snapshot. */
   blocking(replica: PartitionReplica, text: string): Promise<void> | undefined {
-    const index = lastWriter(replica, this.limit, (one) => one === text)
-    if (index > 0) return this.#wait(replica.appliedTo(index))
-    const prepared = this.#store.machine.prepared.blocking(text, this.limit, 0)
-    return prepared && this.#wait(prepared.ready())
+    const writer =
+      this.#unapplied(replica, (one) => one === text) ?? this.#store.machine.prepared.blocking(text, this.limit, 0)
+    return writer && this.#wait(writer.ready())
+  }
+
+  /** Returns the last unapplied entry that writes a matching key, in the replica's log or else in its carrier's. */
+  #unapplied(replica: PartitionReplica, matches: (text: string) => boolean): { ready(): Promise<void> } | undefined {
+    const index = lastWriter(replica, this.limit, matches)
+    if (index > 0) return { ready: () => replica.appliedTo(index) }
+    const { carrier } = replica
+    const carried = carrier === undefined ? 0 : lastWriter(carrier, this.limit, matches)
+    return carried > 0 ? { ready: () => carrier!.appliedTo(carried) } : undefined
   }
 
   blockingSpan(replica: PartitionReplica, span: Span): Promise<void> | undefined {
@@ -96,12 +105,13 @@ export class ReadLeaseView {
     if (!this.hasUndecided(replica)) return undefined
     const start = keyText(span.start, 0, span.start.length)
     const end = span.end && keyText(span.end, 0, span.end.length)
-    const index = lastWriter(replica, this.limit, (text) => text >= start && (end === undefined || text < end))
-    if (index > 0) return { ready: () => replica.appliedTo(index) }
-    return this.#store.machine.prepared.blockingSpan(start, end, this.limit, 0)
+    const unapplied = this.#unapplied(replica, (text) => text >= start && (end === undefined || text < end))
+    return unapplied ?? this.#store.machine.prepared.blockingSpan(start, end, this.limit, 0)
   }
 
   hasUndecided(replica: PartitionReplica): boolean {
+    const { carrier } = replica
+    if (carrier !== undefined && carrier.applied < carrier.window.lastIndex()) return true
     return replica.applied < replica.window.lastIndex() || this.#store.machine.prepared.size > 0
   }
 
@@ -184,4 +194,12 @@ export class ReadLeaseView {
     const isDecided = decided.then(() => true)
     this.#hasGivenUp ||= !(await waitAtMost(this.#store.io.tasks, knobs.readLeasePatienceMs, isDecided))
   }
+}
+
+/** Whether the replica's log has every write up to the lease's closed timestamp. */
+function hasLeasedLog(lease: ReadLease, replica: PartitionReplica): boolean {
+  const leased = lease.partitions.get(replica)
+  if (leased?.generation !== replica.partition.generation || replica.stream !== leased.stream || !replica.isReadable)
+    return false
+  return replica.applied >= leased.index || replica.window.term(leased.index) === leased.term
 }

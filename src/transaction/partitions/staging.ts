@@ -3,7 +3,7 @@
  * one step, and as the anchor's leaseholder it recovers the outcome from the staged prepares.
  */
 import { knobs, maxTimestamp, probe, type Timestamp } from '../../base/index.ts'
-import { WriteSetBuilder } from '../../encoding/index.ts'
+import { stampSet, WriteSetBuilder } from '../../encoding/index.ts'
 import type { PartitionReplica } from '../../replication/index.ts'
 import { compareKeys } from '../../storage/index.ts'
 import { conflict } from '../transaction.ts'
@@ -53,10 +53,43 @@ export class Staging {
     for (;;) {
       if (turn.givenUp) throw conflict('recovery intervened before it was prepared')
       const parts = this.#partsOf(request, written)
-      const wait = host.engine.stalled ? host.engine.unstalled() : this.#check(request, parts)
-      if (wait === undefined) return await this.#propose(request, parts)
+      const carrier = host.engine.stalled ? host.engine.unstalled() : this.#route(request, parts)
+      if (carrier instanceof Promise) {
+        await carrier
+        continue
+      }
+      const wait = this.#check(request, parts)
+      if (wait === undefined)
+        return await (carrier ? this.#proposeShared(request, parts, carrier) : this.#propose(request, parts))
       await wait
     }
+  }
+
+  /** As `SharedLogs.route`. */
+  #route(request: StageRequest, parts: readonly Part[]): PartitionReplica | Promise<void> | undefined {
+    const { sharedLogs } = this.#at.host
+    if (!sharedLogs.isInUse) return undefined
+    const staged = stagedOf(parts)
+    const replicas = staged.map(({ replica }) => replica)
+    return isWhole(request, staged) ? sharedLogs.route(replicas) : sharedLogs.useOwnLogs(replicas)
+  }
+
+  /** Commits all shares with one entry in the carrier's log. */
+  async #proposeShared(request: StageRequest, parts: readonly Part[], carrier: PartitionReplica): Promise<Validity> {
+    const { host, leases, pending, commits, locks } = this.#at
+    const rows = stagedOf(parts).map(({ replica, share }) => ({ replica, set: share.writes! }))
+    for (const { replica, set } of rows) leases.requireSpace(replica, set)
+    const timestamp = host.clock.next()
+    for (const { share, replica, checks } of parts)
+      if (checks !== share.checks) commits.fences.noteUse(replica, timestamp)
+    for (const { replica, set } of rows) {
+      stampSet(new DataView(set.buffer, set.byteOffset, set.length), 0, timestamp)
+      if (replica !== rows[0].replica) rows[0].replica.load.partners.add(replica.partition.id)
+    }
+    const keys = parts.flatMap(({ written }) => written)
+    await pending.propose(carrier, host.sharedLogs.entryFor(carrier, rows), request.transaction, timestamp, keys)
+    locks.releaseCommitted(request.owner)
+    return { timestamp, validTo: timestamp }
   }
 
   /** Throws Misrouted unless this node leads the first share, and Regroup if the gateway has misplaced another. */
@@ -92,7 +125,7 @@ export class Staging {
   async #propose(request: StageRequest, parts: readonly Part[]): Promise<Validity> {
     const { host, leases, pending, commits, holds, locks } = this.#at
     const { owner, transaction, anchor, participants, windowMicros } = request
-    const staged = parts.filter(({ share }, i) => i === 0 || share.writes !== undefined)
+    const staged = stagedOf(parts)
     for (const { share, replica } of staged) if (share.writes) leases.requireSpace(replica, share.writes)
     const timestamp = host.clock.next()
     const ceiling = Math.min(...parts.map(({ replica }) => replica.leaseCeiling(timestamp)))
@@ -103,8 +136,8 @@ export class Staging {
     const held = parts.map(({ checks }) => checks)
     if (validTo > timestamp) holds.add(transaction, held, validTo)
     const isSole = staged.length > participants.length
-    const isSmall = staged.every(({ share }) => (share.writes?.length ?? 0) < knobs.slicedEntryBytes)
-    const isJoint = knobs.earlyInstall && isSole && isSmall && validTo === timestamp && pending.allowsJointCommits()
+    const isJoint =
+      knobs.earlyInstall && isWhole(request, staged) && validTo === timestamp && pending.allowsJointCommits()
     const positions = staged.map(({ replica }) => ({
       partition: replica.partition.id,
       index: replica.raft.lastIndex + 1,
@@ -127,6 +160,7 @@ export class Staging {
       this.#finish({ transaction, timestamp, anchor, participants }, staged)
       locks.releaseCommitted(owner)
     }
+    if (isWhole(request, staged)) host.sharedLogs.noteJointCommit(staged.map(({ replica }) => replica))
     return { timestamp, validTo }
   }
 
@@ -181,4 +215,15 @@ export class Staging {
       )
     return outcome
   }
+}
+
+/** A leaseholder that only checks stages an empty first share. */
+function stagedOf(parts: readonly Part[]): Part[] {
+  return parts.filter(({ share }, i) => i === 0 || share.writes !== undefined)
+}
+
+/** Whether the shares are small, and this leaseholder has all of them and all checks. */
+function isWhole({ participants }: StageRequest, staged: readonly Part[]): boolean {
+  const isSmall = staged.every(({ share }) => (share.writes?.length ?? 0) < knobs.slicedEntryBytes)
+  return isSmall && staged.length > participants.length
 }

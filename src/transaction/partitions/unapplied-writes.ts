@@ -1,7 +1,7 @@
 /** The writes in a follower's log that it has not applied. The leader may have made them visible already. */
 import { knobs, type Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
-import { entryData, type PartitionReplica } from '../../replication/index.ts'
+import { decodeSharedWrite, entryData, kindSharedWrite, type PartitionReplica } from '../../replication/index.ts'
 import { isPointer } from './chunks.ts'
 import { decodePrepare, isPrepare, keysOf, kindPrepare, kindWrite, writeHeader } from './entry.ts'
 
@@ -38,13 +38,18 @@ export function lastWriter(replica: PartitionReplica, upTo: Timestamp, matches: 
 /** Other kinds of entries write no rows, or only rows that a prepare guards. */
 function writesAt({ window }: PartitionReplica, index: number): Writes {
   const { kind, payload } = window.entry(index)!
-  if (kind !== entryData || (payload[0] !== kindWrite && !isPrepare(payload))) return noWrites
+  const isPlain = payload[0] === kindWrite
+  if (kind !== entryData || !(isPlain || payload[0] === kindSharedWrite || isPrepare(payload))) return noWrites
   let writes = decoded.get(payload)
   if (writes !== undefined) return writes
-  const set = payload[0] === kindWrite ? payload.subarray(writeHeader) : decodePrepare(payload).writes
-  if (payload[0] !== kindWrite && payload[0] !== kindPrepare && new WriteSetReader(set).count === 0) return noWrites
-  const isLarge = set.length > knobs.unappliedEntryBytes || isPointer(set, 0)
-  writes = { timestamp: new WriteSetReader(set).timestamp, keys: isLarge ? undefined : keysOf(set, 0).keys }
+  const sets =
+    payload[0] === kindSharedWrite
+      ? decodeSharedWrite(payload).map(({ set }) => set)
+      : [isPlain ? payload.subarray(writeHeader) : decodePrepare(payload).writes]
+  const { count, timestamp } = new WriteSetReader(sets[0])
+  if (!isPlain && payload[0] !== kindPrepare && count === 0) return noWrites
+  const isLarge = sets.some((set) => set.length > knobs.unappliedEntryBytes || isPointer(set, 0))
+  writes = { timestamp, keys: isLarge ? undefined : sets.flatMap((set) => keysOf(set, 0).keys) }
   decoded.set(payload, writes)
   return writes
 }

@@ -74,6 +74,9 @@ const operationMs = 20
 const { remotePageEntries, scanResponseBytes, fetchBytes } = defaultKnobs
 const fullPages = { remotePageEntries, scanResponseBytes, fetchBytes }
 
+/** The clients commit too rarely for partitions to share a log by default. */
+const eagerSharing = { sharedLogCommits: 1, sharedLogPauseMicros: 5_000 }
+
 /** Turns off the optional mechanisms, which could hide a planted bug that is not about them. */
 export const plainWishes: Wishes = {
   directory: false,
@@ -137,6 +140,7 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
     knobs: wishes.knobs ?? {
       ...drawClusterKnobs(random.fork('knobs')),
       ...(nodes.delayMicros![1] > 10_000 && fullPages),
+      ...(chance('shared logs', 0.4) && eagerSharing),
     },
   }
 }

@@ -33,6 +33,7 @@ import { repairPlants } from './repair.ts'
 import { resourcePlants } from './resources.ts'
 import { resultPlants } from './results.ts'
 import { scalePlants } from './scale.ts'
+import { sharedLogPlants } from './shared-logs.ts'
 import { sqlPlants } from './sql.ts'
 import { storagePlants } from './storage.ts'
 import { streamPlants } from './stream.ts'
@@ -49,6 +50,7 @@ export const plants: readonly Plant[] = [
   ...leasePlants,
   ...readLeasePlants,
   ...parallelCommitPlants,
+  ...sharedLogPlants,
   ...hotRowPlants,
   ...failoverPlants,
   ...relayPlants,

@@ -113,7 +113,7 @@ export const leasePlants: readonly Plant[] = [
     edits: [
       {
         file: 'replication/partitions/partition-replica.ts',
-        find: "if (this.serving || this.raft.role !== 'leader' || this.window.term(this.applied) !== this.raft.term) return",
+        find: 'if (this.serving || !this.leads) return',
         replace: "if (this.serving || this.raft.role !== 'leader') return",
       },
     ],

@@ -65,7 +65,7 @@ export const longTransactionPlants: readonly Plant[] = [
     'A restarted replica takes forgotten for aborted.',
     /1 partitions, and the partition splits/,
     edit('machine', 'state.recent.raiseMarks(forgotten)', ''),
-    edit('machine', 'recent.raiseMarks(this.#clock.last, 0)', ';'),
+    edit('machine', '>= 0) recent.raiseMarks(this.#clock.last, 0)', '>= 0);'),
     edit('machine', 'state.recent.inherit(from.recent, right.applied)', ''),
   ),
   outcomes(

@@ -8,8 +8,8 @@ export const queryPlants: readonly Plant[] = [
     edits: [
       {
         file: 'transaction/partitions/barrier-gateway.ts',
-        find: 'const { partition, index, at } = response!',
-        replace: 'const { partition, at } = response!, index = 0',
+        find: 'const { partition, index, at, carrierIndex } = response!',
+        replace: 'const { partition, at, carrierIndex } = response!, index = 0',
       },
     ],
     wishes: {},

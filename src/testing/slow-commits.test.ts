@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
 import { DbError } from '../base/index.ts'
+import { transact } from '../transaction/transact.ts'
 import { simCluster } from './index.ts'
 
 test('a commit outlasts write stalls that each end in a gap of the lease', async () => {
@@ -46,3 +48,29 @@ test('a commit validates more cold rows than the block cache holds without readi
   await tx.commit()
   assert.deepEqual(await db.sql`select id from t`, [])
 })
+
+for (const isChanged of [false, true])
+  test(`validation ends although its blocks exceed the cache, ${isChanged ? 'with' : 'without'} a conflict`, async () => {
+    await using cluster = await simCluster({ nodes: 1, seed: 1 })
+    const { engine, store } = cluster.opened(1).opened
+    const keys = Array.from({ length: 8 }, (_, i) => Uint8Array.of(0x7f, 0, 0, 0, i))
+    const write = (key: Uint8Array) =>
+      Promise.all([transact(store, (tx) => tx.put(key, randomBytes(900_000))), cluster.advance('1s')])
+    for (const key of keys) await write(key)
+    const at = store.clock.next()
+    if (isChanged) await write(keys[7])
+    await Promise.all([engine.flush(), cluster.advance('5s')])
+    const get = engine.get.bind(engine)
+    let reads = 0
+    engine.get = (...given) => {
+      if (++reads > 500) throw new DbError('query_canceled', 'the blocks are read again and again')
+      return get(...given)
+    }
+    const checks = { keys: keys.map((key) => ({ key, at })), spans: [], tails: [] }
+    const request = { owner: { node: 1, session: 0 }, transaction: 0, upTo: store.clock.next(), wait: true, checks }
+    const validated = store.leaseholder.validator.validate(request)
+    await Promise.all([
+      isChanged ? assert.rejects(validated, { code: 'serialization_failure' }) : validated,
+      cluster.advance('5s'),
+    ])
+  })

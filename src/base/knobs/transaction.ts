@@ -194,6 +194,7 @@ export const transactionProbes = [
   'stagedIntervalsDisjoint',
   'storedShareInstalled',
   'tableLockLoaded',
+  'validationWaitsForBlock',
   'tableLockRequestRepeated',
   'twoPhaseCommit',
   'uncertainReadRestarts',

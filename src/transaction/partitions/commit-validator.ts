@@ -1,16 +1,27 @@
 /** Commit-time validation at the leaseholder: a transaction's locked rows, read spans and appended keys must be unchanged. */
-import { END, knobs, maxTimestamp, ROW, successor, type Timestamp, WAIT } from '../../base/index.ts'
+import {
+  END,
+  type HybridClock,
+  knobs,
+  maxTimestamp,
+  ROW,
+  type Step,
+  successor,
+  type Timestamp,
+  WAIT,
+} from '../../base/index.ts'
 import { covers } from '../../replication/index.ts'
 import type { Engine, Found, Span } from '../../storage/index.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
 import { forNoKeyUpdate } from '../lock-table.ts'
 import { conflict } from '../transaction.ts'
+import { type ColdCheck, newColdCheck } from './cold-checks.ts'
 import { contention, contestedInsert } from './commit-conflicts.ts'
 import { fenceBytes } from './fence-cache.ts'
-import type { Leases } from './leases.ts'
+import type { LeaseHost, Leases } from './leases.ts'
 import { mayWait, type PendingWrites } from './pending-writes.ts'
 import type { ReadHolds } from './read-holds.ts'
-import type { CommitRequest, ValidateRequest } from './requests.ts'
+import type { CommitRequest, KeyCheck, SpanCheck, ValidateRequest } from './requests.ts'
 import type { RowLocks } from './row-locks.ts'
 
 export class CommitValidator {
@@ -19,10 +30,13 @@ export class CommitValidator {
   readonly #pending: PendingWrites
   readonly #locks: RowLocks
   readonly #holds: ReadHolds
+  readonly #clock: HybridClock
   readonly #found: Found
+  readonly #cold = new WeakMap<KeyCheck | SpanCheck, ColdCheck>()
 
-  constructor(engine: Engine, leases: Leases, pending: PendingWrites, locks: RowLocks, holds: ReadHolds) {
+  constructor({ engine, clock }: LeaseHost, leases: Leases, pending: PendingWrites, locks: RowLocks, holds: ReadHolds) {
     this.#engine = engine
+    this.#clock = clock
     this.#leases = leases
     this.#pending = pending
     this.#locks = locks
@@ -67,10 +81,12 @@ export class CommitValidator {
         if (wait || mayWait(transaction, blocking)) return blocking.ready()
         throw contention()
       }
-      if (!optimistic && checks.keys.length > knobs.manyKeyChecks && this.#isUntouched(key, at, limit)) continue
-      if (this.#engine.get(key, limit, this.#found) === WAIT) return this.#found.ready()
-      if (optimistic ? this.#found.timestamp !== at : keyChanged(this.#engine, key, this.#found, at))
-        throw conflict('a row that it depends on was changed by another transaction')
+      const cold = this.#cold.get(check)
+      if (!optimistic && !cold && checks.keys.length > knobs.manyKeyChecks && this.#isUntouched(key, at, limit))
+        continue
+      const step = this.#keyChanged(check, limit, cold)
+      if (step === WAIT) return this.#load(check, cold)
+      if (step === ROW) throw conflict('a row that it depends on was changed by another transaction')
     }
     for (const span of checks.spans) {
       const blocking = this.#pending.blockingSpan(span, upTo, transaction)
@@ -78,8 +94,9 @@ export class CommitValidator {
         if (wait || mayWait(transaction, blocking)) return blocking.ready()
         throw contention()
       }
-      const step = this.#engine.changed(span, span.at, upTo, this.#found)
-      if (step === WAIT) return this.#found.ready()
+      const cold = this.#cold.get(span)
+      const step = this.#changed(span, span.at, upTo, cold)
+      if (step === WAIT) return this.#load(span, cold)
       if (step === ROW || span.at < this.#engine.collectedBefore)
         throw conflict('rows that it read were changed by another transaction')
     }
@@ -98,22 +115,55 @@ export class CommitValidator {
     })
   }
 
-  /** Looks only at SSTables with versions after `at`. Reading many cold rows instead would restart the check for each block. */
+  /** Looks only at SSTables with versions after `at`. Reading many cold rows instead would restart the validation for each block. */
   #isUntouched(key: Uint8Array, at: Timestamp, upTo: Timestamp): boolean {
     if (at < this.#engine.collectedBefore) return false
     return this.#engine.changed({ start: key, end: successor(key) }, at, upTo, this.#found) === END
   }
 
-  #checkTail(tail: Span & { at: Timestamp }, own: readonly string[], upTo: Timestamp): Promise<void> | undefined {
-    const step = this.#engine.changed(tail, tail.at, upTo, this.#found)
-    if (step === WAIT) return this.#found.ready()
+  /** Returns ROW if the key has changed, END if not, or WAIT. */
+  #keyChanged({ key, at, optimistic }: KeyCheck, upTo: Timestamp, cold: ColdCheck | undefined): Step {
+    if (cold?.passed && cold.passed >= this.#engine.collectedBefore)
+      return this.#changed({ start: key, end: successor(key) }, cold.passed, upTo, cold)
+    const found = cold?.found ?? this.#found
+    if (this.#engine.get(key, upTo, found) === WAIT) return WAIT
+    if (optimistic ? found.timestamp !== at : keyChanged(this.#engine, key, found, at)) return ROW
+    if (cold !== undefined) cold.passed = Math.min(this.#clock.last, upTo)
+    return END
+  }
+
+  #changed(span: Span, after: Timestamp, upTo: Timestamp, cold: ColdCheck | undefined): Step {
+    const step = this.#engine.changed(span, Math.max(after, cold?.passed ?? 0), upTo, cold?.found ?? this.#found)
+    if (step === END && cold !== undefined) cold.passed = Math.min(this.#clock.last, upTo)
+    return step
+  }
+
+  /** Returns the wait for a check's block. A check that had no state of its own first reads again with one. */
+  #load(check: KeyCheck | SpanCheck, cold: ColdCheck | undefined): Promise<void> {
+    if (cold !== undefined) return cold.found.ready()
+    this.#cold.set(check, newColdCheck(this.#engine))
+    return this.#found.ready()
+  }
+
+  #checkTail(tail: SpanCheck, own: readonly string[], upTo: Timestamp): Promise<void> | undefined {
+    const cold = this.#cold.get(tail)
+    // Its keys have waited only if it has changed.
+    const step = cold?.keys.size ? ROW : this.#changed(tail, tail.at, upTo, cold)
+    if (step === WAIT) return this.#load(tail, cold)
     if (step === END) return undefined
     const start = keyText(tail.start, 0, tail.start.length)
     const end = keyText(tail.end!, 0, tail.end!.length)
     for (const text of own) {
       if (text < start || text >= end) continue
-      if (this.#engine.get(textKey(text), upTo, this.#found) === WAIT) return this.#found.ready()
-      if (this.#found.timestamp > tail.at) throw contestedInsert(textKey(text))
+      const key = textKey(text)
+      const coldKey = cold?.keys.get(text)
+      const changed = this.#changed({ start: key, end: successor(key) }, tail.at, upTo, coldKey)
+      if (changed === ROW) throw contestedInsert(key)
+      if (changed === END) continue
+      if (coldKey !== undefined) return coldKey.found.ready()
+      if (cold === undefined) this.#cold.set(tail, newColdCheck(this.#engine))
+      this.#cold.get(tail)!.keys.set(text, newColdCheck(this.#engine))
+      return this.#found.ready()
     }
     return undefined
   }

@@ -53,7 +53,7 @@ export class Leaseholder implements MachineEvents {
     this.locks = new RowLocks(host, this.leases, this.pending, rows)
     this.handover = new LockHandover(host, this.leases, this.pending, this.locks)
     this.holds = new ReadHolds(host)
-    this.validator = new CommitValidator(host.engine, this.leases, this.pending, this.locks, this.holds)
+    this.validator = new CommitValidator(host, this.leases, this.pending, this.locks, this.holds)
     this.large = new LargeCommits(this)
     this.commits = new Commits(this)
     this.catalogLeases = new CatalogLeases(host, this.leases)

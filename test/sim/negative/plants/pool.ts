@@ -115,4 +115,18 @@ export const poolPlants: readonly Plant[] = [
     test: 'src/testing/slow-commits.test.ts',
     guards: /more cold rows/,
   },
+  {
+    name: 'validation-never-ends',
+    breaks: 'A commit whose blocks exceed the cache loads them again and again.',
+    edits: [
+      {
+        file: 'transaction/partitions/commit-validator.ts',
+        find: 'this.#cold.set(check, newColdCheck(this.#engine))',
+        replace: '',
+      },
+    ],
+    wishes: {},
+    test: 'src/testing/slow-commits.test.ts',
+    guards: /exceed the cache, without/,
+  },
 ]

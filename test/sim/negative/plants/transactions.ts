@@ -40,7 +40,7 @@ export const transactionPlants: readonly Plant[] = [
   {
     name: 'optimistic-reads-unchecked',
     breaks: 'an optimistic write commits although its replica lagged',
-    edits: [{ file: validator, find: 'optimistic ? this.#found.timestamp !== at', replace: 'optimistic ? false' }],
+    edits: [{ file: validator, find: 'optimistic ? found.timestamp !== at', replace: 'optimistic ? false' }],
     wishes: { ...spread, faults: ['split', 'slow'], workloads: ['registers'] },
     guards: /^not-linearizable/,
   },

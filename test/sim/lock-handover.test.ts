@@ -47,3 +47,25 @@ for (const moves of [false, true])
     await cluster.advance('1s')
     await assert.rejects(tx.commit(), { sqlstate: '40001' })
   })
+
+test("late news of a gateway's restart releases only the locks of its earlier incarnation", async () => {
+  const { cluster, tx } = await lockedAt(3)
+  await using _ = cluster
+  const { store } = cluster.opened(1).opened
+  const news = []
+  for (const name of ['forgetNode', 'noteRestart']) {
+    const tell = store[name].bind(store)
+    store[name] = (node) => void news.push(() => tell(node))
+  }
+  await cluster.crash(3)
+  await tx.rollback().catch(() => {})
+  await cluster.restart(3)
+  const later = await cluster.connect(3).begin()
+  await later.query('update t set v = 2 where k = 2')
+  await cluster.until(() => news.length > 0)
+  Reflect.deleteProperty(store, 'forgetNode')
+  news.at(-1)()
+  await cluster.advance('100ms')
+  await cluster.connect(2).query('select from t where k = 1 for update nowait')
+  await later.commit()
+})

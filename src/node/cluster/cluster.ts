@@ -503,7 +503,8 @@ class Opening {
     const { io } = this.#options
     this.#membership.onChange((member, previous) => {
       const restarted = previous !== undefined && member.incarnation > previous.incarnation
-      if (restarted || !isPresent(member)) store.forgetNode(member.nodeId)
+      if (!isPresent(member)) store.forgetNode(member.nodeId)
+      else if (restarted) store.noteRestart(member.nodeId)
       // Not at once: it has to hear that it was removed.
       if (member.state === 'left') io.tasks.after(forgetAfterMs, () => transport.forget(member.nodeId))
     })

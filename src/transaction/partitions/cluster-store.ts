@@ -319,6 +319,11 @@ export class ClusterStore extends StoreState implements TransactionStore {
     for (const name of [...this.tableLocks.owners.keys()]) if (name.startsWith(`${node}:`)) this.#abandon(name)
   }
 
+  /** The news of a restart may arrive after the node's new transactions have taken locks, so the node is asked for the ended ones. */
+  noteRestart(node: number): void {
+    this.resolution.background(this.#releaseEnded(node))
+  }
+
   #releaseAbandoned(): void {
     const { locks, commits } = this.leaseholder
     this.resolution.background(
@@ -387,9 +392,9 @@ export class ClusterStore extends StoreState implements TransactionStore {
   }
 
   /** Releases what messages that were lost, or leases that moved, have left locked. */
-  async #releaseEnded(): Promise<void> {
+  async #releaseEnded(only?: number): Promise<void> {
     const names = [...this.leaseholder.locks.byName.keys(), ...this.tableLocks.owners.keys()]
-    const ids = names.map((name) => name.split(':').map(Number))
+    const ids = names.map((name) => name.split(':').map(Number)).filter(([gateway]) => gateway === (only ?? gateway))
     for (const [node, owners] of Map.groupBy(ids, ([gateway]) => gateway)) {
       const out = new ByteWriter(8 * owners.length)
       for (const [, transaction] of owners) out.i64(transaction)

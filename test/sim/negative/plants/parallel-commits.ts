@@ -137,4 +137,9 @@ export const parallelCommitPlants: readonly Plant[] = [
     find: ' && tenure.previousTerm === term',
     replace: '',
   }),
+  locks('restart-drops-new-locks', 'Late news of a restart releases the new locks.', /late news/, {
+    file: 'node/cluster/cluster.ts',
+    find: 'store.noteRestart(member.nodeId)',
+    replace: 'store.forgetNode(member.nodeId)',
+  }),
 ]

@@ -22,6 +22,8 @@ export interface Wishes {
   readonly threads?: number
   readonly skewMs?: number
   readonly initialSplits?: number
+  /** One node begins with all leases, and its partitions attach at their first joint commit. */
+  readonly sharesLogs?: boolean
   /** Replaces all drawn knobs. */
   readonly knobs?: Partial<Knobs>
   /** Only maintenance happens, so no fault explains any error. */
@@ -56,6 +58,7 @@ export interface Plan {
   readonly readLeases: boolean
   /** Splits and lease transfers before the clients start. */
   readonly initialSplits: number
+  readonly initialTransfers: number
   readonly knobs: Partial<Knobs>
 }
 
@@ -85,6 +88,7 @@ export const plainWishes: Wishes = {
   threads: 1,
   skewMs: 0,
   initialSplits: 0,
+  sharesLogs: false,
   knobs: {},
   healthy: false,
   largeBytes: 0,
@@ -128,6 +132,8 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
   const isHealthy = wishes.healthy ?? chance('healthy', 0.2)
   const drawn = faultNames.filter((name) => chance(`fault ${name}`, isCompound(name) ? 0.2 : 0.5))
   const clients = wishes.clients ?? random.fork('clients').between(4, 11)
+  const sharesLogs = wishes.sharesLogs ?? chance('shared logs', 0.3)
+  const initialSplits = wishes.initialSplits ?? (sharesLogs ? 6 : pick('initial splits', [0, 3, 6]))
   return {
     nodes,
     shape,
@@ -136,11 +142,12 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
     clients,
     pauseMs: wishes.pauseMs ?? clients * operationMs,
     readLeases: wishes.readLeases ?? chance('read leases', 0.75),
-    initialSplits: wishes.initialSplits ?? pick('initial splits', [0, 3, 6]),
+    initialSplits,
+    initialTransfers: sharesLogs ? 0 : initialSplits,
     knobs: wishes.knobs ?? {
       ...drawClusterKnobs(random.fork('knobs')),
       ...(nodes.delayMicros![1] > 10_000 && fullPages),
-      ...(chance('shared logs', 0.4) && eagerSharing),
+      ...(sharesLogs && eagerSharing),
     },
   }
 }

@@ -103,9 +103,9 @@ export class Nemesis {
   }
 
   /** Spreads the tables over several partitions and leaseholders. */
-  async spread(splits: number): Promise<void> {
+  async spread(splits: number, transfers: number): Promise<void> {
     for (const change of ['split', 'transfer'] as const) {
-      for (let i = 0; i < splits; i++) {
+      for (let i = 0; i < (change === 'split' ? splits : transfers); i++) {
         await this[change]()
         await this.#nodes.sleep(50)
       }

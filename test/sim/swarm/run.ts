@@ -135,7 +135,7 @@ class Run {
     await nodes.start()
     if (!this.#plan.readLeases) await nodes.nodes[0].client!.script('alter system set lattice.read_leases = off')
     await nodes.nodes[0].client!.script(this.#workloads.map((w) => w.setup).join('\n'))
-    await this.#nemesis.spread(this.#plan.initialSplits)
+    await this.#nemesis.spread(this.#plan.initialSplits, this.#plan.initialTransfers)
     this.#enter('chaos')
     const { nowMicros } = nodes.world
     const over = () => {

@@ -1,11 +1,13 @@
 /** Joint commits: a node that has all shares of a transaction shows its rows, and later entries settle many at once. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { beforeEach, test } from 'node:test'
 import { probeCounts, setKnobs } from '../../src/base/index.ts'
 import { type SimCluster, simCluster } from '../../src/testing/index.ts'
 import { countTrips } from '../sql/gateway/count-trips.ts'
 import { recover } from './operations/quorum-loss.ts'
 import { runScenario } from './operations/scenario.ts'
+
+beforeEach(() => setKnobs({ sharedLogs: false }))
 
 const write = 'update t set v = v + 1 where k in (1, 11)'
 const storeOf = (cluster: SimCluster, node: number) => cluster.opened(node).opened.store
@@ -167,9 +169,8 @@ test('the outcome of a settled commit survives a restart', async () => {
   assert.equal(await outcomeOf(cluster, record), record.timestamp)
 })
 
-test('a commit record ends a joint commit whose lease has moved', async (t) => {
-  setKnobs({ settlementDelayMs: 900 })
-  t.after(() => setKnobs())
+test('a commit record ends a joint commit whose lease has moved', async () => {
+  setKnobs({ sharedLogs: false, settlementDelayMs: 900 })
   await using cluster = await start()
   probeCounts.clear()
   await cluster.connect(1).query(write)

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { type EventEmitter, once } from 'node:events'
 import { test } from 'node:test'
+import { lostLock } from '../../src/transaction/partitions/commit-conflicts.ts'
 import { until } from '../wait.ts'
 import { startGateways } from './two-gateways.ts'
 
@@ -77,6 +78,36 @@ test('an open transaction is replayed, with its savepoints, cursors and statemen
     await crash()
   })
   assert.deepEqual([runs, await value('select sum(n)::int from account')], [1, 8])
+})
+
+test('a COMMIT that has lost a row lock is replayed, or else fails and keeps its session', async (t) => {
+  const { admin, session, value } = await startGateways(
+    t,
+    `${accounts}; create sequence commits;
+    create function lose() returns trigger language plpgsql as $$ begin
+      if nextval('commits') <= current_setting('app.losses')::int then
+        raise serialization_failure using detail = current_setting('app.detail');
+      end if;
+      return null;
+    end $$;
+    create constraint trigger lose after update on account initially deferred for each row execute function lose()`,
+  )
+  const pooled = await session()
+  const run = async (losses: number, { read = balance, detail = lostLock().detail, commit = 'commit' } = {}) => {
+    await admin.query('alter sequence commits restart')
+    await pooled.query(`set app.losses = ${losses}; set app.detail = '${detail}'`)
+    await pooled.query('begin')
+    await pooled.query(read)
+    await pooled.query({ name: 'pay', text: pay })
+    return await pooled.query(commit)
+  }
+  assert.equal((await run(2)).command, 'COMMIT')
+  await assert.rejects(run(3), { code: '40001' })
+  await assert.rejects(run(1, { read: 'select random()' }), { code: '40001' })
+  await assert.rejects(run(1, { detail: 'another conflict' }), { code: '40001' })
+  await assert.rejects(run(1, { commit: 'commit; select 1' }), { code: '40001' })
+  assert.equal((await run(0)).command, 'COMMIT')
+  assert.equal(await value(balance), 2)
 })
 
 test('a replay with another result fails, and commits nothing', async (t) => {

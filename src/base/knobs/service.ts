@@ -197,6 +197,7 @@ export const serviceProbes = [
   'peerStreamSilent',
   'relayIdle',
   'requestResumed',
+  'blockReplayedForLostLock',
   'responseRebuilt',
   'sharedLiveBinding',
 ] as const

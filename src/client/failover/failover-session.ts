@@ -4,7 +4,7 @@
  * It forwards one request at a time and holds its response back until ReadyForQuery, so that a lost node leaves a request
  * either answered or not. It logs the requests of the open block, and reconnects when the next request needs it.
  */
-import { asDbError, type DbError, knobs } from '../../base/index.ts'
+import { asDbError, type DbError, knobs, probe } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import { Backoff, equalJitter, sleep } from '../../io/timers.ts'
@@ -14,6 +14,7 @@ import { bodyOf, writeFrame } from '../../wire/pg-replay/link.ts'
 import { maxReplayBytes, messageReader, Request } from '../../wire/pg-replay/request.ts'
 import { ResponseDigest } from '../../wire/pg-replay/response-digest.ts'
 import { LostState, lossOf, type Rebuilt, Resumption } from '../../wire/pg-replay/resumption.ts'
+import { commitsOnly } from '../../wire/pg-replay/statement-traits.ts'
 import { CannotResume, TransactionLog } from '../../wire/pg-replay/transaction-log.ts'
 import type { MovingSocket, RemoteChannel } from '../connection/remote-channel.ts'
 import { NotificationMerge } from './notification-merge.ts'
@@ -28,6 +29,9 @@ const bufferBytes = 4096
 const idleStatus = 0x49
 const syncMessage = Uint8Array.of(frontend.sync, 0, 0, 0, 4)
 const copyMessages: readonly number[] = [frontend.copyData, frontend.copyDone, frontend.copyFail]
+
+/** See transaction/partitions/commit-conflicts.ts. */
+const lostLockDetail = /row locks was lost/
 
 const seriesOf = (token: string): string => token.split('-')[1]
 
@@ -244,7 +248,9 @@ export class FailoverSession implements MovingSocket {
     writeFrame(this.#held, frame)
     if (type === backend.readyForQuery) return this.#complete(link, request, frame.buffer[frame.start] !== idleStatus)
     if (type === backend.error) {
-      request.isInDoubt = readReport(bodyOf(frame)).sqlstate === '40003'
+      const { sqlstate, error } = readReport(bodyOf(frame))
+      request.isInDoubt = sqlstate === '40003'
+      request.hasLostLock = sqlstate === '40001' && lostLockDetail.test(error.detail ?? '')
       request.isCutCopy ||= this.#isCopying
       this.#isCopying = false
     }
@@ -270,6 +276,8 @@ export class FailoverSession implements MovingSocket {
       return this.#lost(link)
     }
     const response = drain(this.#held)
+    if (request.hasLostLock && this.#isInBlock && !isInBlock)
+      return void this.#whileBusy(this.#replayBlock(link, request, response))
     const isRecorded = isInBlock && (this.#isInBlock || !request.isDelivered)
     if (isInBlock)
       this.#log.add(request, isRecorded ? (request.digest ?? new ResponseDigest()).update(response) : undefined)
@@ -337,6 +345,32 @@ export class FailoverSession implements MovingSocket {
     }
     this.isOutcomeKnown = true
     this.#fail(resumption.failure(cause))
+  }
+
+  /**
+   * Replays a block whose COMMIT has failed because leaders changed too quickly for its row locks to follow. If that is not
+   * possible, the driver gets the error and keeps its session.
+   */
+  async #replayBlock(old: ServerLink, request: Request, failure: Uint8Array): Promise<void> {
+    request.outcome = 'none'
+    request.hasLostLock = false
+    const resumption = new Resumption(request, this.#state, this.#log, true)
+    const { texts, isSingle } = request.contents(this.#state.texts())
+    let link: ServerLink | undefined
+    try {
+      if (isSingle && commitsOnly.test(texts[0]) && resumption.needsConnection) {
+        link = this.#attach(await this.#connect())
+        await resumption.run(link)
+      }
+    } catch {
+      link?.abort()
+    }
+    if (!link?.isOpen) return this.#finish(old, false, failure)
+    probe('blockReplayedForLostLock')
+    this.#state.take(link.takeReports())
+    request.sentParts = request.notices = 0
+    this.#adopt(link)
+    old.abort()
   }
 
   #adopt(link: ServerLink, rebuilt?: Rebuilt): void {

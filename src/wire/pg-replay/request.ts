@@ -43,6 +43,8 @@ export class Request {
   notices = 0
   /** The response has error 40003. */
   isInDoubt = false
+  /** The response has the error of a row lock that was lost in a leader change. */
+  hasLostLock = false
   /** The server has ended its COPY before the last data. */
   isCutCopy = false
 

@@ -7,6 +7,14 @@ const outages = guardedBy('test/sim/relay/outages.test.ts')
 const edit = (file: string, find: string, replace: string): Edit => ({ file: `node/relay/${file}`, find, replace })
 
 export const relayPlants: readonly Plant[] = [
+  {
+    name: 'relay-never-asks',
+    breaks: 'A gateway takes every lost commit for one that did not happen.',
+    edits: [edit('gateway-state.ts', 'await session.service(CommitRecords).resolve(token)', '[][0]')],
+    guards: /^(applied-twice|failed-write-visible): relays/,
+    wishes: { nodes: 3, workloads: ['relays'], faults: ['kill'], clients: 4 },
+    seconds: 10,
+  },
   outages(
     'relay-repeats-commit',
     'A gateway repeats a request that has committed at the borrowed session.',

@@ -83,7 +83,6 @@ export const counted: Readonly<Record<string, readonly [Unit, Scenario]>> = {
   optimisticRuns: ['round trips', { request: 'show' }],
   lockingReads: ['round trips', { request: 'create', clients: 6 }],
   deferredClaims: ['round trips', { request: 'create', clients: 6 }],
-  hotRowUpdates: ['messages', { request: 'counter', clients: 6 }],
   onePhaseChecks: ['bytes', { request: 'show', isSplit: true }],
   parallelCommits: ['messages', { request: 'reply', isSplit: true }],
   earlyInstall: ['messages', { request: 'reply', isSplit: true }],

@@ -22,7 +22,6 @@ export interface Scenario {
 const statement = (text: string): Request => ({ weight: 1, run: async (query) => void (await query(text)) })
 const directed: Record<string, Request> = {
   'remarks by person': statement('select name, count(*) from remark join person p on p.id = author group by 1'),
-  counter: statement("update project set last_number = last_number + 1 where id = md5('j0')::uuid"),
   'all remarks': statement('update remark set body = body'),
   'filtered count': statement("select count(*) from remark where body < '1'"),
 }

@@ -74,7 +74,6 @@ export const lastRelease = {
  */
 export const since = {
   earlyPlacement: 4,
-  hotRowUpdates: 4,
   indexLayouts: 4,
   lockHandover: 4,
   messageRelays: 4,

@@ -47,18 +47,6 @@ export interface WantedScan {
 /** A dry run's read from outside the transaction's store. It resolves to the number of bytes read. */
 export type WantedFetch = () => Promise<number>
 
-/** How to compute a row's next version from its newest one (partitions/hot-rows.ts). Only the SQL layer reads the bytes. */
-export interface RowUpdate {
-  readonly program: Uint8Array
-  /** The gateway needs the version that was written, even if the response is lost. */
-  readonly returnsRow: boolean
-}
-
-export interface PendingUpdate extends RowUpdate {
-  /** After the commit, if `returnsRow`: the version that the leaseholder wrote, unless it is the run's own. */
-  row?: Uint8Array | undefined
-}
-
 /** Collects a transaction's requests. SQL reaches it only through `Transaction.want` and prefetchers. */
 export interface BatchedAccess {
   /** Whether reads may need requests: other nodes lead partitions, and no barrier or read lease has made the statement's reads local. */

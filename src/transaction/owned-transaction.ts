@@ -2,7 +2,6 @@
 
 import type { Step, Timestamp } from '../base/index.ts'
 import type { Span } from '../storage/index.ts'
-import type { PendingUpdate } from './batched-access.ts'
 import type { LockOwner } from './lock-table.ts'
 import type { Isolation, Transaction } from './transaction.ts'
 import type { CheckedTable } from './transaction-image.ts'
@@ -88,8 +87,7 @@ export interface OwnedTransaction extends Transaction {
    * END or WAIT. Throws serialization_failure or DuplicateKey after rolling back. An optimistic run's conflict throws
    * `abandoned` instead, and the transaction stays open.
    * @param reliesOnLocks a lost lock fails the commit even if nothing was written
-   * @param update lets the leaseholder compute an optimistic run's row again if it has changed
    */
-  commit(reliesOnLocks?: boolean, update?: PendingUpdate): Step
+  commit(reliesOnLocks?: boolean): Step
   rollback(): void
 }

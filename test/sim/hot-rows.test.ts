@@ -1,9 +1,12 @@
-/** A contended single-row UPDATE runs at the leaseholder, with the results and errors that it has anywhere else. */
+/** Contended rows at a gateway: autocommit updates, and the locks of the transactions that hold them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client } from '../../src/client/index.ts'
-import { RemoteFailure } from '../../src/cluster/index.ts'
+import { serviceTransaction } from '../../src/cluster/index.ts'
+import { decode, encode } from '../../src/encoding/codec.ts'
 import { type SimCluster, simCluster } from '../../src/testing/index.ts'
+import { retiredUpdateRequest } from '../../src/transaction/partitions/codec.ts'
+import { commitOperation } from '../../src/transaction/partitions/routing.ts'
 import { countTrips } from '../sql/gateway/count-trips.ts'
 
 const gateway = 3
@@ -37,41 +40,8 @@ async function behind(cluster: SimCluster, change: string, values = [1, 1], hold
   return await result
 }
 
-const leaseholder = (cluster: SimCluster) => cluster.opened(1).opened.store.leaseholder
-
-/** Counts the rows that the leaseholder computes. */
-function watch(cluster: SimCluster) {
-  const { hotRows } = leaseholder(cluster)
-  const { run } = hotRows
-  const seen = { rows: 0 }
-  hotRows.run = (...args) => {
-    const row = run!(...args)
-    if (row !== undefined) seen.rows++
-    return row
-  }
-  return seen
-}
-
-test('an update behind another one needs no second request, and returns what it wrote', async () => {
-  await using cluster = await start()
-  const seen = watch(cluster)
-  let rows: unknown
-  const trips = await countTrips(cluster, async () => {
-    const first = cluster.connect(1).query("update t set n = 10, note = 'ten' where k = 1")
-    ;({ rows } = await app.query(add, [2, 1]))
-    await first
-  })
-  assert.deepEqual([rows, seen.rows], [[{ n: 12, k: 1, note: 'ten' }], 1])
-  // The request and its Raft round, after the rest of the first update's round.
-  assert.ok(trips <= 3, `${trips} round trips`)
-  assert.deepEqual(await cluster.connect(2).sql`select n, changed is not null as changed, doc, later from t`, [
-    { n: 12, changed: true, doc: { a: [1] }, later: '1.5' },
-  ])
-})
-
 test('concurrent increments through all nodes each return a number of their own', async () => {
   await using cluster = await start()
-  const seen = watch(cluster)
   const count = async (node: number) => {
     const numbers: number[] = []
     for (let i = 0; i < 50; i++)
@@ -83,7 +53,6 @@ test('concurrent increments through all nodes each return a number of their own'
     numbers,
     Array.from({ length: 150 }, (_, i) => i + 1),
   )
-  assert.ok(seen.rows > 80, `${seen.rows} of 100`)
 })
 
 test('the newest version must match the condition and the constraints', async () => {
@@ -94,55 +63,6 @@ test('the newest version must match the condition and the constraints', async ()
   await assert.rejects(behind(cluster, 'n = 999', [2147483647, 1]), { sqlstate: '22003' })
   assert.deepEqual(await cluster.connect(2).sql`select n from t`, [{ n: 999 }])
 })
-
-for (const [name, change] of [
-  ['a large value', "note = repeat('x', 20000), n = 7"],
-  ['a moved row', 'k = 2'],
-])
-  test(`${name} is left to the gateway`, async () => {
-    await using cluster = await start()
-    const seen = watch(cluster)
-    const { rows } = await behind(cluster, change)
-    assert.deepEqual(rows, change === 'k = 2' ? [] : [{ n: 8, k: 1, note: 'x'.repeat(20000) }])
-    assert.equal(seen.rows, 0)
-  })
-
-for (const [name, ddl, query, rows] of [
-  [
-    'a partial index',
-    'create index on t (note) where n > 5',
-    "select k from t where note = 'one' and n > 5",
-    [{ k: 1 }],
-  ],
-  [
-    'a generated column',
-    'alter table t add twice int generated always as (2 * n) stored',
-    'select twice from t',
-    [{ twice: 12 }],
-  ],
-  [
-    'a trigger',
-    `create function f() returns trigger language plpgsql as $$ begin new.later = new.n; return new; end $$;
-      create trigger f before update on t for each row execute function f()`,
-    'select later from t',
-    [{ later: '6.0' }],
-  ],
-] as const)
-  test(`an update with ${name} runs at the gateway`, async () => {
-    await using cluster = await start(ddl)
-    const seen = watch(cluster)
-    await behind(cluster, 'n = 5')
-    assert.deepEqual(
-      [
-        await cluster
-          .connect(2)
-          .query(query)
-          .then((r) => r.rows),
-        seen.rows,
-      ],
-      [rows, 0],
-    )
-  })
 
 test('a policy is checked on the newest version', async () => {
   await using cluster = await start('alter table t enable row level security; create policy p on t using (n < 5)')
@@ -156,20 +76,24 @@ test('a long wait for the lock obeys lock_timeout', async () => {
   assert.deepEqual((await behind(cluster, 'n = 6', [1, 1], 150)).rows, [{ n: 7, k: 1, note: 'one' }])
 })
 
-test('after a lost response, the update counts once and returns what the leaseholder wrote', async () => {
+test("a released gateway's update commits if its row is unchanged, and otherwise conflicts", async () => {
   await using cluster = await start()
   const { transport } = cluster.opened(gateway).opened.host
   const { request } = transport
-  const seen = watch(cluster)
-  transport.request = async (...args) => {
-    const response = await request.apply(transport, args)
-    if (seen.rows === 0) return response
-    transport.request = request
-    await cluster.connect(2).query('update t set n = n + 100')
-    throw new RemoteFailure('connection_failure', 'the response was lost', true)
+  let updates = 0
+  transport.request = async (node, service, body, ...rest) => {
+    if (service !== serviceTransaction || body[0] !== commitOperation.code)
+      return await request.call(transport, node, service, body, ...rest)
+    const commit = decode(commitOperation.request, body, 1)
+    const fields = encode(retiredUpdateRequest, { commit, update: { returnsRow: true }, started: commit.started })
+    const response = await request.call(transport, node, service, Uint8Array.of(26, ...fields), ...rest)
+    updates++
+    return response
   }
-  assert.deepEqual((await behind(cluster, 'n = 5')).rows, [{ n: 6, k: 1, note: 'one' }])
-  assert.deepEqual([await cluster.connect(2).sql`select n from t`, seen.rows], [[{ n: 106 }], 1])
+  await cluster.advance('1s')
+  for (let n = 1; n <= 3; n++) assert.deepEqual((await app.query(add, [1, 1])).rows, [{ n, k: 1, note: 'one' }])
+  assert.deepEqual((await behind(cluster, 'n = 10')).rows, [{ n: 11, k: 1, note: 'one' }])
+  assert.equal(updates, 4)
 })
 
 const entries = `create table entry (id serial primary key, k int references t, note text unique);

@@ -49,8 +49,6 @@ export const transactionKnobs = {
   pinnedPartitions: threshold(8, 1),
   /** Prefetched locks that may await their release. */
   spareLocks: threshold(32_768, 2),
-  /** How long a hot-row update waits for its lock. It cannot be cancelled meanwhile. */
-  hotRowWaitMs: threshold(100, 1),
   /** Keys of a large commit that a leaseholder validates in one turn. */
   largeCommitSliceKeys: threshold(512, 3),
   /** How long a new leaseholder accepts the row locks of its predecessor. */
@@ -121,8 +119,6 @@ export const transactionKnobs = {
   earlyInstall: fastPath(),
   /** A short autocommit write reads the local replica, and its commit is the only request. */
   optimisticRuns: fastPath(),
-  /** The leaseholder recomputes a contended single-row UPDATE. */
-  hotRowUpdates: fastPath(),
   /** Generated keys are checked at commit instead of locked. */
   deferredClaims: fastPath(),
   /** One request locks and reads the row of an UPDATE by key. */
@@ -167,8 +163,6 @@ export const transactionProbes = [
   'commitRegrouped',
   'earlyInstall',
   'formerLeaderAwaited',
-  'hotRowRecomputed',
-  'hotRowReplyLost',
   'lapsedLeaseOffersLocks',
   'largeCommit',
   'lockingRead',

@@ -2,18 +2,15 @@
  * A worker thread's copy of a client's session. It runs one request at a time. If a request needs the ordering thread, the copy
  * undoes it, and the session goes back there with its open transaction.
  */
+
 import { DbError, END, knobs, leaveWorker, leaveWorkerNow, type Step, type Timestamp } from '../../base/index.ts'
 import type { Io, ThreadCalls } from '../../io/index.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { Savepoint } from '../../transaction/index.ts'
+import type { KeyCheck } from '../../transaction/partitions/requests.ts'
 import { Draws } from '../../transaction/threads/draws.ts'
-import type {
-  OptimisticCommit,
-  OptimisticOutcome,
-  RelayRequest,
-  RelayResponse,
-} from '../../transaction/threads/relay-protocol.ts'
+import type { RelayRequest, RelayResponse } from '../../transaction/threads/relay-protocol.ts'
 import type { Assumption, BorrowedTransaction, SessionLink } from '../../transaction/threads/session-link.ts'
 import { SessionSlot } from '../../transaction/threads/session-slot.ts'
 import type { WorkerStore } from '../../transaction/threads/worker-store.ts'
@@ -329,7 +326,7 @@ export class BorrowedSession implements SessionLink {
     this.#worker.calls.tell('finish', this.#id)
   }
 
-  commitOptimistic(image: TransactionImage, commit: OptimisticCommit): Promise<OptimisticOutcome | undefined> {
-    return this.#worker.calls.call('commitOptimistic', this.#id, image, commit)
+  commitOptimistic(image: TransactionImage, checks: readonly KeyCheck[]): Promise<Timestamp | undefined> {
+    return this.#worker.calls.call('commitOptimistic', this.#id, image, checks)
   }
 }

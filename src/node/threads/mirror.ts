@@ -1,14 +1,11 @@
 /** The ordering thread's copy of a worker's transaction. It holds the row locks and commits. In a cluster it also reads. */
+
 import { DbError, probe, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
-import { abandoned, ClusterTransaction, endWait, type PendingUpdate, textKey } from '../../transaction/index.ts'
+import { abandoned, ClusterTransaction, endWait, textKey } from '../../transaction/index.ts'
+import type { KeyCheck } from '../../transaction/partitions/requests.ts'
 import type { StandaloneTransaction } from '../../transaction/standalone-transaction.ts'
-import type {
-  OptimisticCommit,
-  OptimisticOutcome,
-  RelayRequest,
-  RelayResponse,
-} from '../../transaction/threads/relay-protocol.ts'
+import type { RelayRequest, RelayResponse } from '../../transaction/threads/relay-protocol.ts'
 import { RelayServer } from '../../transaction/threads/relay-server.ts'
 import type { Assumption } from '../../transaction/threads/session-link.ts'
 import type { WorkerSessions } from '../../transaction/threads/worker-sessions.ts'
@@ -113,22 +110,21 @@ export class Mirror {
     })
   }
 
-  commitOptimistic(image: TransactionImage, commit: OptimisticCommit): Promise<OptimisticOutcome | undefined> {
+  commitOptimistic(image: TransactionImage, checks: readonly KeyCheck[]): Promise<Timestamp | undefined> {
     const session = this.#session
     probe('relayedOptimisticCommit')
-    const update: PendingUpdate | undefined = commit.update
     return this.#abortOnError(async () => {
       const tx = this.#tx as ClusterTransaction
       // The table locks stay with the worker, which may run the statement again.
-      tx.adopt(image, commit.checks)
+      tx.adopt(image, checks)
       try {
-        await this.#settle(() => tx.commit(false, update), tx)
+        await this.#settle(() => tx.commit(), tx)
       } catch (error) {
         if (error !== abandoned) throw error
         return void this.discard()
       }
       await this.#settle(() => session.block.commit())
-      return { timestamp: tx.commitTimestamp, row: update?.row && new Uint8Array(update.row) }
+      return tx.commitTimestamp
     })
   }
 

@@ -1,4 +1,5 @@
 /** What a store's ordering thread and its worker threads say to each other. `connection` is the id of a client's socket. */
+
 import { DbError, type MemoryBudget, type Timestamp } from '../../base/index.ts'
 import type { LogFields, SecureSocket, TlsServerOptions } from '../../io/index.ts'
 import type { SlowReport } from '../../operations/diagnostics/slow-query-log.ts'
@@ -7,12 +8,8 @@ import type { SequenceName } from '../../sql/execute/borrowed-counters.ts'
 import type { MovedRows, QueryImage, ReadGrant } from '../../sql/ports/long-work-threads.ts'
 import type { SavedSettings } from '../../sql/session/settings/settings.ts'
 import type { EngineView, SharedCache, Span } from '../../storage/index.ts'
-import type {
-  OptimisticCommit,
-  OptimisticOutcome,
-  RelayRequest,
-  RelayResponse,
-} from '../../transaction/threads/relay-protocol.ts'
+import type { KeyCheck } from '../../transaction/partitions/requests.ts'
+import type { RelayRequest, RelayResponse } from '../../transaction/threads/relay-protocol.ts'
 import type { Assumption } from '../../transaction/threads/session-link.ts'
 import type { TransactionImage } from '../../transaction/transaction-image.ts'
 import type { WorkerStatistics } from './statistics.ts'
@@ -120,8 +117,8 @@ export interface OrderingCalls {
   commitOptimistic(
     connection: number,
     image: TransactionImage,
-    commit: OptimisticCommit,
-  ): Promise<OptimisticOutcome | undefined>
+    checks: readonly KeyCheck[],
+  ): Promise<Timestamp | undefined>
 
   lendCounter(storage: number, sequence?: SequenceName): SharedArrayBuffer | undefined
 }

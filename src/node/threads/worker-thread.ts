@@ -93,7 +93,7 @@ export class WorkerThread {
       post: (id, request) => sessionOf(id)?.mirror.post(request),
       interrupt: (id) => sessionOf(id)?.mirror.interrupt(),
       finish: (id) => sessionOf(id)?.mirror.finish(),
-      commitOptimistic: (id, image, commit) => sessionOf(id)!.mirror.commitOptimistic(image, commit),
+      commitOptimistic: (id, image, checks) => sessionOf(id)!.mirror.commitOptimistic(image, checks),
       lendCounter(storage, name) {
         if (name === undefined) return database.sequences.lendRowIds(storage)
         const sequence = database.catalog(name.database).relation(name.oid)

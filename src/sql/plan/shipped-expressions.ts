@@ -81,14 +81,10 @@ export interface RowWork {
   readonly tests: readonly Expr[]
   /** A scan returns partial aggregates in place of rows. */
   readonly gather?: { readonly keys: readonly Expr[]; readonly calls: readonly Aggregate[] } | undefined
-  readonly assignments?: readonly (readonly [column: number, value: Expr])[]
 }
 
 /** Returns the largest subexpressions for which `evaluator` has code. */
-export function gatewayValues(
-  { tests, gather, assignments = [] }: RowWork,
-  evaluator: (e: Expr) => Eval | undefined,
-): Map<Expr, Eval> {
+export function gatewayValues({ tests, gather }: RowWork, evaluator: (e: Expr) => Eval | undefined): Map<Expr, Eval> {
   const values = new Map<Expr, Eval>()
   const visit = (e: Expr): void => {
     const value = evaluator(e)
@@ -96,6 +92,5 @@ export function gatewayValues(
     else values.set(e, value)
   }
   for (const e of tests.concat(gather?.keys ?? [], gather?.calls ?? [])) visit(e)
-  for (const [, e] of assignments) visit(e)
   return values
 }

@@ -21,7 +21,7 @@ import {
 } from '../../base/index.ts'
 import { uncertaintyMicros } from '../../replication/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
-import { abandoned, type PendingUpdate } from '../batched-access.ts'
+import { abandoned } from '../batched-access.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
 import { type LockOwner, rowExclusive } from '../lock-table.ts'
 import type { Intent, OwnedTransaction, Savepoint } from '../owned-transaction.ts'
@@ -428,8 +428,8 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     this.forgetRequests()
   }
 
-  commit(reliesOnLocks = false, update?: PendingUpdate): Step {
-    if (this.run.mode === 'optimistic' && !this.ended) return this.#commitOptimistic(update)
+  commit(reliesOnLocks = false): Step {
+    if (this.run.mode === 'optimistic' && !this.ended) return this.#commitOptimistic()
     try {
       if (!this.ended && this.beforeCommit?.() === WAIT) return WAIT
       this.beforeCommit = undefined
@@ -449,13 +449,11 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     await this.locks.leases.whileHeld(() => confirmLocks(store, this.ownerId, this.rowLocks, this.locks.nodes))
   }
 
-  #commitOptimistic(update?: PendingUpdate): Step {
+  #commitOptimistic(): Step {
     // Without a write nothing would validate the reads.
     if (this.overlay.empty || this.overlay.spilled || this.overlay.bytes > this.store.largeBytes) throw abandoned
     try {
-      return this.#commit(
-        this.store.versionGate.allows(since.hotRowUpdates) && knobs.hotRowUpdates ? update : undefined,
-      )
+      return this.#commit()
     } catch (error) {
       this.state = 'active'
       if (!(error instanceof DbError) || error.code !== 'serialization_failure') throw error
@@ -466,12 +464,12 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     }
   }
 
-  #commit(update?: PendingUpdate): Step {
+  #commit(): Step {
     if (this.state === 'committed') return END
     assert(this.state !== 'aborted', 'an aborted transaction cannot commit')
     if (!this.overlay.empty) {
       this.state = 'committing'
-      const got = this.pending.get('commit', () => this.#commitAll(update), 'commit')
+      const got = this.pending.get('commit', () => this.#commitAll(), 'commit')
       if (got === undefined) return WAIT
       this.commitTimestamp = got.value
     }
@@ -480,7 +478,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     return END
   }
 
-  async #commitAll(update: PendingUpdate | undefined): Promise<Timestamp> {
+  async #commitAll(): Promise<Timestamp> {
     const { store, current } = this
     const optimistic = this.access()?.checks() ?? []
     for (const { key } of optimistic) this.locks.noteLeaderOf(key)
@@ -496,7 +494,6 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
           overlay: this.overlay,
           locks: this.rowLocks,
           lockNodes: this.#locks?.nodes,
-          update,
           checks: { keys: [...this.#fences.values(), ...optimistic], spans, tails },
         })
       try {

@@ -24,7 +24,6 @@ import {
   varint,
 } from '../../encoding/codec.ts'
 import type { Span } from '../../storage/index.ts'
-import type { RowUpdate } from '../batched-access.ts'
 import type {
   BatchAnswer,
   BatchRequest,
@@ -52,8 +51,6 @@ import type {
   StageRequest,
   StageShare,
   UnlockRequest,
-  UpdateRequest,
-  UpdateResponse,
   ValidateRequest,
   Validity,
 } from './requests.ts'
@@ -213,9 +210,10 @@ export const stageRequest = struct<StageRequest>({
 export const probeRequest = struct<ProbeRequest>({ transaction: i64, key: block, above: i64 })
 export const validity = struct<Validity>({ timestamp: i64, validTo: i64 })
 export const handoverRequest = struct<HandoverRequest>({ partition: u32, term: i64, key: block, locks: block })
-export const updateRequest = struct<UpdateRequest>({
+/** The commit of 486debbc that brings a program to compute a changed row again. The response has that row, or none. */
+export const retiredUpdateRequest = struct({
   commit: struct<Omit<CommitRequest, 'started'>>(commitFields),
-  update: struct<RowUpdate & { values?: undefined }>({ program: block, values: retiredBlock, returnsRow: flag }),
+  update: struct({ program: retiredBlock, values: retiredBlock, returnsRow: flag }),
   started,
 })
-export const updateResponse = struct<UpdateResponse>({ timestamp: i64, row: optionalBlock })
+export const retiredUpdateResponse = struct({ timestamp: i64, row: retiredBlock })

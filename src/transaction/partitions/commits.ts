@@ -49,11 +49,11 @@ export class Commits {
   }
 
   /** Commits a transaction that writes one partition: one Raft round. */
-  async commit(request: CommitRequest, gateway = this.#at.leases.origin): Promise<Timestamp> {
+  async commit(request: CommitRequest): Promise<Timestamp> {
     const { payload, transaction, owner } = request
     if (isPointer(payload, writeHeader)) return await this.#at.large.commit(request)
     const { keys, first } = keysOf(payload, writeHeader)
-    this.#at.host.replicaFor(first)?.load.noteCommit(gateway, keys)
+    this.#at.host.replicaFor(first)?.load.noteCommit(this.#at.leases.origin, keys)
     // It has no prepare that others could wait for, so its own waits cannot deadlock. An optimistic run gives way instead.
     const isAlone = !request.checks.keys.some((check) => check.optimistic)
     for (;;) {

@@ -16,7 +16,6 @@
 import { assert, DbError, knobs, maxTimestamp, probe, since, type Timestamp } from '../../base/index.ts'
 import { Backoff, equalJitter, sleep } from '../../io/index.ts'
 import type { Span } from '../../storage/index.ts'
-import type { PendingUpdate } from '../batched-access.ts'
 import type { LockSet } from '../buffer/lock-set.ts'
 import type { Overlay } from '../buffer/overlay.ts'
 import { storageEnd } from '../transaction.ts'
@@ -25,18 +24,11 @@ import { isContention } from './commit-conflicts.ts'
 import { findRoutes } from './commit-routes.ts'
 import { encodeWrite } from './entry.ts'
 import { isCachedFence } from './fence-cache.ts'
-import { OutcomeUnknown, Regroup } from './misrouted.ts'
+import { Regroup } from './misrouted.ts'
 import { commitInParallel, groupByLeader } from './parallel-commit.ts'
 import type { Checks, OwnerId, SpanCheck } from './requests.ts'
 import { isUnknown } from './resolution.ts'
-import {
-  commitOperation,
-  prepareOperation,
-  readOperation,
-  revokeFenceOperation,
-  updateOperation,
-  validateOperation,
-} from './routing.ts'
+import { commitOperation, prepareOperation, revokeFenceOperation, validateOperation } from './routing.ts'
 import { type Share, Shares } from './shares.ts'
 import { lockCheck, validateLocks } from './validate-locks.ts'
 
@@ -47,8 +39,6 @@ export interface Commitment {
   readonly checks: Checks
   /** Nodes that may hold its locks. One that releases them with the commit is removed. */
   readonly lockNodes: Set<number> | undefined
-  /** Of an optimistic run that updates a hot row. */
-  readonly update: PendingUpdate | undefined
 }
 
 /** One attempt to commit, under its own transaction id. */
@@ -70,7 +60,7 @@ const maxContentions = 1_000
 
 /** The commit timestamp. Raises serialization_failure, statement_completion_unknown, connection_failure. */
 export async function commitAcross(store: ClusterStore, commitment: Commitment): Promise<Timestamp> {
-  const { owner, overlay, locks, checks, lockNodes, update } = commitment
+  const { owner, overlay, locks, checks, lockNodes } = commitment
   const manyLocks = locks.size * lockCheckBytes > store.largeBytes
   let backoff: Backoff | undefined
   for (let attempt = 0, contentions = 0; ; attempt++) {
@@ -91,7 +81,6 @@ export async function commitAcross(store: ClusterStore, commitment: Commitment):
         locks,
         checks,
         lockNodes,
-        update,
         store,
         transaction,
         started: store.clock.next(),
@@ -179,42 +168,21 @@ function isOnePhase({ store, first }: Attempt, [written, ...others]: readonly Sh
 }
 
 async function commitOne(attempt: Attempt, shares: readonly Share[]): Promise<Timestamp> {
-  const { store, owner, transaction, started, update } = attempt
+  const { store, owner, transaction, started } = attempt
   const [{ key, writes, chunks, tails }] = shares
   const keys = shares.length === 1 ? shares[0].keys : shares.flatMap((share) => share.keys)
   const spans = shares.length === 1 ? shares[0].spans : shares.flatMap((share) => share.spans)
   const request = { owner, transaction, started, payload: encodeWrite(writes!), checks: { keys, spans, tails } }
   const released = (node: number): unknown => chunks === 0 && attempt.lockNodes?.delete(node)
   try {
-    if (update === undefined) return await store.routing.ask(commitOperation, key, request, undefined, released)
-    const response = await store.routing.ask(
-      updateOperation,
-      key,
-      { commit: request, update, started },
-      undefined,
-      released,
-    )
-    update.row = response.row
-    return response.timestamp
+    return await store.routing.ask(commitOperation, key, request, undefined, released)
   } catch (error) {
     if (!isUnknown(error)) {
       if (chunks > 0) store.resolution.abort(transaction, shares)
       throw error
     }
   }
-  const timestamp = await store.resolution.settle(transaction, key, started)
-  if (timestamp > 0 && update !== undefined) probe('hotRowReplyLost')
-  if (timestamp > 0 && update?.returnsRow) update.row = await versionAt(store, key, timestamp)
-  return timestamp
-}
-
-/** Reads what a committed transaction wrote. No error may make its client believe that it had no effect. */
-async function versionAt(store: ClusterStore, key: Uint8Array, at: Timestamp): Promise<Uint8Array | undefined> {
-  try {
-    return (await store.routing.ask(readOperation, key, { key, at, uncertainTo: at, chosenBy: store.nodeId })).value
-  } catch (error) {
-    throw error instanceof DbError ? new OutcomeUnknown() : error
-  }
+  return await store.resolution.settle(transaction, key, started)
 }
 
 async function commitSeveral(

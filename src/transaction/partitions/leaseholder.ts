@@ -8,7 +8,6 @@ import { CatalogLeases } from './catalog-leases.ts'
 import { CommitValidator } from './commit-validator.ts'
 import { Commits } from './commits.ts'
 import { type Distance, type FollowerHost, FollowerReads } from './follower-reads.ts'
-import { HotRows } from './hot-rows.ts'
 import { LargeCommits } from './large-commits.ts'
 import { LeasedReads } from './leased-reads.ts'
 import { LeasedSpans } from './leased-spans.ts'
@@ -34,7 +33,6 @@ export class Leaseholder implements MachineEvents {
   readonly holds: ReadHolds
   readonly staging: Staging = new Staging(this)
   readonly settlement: Settlement = new Settlement(this)
-  readonly hotRows: HotRows = new HotRows(this)
   readonly validator: CommitValidator
   readonly large: LargeCommits
   readonly commits: Commits

@@ -6,7 +6,6 @@
  */
 import { DbError, type Timestamp } from '../../base/index.ts'
 import type { Span } from '../../storage/index.ts'
-import type { RowUpdate } from '../batched-access.ts'
 import type { KeyCheck, Version } from '../read-set.ts'
 
 /** A session of a gateway, as lock owners are known to other nodes. */
@@ -159,18 +158,6 @@ export interface CommitRequest extends AttemptId {
   /** A write entry (entry.ts) that lacks generation and timestamp. It is the leaseholder's from now on. */
   readonly payload: Uint8Array
   readonly checks: Checks
-}
-
-export interface UpdateRequest {
-  readonly commit: CommitRequest
-  readonly update: RowUpdate
-  readonly started: AttemptId['started']
-}
-
-export interface UpdateResponse {
-  readonly timestamp: Timestamp
-  /** The version that was written, unless it is the gateway's own. */
-  readonly row: Uint8Array | undefined
 }
 
 export interface PrepareRequest extends AttemptId {

@@ -33,11 +33,11 @@ import {
   resolveRequest,
   retakeRequest,
   retakeResponse,
+  retiredUpdateRequest,
+  retiredUpdateResponse,
   span,
   stageRequest,
   unlockRequest,
-  updateRequest,
-  updateResponse,
   validateRequest,
   validity,
 } from './codec.ts'
@@ -118,7 +118,11 @@ export const barrierOperation = operation(22, barrierRequest, barrierResponse, s
 export const stageOperation = operation(23, stageRequest, validity, (at, r) => at.commits.stage(r), false)
 export const probeOperation = operation(24, probeRequest, validity, (at, r) => at.staging.probe(r))
 export const handoverOperation = operation(25, handoverRequest, nothing, (at, r) => at.handover.accept(r))
-export const updateOperation = operation(26, updateRequest, updateResponse, (at, r) => at.hotRows.update(r), false)
+// A changed row is an ordinary conflict, after which the gateway locks it.
+operation(26, retiredUpdateRequest, retiredUpdateResponse, async (at, { commit, started }) => ({
+  timestamp: await at.commits.commit({ ...commit, started }),
+  row: undefined,
+}))
 export const unlockOperation = operation(28, unlockRequest, flag, (at, r) => at.locks.unlock(r))
 export const clockOperation = operation(29, maybe(block), clockReading, (at, key) => at.leasedSpans.read(key))
 export const retakeOperation = operation(30, retakeRequest, retakeResponse, (at, r) => at.handover.retake(r))

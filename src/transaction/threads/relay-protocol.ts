@@ -1,8 +1,6 @@
 /** The calls that a transaction on a cluster node's worker thread relays to its mirror. Keys travel as `keyText`. */
 import type { Step, Timestamp } from '../../base/index.ts'
 import type { Span } from '../../storage/index.ts'
-import type { RowUpdate } from '../batched-access.ts'
-import type { KeyCheck } from '../partitions/requests.ts'
 import type { Isolation, LockPolicy } from '../transaction.ts'
 
 export interface RelayedScan {
@@ -71,15 +69,4 @@ export interface RelayResponse {
   readonly bytes: number
   readonly assumed: boolean
   readonly mispredicted: boolean
-}
-
-export interface OptimisticCommit {
-  readonly checks: readonly KeyCheck[]
-  readonly update: RowUpdate | undefined
-}
-
-export interface OptimisticOutcome {
-  readonly timestamp: Timestamp
-  /** See `PendingUpdate`. */
-  readonly row: Uint8Array | undefined
 }

@@ -16,7 +16,7 @@ import {
   WAIT,
 } from '../../base/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
-import { abandoned, type PendingUpdate } from '../batched-access.ts'
+import { abandoned } from '../batched-access.ts'
 import { keyText } from '../buffer/key-text.ts'
 import type { LockOwner } from '../lock-table.ts'
 import type { Intent, Savepoint } from '../owned-transaction.ts'
@@ -293,10 +293,10 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     return { ...this.image(this.snapshot, reads ?? []), fences: [...this.#fences], checkedTables: this.checkedTables }
   }
 
-  commit(_?: boolean, update?: PendingUpdate): Step {
+  commit(): Step {
     const step = this.#commitInFlight()
     if (step !== undefined) return step
-    if (this.run.mode === 'optimistic') return this.#commitOptimistic(update)
+    if (this.run.mode === 'optimistic') return this.#commitOptimistic()
     if (this.overlay.empty && this.lockCount === 0) {
       if (this.isMirrored) this.#link.finish()
       this.finish('committed')
@@ -305,16 +305,9 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     return this.#awaitCommit(this.#link.commit(this.#image(), []))
   }
 
-  #commitOptimistic(update: PendingUpdate | undefined): Step {
+  #commitOptimistic(): Step {
     if (this.overlay.empty) throw abandoned
-    const checks = this.optimistic?.checks() ?? []
-    const outcome = this.#link.commitOptimistic(this.#image(), { checks, update })
-    return this.#awaitCommit(
-      outcome.then((committed) => {
-        if (update !== undefined) update.row = committed?.row
-        return committed?.timestamp
-      }),
-    )
+    return this.#awaitCommit(this.#link.commitOptimistic(this.#image(), this.optimistic?.checks() ?? []))
   }
 
   /** Returns undefined if no commit has been sent. */

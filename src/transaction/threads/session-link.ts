@@ -1,9 +1,11 @@
 /** The interfaces between a session on a worker thread and its transaction. */
+
 import type { Timestamp } from '../../base/index.ts'
 import type { OwnedTransaction } from '../owned-transaction.ts'
+import type { KeyCheck } from '../partitions/requests.ts'
 import type { TransactionImage } from '../transaction-image.ts'
 import type { Counter, Draws } from './draws.ts'
-import type { OptimisticCommit, OptimisticOutcome, RelayRequest, RelayResponse } from './relay-protocol.ts'
+import type { RelayRequest, RelayResponse } from './relay-protocol.ts'
 import type { SessionSlot } from './session-slot.ts'
 
 /** A row lock to take, or with mode -1 none, and a timestamp after which the key must not have changed. */
@@ -37,7 +39,7 @@ export interface SessionLink {
   /** Commits a transaction that has neither writes nor row locks. */
   finish(): void
   /** Resolves to undefined after a conflict. The ordering thread has then forgotten the transaction. */
-  commitOptimistic(image: TransactionImage, commit: OptimisticCommit): Promise<OptimisticOutcome | undefined>
+  commitOptimistic(image: TransactionImage, checks: readonly KeyCheck[]): Promise<Timestamp | undefined>
 }
 
 /** A client's transaction on a worker thread. */

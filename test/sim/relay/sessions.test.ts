@@ -40,6 +40,17 @@ test('contended transactions follow the lease, and other sessions stay at their 
   assert.equal(await site.admin('select sum(n)::int from account'), 6 * 120)
 })
 
+for (const relayedSessions of [true, false])
+  test(`contended autocommit updates are ${relayedSessions ? '' : 'not '}relayed with the switch ${relayedSessions ? 'on' : 'off'}`, async () => {
+    setKnobs({ relayedSessions })
+    await using site = await Site.start()
+    const drivers: Driver[] = []
+    for (const node of [1, 1, 2, 3, 3]) drivers.push(await site.connect(node))
+    await repeat(site, drivers, 80, () => [payment(0)[1]])
+    assert.equal(drivers.filter(({ isRelayed }) => isRelayed).length, relayedSessions ? 4 : 0)
+    assert.equal(await site.admin('select n from account where id = 0'), 400)
+  })
+
 test('a relayed TPC-B transaction costs one message each way for each request, and no other request', async (t) => {
   await using site = await Site.start()
   const driver = await site.relayed()

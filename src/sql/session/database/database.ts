@@ -213,7 +213,6 @@ export class Database implements SqlDatabase {
       sync.copy = this.#copy
       this.fenceOf = (table) => sync.fenceOf(table)
       options.cluster!.store.leaseholder.reads.compileProgram = (bytes) => programs.compile(bytes)
-      options.cluster!.store.leaseholder.hotRows.run = (update, key, row) => programs.update(update, key, row)
     }
     this.jobs = new JobRunner(options.io, options.store, options.cluster)
     this.parses = new ParseQueue(options.io)

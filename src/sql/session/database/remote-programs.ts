@@ -1,23 +1,20 @@
 /**
- * Runs programs over single rows: the filters and partial aggregates of scans, and the updates of hot rows. An error is
- * never raised here. A scan returns the row and an update declines, so that the gateway decides whether the error counts.
+ * Runs the filters and partial aggregates of scans. An error is never raised here. The scan returns the row, so that the gateway
+ * decides whether the error counts.
  */
 
 import { DbError } from '../../../base/index.ts'
 import { hasOutOfLine, OutOfLine } from '../../../encoding/index.ts'
-import type { RowGatherer, RowProgram, RowUpdate } from '../../../transaction/index.ts'
+import type { RowGatherer, RowProgram } from '../../../transaction/index.ts'
 import { ParameterTypes } from '../../bind/context.ts'
 import { relationEntry } from '../../bind/from.ts'
 import { emptyQuery } from '../../bind/select.ts'
 import { type Eval, Execution } from '../../execute/execution.ts'
-import { RowEncoder } from '../../execute/modify/row-encoder.ts'
-import type { RowWriter } from '../../execute/modify/row-writer.ts'
 import { type AggregateCall, keyPart } from '../../execute/operators/aggregate.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
 import type { TableAccess } from '../../execute/tables.ts'
 import { planCall } from '../../plan/clauses/aggregate-plan.ts'
 import { compile, typeOf } from '../../plan/expressions/compile.ts'
-import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { ProgramCode } from '../../plan/program.ts'
 import type { Gathering } from '../../plan/remote-program.ts'
 import { PlanScope } from '../../plan/scope.ts'
@@ -39,41 +36,30 @@ export class RemotePrograms {
 
   /** Returns a scan's program, or undefined if this node cannot run it. */
   compile(bytes: Uint8Array): RowProgram | undefined {
-    return this.#run(bytes, (program, x) => program.scan!(x))
-  }
-
-  /** Returns a row's next version, or undefined if it no longer matches or this node cannot compute it. */
-  update(update: RowUpdate, key: Uint8Array, row: Uint8Array): Uint8Array | undefined {
-    return hasOutOfLine(row, 0) ? undefined : this.#run(update.program, (program, x) => program.update!(x, key, row))
-  }
-
-  readonly #compile = (code: ProgramCode<RowWork>): Compiled => compileRows(this.#sessions.of(code.database), code)
-
-  #run<T>(bytes: Uint8Array, run: (program: Compiled, x: Execution) => T): T | undefined {
     const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()
     try {
       const program = this.#database.programs.load(text, this.#compile)
-      return program && run(program, program.start(text))
+      return program?.scan(program.start(text))
     } catch (error) {
       if (error instanceof DbError) return undefined
       throw error
     }
   }
+
+  readonly #compile = (code: ProgramCode<RowWork>): Compiled => compileRows(this.#sessions.of(code.database), code)
 }
 
 interface Compiled {
   /** Returns an execution with the values of a program's text. Several may be in use at once. */
   start(text: string): Execution
-  scan?(x: Execution): RowProgram
-  update?(x: Execution, key: Uint8Array, row: Uint8Array): Uint8Array | undefined
+  scan(x: Execution): RowProgram
 }
 
 function compileRows(session: WorkerContext, { tables, types, body }: ProgramCode<RowWork>): Compiled {
   const builder = session.planBuilder(session.bindContext('', new ParameterTypes([...types])))
   const access = builder.tableAccess(tables[0][0])
-  const writing = body.assignments && standaloneWriter(builder, access.descriptor)
   const entries = new Array(body.entry + 1).fill(relationEntry(access.descriptor, undefined))
-  const scope = writing?.scope ?? new PlanScope(builder, { ...emptyQuery(), entries }, undefined)
+  const scope = new PlanScope(builder, { ...emptyQuery(), entries }, undefined)
   const tests = body.tests.map((test) => compile(scope, test).eval)
   const plain = plainContext(session.types)
   // Immutable functions need no open transaction.
@@ -89,29 +75,7 @@ function compileRows(session: WorkerContext, { tables, types, body }: ProgramCod
     for (const reset of builder.resets) reset(x)
     return x
   }
-  if (writing) return { start, update: compileUpdate(scope, writing.writer, tests, body) }
   return { start, scan: compileScan(scope, access, tests, body) }
-}
-
-function compileUpdate(scope: PlanScope, writer: RowWriter, tests: Eval[], work: RowWork): Compiled['update'] {
-  const evals = work.assignments!.map(([column, value]) => ({ column, value: compile(scope, value).eval }))
-  const { access } = writer.options
-  const { columns } = access.descriptor
-  const decoder = RowDecoder.into(
-    access,
-    new Map(columns.flatMap((c) => (c.dropped ? [] : [[c.number, c.number - 1]]))),
-  )
-  const encoder = new RowEncoder(access, 2)
-  return (x, key, row) => {
-    const next: Value[] = columns.map(() => null)
-    decoder.decode(next, row, new DataView(row.buffer, row.byteOffset, row.length), 0)
-    writer.load(x, next)
-    for (const test of tests) if (test(x) !== true) return undefined
-    for (const { column, value } of evals) next[column - 1] = value(x)
-    writer.complete(x, next)
-    encoder.encode(x, next, key.length)
-    return hasOutOfLine(encoder.bytes, 0) ? undefined : new Uint8Array(encoder.bytes.subarray(0, encoder.length))
-  }
 }
 
 function compileScan(scope: PlanScope, access: TableAccess, tests: Eval[], work: RowWork): Compiled['scan'] {

@@ -293,7 +293,7 @@ export class QueryPortal implements Portal {
       this.#state = 'validating'
     }
     if (this.#state === 'validating') {
-      if (this.#optimistic && commitOptimistically(session, this.#plan!, this.#x!, this.#kept) === WAIT) return WAIT
+      if (this.#optimistic && commitOptimistically(session, this.#plan!) === WAIT) return WAIT
       this.#endOptimism()
       this.#finish()
       this.#state = this.#kept === undefined ? 'committing' : 'delivering'

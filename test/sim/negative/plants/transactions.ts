@@ -175,8 +175,8 @@ export const transactionPlants: readonly Plant[] = [
     edits: [
       {
         file: coordinator,
-        find: 'timestamp = await store.resolution.settle(transaction, key, started)\n',
-        replace: 'timestamp = 0\n',
+        find: 'return await store.resolution.settle(transaction, key, started)\n',
+        replace: 'return 0\n',
       },
     ],
     wishes: { nodes: 3, faults: ['isolate', 'crash', 'slow'], workloads: ['bank', 'orders', 'registers'], pauseMs: 40 },

@@ -9,12 +9,13 @@ type Replica = [id: number, start: number, end: number | undefined, generation: 
 const key = (storage: number): Uint8Array => Uint8Array.of(0, 0, 0, storage)
 
 /** Returns each range as "start: survivor/partition". */
-function choose(survivors: Record<string, Replica[]>): string[] {
+function choose(survivors: Record<string, Replica[]>, attached: readonly string[] = []): string[] {
   const all = Object.entries(survivors).map(([directory, held]) => {
     const replicas = held.map(([id, start, end, generation, term, applied]) => ({
       partition: { id, start: key(start), end: end && key(end), generation },
       window: { term: () => term },
       applied,
+      state: { attachment: id === 2 && attached.includes(directory) ? { carrier: 1, index: 10 } : undefined },
     }))
     return { directory, replicas } as unknown as Survivor
   })
@@ -48,4 +49,14 @@ test('ranges without a replica are reported', () => {
     }),
     ['1: a/1', '3: lost', '5: a/3', '8: lost'],
   )
+})
+
+test('an attached partition comes from the survivor of its carrier', () => {
+  const a: Replica[] = [[1, 1, 5, 2, 6, 30], right]
+  const b: Replica[] = [
+    [1, 1, 5, 2, 6, 21],
+    [2, 5, undefined, 2, 7, 11],
+  ]
+  assert.deepEqual(choose({ a, b }, ['a', 'b']), ['1: a/1', '5: a/2'])
+  assert.deepEqual(choose({ a, b }, ['a']), ['1: a/1', '5: b/2'])
 })

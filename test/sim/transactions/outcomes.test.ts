@@ -32,7 +32,8 @@ const meanwhile = {
       await Promise.race([cluster.splitAt('account'), cluster.advance('2s')])
       await restartOthers(cluster)
     },
-    '40003',
+    // The right side has forgotten the commit, but the left side's log has it.
+    'ok',
   ],
 }
 

@@ -61,7 +61,7 @@ export const lastRelease = {
   commit: '486debbc',
   clusterVersion: 4,
   /** Where its VERSIONS file differs from this release's. */
-  diskFormats: { indexEntries: 2, catalog: 4, job: 2, partitionLog: 4, subscription: 1 } as Readonly<
+  diskFormats: { indexEntries: 2, catalog: 4, job: 2, partitionLog: 4, partitionState: 4, subscription: 1 } as Readonly<
     Record<string, number>
   >,
   unknownFormats: ['commitRecord'],

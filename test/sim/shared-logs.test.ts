@@ -235,6 +235,13 @@ test('a node that is down ends the sharing, and catches up later', async () => {
   assert.deepEqual(await valuesStoredAt(cluster, 3), [2, 2, 2])
 })
 
+test('a write that needs a detach fails once the node has stopped sharing', async () => {
+  await using cluster = await start()
+  const { sharedLogs } = storeOf(cluster, 1).host
+  await sharedLogs.task.stop()
+  await assert.rejects(sharedLogs.useOwnLogs(replicasAt(cluster, 1)), { code: 'admin_shutdown' })
+})
+
 test('a carrier releases a partition that has failed to attach', async () => {
   await using cluster = await start()
   const [carrier, ...others] = replicasAt(cluster, 1)

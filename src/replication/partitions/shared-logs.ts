@@ -174,6 +174,8 @@ export class SharedLogs {
 
   async #wait(work: Promise<unknown>): Promise<void> {
     await waitAtMost(this.#host.io.tasks, recheckMs, work)
+    // No partition detaches any more, so the writer would ask again for ever.
+    if (this.task.stopped) throw new DbError('admin_shutdown', 'the node is stopping')
   }
 
   #usageOf(replica: PartitionReplica): Usage {

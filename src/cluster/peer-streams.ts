@@ -23,7 +23,7 @@ const tickMs = 500
 const silentTicks = 6
 const noBytes = new Uint8Array(0)
 
-/** `pause` stops the sender, whose window of bytes may still arrive. */
+/** `pause` stops the sender, whose window of bytes and one more piece may still arrive. */
 export class PeerStream implements Socket {
   readonly remoteAddress = ''
   readonly peer: NodeId
@@ -130,8 +130,9 @@ export class PeerStream implements Socket {
     this.#sentAtTick = this.#sent
   }
 
+  /** The last piece may exceed the window, so that a short write arrives whole or not at all. */
   get #room(): number {
-    return Math.min(maxPieceBytes, knobs.peerStreamWindowBytes - this.#inFlight)
+    return this.#inFlight < knobs.peerStreamWindowBytes ? maxPieceBytes : 0
   }
 
   /** Returns whether all of it has left. */

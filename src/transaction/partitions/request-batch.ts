@@ -1,6 +1,6 @@
 /** The gateway's side of batched access: collects reads, scans and locks, and sends one request to each leaseholder. */
 
-import { knobs, ROW, type Step, WAIT } from '../../base/index.ts'
+import { knobs, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import { keySpan } from '../../replication/index.ts'
 import { type BatchedAccess, deferred, type WantedFetch, type WantedScan } from '../batched-access.ts'
 import type { ByteCache } from './byte-cache.ts'
@@ -215,14 +215,16 @@ export class RequestBatch implements BatchedAccess {
         this.mispredicted ||= wanted.assumedAbsent ? lock.value !== undefined : at > 0 && lock.timestamp > at
       }
     })
-    const current = answer.at === snapshot.at
+    // The snapshot may have moved or become certain since the request. The items that this outdates are fetched again.
+    const isCurrent = ({ uncertain }: { readonly uncertain: Timestamp }): boolean =>
+      answer.at === snapshot.at && !(uncertain > 0 && snapshot.isCertain)
     answer.reads.forEach((read, i) => {
-      if (read === undefined || !current) return
+      if (read === undefined || !isCurrent(read)) return
       snapshot.newestUncertain = Math.max(snapshot.newestUncertain, read.uncertain)
       snapshot.rows.set(reads[i].text, read, read.value?.length ?? 0)
     })
     answer.scans.forEach((scan, i) => {
-      if (scan === undefined || !(current || scans[i].latest)) return
+      if (scan === undefined || !(isCurrent(scan) || scans[i].latest)) return
       snapshot.newestUncertain = Math.max(snapshot.newestUncertain, scan.uncertain)
       scans[i].cache.set(scans[i].name, { answer: scan, reused: false }, scan.entries.length)
     })

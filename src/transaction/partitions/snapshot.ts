@@ -343,6 +343,8 @@ export class Snapshot {
 
   /** ROW: moved, read again. Throws rerunStatement or serialization_failure if an earlier read has changed. */
   moveUp(uncertain: Timestamp): Step {
+    // A certain snapshot has not tracked its reads, so they could not be validated.
+    if (this.isCertain) this.#fail()
     const { pending } = this.#transaction
     const to = Math.max(uncertain, this.newestUncertain)
     const spans = this.reads.spans(this.at)

@@ -137,3 +137,32 @@ for (const parallelCommits of [true, false])
       await reader.query('commit')
     }
   })
+
+for (const [name, filter] of [
+  ['scan', 'true'],
+  ['read', 'id in (1, 25)'],
+])
+  test(`a certain snapshot stays put when the response to its first ${name} reports an uncertain version`, async (t) => {
+    const cluster = await start(t, accounts)
+    await cluster.connect(1).query('alter system set lattice.read_leases = off')
+    await cluster.splitAt('account', 20)
+    await cluster.advance('1s')
+    const [reader, writer] = await sessions(cluster, 2, 1)
+    const text = `${balances} where ${filter}`
+    const before = await column(reader, text)
+    const { reads, leases } = cluster.opened(1).opened.store.leaseholder
+    const serve = reads[name].bind(reads)
+    t.mock.method(reads, 'readNow', () => undefined)
+    let calls = 0
+    // Between the request's two partitions, a transfer commits and the node gains a lease.
+    t.mock.method(reads, name, async (request) => {
+      if (++calls === 2) {
+        await writer.query('update account set balance = balance + sign(id - 20) where id in (1, 25)')
+        leases.uncertainty.leaseStart = cluster.opened(1).opened.host.clock.next()
+      }
+      return serve(request)
+    })
+    probeCounts.clear()
+    assert.deepEqual(await column(reader, text), before)
+    assert.ok(calls > 2 && !probeCounts.has('uncertainReadRestarts'))
+  })

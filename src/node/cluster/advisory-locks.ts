@@ -70,9 +70,9 @@ export class AdvisoryLocks {
     this.#opened = opened
     this.#nodeId = opened.host.nodeId
     rpc.serve(opened.host.transport, (request, from) => this.#serve(from, request))
-    opened.membership.onChange((member, previous) => {
-      const restarted = previous !== undefined && member.incarnation > previous.incarnation
-      if (restarted || member.state === 'dead' || member.state === 'left') this.#forgetNode(member.nodeId)
+    // The sweep releases a restarted node's old locks. The news of a restart may arrive after it has taken new ones.
+    opened.membership.onChange((member) => {
+      if (member.state === 'dead' || member.state === 'left') this.#forgetNode(member.nodeId)
     })
     this.#sweeps = new PeriodicTask(opened.store.io, 'advisory lock sweep', sweepMs, () => this.#sweep()).start()
   }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { probeCounts } from '../../../src/base/index.ts'
+import { Membership } from '../../../src/cluster/membership.ts'
 import { scaled } from '../../scale.ts'
 import { accounts, column, send, session, sessions, spread, start } from './sessions.ts'
 
@@ -187,4 +188,21 @@ test('a released lock is free on every node when the request ends', async (t) =>
     await holder.query(release)
     assert.equal(await isFreeNow(), true, release)
   }
+})
+
+test('late news of a restart releases only the advisory locks of the earlier incarnation', async (t) => {
+  const subscriptions = t.mock.method(Membership.prototype, 'onChange').mock
+  const cluster = await start(t, accounts)
+  const { membership } = cluster.opened(1).opened
+  const [holder, rival] = await sessions(cluster, 3, 2)
+  await holder.query('select pg_advisory_lock(1)')
+  const previous = { ...membership.members.find(({ nodeId }) => nodeId === 3) }
+  await cluster.crash(3)
+  await cluster.restart(3)
+  await (await session(cluster, 3)).query('select pg_advisory_lock(2)')
+  await cluster.advance('1s')
+  const member = membership.members.find(({ nodeId }) => nodeId === 3)
+  assert.ok(member.incarnation > previous.incarnation)
+  for (const call of subscriptions.calls) if (call.this === membership) call.arguments[0](member, previous)
+  assert.deepEqual(await column(rival, 'select pg_try_advisory_lock(k) from unnest(array[2, 1]) k'), [false, true])
 })

@@ -129,6 +129,19 @@ export const longTransactionPlants: readonly Plant[] = [
     edit('clock-rounds', 'Math.max(...', 'Math.min(...'),
   ),
   snapshots(
+    'certain-snapshot-moves',
+    'A certain snapshot moves past a commit without validating its reads.',
+    /stays put/,
+    edit('request-batch', ' && !(uncertain > 0 && snapshot.isCertain)', ''),
+    edit('snapshot', 'if (this.isCertain) this.#fail()', ''),
+  ),
+  locks(
+    'restart-drops-advisory-locks',
+    'Late news of a restart releases the new advisory locks.',
+    /late news/,
+    edit('node/cluster/advisory-locks', "member.state === 'dead' ||", "member.state !== 'suspect' ||"),
+  ),
+  snapshots(
     'cursor-snapshot-late',
     'A cursor reads as of its first FETCH.',
     /by DECLARE/,

@@ -34,6 +34,7 @@ export {
   buildParts,
   deletionTag,
   findRepeats,
+  jobBytes,
   type RangeRepeats,
   repeatsJob,
   type SortedWrites,

@@ -12,7 +12,7 @@ import type { Tasks } from '../../io/index.ts'
 import type { Slab } from '../engine.ts'
 import { filterBytes } from '../lsm/hash.ts'
 import { compareAt } from '../lsm/order.ts'
-import { sortJob, sortRecords } from './sort-records.ts'
+import { sortJob, sortRecords, workBytes } from './sort-records.ts'
 import { recordHeader, SortedRun } from './sorted-run.ts'
 import { SpillFile, type SpillSpace, slabOf } from './spill-file.ts'
 
@@ -235,10 +235,12 @@ export class ExternalSorter {
 
   async #sort(records: Uint8Array, count: number, filter: Uint8Array | undefined): Promise<Sorted> {
     const sorted = this.#allocate(records.buffer.byteLength).subarray(0, records.length)
+    this.#charge(workBytes(count))
     const done = await this.#space.io.tasks.cpu(sortRecords, { records, count, sorted, filter }, [
       records.buffer,
       sorted.buffer,
     ])
+    this.#charge(-workBytes(count))
     this.#recycle(done.records)
     return done
   }

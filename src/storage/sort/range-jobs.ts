@@ -8,7 +8,7 @@ import { deletionBit } from '../lsm/run.ts'
 import { noFile, TableBuilder, type TableFormat } from '../lsm/table-builder.ts'
 import { encodeSegment } from '../lsm/table-segment.ts'
 import { mergedOffsets, type RunRange } from './run-ranges.ts'
-import { prefetch, RecordIndex, stepRecords, workSpace } from './sort-records.ts'
+import { prefetch, RecordIndex, stepRecords, workBytes, workSpace } from './sort-records.ts'
 import { recordEnd, recordHeader } from './sorted-run.ts'
 import { slabOf } from './spill-file.ts'
 
@@ -36,8 +36,13 @@ export interface RangeParts extends Pick<RunRange, 'records'> {
   readonly parts: SortedWrites[]
 }
 
-/** Where this thread puts a segment together. */
-let room = Buffer.alloc(0)
+/** The buffer in which this thread builds segments. Like `workSpace`, it stays between jobs. */
+let segmentBuffer = Buffer.alloc(0)
+
+/** Estimates the memory of a job over the range: its records, their working arrays and a segment's buffer. */
+export function jobBytes({ records }: RunRange, partBytes = 0): number {
+  return records.length + workBytes(Math.ceil(records.length / (2 * recordHeader))) + 2 * partBytes
+}
 
 /** Removes the records whose key the first run has too. The sort is stable, so that run's record precedes them. */
 function withoutHidden(view: DataView, order: Int32Array, firstEnd: number): Int32Array {
@@ -90,10 +95,11 @@ export function partsJob(input: PartsInput, pause: Pause): RangeParts {
   const order = ends[0] > 0 ? withoutHidden(view, merged, ends[0]) : merged
   const keyAt = (at: number): Uint8Array => copyOf(records, at + recordHeader, at + recordHeader + view.getUint16(at))
   const parts: SortedWrites[] = []
-  if (format !== undefined && room.length < 2 * partBytes) room = Buffer.allocUnsafeSlow(2 * partBytes)
+  if (format !== undefined && segmentBuffer.length < 2 * partBytes)
+    segmentBuffer = Buffer.allocUnsafeSlow(2 * partBytes)
   for (let i = 0; i < order.length; ) {
     const low = keyAt(order[i])
-    const out = format === undefined ? new WriteSetBuilder() : new TableBuilder(noFile, format, room)
+    const out = format === undefined ? new WriteSetBuilder() : new TableBuilder(noFile, format, segmentBuffer)
     for (let left = target; left > 0 && i < order.length; pause())
       left -= addRecords(slab, order.subarray(i, (i = stepEnd(slab, order, i, left))), out)
     const writes = out instanceof TableBuilder ? encodeSegment(out.finishSegment()) : out.finish(0)

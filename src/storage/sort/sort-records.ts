@@ -28,7 +28,7 @@ export const stepRecords = 256
 
 /** The working arrays of this thread's last sort. Fresh ones would cost a page fault for every thousand words. */
 let scratch = new Int32Array(0)
-/** Limit: the memory that an idle thread keeps for that. */
+/** Limit: what a thread keeps between jobs, in the budget's `runtime`. An idle worker ends. */
 const maxScratchBytes = 4 << 20
 
 /** Returns an array with arbitrary contents, which the next call reuses. */
@@ -36,6 +36,11 @@ export function workSpace(length: number): Int32Array {
   const space = scratch.length >= length ? scratch : new Int32Array(length + (length >> 2))
   if (space.byteLength <= maxScratchBytes) scratch = space
   return space.subarray(0, length)
+}
+
+/** Returns the size of the offsets and working arrays for so many records. A job's caller charges it while the job runs. */
+export function workBytes(count: number): number {
+  return 19 * count
 }
 
 /** The word of a record's key at `depth`, as a signed number of the same order. */

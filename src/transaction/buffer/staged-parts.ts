@@ -4,7 +4,15 @@
  */
 import { END, knobs, probe, WAIT } from '../../base/index.ts'
 import { ByteWriter, copyOf } from '../../encoding/index.ts'
-import { buildParts, compareKeys, deletionTag, prefixEnd, RunRanges, type SortedWrites } from '../../storage/index.ts'
+import {
+  buildParts,
+  compareKeys,
+  deletionTag,
+  jobBytes,
+  prefixEnd,
+  RunRanges,
+  type SortedWrites,
+} from '../../storage/index.ts'
 import { compareRanges } from './key-table.ts'
 import type { Overlay } from './overlay.ts'
 import { OwnWrites } from './own-writes.ts'
@@ -73,15 +81,15 @@ export async function* stagedParts(
       const range = await ranges.take(end, first)
       const span = { start, end: lower(end, prefixEnd(start.subarray(0, 4))) }
       const format = makesSegments ? await engine.segmentFormat?.(span, overlay) : undefined
-      const { length, buffer } = range.records
-      account.charge(length)
+      const bytes = jobBytes(range, partBytes)
+      account.charge(bytes)
       const built = io.tasks
-        .cpu(buildParts, { ...range, partBytes, format }, [buffer])
+        .cpu(buildParts, { ...range, partBytes, format }, [range.records.buffer])
         .then(({ parts, records }) => {
           ranges.recycle(records)
           return parts
         })
-        .finally(() => account.release(length))
+        .finally(() => account.release(bytes))
       // The error is thrown when the range's turn comes.
       built.catch(() => {})
       if (building.push(built) >= knobs.maxMergingRanges) yield* await building.shift()!

@@ -6,6 +6,7 @@ import {
   type EntryBatch,
   ExternalSorter,
   findRepeats,
+  jobBytes,
   maxKeyBytes,
   type RangeRepeats,
   type RunCursor,
@@ -219,7 +220,7 @@ export class SortedBuild implements EntrySink {
   /** Workers merge the runs range by range. Returns the value of the first entry that repeats a unique prefix. */
   *#findDuplicate(progress: Progress): Steps<Uint8Array | undefined> {
     const session = this.#session
-    const { io, largeBytes } = session.transaction().store
+    const { io, largeBytes, memory } = session.transaction().store
     const ranges = new RunRanges(this.#sorter.runs, () => io.scheduler.pace('checking a unique index'))
     const searches: Promise<RangeRepeats>[] = []
     let previous: Uint8Array = new Uint8Array(0)
@@ -228,11 +229,13 @@ export class SortedBuild implements EntrySink {
       if (start !== undefined) {
         const range = yield* awaited(session, ranges.take(ranges.endAfter(start, 4 * largeBytes)))
         const isSmall = range.records.length < knobs.minWorkerSortBytes
+        const bytes = jobBytes(range)
         const search = isSmall
           ? Promise.resolve(repeatsJob(range, () => {}))
           : io.tasks.cpu(findRepeats, range, [range.records.buffer])
+        memory.charge(bytes)
         // The error is thrown when the range's turn comes.
-        search.catch(() => {})
+        void search.catch(() => {}).then(() => memory.release(bytes))
         if (searches.push(search) < knobs.maxMergingRanges) continue
       }
       if (searches.length === 0) return undefined

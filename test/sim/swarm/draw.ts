@@ -70,6 +70,8 @@ const delays: readonly (readonly [number, number])[] = [
   [1_000, 2_000],
   [50, 20_000],
 ]
+/** Most other faults need a second node. */
+const singleNodeFaults: readonly FaultName[] = ['crash', 'kill', 'outage', 'pause', 'slowDisk', 'failSync', 'fillDisk']
 /** Together the clients ask about so often, whatever their number. */
 const operationMs = 20
 
@@ -131,6 +133,7 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
   const some = workloadNames.filter((name) => chance(`workload ${name}`, share))
   const isHealthy = wishes.healthy ?? chance('healthy', 0.2)
   const drawn = faultNames.filter((name) => chance(`fault ${name}`, isCompound(name) ? 0.2 : 0.5))
+  const suffices = drawn.length > 2 && (count > 1 || drawn.some((name) => singleNodeFaults.includes(name)))
   const clients = wishes.clients ?? random.fork('clients').between(4, 11)
   const sharesLogs = wishes.sharesLogs ?? chance('shared logs', 0.3)
   const initialSplits = wishes.initialSplits ?? (sharesLogs ? 6 : pick('initial splits', [0, 3, 6]))
@@ -138,7 +141,7 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
     nodes,
     shape,
     workloads: wishes.workloads ?? (some.length > 1 ? some : [...new Set([...some, 'lists', 'bank'] as const)]),
-    faults: wishes.faults ?? (isHealthy ? maintenance : drawn.length > 2 ? drawn : [...drawn, 'crash', 'cut', 'pause']),
+    faults: wishes.faults ?? (isHealthy ? maintenance : suffices ? drawn : [...drawn, 'crash', 'cut', 'pause']),
     clients,
     pauseMs: wishes.pauseMs ?? clients * operationMs,
     readLeases: wishes.readLeases ?? chance('read leases', 0.75),

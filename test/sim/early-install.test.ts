@@ -266,3 +266,16 @@ test('recovery after quorum loss discards settled rows whose other share is lost
   })
   assert.deepEqual(violations, [])
 })
+
+test('a read barrier waits for a share that the leaseholder has installed and this node has not', async () => {
+  await using cluster = await start()
+  await cluster.connect(1).query('alter system set lattice.read_leases = off')
+  await cluster.advance('1s')
+  neverRecord(cluster)
+  using _ = stall(cluster, 3)
+  await cluster.connect(1).query(write)
+  probeCounts.clear()
+  const heavy = 'select sum(v)::int / 5000 as sum from t, generate_series(1, 5000) g where k + g > 0'
+  assert.deepEqual((await cluster.connect(3).query(heavy)).rows, [{ sum: 2 }])
+  assert.ok(probeCounts.has('barrierWaitsForPrepare'))
+})

@@ -31,6 +31,13 @@ async function elapsed(cluster: SimCluster, work: () => Promise<unknown>) {
   return cluster.now - began
 }
 
+/** Before that, a gateway may guess that the cut-off holder leads, and wait for it until its lease has expired. */
+async function untilLeads(cluster: SimCluster, node: number, partitions: number) {
+  const { replicas, clock } = cluster.opened(node).opened.host
+  while ([...replicas.values()].filter((one) => one.holdsLease(clock.last)).length < partitions)
+    await cluster.advance('1ms')
+}
+
 /** Starts a read at the cut-off holder, and heals the network once a local read would have returned. */
 async function readAndHeal(cluster: SimCluster, db = cluster.connect(holder)) {
   const [{ rows }] = await Promise.all([db.query(read), cluster.advance('20ms').then(() => cluster.heal())])
@@ -119,6 +126,7 @@ test('a new leader outlasts the read leases of the old one', async () => {
   cluster.partition([leader, other], [holder])
   const [replica] = cluster.opened(leader).opened.host.replicas.values()
   replica.transfer(other)
+  await untilLeads(cluster, other, 1)
   await db.query(write)
   assert.deepEqual(await readAndHeal(cluster), [{ v: 1 }])
 })
@@ -133,9 +141,8 @@ test('a holder gives its lease up before it acknowledges a split', async () => {
     replica.step = step
     cluster.cutOneWay([leader, other], holder)
   }
-  const { replicas } = cluster.opened(leader).opened.host
   const splitting = cluster.splitAt('t', 10)
-  while (replicas.size < 2) await cluster.advance('1ms')
+  await untilLeads(cluster, leader, 2)
   await cluster.connect(leader).query(write)
   assert.deepEqual(await readAndHeal(cluster), [{ v: 1 }])
   await splitting

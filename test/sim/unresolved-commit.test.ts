@@ -43,17 +43,20 @@ for (const [name, read] of Object.entries(reads)) {
     assert.deepEqual((await cluster.connect(participant).query(read)).rows, [{ v: 1 }])
   })
 
-  test(`the snapshot is behind the prepare: ${name}`, async () => {
-    await using cluster = await start()
-    for (const node of cluster.nodes) await cluster.connect(node).query(read)
-    cluster.skew(participant, '400ms')
-    cluster.disk(third).slow('200ms')
-    cluster.slow(anchor, participant, '10ms')
-    await cluster.connect(anchor).query(write)
-    await using tx = await cluster.connect(third).begin({ isolation: 'repeatable read' })
-    await tx.query('select v from t where k = 2001')
-    assert.deepEqual((await tx.query(read)).rows, [{ v: 1 }])
-  })
+  // REPEATABLE READ takes a certain snapshot. A single statement has an uncertainty interval.
+  for (const isolation of ['repeatable read', 'read committed'] as const)
+    test(`the snapshot is behind the prepare: ${name}, ${isolation}`, async () => {
+      await using cluster = await start()
+      for (const node of cluster.nodes) await cluster.connect(node).query(read)
+      cluster.skew(participant, '400ms')
+      cluster.disk(third).slow('200ms')
+      cluster.slow(anchor, participant, '10ms')
+      await cluster.connect(anchor).query(write)
+      await using tx = await cluster.connect(third).begin({ isolation })
+      await tx.query('select v from t where k = 2001')
+      const text = `select (${read}) as v from t own where own.k = 2001`
+      assert.deepEqual((await tx.query(isolation === 'read committed' ? text : read)).rows, [{ v: 1 }])
+    })
 }
 
 test('under a read lease, a follower reads a commit above the newest write that it knew of', async () => {

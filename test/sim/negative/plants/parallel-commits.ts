@@ -112,16 +112,11 @@ export const parallelCommitPlants: readonly Plant[] = [
     find: 'one.announcedTerm !== replica.raft.term',
     replace: 'one.announcedTerm === 0',
   }),
-  guardedBy('test/sql/distributed/failures.test.ts')(
-    'barrier-ignores-prepares',
-    'A follower behind a barrier lacks installed rows.',
-    /no half of one \(distribution off/,
-    {
-      file: 'transaction/partitions/barrier-gateway.ts',
-      find: 'for (const span of spans)',
-      replace: 'for (const span of [])',
-    },
-  ),
+  install('barrier-ignores-prepares', 'A follower behind a barrier lacks installed rows.', /read barrier waits/, {
+    file: 'transaction/partitions/barrier-gateway.ts',
+    find: 'for (const span of spans)',
+    replace: 'for (const span of [])',
+  }),
   install('recovery-keeps-installed', 'Recovery after quorum loss keeps half of a commit.', /discards installed rows/, {
     file: 'node/recovery/consistent-cut.ts',
     find: '!(await hasInstalled(survivor.engine, prepared))',

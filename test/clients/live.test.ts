@@ -85,6 +85,11 @@ for (const kind of ['embedded', 'remote']) {
       assert.deepEqual(await rowsOf(live), [2])
       await db.query("insert into c values (3, 'a', 0), (4, 'b', 10)")
       assert.deepEqual([await rowsOf(live), live.strategy], [[2, 1], 'incremental'])
+      // Only a row that has matched the policy is routed to the query.
+      await db.query("update c set team = 'a', secret = 1 where id = 4")
+      assert.deepEqual(await rowsOf(live), [2])
+      await db.query("update c set team = 'b', secret = 10 where id = 4")
+      assert.deepEqual(await rowsOf(live), [2, 1])
       await db.script('alter policy own on c using (team in (table member)); delete from c where id = 2')
       assert.deepEqual([await rowsOf(live), live.strategy], [[1], 'rerun'])
       await db.query('delete from member')

@@ -281,6 +281,9 @@ export class SimNodes {
       if (node.leaving && error instanceof DbError && /was removed/.test(error.message)) {
         node.left = true
         node.io.kill()
+      } else if (error instanceof DbError && /could not sync .* injected fault/.test(error.message)) {
+        // Another fault has restarted it while its disk fails. It is started again afterwards.
+        node.io.kill()
       } else if (!(error instanceof NodeDied)) throw error
     })
     await Promise.race([boot, this.sleep(bootMs)])

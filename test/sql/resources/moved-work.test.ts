@@ -199,13 +199,11 @@ test("a moved query counts against its role's memory ceiling", async (t) => {
   await until('the release', 60_000, async () => (await longestText(other)) === alone)
 })
 
-test('a handler in a moved routine does not catch an error of the worker thread', async (t) => {
-  await admin.query(`alter role app set lattice.role_memory = '24MB';
-    create function fits(n int) returns bool language plpgsql as $$ begin
-      return length(repeat('x', n)) = n; exception when others then return false; end $$`)
-  const { app, compare } = await start(t)
-  const length = Math.floor(0.8 * (await longestText(app)))
-  // Only the worker holds the 10 MB of earlier rows.
-  const text = `select repeat('y', 3500), n < 3000 or fits(${length}) from t where n > (select min(spin(g)) from t)`
-  assert.equal(await compare(text), 'returned')
+test('a handler in a moved routine does not catch an error that may be the worker thread’s own', async (t) => {
+  await admin.query(`create function catches(code text) returns bool language plpgsql as $$ begin
+    raise exception using errcode = code; exception when others then return true; end $$`)
+  const { compare } = await start(t)
+  const places = { 22012: 'moved', 53200: 'returned', 54001: 'returned' }
+  for (const [code, place] of Object.entries(places))
+    assert.equal(await compare(`select count(*) from t where spin(g) >= 0 and (n < 3000 or catches('${code}'))`), place)
 })

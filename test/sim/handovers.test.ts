@@ -31,6 +31,16 @@ test('a leader with a slow disk stops serving a span that its followers have spl
 
 test('a commit ends when a snapshot replaces its entry', async () => {
   await using cluster = await ledByFirst()
+  const [former] = hostOf(cluster, 1).replicas.values()
+  const propose = former.propose.bind(former)
+  const outcomes: string[] = []
+  former.propose = (payload, transaction, done, force) => {
+    const record: typeof done = (outcome) => {
+      outcomes.push(outcome.kind)
+      done(outcome)
+    }
+    return propose(payload, transaction, record, force)
+  }
   const cut = cluster.partition([1], [2, 3])
   const ended = cluster
     .connect(1)
@@ -50,6 +60,8 @@ test('a commit ends when a snapshot replaces its entry', async () => {
   cut[Symbol.dispose]()
   await cluster.until(() => cluster.log.some(({ node, event }) => node === 1 && event === 'snapshot-installed'))
   await ended
+  // The snapshot might have contained the entry, so it must not count as dropped.
+  assert.equal(outcomes[0], 'unknown')
   await cluster.transferLeader('t', 1)
   await cluster.connect(1).query('update t set v = 2 where id = 1')
 })

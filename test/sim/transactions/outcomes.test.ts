@@ -1,8 +1,9 @@
 /** A commit whose response is lost takes effect at most once, and its client hears the truth or 40003. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { probeCounts } from '../../../src/base/index.ts'
+import { type HybridClock, knobs, probeCounts } from '../../../src/base/index.ts'
 import { OutcomeUnknown, Regroup } from '../../../src/transaction/partitions/misrouted.ts'
+import { Outcomes } from '../../../src/transaction/partitions/outcomes.ts'
 import { commitOperation } from '../../../src/transaction/partitions/routing.ts'
 import { accounts, column, send, session, start } from './sessions.ts'
 
@@ -102,4 +103,12 @@ test('a commit whose lease moves before its response arrives needs no fence', as
   assert.equal(await commit.ended, 'ok')
   assert.ok(probeCounts.has('formerLeaderAwaited'))
   assert.deepEqual(await column(payer, 'select balance from account where id = 1'), [90])
+})
+
+test('a split passes on the mark of commits that are forgotten although few are remembered', () => {
+  const [left, right] = [1, 2].map(() => new Outcomes({} as HybridClock))
+  left.note(1, 500, 1)
+  for (let i = 2; left.get(1) !== undefined; i++) left.note(i, 500 + i, knobs.keptOutcomes + i)
+  right.inherit(left, 1)
+  assert.deepEqual([right.get(1), right.get(2), right.commitMark], [undefined, 502, 500])
 })

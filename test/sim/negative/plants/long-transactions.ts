@@ -57,7 +57,7 @@ export const longTransactionPlants: readonly Plant[] = [
   outcomes(
     'mark-lost-in-split',
     'The right side of a split takes forgotten for aborted.',
-    /1 partitions, and its outcome is displaced/,
+    /split passes on the mark/,
     edit('outcomes', 'this.raiseMarks(from.commitMark, from.abortMark)', ''),
   ),
   outcomes(

@@ -58,10 +58,18 @@ async function refill(
       'quorum',
     )
     const lost: Entry[] = []
+    const readable: Uint8Array[] = []
     for (const entry of page.entries) {
       present.add(keyName(entry.key))
-      if (states.status[rangeOf(entry.key)] === active && (await isUnreadable(entry))) lost.push(entry)
+      if (states.status[rangeOf(entry.key)] !== active) continue
+      if (await isUnreadable(entry)) lost.push(entry)
+      else readable.push(entry.key)
     }
+    // The drop also takes the rows that a cache still serves, and the next block's first row.
+    await replica.queue.push({
+      keys: readable,
+      run: (changes) => changes.forEach((change) => void (change.after = new Uint8Array(change.after))),
+    })
     await replica.queue.push({
       keys: lost.map(({ key }) => key),
       blind: true,

@@ -75,6 +75,25 @@ for (const [mode, finder] of [
     assert.deepEqual((await db.query("select count(*)::int n from t where pad > ''")).rows, [{ n: rows }])
   })
 
+test('a quorum replica keeps the rows of a damaged block that its cache still serves', async () => {
+  const { cluster, disks } = await start(3, 1)
+  await using _ = cluster
+  await load(cluster, 'with (replication = quorum)')
+  await cluster.advance('25s')
+  const { engine } = cluster.opened(1).opened
+  const { replica } = cluster.opened(1).quorum.node
+  const stored = () => firstEntries(replica, spaceSpan(rowSpace), 2 * rows, undefined)
+  await cluster.connect(1).query('checkpoint')
+  const db = cluster.connect(1)
+  await db.query("set lattice.consistency = 'one'")
+  for (let id = 1; id <= rows; id += 5) await db.query('select from t where id = $1', [id])
+  await flip(cluster, 1, disks.get('node1')!, 30_000)
+  void engine.integrity!.verify(async () => {}).catch(() => {})
+  await cluster.until(() => damaged(cluster, 1) > 0)
+  await cluster.until(() => damaged(cluster, 1) === 0)
+  assert.equal((await Promise.all([stored(), cluster.advance('1s')]))[0].length, rows)
+})
+
 /** Appends the change that another cluster's bridge would. */
 async function publish(cluster: SimCluster, id: number): Promise<void> {
   const change = { op: 'insert', table: 'target', key: { id }, row: { id }, origin: 'elsewhere', commit: 1 }

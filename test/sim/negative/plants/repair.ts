@@ -57,6 +57,14 @@ export const repairPlants: readonly Plant[] = [
     ';',
   ),
   repairPlant(
+    'repair-skips-cached-rows',
+    'a quorum replica drops the rows of a damaged block that it can still read',
+    /cache still serves/,
+    'replication/quorum/refill.ts',
+    'readable.push(entry.key)',
+    ';',
+  ),
+  repairPlant(
     'scrub-ignores-digests',
     'the scrub misses a diverged replica',
     /rows differ/,

@@ -55,6 +55,8 @@ export interface BatchedAccess {
   readonly locksRemotely: boolean
   /** Whether the last `flush` contradicted a dry run's assumption. */
   readonly mispredicted: boolean
+  /** The locks that dry runs want or have acquired, and that no real run has taken. */
+  readonly prefetchedLocks?: number
 
   wantRead(key: Uint8Array): boolean
   wantScan(scan: WantedScan): boolean

@@ -110,13 +110,14 @@ export class Prefetcher<Task extends SlicedTask> {
     const { requests, bytes } = run
     if (this.#options.locking && !this.#isLocking) batch.beginLocking(this.#quota)
     this.#isLocking = this.#options.locking
+    const maxLocks = (batch.prefetchedLocks ?? 0) + knobs.spareLocks
     let items = Array.from({ length: this.#count - from }, (_, i) => from + i)
     for (
       let pass = 0;
       items.length > 0 && pass < knobs.maxPrefetchPasses && run.bytes - bytes < knobs.maxPrefetchBytes;
       pass++
     ) {
-      const { stopped, assumed } = yield* this.#pass(task, items)
+      const { stopped, assumed } = yield* this.#pass(task, items, ((batch.prefetchedLocks ?? 0) + maxLocks) / 2)
       if (stopped.length + assumed.length === 0) break
       while (batch.flush() === WAIT) {
         task.blocker = this.#tx.blocker
@@ -126,18 +127,26 @@ export class Prefetcher<Task extends SlicedTask> {
     }
     const fetched = run.requests > requests
     this.#quiet = !fetched && this.#count - from >= knobs.quietPrefetchItems
-    this.#patience = from === 0 || (fetched && from - this.#lastFrom >= 4) ? 1 : 2 * this.#patience
+    // Unless the last prefetch has served most items since, the intervals double, which bounds the repeated dry runs.
+    const hasServed = fetched && from - this.#lastFrom >= 4 * this.#patience
+    this.#patience = from === 0 || hasServed ? 1 : 2 * this.#patience
     this.#misses = 0
     this.#lastFrom = from
   }
 
-  *#pass(task: Task, items: readonly number[]): Generator<Step, { stopped: number[]; assumed: number[] }, void> {
-    const { run } = this.#tx
+  /** @param maxLocks ends the pass. Too many prefetched locks would be released before their items run */
+  *#pass(
+    task: Task,
+    items: readonly number[],
+    maxLocks: number,
+  ): Generator<Step, { stopped: number[]; assumed: number[] }, void> {
+    const { run, batch } = this.#tx
     const { mode, assumed: outerAssumed } = run
     const resume = this.#tx.suspendStatement(true)
     const stopped: number[] = []
     const assumed: number[] = []
     for (const item of items) {
+      if ((batch!.prefetchedLocks ?? 0) >= maxLocks) break
       if (task.tick()) yield YIELD
       const dryRun = this.#options.dryRun(task, item)
       if (dryRun === undefined) continue

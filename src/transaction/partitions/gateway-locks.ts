@@ -73,6 +73,10 @@ export class GatewayLocks {
     return this.#guarded.pages
   }
 
+  get spareCount(): number {
+    return this.#spare.size
+  }
+
   forgetScans(): void {
     this.#guarded = undefined
   }

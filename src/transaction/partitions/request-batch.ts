@@ -60,6 +60,10 @@ export class RequestBatch implements BatchedAccess {
     return this.#transaction.run.mode !== 'optimistic' && !this.#transaction.store.leadsAll
   }
 
+  get prefetchedLocks(): number {
+    return this.#transaction.locks.spareCount + (this.#wanted?.locks.size ?? 0)
+  }
+
   wantRead(key: Uint8Array): boolean {
     const transaction = this.#transaction
     const { current, overlay, statement } = transaction

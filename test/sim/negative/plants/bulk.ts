@@ -20,6 +20,7 @@ const ofFlushes = plantsOf('src/storage/lsm/faults.test.ts', /a flush needs no s
 const ofChanges = plantsOf('test/sql/set-writes.test.ts', /sorted index changes/)
 const ofBlocking = plantsOf('test/sql/set-writes.test.ts', /large statements block/)
 const ofBatches = plantsOf('test/sql/key-batches.test.ts', /batches give the rows|a batch /)
+const ofPrefetches = plantsOf('test/sql/gateway/prefetch-limits.test.ts', /few dry runs/)
 const ofRuns = plantsOf('test/sql/key-batches.test.ts', /a lock run stops/)
 const ofMerges = plantsOf('test/sql/set-writes.test.ts', /workers merge the entries/)
 const ofRanges = plantsOf('src/storage/sort/run-ranges.test.ts', /ranges of any size/)
@@ -92,6 +93,20 @@ export const bulkPlants: readonly Plant[] = [
     'storage/sort/range-jobs.ts',
     'if (!hides) order[count++]',
     'order[count++]',
+  ),
+  ofPrefetches(
+    'prefetch-outgrows-its-locks',
+    'A prefetch takes so many locks that they are released before their items run.',
+    'transaction/prefetcher.ts',
+    '>= maxLocks) break',
+    '< 0) break',
+  ),
+  ofPrefetches(
+    'prefetch-never-backs-off',
+    'A prefetch that serves few items is repeated every four.',
+    'transaction/prefetcher.ts',
+    '4 * this.#patience',
+    '4',
   ),
   ofBatches(
     'batch-keeps-later-locks',

@@ -13,6 +13,33 @@ async function ledByFirst(): Promise<SimCluster> {
 
 const hostOf = (cluster: SimCluster, node: number) => cluster.opened(node).opened.host
 
+/** Returns the outcomes of node 1's proposals, as they become known. */
+function recordProposals(cluster: SimCluster): string[] {
+  const [replica] = hostOf(cluster, 1).replicas.values()
+  const propose = replica.propose.bind(replica)
+  const outcomes: string[] = []
+  replica.propose = (payload, transaction, done, force) => {
+    const record: typeof done = (outcome) => {
+      outcomes.push(outcome.kind)
+      done(outcome)
+    }
+    return propose(payload, transaction, record, force)
+  }
+  return outcomes
+}
+
+test('a commit whose entry the next leader overwrites is not acknowledged for it', async () => {
+  await using cluster = await ledByFirst()
+  const outcomes = recordProposals(cluster)
+  const cut = cluster.partition([1], [2, 3])
+  const update = cluster.connect(1).query('update t set v = v + 1 where id = 1')
+  await cluster.until(() => [2, 3].some((node) => [...hostOf(cluster, node).replicas.values()][0].serving))
+  cut[Symbol.dispose]()
+  await update
+  assert.equal(outcomes[0], 'dropped')
+  assert.deepEqual((await cluster.connect(2).query('select v from t where id = 1')).rows, [{ v: 1 }])
+})
+
 test('a leader with a slow disk stops serving a span that its followers have split', async () => {
   await using cluster = await ledByFirst()
   cluster.disk(1).slow('450ms')
@@ -31,16 +58,7 @@ test('a leader with a slow disk stops serving a span that its followers have spl
 
 test('a commit ends when a snapshot replaces its entry', async () => {
   await using cluster = await ledByFirst()
-  const [former] = hostOf(cluster, 1).replicas.values()
-  const propose = former.propose.bind(former)
-  const outcomes: string[] = []
-  former.propose = (payload, transaction, done, force) => {
-    const record: typeof done = (outcome) => {
-      outcomes.push(outcome.kind)
-      done(outcome)
-    }
-    return propose(payload, transaction, record, force)
-  }
+  const outcomes = recordProposals(cluster)
   const cut = cluster.partition([1], [2, 3])
   const ended = cluster
     .connect(1)

@@ -188,12 +188,13 @@ export const transactionPlants: readonly Plant[] = [
     edits: [
       {
         file: 'replication/partitions/partition-replica.ts',
-        find: "pending.done(pending.term === entry.term ? { kind: 'applied', result } : { kind: 'dropped' })",
-        replace: "pending.done({ kind: 'applied', result })",
+        find: "pending.done({ kind: 'dropped' })",
+        replace: "pending.done({ kind: 'applied', result: 1 })",
       },
     ],
-    wishes: { nodes: 3, faults: ['isolate', 'cut', 'pause'], workloads: ['bank', 'orders', 'registers'], pauseMs: 40 },
-    guards: /^(lost-write|not-linearizable|wrong-total)/,
+    wishes: {},
+    test: 'test/sim/handovers.test.ts',
+    guards: /next leader overwrites/,
   },
   {
     name: 'nobody-recovers',

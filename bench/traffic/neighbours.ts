@@ -38,7 +38,7 @@ export function neighbours(report: string, scratch: string): Record<string, Neig
       run: (_, url) => psql(url, ['truncate loaded', `\\copy loaded from ${file}`]),
     },
     'a large DELETE': {
-      prepare: `drop table if exists purged; create table purged ${columns}; ${fill('purged', 3 * rows)}; create index on purged (owner)`,
+      prepare: `drop table if exists purged; create table purged ${columns}; ${fill('purged', 6 * rows)}; create index on purged (owner)`,
       async run(client, _, repetition): Promise<void> {
         const { rowCount } = await client.query('delete from purged where id < $1', [((repetition + 1) * rows) / 2])
         if (rowCount === 0) throw new Error('no rows are left to delete: use fewer --seconds')

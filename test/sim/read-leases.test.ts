@@ -31,7 +31,7 @@ async function elapsed(cluster: SimCluster, work: () => Promise<unknown>) {
   return cluster.now - began
 }
 
-/** Before that, a gateway may guess that the cut-off holder leads, and wait for it until its lease has expired. */
+/** Waits for the node's leases. An earlier write may go to the cut-off holder, and outlast its read lease. */
 async function untilLeads(cluster: SimCluster, node: number, partitions: number) {
   const { replicas, clock } = cluster.opened(node).opened.host
   while ([...replicas.values()].filter((one) => one.holdsLease(clock.last)).length < partitions)

@@ -66,6 +66,7 @@ async function refill(
       else readable.push(entry.key)
     }
     // The drop also takes the rows that a cache still serves, and the next block's first row.
+    // The queue writes a copy, where it would skip the same array.
     await replica.queue.push({
       keys: readable,
       run: (changes) => changes.forEach((change) => void (change.after = new Uint8Array(change.after))),

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { probeCounts } from '../../../src/base/index.ts'
 import { Membership } from '../../../src/cluster/membership.ts'
+import { commitOperation } from '../../../src/transaction/partitions/routing.ts'
 import { scaled } from '../../scale.ts'
 import { accounts, column, send, session, sessions, spread, start } from './sessions.ts'
 
@@ -33,6 +34,49 @@ for (const work of ['create table copy as table account', 'select sum(balance) f
     cluster.opened(3).opened.store.forgetNode(2)
     await writer.query('insert into account values (99, 0)')
     await assert.rejects(holder.query('commit'), { code: '40001' })
+  })
+
+for (const [change, code] of [
+  ['create unique index on account (gated(id + balance))', '23505'],
+  ['alter table account add check (gated(id) >= 0)', '23514'],
+])
+  test(`a command sees a write that missed its table lock and followed its scan: ${change}`, async (t) => {
+    const gated = `create function gated(n int) returns int immutable language plpgsql
+      as $$ begin perform pg_advisory_xact_lock_shared(1); return n; end $$`
+    const cluster = await start(t, `${accounts}; ${gated}`)
+    const [gate, migration, writer] = await sessions(cluster, 1, 2, 3)
+    await gate.query('select pg_advisory_lock(1)')
+    const changed = send(migration, change)
+    await cluster.advance('2s')
+    cluster.opened(3).opened.store.forgetNode(2)
+    await writer.query('insert into account values (-1, 101)')
+    await gate.query('select pg_advisory_unlock(1)')
+    assert.equal(await changed.ended, code)
+  })
+
+for (const change of [
+  'create index on account (balance)',
+  'alter table account add check (balance > 0)',
+  'truncate account',
+])
+  test(`the schema fence rejects a commit that DDL has overtaken: ${change}`, async (t) => {
+    const cluster = await start(t, accounts)
+    const [migration, writer] = await sessions(cluster, 2, 3)
+    await writer.query('begin; insert into account values (99, 0)')
+    const { routing } = cluster.opened(3).opened.store
+    const ask = routing.ask.bind(routing)
+    const arrives = Promise.withResolvers<void>()
+    t.mock.method(routing, 'ask', (op, ...rest) =>
+      op === commitOperation ? arrives.promise.then(() => ask(op, ...rest)) : ask(op, ...rest),
+    )
+    const commit = send(writer, 'commit')
+    await cluster.advance('20ms')
+    // The writer's node misses the table lock. A pause would also cost the writer its row lock.
+    t.mock.method(cluster.opened(2).opened.store.tableLocks, 'acquire', async () => undefined)
+    await migration.query(change)
+    arrives.resolve()
+    assert.equal(await commit.ended, '40001')
+    assert.deepEqual(await column(migration, 'select id from account where id = 99'), [])
   })
 
 test('a savepoint releases its table locks on every node, and keeps the earlier ones', async (t) => {

@@ -59,6 +59,37 @@ for (const [name, [happen, told]] of Object.entries(meanwhile))
       )
     })
 
+test('a replica that a snapshot has brought up to date knows the outcomes in it', async (t) => {
+  const cluster = await start(t, `${accounts}; create table note (text text)`)
+  const writer = await session(cluster, 2)
+  await cluster.kill(3)
+  const { routing } = cluster.opened(2).opened.store
+  const ask = routing.ask.bind(routing)
+  const timesOut = Promise.withResolvers<void>()
+  const mocked = t.mock.method(routing, 'ask', async (op, ...rest) => {
+    if (op !== commitOperation) return ask(op, ...rest)
+    mocked.mock.restore()
+    await ask(op, ...rest)
+    await timesOut.promise
+    throw new OutcomeUnknown()
+  })
+  const insert = send(writer, "insert into note values ('once')")
+  await cluster.advance('1s')
+  const other = await session(cluster, 1)
+  assert.deepEqual(await column(other, 'delete from note returning text'), ['once'])
+  await traffic(cluster, 3)
+  const { host, engine } = cluster.opened(1).opened.store
+  Object.assign(host, { keptEntries: 0 })
+  await Promise.all([engine.flush(), cluster.advance('100ms')])
+  for (const replica of host.replicas.values()) replica.reclaim(replica.applied, replica.applied - 1)
+  await cluster.restart(3)
+  await cluster.until(() => probeCounts.has('raftSnapshotInstalled'))
+  await cluster.transferPartition(0, 3)
+  timesOut.resolve()
+  assert.equal(await insert.ended, 'ok')
+  assert.deepEqual(await column(writer, 'table note'), [])
+})
+
 for (const isForgotten of [false, true])
   test(`a commit request that arrives after its fence${isForgotten ? ' is forgotten' : ''} stays out of the log`, async (t) => {
     const cluster = await start(t, `${accounts}; create table note (text text)`, {

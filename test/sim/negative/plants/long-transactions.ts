@@ -87,6 +87,24 @@ export const longTransactionPlants: readonly Plant[] = [
     edit('cluster-transaction', 'rows ?? []', '[]'),
   ),
   locks(
+    'schema-fence-ignored',
+    'A write that was planned on an old descriptor commits.',
+    /schema fence/,
+    edit('cluster-transaction', '[...this.#fences.values(), ...optimistic]', 'optimistic'),
+  ),
+  locks(
+    'scanned-table-unchecked',
+    'DDL trusts its scan, although a node that missed the table lock has written since.',
+    /followed its scan/,
+    edit('cluster-transaction', 'of this.#relied) spans.push(', 'of []) spans.push('),
+  ),
+  outcomes(
+    'snapshot-without-outcomes',
+    'A replica discards the recent outcomes that its snapshot carries.',
+    /knows the outcomes/,
+    edit('replication/partitions/snapshot', 'host.machine.importState(replica, machineState)', ''),
+  ),
+  locks(
     'lock-age-lost',
     'A lease move restarts the age of a row lock.',
     /parent’s key/,

@@ -98,22 +98,6 @@ export const partitionPlants: readonly Plant[] = [
     guards: /^(missing-version|lost-write|lost-append|wrong-total)/,
   },
   {
-    name: 'snapshot-without-outcomes',
-    breaks: 'a copy of a partition does not know what became of recent transactions',
-    edits: [
-      { file: snapshot, find: 'host.machine.importState(replica, machineState)', replace: 'machineState.fill(0)' },
-    ],
-    wishes: {
-      nodes: 5,
-      faults: ['heir'],
-      workloads: ['bank', 'registers'],
-      splitBytes: 1 << 30,
-      delayMicros: [1_000, 20_000],
-      pauseMs: 30,
-    },
-    guards: /^(failed-write-visible|not-linearizable|duplicate)/,
-  },
-  {
     name: 'stray-streams-stay',
     breaks: 'a stream that a snapshot has replaced just before a crash is never forgotten',
     edits: [

@@ -3,8 +3,6 @@
  */
 import type { Plant } from '../plant.ts'
 
-/** A node that restarts knows of no table lock. */
-const unlocked = { nodes: 3, faults: ['storm'], workloads: ['schema'], clients: 2, pauseMs: 20 } as const
 const exiled = { nodes: 3, faults: ['exile'], workloads: ['definitions'], pauseMs: 100 } as const
 
 export const sqlPlants: readonly Plant[] = [
@@ -20,32 +18,6 @@ export const sqlPlants: readonly Plant[] = [
     ],
     wishes: { nodes: 3, faults: ['kill'], workloads: ['sequences'] },
     guards: /^sequence-repeats/,
-  },
-  {
-    name: 'schema-fence-ignored',
-    breaks: 'writes planned on an older definition of a table are committed',
-    edits: [
-      {
-        file: 'transaction/partitions/cluster-transaction.ts',
-        find: '[...this.#fences.values(), ...optimistic]',
-        replace: 'optimistic',
-      },
-    ],
-    wishes: unlocked,
-    guards: /^(lost-write|index-differs|truncated-row)/,
-  },
-  {
-    name: 'scanned-table-unchecked',
-    breaks: 'an index is made of what a scan found, whatever a node that took no table lock has added since',
-    edits: [
-      {
-        file: 'transaction/partitions/cluster-transaction.ts',
-        find: 'of this.#relied) spans.push(',
-        replace: 'of []) spans.push(',
-      },
-    ],
-    wishes: unlocked,
-    guards: /^index-differs/,
   },
   {
     name: 'catalog-lease-ignored',

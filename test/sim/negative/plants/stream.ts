@@ -1,5 +1,6 @@
 /** Planted bugs of stream tables. */
 import type { Plant } from '../plant.ts'
+import { guardedBy } from './parallel-commits.ts'
 
 function streamPlant(name: string, breaks: string, guards: RegExp, ...edits: [string, string, string][]): Plant {
   const all = edits.map(([file, find, replace]) => ({ file, find, replace }))
@@ -30,12 +31,6 @@ export const streamPlants: readonly Plant[] = [
     ['replication/stream/log-message.ts', "if (previous > at.timestamp) return 'gap'", ''],
   ),
   streamPlant(
-    'stream-early-purge',
-    'tombstones are purged before all peers have seen them',
-    /^stream-(lost|false-conflict|diverged)/,
-    ['replication/stream/stability.ts', 'const stable = peers.every(', 'const stable = true || peers.every('],
-  ),
-  streamPlant(
     'stream-duplicates-applied',
     'a duplicated message is applied again',
     /^stream-applied-twice/,
@@ -56,10 +51,24 @@ export const streamPlants: readonly Plant[] = [
     /^stream-torn/,
     ['modes/stream/log-applier.ts', 'if (!message.more && !attempts.malformed', 'if (!attempts.malformed'],
   ),
-  streamPlant(
+  guardedBy('test/sql/stream/replication.test.ts')(
+    'stream-early-purge',
+    'tombstones are purged before all peers have seen them',
+    /tombstones stay/,
+    {
+      file: 'replication/stream/stability.ts',
+      find: 'const stable = peers.every(',
+      replace: 'const stable = true || peers.every(',
+    },
+  ),
+  guardedBy('test/sql/stream/recovery.test.ts')(
     'stream-fork-ignored',
     'peers do not offer a restored peer the writes that it has lost',
-    /^stream-(lost|diverged)/,
-    ['modes/stream/log-applier.ts', 'progress.generation = this.#replica.database.store.clock.next()', 'void progress'],
+    /restored from a backup/,
+    {
+      file: 'modes/stream/log-applier.ts',
+      find: 'progress.generation = this.#replica.database.store.clock.next()',
+      replace: 'void progress',
+    },
   ),
 ]

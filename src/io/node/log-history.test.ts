@@ -49,7 +49,7 @@ test('a line that the disk refuses stays in memory', async (t) => {
 test('the SERVER-LOG file of version 1 is read', async (t) => {
   const directory = scratch(t)
   copyFileSync(
-    join(import.meta.dirname, '../../../test/formats/fixtures/next/SERVER-LOG'),
+    join(import.meta.dirname, '../../../test/formats/fixtures/0.2.0/SERVER-LOG'),
     join(directory, 'SERVER-LOG'),
   )
   const history = new LogHistory()

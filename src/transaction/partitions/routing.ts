@@ -193,10 +193,11 @@ export class Routing {
     const { io, liveness, router, directory } = this.#host
     let deadline = this.#host.now() + patienceMs * 1000
     let failed = 0
+    let guessed = 0
     for (let turn = 0; ; turn++) {
       if (!router.isComplete && router.find(key) === undefined) await directory.cover([keySpan(key)])
       else if (turn > 0) directory.refreshSoon(key)
-      const node = this.#target(key, turn, failed)
+      const node = this.#likelyLeader(key, turn, failed) ?? (guessed = this.#nextReplica(key, guessed, failed))
       failed = node
       if (turn > 0) caller?.repeatReleases(node)
       const began = this.#host.now()
@@ -296,22 +297,26 @@ export class Routing {
     return this.#host.router.find(key)?.leader ?? 0
   }
 
-  /** The node that probably leads the key's partition; when that has just failed, another of its nodes. */
-  #target(key: Uint8Array, turn: number, failed: number): number {
+  /** Returns the node that probably leads the key's partition, unless it has just failed. */
+  #likelyLeader(key: Uint8Array, turn: number, failed: number): number | undefined {
     const host = this.#host
     const own = host.replicaFor(key)
     if (own !== undefined && own.raft.role === 'leader' && own.serving) return host.nodeId
-    const route = host.router.find(key)
-    const known = [own === undefined ? 0 : nodeOfReplica(own.raft.leader), route?.leader ?? 0]
-    const leader = known.find((node) => node !== 0 && node !== failed)
-    // Whom we know may both be of the past: then the others know better.
-    if (leader !== undefined && turn % 4 < 3) return leader
-    const nodes = route?.nodes ?? [host.nodeId, ...host.peers()]
-    const others = nodes.filter((node) => node !== failed)
-    // One that cannot be heard would only be waited for.
-    const heard = others.filter((node) => host.liveness.hears(node))
-    const choice = heard.length > 0 ? heard : others
-    return choice[turn % choice.length] ?? host.nodeId
+    // Both sources may be stale, so every fourth attempt asks another replica.
+    if (turn % 4 === 3) return undefined
+    const known = [own === undefined ? 0 : nodeOfReplica(own.raft.leader), host.router.find(key)?.leader ?? 0]
+    return known.find((node) => node !== 0 && node !== failed)
+  }
+
+  /** Returns the replica's node that follows the last guess, round robin. Any of them may be the only one with a newer route. */
+  #nextReplica(key: Uint8Array, guessed: number, failed: number): number {
+    const host = this.#host
+    const nodes = host.router.find(key)?.nodes ?? [host.nodeId, ...host.peers()]
+    const others = nodes.filter((node) => node !== failed).sort((a, b) => a - b)
+    // A request to an unreachable node would only time out.
+    const reachable = others.filter((node) => host.liveness.hears(node))
+    const candidates = reachable.length > 0 ? reachable : others
+    return candidates.find((node) => node > guessed) ?? candidates[0] ?? host.nodeId
   }
 
   #learn(error: Misrouted, key: Uint8Array, node: number): void {

@@ -24,6 +24,12 @@ export const longTransactionPlants: readonly Plant[] = [
     /needs no fence/,
     edit('transaction/partitions/routing', '< knobs.formerLeaderWaitMs * 1000', '< 0'),
   ),
+  guardedBy('test/sim/transactions/routing.test.ts')(
+    'replica-never-asked',
+    'A gateway that looks for the leaseholder always guesses the same replica.',
+    /keeps refusing/,
+    edit('routing', 'candidates.find((node) => node > guessed) ??', ''),
+  ),
   guardedBy('test/sim/transactions/rebuilt-tables.test.ts')(
     'replaced-storage-discarded',
     'A replaced storage is discarded under an older snapshot.',

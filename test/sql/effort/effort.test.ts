@@ -52,7 +52,7 @@ function callAll(pattern: string, planted = ''): { failures: string[]; calls: nu
 }
 
 test('every function takes huge, deep and repetitive arguments under a 512 MiB heap', () => {
-  const pattern = process.env.FUNCTIONS ?? scaled('^(rep|regexp_m|string_to|jsonb_[ab]|array_[cf])', '')
+  const pattern = process.env.FUNCTIONS ?? scaled('^(rep|regexp_m|string_to|jsonb_[ab]|array_[cf]|percentile_d)', '')
   const { failures, calls } = callAll(pattern)
   assert.deepEqual(failures, [], `Replay: SEED=${seed} FUNCTIONS=name node --test test/sql/effort/effort.test.ts`)
   assert.ok(calls > (pattern === '' ? 20_000 : 0), `${calls} calls`)

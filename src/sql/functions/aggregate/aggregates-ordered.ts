@@ -3,11 +3,12 @@
  *
  * Not here: the sorting (the executor steps rows in order).
  */
-import { DbError } from '../../../base/index.ts'
+import { DbError, reserve } from '../../../base/index.ts'
 import { SqlArray } from '../../types/container/array.ts'
 import { addIntervals, type Interval, negateInterval } from '../../types/datetime/interval.ts'
 import { formatFloat8 } from '../../types/number/floats.ts'
 import type { Type, Value } from '../../types/type.ts'
+import { valueBytes } from '../../types/value-bytes.ts'
 import { multiplyInterval } from '../datetime/interval.ts'
 import type { AggregateCode } from '../function.ts'
 
@@ -39,13 +40,14 @@ function collecting(finish: (state: Ordered, fraction: number) => Value): Aggreg
   }
 }
 
-/** The form that takes an array of fractions and answers an array of the same shape. */
+/** The form that takes an array of fractions and returns an array of the same shape. */
 function manyOf(single: AggregateCode<Ordered>): AggregateCode<Ordered> {
   return {
     ...single,
     finish(state, context, fractions: SqlArray | null) {
       if (fractions === null || fractions === undefined || state.values.length === 0) return null
       const items = fractions.items.map((fraction) => single.finish(state, context, fraction))
+      for (const item of items) reserve(valueBytes(item))
       return new SqlArray(state.element, fractions.dimensions, fractions.lowerBounds, items)
     },
   }

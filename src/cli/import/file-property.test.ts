@@ -110,10 +110,13 @@ function drawFile(random: SimRandom) {
   )
   const padding = random.pick(['', delimiter.repeat(names.length - 1)])
   const text = [...titles.map((title) => title + padding), ...lines, ''].join(random.pick(['\n', '\r\n', '\r']))
+  const looksPadded =
+    padding !== '' && titles.includes('') && names.length > 2 && rows.at(-1)!.every((cell) => cell === null)
   // No reader can detect these: the file is also another table in the default dialect.
   const least: FileImportOptions = {
     ...(!header && { header, ...(names.length === 1 && { delimiter }) }),
     ...(quote === 'single' && { quote }),
+    ...(looksPadded && { filler: 'keep' }),
   }
   return { name: 't.txt', rows, text, least, all: { ...options, type, filler: 'keep' } as const }
 }

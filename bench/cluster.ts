@@ -110,18 +110,18 @@ async function keyValue(cluster: ProcessCluster, directory: string): Promise<voi
     }
     const update = 'update kv set v = $2 where k = $1'
     await compare(
-      'write-by-key',
+      'Update by key',
       (c) => (k) => c.query({ name: 'write', text: update, values: [k, filler] }),
       (c) => (k) => c.put(`k${k}`, filler),
     )
     let fresh = rows
     await compare(
-      'insert',
+      'Insert',
       (c) => () => c.query({ name: 'insert', text: 'insert into kv values ($1, $2)', values: [++fresh, filler] }),
       (c) => () => c.put(`k${++fresh}`, filler),
     )
     await compare(
-      'linearizable-read',
+      'Linearizable read',
       (c) => (k) => c.query({ name: 'read', text: 'select v from kv where k = $1', values: [k] }),
       (c) => (k) => c.range(`k${k}`),
     )
@@ -192,7 +192,7 @@ async function books(cluster: ProcessCluster, directory: string): Promise<void> 
   await alone.end('SIGTERM')
   report.row({
     bench: 'cluster',
-    row: 'tpcb-3-nodes',
+    row: 'TPC-B',
     ours: three.tps,
     peer: one.tps,
     peerName: 'one node',

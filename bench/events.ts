@@ -90,7 +90,7 @@ async function appends(report: Report, seconds: number): Promise<void> {
   const shared = { bench: 'events', unit: 'ev/s', higherIsBetter: true }
   for (const count of [1, writers]) {
     const ours = rate('latticedb', count)
-    const row = count === 1 ? 'appends-100-alone' : 'appends-100'
+    const row = `Batches of 100, ${count === 1 ? 'one writer' : `${count} writers`}`
     report.row({ ...shared, row, ours, peer: best(count), peerName: 'SQLite, FULL' })
     report.row({ ...shared, row, ours, peer: rate('pouch', count), peerName: 'PouchDB, not synced' })
   }
@@ -126,7 +126,7 @@ async function emptyPeer(report: Report, count: number): Promise<void> {
   await from.close()
   await to.close()
   for (const [direction, ours] of Object.entries(rates)) {
-    const row = `sync-empty-${direction}`
+    const row = `Sync to an empty peer, ${direction}`
     report.row({ bench: 'events', row, ours, peer, peerName: 'PouchDB replicate', unit: 'ev/s', higherIsBetter: true })
   }
 }
@@ -194,9 +194,14 @@ async function differences(report: Report, count: number, differing: number): Pr
   report.note(
     `${done.sent} sent, ${done.received} received, ${done.messages} messages, by ${done.mode}; ${cpu} ms of CPU`,
   )
-  const shared = { bench: 'events', higherIsBetter: false, peerName: 'the bar' }
-  report.row({ ...shared, row: 'sync-differences', ours: millis / 1000, peer: 1, unit: 's' })
-  report.row({ ...shared, row: 'sync-differences', ours: bytes / 1_048_576, peer: 1, unit: 'MiB' })
+  const shared = {
+    bench: 'events',
+    row: `Exchange of ${differing.toLocaleString('en')} differences among ${count.toLocaleString('en')} events`,
+    higherIsBetter: false,
+    peerName: 'target',
+  }
+  report.row({ ...shared, ours: millis / 1000, peer: 1, unit: 's' })
+  report.row({ ...shared, ours: bytes / 1_048_576, peer: 1, unit: 'MiB' })
   await loopback.close()
   await Promise.all([one.close(), other.close()])
 }

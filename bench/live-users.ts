@@ -93,7 +93,7 @@ export async function manyUsers(report: Report, options: Options): Promise<void>
         row: `${users} users: ${name}`,
         ours,
         peer,
-        peerName: 'bar',
+        peerName: 'target',
         unit,
         higherIsBetter: false,
       })

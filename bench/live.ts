@@ -173,7 +173,7 @@ async function fanOut(name: string, target: string): Promise<void> {
     await chat.writeAtRate(1)
     chat.delays.length = 0
     await chat.writeAtRate(seconds)
-    const row = { bench: 'live', row: `${name}: p99 of delivery`, peer: 100, peerName: 'bar', unit: 'ms' }
+    const row = { bench: 'live', row: `${name}: p99 of delivery`, peer: 100, peerName: 'target', unit: 'ms' }
     report.row({ ...row, ours: quantile(chat.delays, 0.99), higherIsBetter: false })
   }
   const [alone, watched]: number[][] = [[], []]

@@ -39,8 +39,14 @@ run(process.execPath, join(import.meta.dirname, '../tools/pack.ts'), 'dist')
 writeFileSync(join(project.path, 'package.json'), '{}')
 run('npm', 'install', '--no-audit', '--install-links', './dist')
 const { packages } = JSON.parse(readFileSync(join(project.path, 'node_modules/.package-lock.json'), 'utf8'))
-row(`Installed size, in ${Object.keys(packages).length} packages`, installedBytes(project.path) / 1e6, 'bar', 70, 'MB')
-row('Browser client and hook, gzipped', (await browserClientBytes(project.path)) / 1000, 'bar', 10, 'kB')
+row(
+  `Installed size, in ${Object.keys(packages).length} packages`,
+  installedBytes(project.path) / 1e6,
+  'target',
+  70,
+  'MB',
+)
+row('Browser client and hook, gzipped', (await browserClientBytes(project.path)) / 1000, 'target', 10, 'kB')
 const ours = firstQueryCpu("import { open } from 'latticedb'; const db = await open('ours')")
 const pglite = import.meta.resolve('@electric-sql/pglite')
 const theirs = firstQueryCpu(`import { PGlite } from '${pglite}'; const db = await PGlite.create('theirs')`)

@@ -179,8 +179,8 @@ async function run(report: Report, options: Options): Promise<void> {
       'before each turn of rates (mean of all) and COPY (best of three) both make a checkpoint and the machine comes to rest',
     )
     for (const side of [theirs, ours]) pgbench(side, ['-i', '-q', '-s', String(scale)])
-    const rate = (row: string, args: string[], floor: number | undefined) => {
-      if (!wanted(row)) return
+    const rate = (name: string, row: string, args: string[], floor: number | undefined) => {
+      if (!wanted(name)) return
       const run = ['-c', '32', '-j', '2', '-T', String(Math.ceil(seconds / turns)), ...args]
       for (const side of [theirs, ours]) tps(side, ['-c', '32', '-j', '2', '-T', '3', ...args])
       // In turns: a host that is slower for half a minute slows both.
@@ -195,9 +195,9 @@ async function run(report: Report, options: Options): Promise<void> {
         report.warn(`${row}: PostgreSQL ran at ${peer.toFixed(0)}/s, below 80 % of its known ${floor}/s`)
       report.row({ bench: 'pg', row, ours: mine, peer, peerName: theirs.name, unit: 'tps', higherIsBetter: true })
     }
-    rate('select-only-prepared', ['-S', '-M', 'prepared'], 38_000)
-    rate('select-only-simple', ['-S', '-M', 'simple'], undefined)
-    rate('tpcb-prepared', ['-M', 'prepared'], 4_400)
+    rate('select-only-prepared', 'Point selects, prepared', ['-S', '-M', 'prepared'], 38_000)
+    rate('select-only-simple', 'Point selects, simple protocol', ['-S', '-M', 'simple'], undefined)
+    rate('tpcb-prepared', 'TPC-B', ['-M', 'prepared'], 4_400)
     for (const [row, args] of [
       ['diagnostics-select', ['-S']],
       ['diagnostics-tpcb', []],
@@ -231,7 +231,7 @@ async function run(report: Report, options: Options): Promise<void> {
       }
       report.row({
         bench: 'pg',
-        row: 'copy-1m',
+        row: 'COPY of 1 M rows',
         ours: mine,
         peer,
         peerName: theirs.name,
@@ -247,7 +247,7 @@ async function run(report: Report, options: Options): Promise<void> {
       const parallel = await queryMillis(theirs, 'set max_parallel_workers_per_gather = 2', groupBy)
       report.row({
         bench: 'pg',
-        row: 'group-by-1m',
+        row: 'GROUP BY over 1 M rows',
         ours: mine,
         peer,
         peerName: theirs.name,
@@ -256,7 +256,7 @@ async function run(report: Report, options: Options): Promise<void> {
       })
       report.row({
         bench: 'pg',
-        row: 'group-by-1m-parallel',
+        row: 'The same, PostgreSQL in parallel',
         ours: mine,
         peer: parallel,
         peerName: `${theirs.name} (parallel)`,
@@ -270,7 +270,7 @@ async function run(report: Report, options: Options): Promise<void> {
       const mine = await queryMillis(ours, 'select 1', join5)
       report.row({
         bench: 'pg',
-        row: 'join-5-tables',
+        row: 'Join of five tables',
         ours: mine,
         peer,
         peerName: theirs.name,
@@ -283,7 +283,7 @@ async function run(report: Report, options: Options): Promise<void> {
       const mine = await createTables(ours)
       report.row({
         bench: 'pg',
-        row: 'create-table-median',
+        row: 'CREATE TABLE',
         ours: mine,
         peer,
         peerName: theirs.name,

@@ -130,7 +130,7 @@ export async function benchRepair(directory: string, options: Options, report: R
     const differing = changes * rowBytes
     report.row({
       bench: 'quorum',
-      row: 'repair-bytes-moved',
+      row: 'moved by anti-entropy',
       ours: moved,
       peer: differing,
       peerName: 'bytes that differ',

@@ -28,10 +28,10 @@ async function run(report: Report, options: Options): Promise<void> {
     }
     report.row({
       bench: 'start',
-      row: 'empty-to-ready',
+      row: 'Start to ready, empty directory',
       ours: times.sort((a, b) => a - b)[2],
       peer: 700,
-      peerName: 'bar',
+      peerName: 'target',
       unit: 'ms',
       higherIsBetter: false,
     })
@@ -48,10 +48,10 @@ async function run(report: Report, options: Options): Promise<void> {
     if (count !== rows) throw new Error(`${count} of ${rows} rows came back`)
     report.row({
       bench: 'start',
-      row: 'recovery-300k-rows',
+      row: 'Recovery of rows from the log',
       ours: node.millis,
       peer: 3000,
-      peerName: 'bar',
+      peerName: 'target',
       unit: 'ms',
       higherIsBetter: false,
     })
@@ -61,10 +61,10 @@ async function run(report: Report, options: Options): Promise<void> {
     await new Promise((r) => setTimeout(r, 3000))
     report.row({
       bench: 'start',
-      row: 'idle-memory',
+      row: 'Memory of an idle node',
       ours: resident(node.pid),
       peer: 180,
-      peerName: 'bar',
+      peerName: 'target',
       unit: 'MiB',
       higherIsBetter: false,
     })

@@ -25,7 +25,9 @@ let seconds = 5
 let rounds = 3
 
 interface Row {
+  /** Selects the row in --only. */
   readonly name: string
+  readonly title: string
   readonly unit: string
   /** What the best peer reaches on the reference machine, and what we must reach beside it. */
   readonly known: number
@@ -110,6 +112,7 @@ function randomKeys(): () => Buffer {
 const rows: Row[] = [
   {
     name: 'puts-512',
+    title: 'Puts, 512 writers',
     unit: 'puts/s',
     known: 63_000,
     target: 5,
@@ -118,6 +121,7 @@ const rows: Row[] = [
   },
   {
     name: 'puts-64',
+    title: 'Puts, 64 writers',
     unit: 'puts/s',
     known: 40_000,
     target: 1,
@@ -126,6 +130,7 @@ const rows: Row[] = [
   },
   {
     name: 'batches-100',
+    title: 'Batches of 100',
     unit: 'rows/s',
     known: 200_000,
     target: 1.3,
@@ -134,6 +139,7 @@ const rows: Row[] = [
   },
   {
     name: 'gets',
+    title: 'Gets',
     unit: 'gets/s',
     known: 570_000,
     target: 0.7,
@@ -145,6 +151,7 @@ const rows: Row[] = [
   },
   {
     name: 'scans-100',
+    title: 'Scans of 100 rows',
     unit: 'scans/s',
     known: 8000,
     target: 4,
@@ -250,7 +257,7 @@ function conclude(report: Report, row: Row, rates: ReadonlyMap<string, readonly 
   const round = Math.round
   report.row({
     bench: 'storage',
-    row: row.name,
+    row: row.title,
     ours: round(ours),
     peer: round(peer),
     peerName,

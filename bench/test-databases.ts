@@ -47,9 +47,9 @@ export async function compareTestDatabases(report: Report, runs: number, rows: n
   const ours = await open(':memory:')
   const peer = await PGlite.create()
   for (const [name, script] of [
-    ['fork-chinook', readFileSync(new URL('../src/cli/server/data/chinook.sql', import.meta.url), 'utf8')],
+    ['Fork of Chinook in memory', readFileSync(new URL('../src/cli/server/data/chinook.sql', import.meta.url), 'utf8')],
     [
-      `fork-plus-${rows}-rows`,
+      `The same with ${rows.toLocaleString('en')} more rows`,
       `create table big as select i, md5(i::text) from generate_series(1, ${rows}) i; analyze`,
     ],
   ]) {
@@ -60,10 +60,10 @@ export async function compareTestDatabases(report: Report, runs: number, rows: n
   await Promise.all([ours.close(), peer.close()])
   // Users load the compiled package, as they do PGlite's.
   const library = join(root, '.tmp', 'bench-library')
-  buildLibrary(library)
+  await buildLibrary(library)
   const entry = JSON.stringify(pathToFileURL(join(library, 'client/index.js')))
   row(
-    'open-to-first-query',
+    'Open to first query',
     openMs(runs, `(await import(${entry})).open(':memory:')`),
     openMs(runs, "(await import('@electric-sql/pglite')).PGlite.create()"),
   )

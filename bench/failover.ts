@@ -40,6 +40,9 @@ async function takeReadLease(cluster: ProcessCluster, follower: number): Promise
   }).finally(() => client.end())
 }
 
+const titleOf = (scenario: string): string =>
+  scenario.replace('leader-', 'The leader ').replace('holder-', 'A holder of a read lease ')
+
 async function run(scenario: string): Promise<void> {
   const cluster = new ProcessCluster(mkdtempSync('/tmp/bench-failover-'))
   try {
@@ -83,7 +86,7 @@ async function run(scenario: string): Promise<void> {
     const [median, worst] = [gaps[gaps.length >> 1], gaps[gaps.length - 1]]
     const rows = writers.acknowledged
     for (const [name, ours] of Object.entries({ median, worst }))
-      record({ row: `${scenario}: ${name}`, ours, unit: 'ms' })
+      record({ row: `${titleOf(scenario)}: ${name}`, ours, unit: 'ms' })
     if (json) console.log(JSON.stringify({ bench: 'failover', scenario, kills, median, worst, lost: 0, rows }))
     say(
       `${scenario}: median ${median.toFixed(0)} ms, worst ${worst.toFixed(0)} ms, lost 0 of ${rows} acknowledged rows`,

@@ -85,7 +85,11 @@ test('a kill at each moment of a transaction loses and repeats nothing', async (
   await using site = await Site.start()
   const driver = await site.connect()
   const [resumed, rebuilt] = [reached('requestResumed'), reached('responseRebuilt')]
-  for (let round = 1; round <= 12; round++) {
+  const hasHitBoth = (): boolean => reached('requestResumed') > resumed && reached('responseRebuilt') > rebuilt
+  let round = 0
+  // The time between a commit and its response is short. Until a kill falls into it, finer steps go back from the end.
+  while (round < 12 || !hasHitBoth()) {
+    assert.ok(++round <= 40, 'some kills interrupt a request, and some the response to a commit')
     assert.ok(await driver.contend())
     const transaction = async () => [
       await driver.send('begin'),
@@ -96,7 +100,7 @@ test('a kill at each moment of a transaction loses and repeats nothing', async (
     let tookMicros = 0
     await site.run(transaction().then(() => (tookMicros = site.cluster.world.nowMicros - started)))
     const running = transaction()
-    await site.cluster.advance((tookMicros * round) / 13_000)
+    await site.cluster.advance((tookMicros / 1000) * (round <= 12 ? round / 13 : 1 - (round - 12) / 60))
     await site.cluster.kill(target)
     assert.deepEqual((await site.run(running)).flat().slice(2), [
       `dataRow ${2 * round}`,
@@ -110,8 +114,7 @@ test('a kill at each moment of a transaction loses and repeats nothing', async (
     await site.cluster.settle()
     await site.cluster.transferPartition(0, target)
   }
-  assert.equal(await site.admin('select sum(n)::int from account'), 24)
-  assert.ok(reached('requestResumed') > resumed && reached('responseRebuilt') > rebuilt)
+  assert.equal(await site.admin('select sum(n)::int from account'), 2 * round)
 })
 
 test('a request that cannot be repeated gets 40001, and the connection stays usable', async () => {

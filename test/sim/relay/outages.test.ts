@@ -81,6 +81,18 @@ test('a commit whose request or response is lost takes effect exactly once', asy
   }
 })
 
+test('a lost commit is not mistaken for an earlier commit of its session', async () => {
+  await using site = await Site.start()
+  const driver = await site.relayed()
+  await driver.ask(raise(1))
+  await driver.ask(`begin; ${raise(1)}`)
+  assert.ok(driver.isRelayed)
+  const heal = silence(site, 'requests')
+  assert.deepEqual(await site.run(driver.send('commit')), ['commandComplete COMMIT', idle])
+  heal()
+  assert.equal(await site.admin('select sum(n)::int from account'), 2)
+})
+
 test('a kill at each moment of a transaction loses and repeats nothing', async () => {
   await using site = await Site.start()
   const driver = await site.connect()

@@ -24,7 +24,7 @@ export const relayPlants: readonly Plant[] = [
   outages(
     'relay-keeps-first-token',
     'A gateway asks for the outcome of an earlier commit.',
-    /each moment/,
+    /earlier commit/,
     edit('gateway-state.ts', 'report.token ?? this.token', "this.token || (report.token ?? '')"),
   ),
   outages(

@@ -262,7 +262,11 @@ test('a damaged index of a quorum table is rebuilt', async () => {
   await using _ = cluster
   await load(cluster, 'with (replication = quorum); create index on t (pad)')
   await cluster.advance('25s')
-  await flip(cluster, 2, disks.get('node2')!, 20_000)
+  await cluster.connect(2).query('checkpoint')
+  // The entries follow the rows. Damage to the index's state would rebuild it in another way.
+  const disk = disks.get('node2')!
+  for (const path of disk.paths().filter((one) => one.endsWith('.table') && disk.file(one).written > 100_000))
+    disk.flipBit(path, Math.floor(disk.file(path).written * 0.7), 3)
   await cluster.connect(1).query('select lattice_scrub()')
   await cluster.advance('10s')
   assert.equal(damaged(cluster, 2), 0)

@@ -5,7 +5,7 @@
  *   npm run test:release -- plants cluster    only the parts whose names start with these words
  *   npm run test:release -- --list
  */
-import { execSync, spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { hash } from 'node:crypto'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -37,18 +37,33 @@ const chosen = (positionals.length > 0 ? positionals : ['']).flatMap((word) => {
 })
 
 process.chdir(resolve(import.meta.dirname, '..'))
-const describeTree =
-  'git rev-parse HEAD: && git diff HEAD && git ls-files -o --exclude-standard | git hash-object --stdin-paths'
-const passed = join('.tmp/release', hash('sha1', execSync(describeTree, { maxBuffer: Infinity })))
-mkdirSync(passed, { recursive: true })
-const hasPassed = (name: string): boolean => existsSync(join(passed, name))
+/** Returns the folder that records the parts passed on the files as they are now, apart from the excluded ones. */
+function recordOf(...excluded: string[]): string {
+  const git = (args: string[], input?: Buffer): Buffer => execFileSync('git', args, { input, maxBuffer: Infinity })
+  const paths = ['--', '.', ...excluded.map((pattern) => `:!${pattern}`)]
+  const untracked = git(['ls-files', '--others', '--exclude-standard', ...paths])
+  const state = [
+    git(['ls-files', '--stage', ...paths]),
+    git(['diff', ...paths]),
+    untracked,
+    git(['hash-object', '--stdin-paths'], untracked),
+  ]
+  const folder = join('.tmp/release', hash('sha1', Buffer.concat(state)))
+  mkdirSync(folder, { recursive: true })
+  return folder
+}
+
+const [ofTree, ofCode] = [recordOf(), recordOf('bench', '*.md')]
+/** Plants and simulations check only the code, so a change to the manual or the benchmarks does not repeat them. */
+const markOf = (name: string): string => join(/^(plants|sim)-/.test(name) ? ofCode : ofTree, name)
+const hasPassed = (name: string): boolean => existsSync(markOf(name))
 
 if (!values.list) {
   for (const [name, command] of chosen) {
     if (hasPassed(name)) continue
     console.log(`\n== ${name}`)
     const env = { ...process.env, TEST_SCALE: 'release' }
-    if (spawnSync(command, { shell: true, stdio: 'inherit', env }).status === 0) writeFileSync(join(passed, name), '')
+    if (spawnSync(command, { shell: true, stdio: 'inherit', env }).status === 0) writeFileSync(markOf(name), '')
     else process.exitCode = 1
   }
 }

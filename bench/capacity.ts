@@ -130,6 +130,6 @@ export async function capacity(options: Options, report: Report): Promise<void> 
     const cpu = { ours: three.cpuMs, peer: alone.cpuMs, peerName: 'a standalone node' }
     report.row({ bench: 'cluster', row: `${name}: CPU`, ...cpu, unit: 'ms', higherIsBetter: false })
     const rate = { ours: three.perSecond, peer: still.perSecond, peerName: 'no splits or balancing' }
-    report.row({ bench: 'cluster', row: `${name}: defaults`, ...rate, unit: '/s', higherIsBetter: true })
+    report.row({ bench: 'cluster', row: `${name}: throughput`, ...rate, unit: '/s', higherIsBetter: true })
   }
 }

@@ -98,7 +98,7 @@ async function keyValue(cluster: ProcessCluster, directory: string): Promise<voi
         ours: rate.perSecond,
         peer: peer.perSecond,
         peerName: `etcd-${etcd.version}`,
-        unit: '1/s',
+        unit: '/s',
         higherIsBetter: true,
       }) // prettier-ignore
       const used = nodes.map(({ pid }, i) => ((cpuSeconds(pid) - before[i]) / seconds).toFixed(2)).join(', ')

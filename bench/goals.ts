@@ -67,12 +67,12 @@ async function measure(how: string, run: Run): Promise<void> {
     await run(goal, Math.ceil(seconds / 2))
     const { perSecond, latenciesMs } = await run(goal, seconds)
     const common = { bench: 'goals', peerName: 'goal' }
-    const row = `${how} ${goal.name}`
+    const row = `${how}: ${goal.name}`
     if (goal.perSecond !== undefined)
       report.row({ ...common, row, ours: perSecond, peer: goal.perSecond, unit: '/s', higherIsBetter: true })
     if (goal.p99Ms === undefined) continue
     const ours = percentile(latenciesMs, 0.99)
-    report.row({ ...common, row: `${row} p99`, ours, peer: goal.p99Ms, unit: 'ms', higherIsBetter: false })
+    report.row({ ...common, row: `${row}, p99`, ours, peer: goal.p99Ms, unit: 'ms', higherIsBetter: false })
   }
 }
 
@@ -104,7 +104,7 @@ async function embedded(): Promise<void> {
 async function wire(threads: number): Promise<void> {
   await using system = await startSystem('standalone', ['--threads', String(threads)])
   await psql(system.url, setup)
-  await measure(threads === 1 ? 'wire' : 'threads', async ({ name, statements, clients }, length) => {
+  await measure(threads === 1 ? 'over the wire' : 'two workers', async ({ name, statements, clients }, length) => {
     const before = [system.cpuSeconds(), system.mainThreadSeconds()]
     using directory = mkdtempDisposableSync(join(tmpdir(), 'bench-goals-'))
     const scripts = statements.map((text, i) => {
@@ -122,7 +122,7 @@ async function wire(threads: number): Promise<void> {
     const [cpu, serial] = [system.cpuSeconds() - before[0], system.mainThreadSeconds() - before[1]]
     const projected = Math.round(lines.length / Math.max(serial, cpu / 8))
     if (threads > 1 && clients > 1 && length === seconds) {
-      record({ row: `${name}, projected to 8 cores`, ours: projected, unit: '/s' })
+      record({ row: `projected to 8 cores: ${name}`, ours: projected, unit: '/s' })
       report.note(`${name}: serial share ${Math.round((100 * serial) / cpu)} %, projected to 8 cores ${projected}/s`)
     }
     return { perSecond: figure(output, /tps = ([\d.]+) \(without/), latenciesMs }

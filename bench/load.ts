@@ -197,7 +197,7 @@ async function subscribe(): Promise<void> {
     row: 'import from PostgreSQL',
     ours,
     peer,
-    peerName: 'postgresql-15',
+    peerName: 'a PostgreSQL subscriber',
     unit: 's',
     higherIsBetter: false,
   })

@@ -34,10 +34,10 @@ export async function compareSystems(
     const [name, peerName] = pairs[part]
     const [theirs, own] = [await run(peerName), await run(name)]
     const row = (label: string, ours: number, peer: number, unit: string): void =>
-      report.row({ bench, row: `${name} ${label}`, ours, peer, peerName, unit, higherIsBetter: unit === '/s' })
+      report.row({ bench, row: `${name}: ${label}`, ours, peer, peerName, unit, higherIsBetter: unit === '/s' })
     for (const [i, { workload, perSecond, p99Ms, perCpuSecond }] of own.results.entries()) {
       row(workload, perSecond, theirs.results[i].perSecond, '/s')
-      row(`${workload} p99`, p99Ms, theirs.results[i].p99Ms, 'ms')
+      row(`${workload}, p99`, p99Ms, theirs.results[i].p99Ms, 'ms')
       // PostgreSQL's standbys are not counted, so only single servers compare.
       if (perCpuSecond !== undefined && name === 'standalone')
         row('transactions by server CPU time', perCpuSecond, theirs.results[i].perCpuSecond!, '/s')

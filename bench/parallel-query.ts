@@ -122,7 +122,7 @@ export async function parallelQuery(report: Report, rows: number): Promise<void>
       else
         report.row({
           bench: 'tpch',
-          row: `8 nodes, ${mode}`,
+          row: `join and aggregate on eight simulated nodes${mode === 'auto' ? '' : ', forced shuffle'}`,
           ours,
           peer: alone,
           peerName: 'one node',

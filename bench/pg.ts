@@ -198,11 +198,11 @@ async function run(report: Report, options: Options): Promise<void> {
     rate('select-only-prepared', 'Point selects, prepared', ['-S', '-M', 'prepared'], 38_000)
     rate('select-only-simple', 'Point selects, simple protocol', ['-S', '-M', 'simple'], undefined)
     rate('tpcb-prepared', 'TPC-B', ['-M', 'prepared'], 4_400)
-    for (const [row, args] of [
-      ['diagnostics-select', ['-S']],
-      ['diagnostics-tpcb', []],
+    for (const [name, row, args] of [
+      ['diagnostics-select', 'Point selects with diagnostics', ['-S']],
+      ['diagnostics-tpcb', 'TPC-B with diagnostics', []],
     ] as const) {
-      if (!wanted(row)) continue
+      if (!wanted(name)) continue
       settle(report)
       const load = {
         setDiagnostics: (on: boolean) => void psql(ours, ['-c', `alter system set lattice.diagnostics = ${on}`]),

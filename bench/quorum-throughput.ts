@@ -170,7 +170,7 @@ export async function benchThroughput(directory: string, options: Options, repor
   const lower = { ...common, higherIsBetter: false }
   for (const [i, [operation, level]] of workloads.entries()) {
     const [row, own, peer] = [`${operation} at ${level.toUpperCase()}`, ours.rates[i], theirs.rates[i]]
-    report.row({ ...common, row, ours: own.perSecond, peer: peer.perSecond, unit: '1/s', higherIsBetter: true })
+    report.row({ ...common, row, ours: own.perSecond, peer: peer.perSecond, unit: '/s', higherIsBetter: true })
     report.row({ ...lower, row: `${row}, p99`, ours: own.p99, peer: peer.p99, unit: 'ms' })
     for (const [name, { errors }] of Object.entries({ LatticeDB: own, Cassandra: peer }))
       if (errors.length > 0) report.warn(`${row}: ${errors.length} requests to ${name} failed, first with ${errors[0]}`)

@@ -46,7 +46,7 @@ export async function withNode(
           ours: await rate(ours),
           peer: await rate(peer),
           peerName,
-          unit: 'op/s',
+          unit: '/s',
           higherIsBetter: true,
         }),
       node.url,

@@ -12,6 +12,8 @@ export interface Row {
   readonly peerName: string
   readonly unit: string
   readonly higherIsBetter: boolean
+  /** Printed, and left out of the published table. */
+  readonly isDetail?: boolean
 }
 
 export class Options {
@@ -41,8 +43,9 @@ export class Report {
   row(r: Row): void {
     // A ratio above 1 is always in our favour.
     const ratio = r.higherIsBetter ? r.ours / r.peer : r.peer / r.ours
-    const { higherIsBetter: _, ...fields } = r
-    record({ row: r.row, ours: r.ours, unit: r.unit, peerName: r.peerName, peer: r.peer, ratio })
+    const { higherIsBetter: _, isDetail, ...fields } = r
+    if (!isDetail)
+      record({ row: r.row.trimEnd(), ours: r.ours, unit: r.unit, peerName: r.peerName, peer: r.peer, ratio })
     if (this.json) console.log(JSON.stringify({ ...fields, ratio: Number(ratio.toFixed(3)) }))
     else
       console.log(

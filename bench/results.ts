@@ -95,6 +95,14 @@ function amount(value: number | undefined, unit = ''): string {
   return unit === '' || unit.startsWith('/') ? digits + unit : `${digits} ${unit}`
 }
 
+/** Spells out the names that the benchmarks give to systems. */
+function readable(text: string): string {
+  return text
+    .replace('postgresql-quorum', 'PostgreSQL with standbys')
+    .replace(/postgresql(-15)?/, 'PostgreSQL')
+    .replace('three-nodes', 'three nodes')
+}
+
 function ratioOf({ ratio }: Figure): string {
   const text = ratio?.toFixed(ratio < 50 ? 2 : 0) ?? ''
   return text.startsWith('0') ? `**${text}**` : text
@@ -103,9 +111,9 @@ function ratioOf({ ratio }: Figure): string {
 function tableOf({ command, runs }: Results): string {
   const rows = runs.flatMap(({ figures }, i) =>
     figures.map((figure) => [
-      figure.row.replaceAll('|', '\\|'),
+      readable(figure.row).replaceAll('|', '\\|'),
       amount(figure.ours, figure.unit),
-      [figure.peerName, amount(figure.peer, figure.unit)].filter(Boolean).join(': '),
+      [readable(figure.peerName ?? ''), amount(figure.peer, figure.unit)].filter(Boolean).join(': '),
       ratioOf(figure),
       runs.length > 1 ? String(i + 1) : '',
     ]),

@@ -34,5 +34,5 @@ export async function schemaLoad(options: Options, report: Report): Promise<void
     ours.push(await cpuOn('three-nodes'))
   }
   const cpu = { ours: percentile(ours, 0.5), peer: percentile(peer, 0.5), peerName: 'a standalone node' }
-  report.row({ bench: 'cluster', row: 'schema: CPU', ...cpu, unit: 's', higherIsBetter: false })
+  report.row({ bench: 'cluster', row: 'loading a schema: CPU', ...cpu, unit: 's', higherIsBetter: false })
 }

@@ -26,7 +26,11 @@ await compareSystems('sysbench', options, async ({ url }) => {
       if (workload === 'insert') rows += figure(output, /transactions:\s+(\d+)/)
     }
     const perSecond = figure(output, /transactions:\s+\d+\s+\(([\d.]+)/)
-    results.push({ workload, perSecond, p99Ms: figure(output, /99th percentile:\s+([\d.]+)/) })
+    results.push({
+      workload: workload.replace('_', ' '),
+      perSecond,
+      p99Ms: figure(output, /99th percentile:\s+([\d.]+)/),
+    })
   }
   const counts = await psql(url, [
     `select count(*) from ${bothTables}`,

@@ -87,16 +87,31 @@ async function measure(
   return { name, loadSeconds: seconds, times, p99: percentile(all.flat(2), 0.99), loadPeakMiB, peakMiB }
 }
 
-function row(name: string, ours: number, peer: number, peerName: string, unit: string): void {
-  report.row({ bench: 'tpch', row: name, ours, peer, peerName, unit, higherIsBetter: false })
+function row(name: string, ours: number, peer: number, peerName: string, unit: string, isDetail = false): void {
+  report.row({ bench: 'tpch', row: name, ours, peer, peerName, unit, higherIsBetter: false, isDetail })
 }
 
-function compare(ours: Measured, peer: Measured): void {
-  row(`${ours.name} load`, ours.loadSeconds, peer.loadSeconds, peer.name, 's')
-  row(`${ours.name} geomean`, geometricMean(ours.times[0]), geometricMean(peer.times[0]), peer.name, 'ms')
-  row(`${ours.name} p99`, ours.p99, peer.p99, peer.name, 'ms')
-  row(`${ours.name} memory, load`, ours.loadPeakMiB, peer.loadPeakMiB, peer.name, 'MiB')
-  row(`${ours.name} memory, queries`, ours.peakMiB, peer.peakMiB, peer.name, 'MiB')
+function compare(ours: Measured, peer: Measured, size: number): void {
+  const title = `${ours.name}, scale ${size}`
+  row(`${title}: load, index and analyze`, ours.loadSeconds, peer.loadSeconds, peer.name, 's')
+  row(
+    `${title}: geometric mean of the queries`,
+    geometricMean(ours.times[0]),
+    geometricMean(peer.times[0]),
+    peer.name,
+    'ms',
+  )
+  row(`${title}: p99 of the queries`, ours.p99, peer.p99, peer.name, 'ms')
+  row(`${title}: peak memory, load`, ours.loadPeakMiB, peer.loadPeakMiB, peer.name, 'MiB')
+  row(`${title}: peak memory, queries`, ours.peakMiB, peer.peakMiB, peer.name, 'MiB')
+}
+
+/** Prints every query, and publishes the two worst. */
+function compareQueries({ times: [ours] }: Measured, { name, times: [theirs] }: Measured): void {
+  const ratios = ours.map((ms, i) => theirs[i] / ms)
+  const secondWorst = ratios.toSorted((a, b) => a - b)[1]
+  for (const [i, ms] of ours.entries())
+    row(`standalone, scale ${scale}: Q${i + 1}`, ms, theirs[i], name, 'ms', ratios[i] > secondWorst)
 }
 
 interface PlanNode {
@@ -151,18 +166,24 @@ async function examine(system: System, data: Tpch): Promise<void> {
 if (parts.some((part) => part !== 'parallel')) {
   const postgres = await measure('postgresql', scale)
   const standalone = await measure('standalone', scale, parts.includes('standalone') ? examine : undefined)
-  for (const [i, ms] of standalone.times[0].entries()) row(`Q${i + 1}`, ms, postgres.times[0][i], postgres.name, 'ms')
-  compare(standalone, postgres)
+  compareQueries(standalone, postgres)
+  compare(standalone, postgres, scale)
   if (parts.includes('cluster')) {
     const cluster = await measure('three-nodes', scale)
-    compare(cluster, await measure('postgresql-quorum', scale))
+    compare(cluster, await measure('postgresql-quorum', scale), scale)
     for (const [i, times] of cluster.times.entries())
-      row(`through node ${i + 1} of 3`, geometricMean(times), geometricMean(standalone.times[0]), standalone.name, 'ms')
+      row(
+        `geometric mean through node ${i + 1} of 3`,
+        geometricMean(times),
+        geometricMean(standalone.times[0]),
+        standalone.name,
+        'ms',
+      )
   }
   if (parts.includes('growth')) {
     const peer = await measure('postgresql', 10 * scale)
     const large = await measure('standalone', 10 * scale)
-    compare(large, peer)
+    compare(large, peer, 10 * scale)
     const growth = geometricMean(large.times[0]) / geometricMean(standalone.times[0])
     row('time at 10× the scale', growth, 12, 'target', '×')
     report.note(`milliseconds: ${large.times[0].map((ms, i) => `Q${i + 1} ${ms.toFixed(0)}`).join(', ')}`)

@@ -40,7 +40,7 @@ await compareSystems('ycsb', options, async ({ url }) => {
     assert.doesNotMatch(summary, /_ERROR/)
     if (action === 'run') records += Number(/^INSERT .*?Count: (\d+)/m.exec(summary)?.[1] ?? 0)
     const p99Ms = figure(summary, /^TOTAL .* 99th\(us\): (\d+)/m) / 1000
-    return { workload: workload.toUpperCase(), perSecond: figure(summary, /^TOTAL .*?OPS: ([\d.]+)/m), p99Ms }
+    return { workload: `YCSB ${workload.toUpperCase()}`, perSecond: figure(summary, /^TOTAL .*?OPS: ([\d.]+)/m), p99Ms }
   }
   await ycsb('load', 'a')
   await psql(url, ['analyze'])

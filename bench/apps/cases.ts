@@ -31,6 +31,10 @@ export interface Measurement {
   readonly rows: string
 }
 
+/** A longer list publishes only its mean and its worst cases. */
+const maxCasesInFull = 10
+const worstCases = 4
+
 export function times<T>(count: number, make: (index: number) => T): T[] {
   return Array.from({ length: count }, (_, index) => make(index))
 }
@@ -103,7 +107,7 @@ export async function compareCases(
   const rounds: [number, number][][] = []
   for (let round = 0; round < options.number('rounds', 3); round++)
     rounds.push(await runRound(cases, options.number('case-ms', 1000), setup))
-  const row = (title: string, peer: number, ours: number): void =>
+  const row = (title: string, peer: number, ours: number, isDetail: boolean): void =>
     report.row({
       bench: 'apps',
       row: `${name}: ${title}`.padEnd(report.json ? 0 : 48),
@@ -112,19 +116,20 @@ export async function compareCases(
       peerName: 'postgresql-15',
       unit: 'ms',
       higherIsBetter: false,
+      isDetail,
     })
-  const medians: number[][] = [[], []]
-  for (const [index, one] of cases.entries()) {
-    if (one.untimed || !wanted.test(one.name)) continue
-    const [theirs, ours] = [0, 1].map((side) =>
-      percentile(
-        rounds.map((round) => round[index][side]),
-        0.5,
-      ),
+  const median = (index: number, side: number): number =>
+    percentile(
+      rounds.map((round) => round[index][side]),
+      0.5,
     )
-    row(one.name, theirs, ours)
-    medians[0].push(theirs)
-    medians[1].push(ours)
-  }
-  if (medians[0].length > 0) row('geometric mean', geometricMean(medians[0]), geometricMean(medians[1]))
+  const timed = cases.flatMap(({ name: title, untimed }, index) =>
+    untimed || !wanted.test(title) ? [] : [{ title, theirs: median(index, 0), ours: median(index, 1) }],
+  )
+  if (timed.length === 0) return
+  const worstFirst = timed.toSorted((a, b) => a.theirs / a.ours - b.theirs / b.ours)
+  const published = timed.length <= maxCasesInFull ? timed : worstFirst.slice(0, worstCases)
+  for (const one of timed) row(one.title, one.theirs, one.ours, !published.includes(one))
+  const [theirs, ours] = [timed.map((one) => one.theirs), timed.map((one) => one.ours)]
+  row('geometric mean', geometricMean(theirs), geometricMean(ours), false)
 }

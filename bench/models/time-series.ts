@@ -178,7 +178,7 @@ export async function run(options: Options, report: Report): Promise<void> {
     const row = (name: string, mine: number, peer: number, peerName: string, unit: string): void =>
       report.row({
         bench: 'models',
-        row: `series ${name}`,
+        row: `time series: ${name}`,
         ours: mine,
         peer,
         peerName,
@@ -187,7 +187,7 @@ export async function run(options: Options, report: Report): Promise<void> {
       })
     const compare = (name: string, theirs: Result): void => {
       row('ingest', points / ours.loadSeconds, points / theirs.loadSeconds, name, 'row/s')
-      for (const [i, title] of ['by hour', 'by hour, device'].entries()) {
+      for (const [i, title] of ['aggregate by hour', 'aggregate by hour and device'].entries()) {
         requireSameRows(ours.answers[i], theirs.answers[i], name)
         row(title, ours.answers[i].ms, theirs.answers[i].ms, name, 'ms')
       }

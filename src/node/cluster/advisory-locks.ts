@@ -115,7 +115,9 @@ export class AdvisoryLocks {
   /** If the request is lost, the leader's sweep releases the lock before the request times out. */
   #letGo({ count, leader, lock }: Held): Promise<unknown> | undefined {
     if (count > 0 || leader === 0) return undefined
-    return this.#ask(leader, { act: 'unlock', locks: [lock] }, 3 * sweepMs).catch(() => {})
+    const sent = this.#ask(leader, { act: 'unlock', locks: [lock] }, 3 * sweepMs).catch(() => {})
+    this.#opened.store.routing.background.send(sent)
+    return sent
   }
 
   #tidy(name: string, held: Held): void {

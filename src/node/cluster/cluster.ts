@@ -271,7 +271,10 @@ class Opening {
     store.adopt(this.#options.budget)
     store.standby = this.#options.standby === true
     store.versionGate = this.#version.gate
-    this.#opened.push(async () => store.stop())
+    this.#opened.push(async () => {
+      store.stop()
+      await store.routing.background.finish()
+    })
     routeGossip.follow(host)
     this.#follow(store, transport)
     await host.open()

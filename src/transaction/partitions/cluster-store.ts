@@ -109,7 +109,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
     this.leaseholder = new Leaseholder(options.host, options.machine, this.rows, options.roundTripMs)
     options.machine.events = this.leaseholder
     this.routing = this.leaseholder.staging.routing = new Routing(options.host, this.leaseholder)
-    this.resolution = this.leaseholder.staging.resolution = new Resolution(options.io, this.routing)
+    this.resolution = this.leaseholder.staging.resolution = new Resolution(this.routing)
     this.leaseholder.handover.send = (key, request) => {
       if (this.versionGate.allows(since.lockHandover) && !this.host.lifecycle.stopped)
         this.resolution.background(this.routing.ask(handoverOperation, key, request))
@@ -123,7 +123,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
       return this.#retakeLocks((lease) => lease.partition === route.partition.id && lease.term < route.term)
     }
     this.leaseholder.commits.fences.read = async (key) => (await this.readLatest(key)).timestamp
-    this.tableLocks = new ClusterTableLocks(options.host, this.tables)
+    this.tableLocks = new ClusterTableLocks(options.host, this.tables, this.routing.background)
     options.host.transport.onRequest(serviceEnded, (_from, body) => this.#ended(body))
     this.#detector = new DeadlockDetector(options.host, this.waitSource())
     this.#sweep = new PeriodicTask(this.io, 'transaction recovery', sweepMs, () => this.#sweepOnce()).start()

@@ -1,17 +1,14 @@
 /** The steps that end a commit over several partitions: its record, the resolution of its prepares, and fencing. */
 import { DbError, type Timestamp } from '../../base/index.ts'
-import type { Io } from '../../io/index.ts'
 import type { RecordEntry } from './entry.ts'
 import { OutcomeUnknown } from './misrouted.ts'
 import type { AttemptId } from './requests.ts'
 import { forgetOperation, outcomeOperation, type Routing, recordOperation, resolveOperation } from './routing.ts'
 
 export class Resolution {
-  readonly #io: Io
   readonly #routing: Routing
 
-  constructor(io: Io, routing: Routing) {
-    this.#io = io
+  constructor(routing: Routing) {
     this.#routing = routing
   }
 
@@ -52,9 +49,7 @@ export class Resolution {
 
   /** Recovery completes the work if it fails. */
   background(work: Promise<unknown>): void {
-    work.catch((error) => {
-      if (!(error instanceof DbError) && !this.#io.dead) this.#io.fatal('transaction resolution failed', error)
-    })
+    this.#routing.background.add(work)
   }
 }
 

@@ -16,6 +16,7 @@ import { ByteReader, ByteWriter, beginMessage, endMessage } from '../../encoding
 import { PeriodicTask, sleep } from '../../io/index.ts'
 import { decodeRoute, encodeRoute, type Host, keySpan, nodeOfReplica } from '../../replication/index.ts'
 import type { RunState } from '../batched-access.ts'
+import { BackgroundWork } from './background-work.ts'
 import { chunkEntry } from './chunks.ts'
 import {
   batchAnswer,
@@ -161,6 +162,7 @@ type RoutingHost = Pick<Host, 'io' | 'nodeId' | 'now' | 'transport' | 'peers' | 
   Pick<Host, 'router' | 'directory' | 'replicas' | 'replicaFor' | 'lifecycle'>
 
 export class Routing {
+  readonly background: BackgroundWork
   readonly #host: RoutingHost
   readonly #transport: Transport
   readonly #leaseholder: Leaseholder
@@ -173,6 +175,7 @@ export class Routing {
     this.#host = host
     this.#transport = host.transport
     this.#leaseholder = leaseholder
+    this.background = new BackgroundWork(host.io)
     const periodMs = (): number => (this.#watching ? watchMs : Number.POSITIVE_INFINITY)
     this.#watch = new PeriodicTask(host.io, 'request supervision', periodMs, () => this.#checkWaits())
     host.transport.onRequest(serviceTransaction, (from, body) => this.#answer(from, body))
@@ -417,7 +420,7 @@ export class Routing {
     }
     for (const node of nodes) {
       if (node === this.#host.nodeId) this.#leaseholder.locks.release(request)
-      else this.#askNode(releaseOperation, node, request, attemptMs).catch(() => {})
+      else this.background.send(this.#askNode(releaseOperation, node, request, attemptMs))
     }
   }
 }

@@ -7,6 +7,7 @@ import { RemoteFailure, Rpc, serviceTableLockRegistry, serviceTableLocks } from 
 import { decode, encode, flag, i64, struct, text, trailing, u8 } from '../../encoding/codec.ts'
 import type { Host } from '../../replication/index.ts'
 import { endWait, LockOwner, type LockTable } from '../lock-table.ts'
+import type { BackgroundWork } from './background-work.ts'
 
 /** `session` is the holder's transaction id. */
 interface TableLock {
@@ -34,13 +35,15 @@ export class ClusterTableLocks {
   readonly owners = new Map<string, LockOwner>()
   readonly #host: Host
   readonly #tables: LockTable
+  readonly #background: BackgroundWork
   /** The locks of this node's transactions, by transaction. */
   readonly #requested = new Map<number, Requested[]>()
   /** Nodes that have asked for the locks, and that gossip has not reported as alive yet. */
   readonly #starting = new Set<number>()
 
-  constructor(host: Host, tables: LockTable) {
+  constructor(host: Host, tables: LockTable, background: BackgroundWork) {
     this.#host = host
+    this.#background = background
     this.#tables = tables
     host.transport.onRequest(serviceTableLocks, (from, body) => this.#serve(from, body))
     registryRpc.serve(host.transport, (lock, from) =>
@@ -94,7 +97,7 @@ export class ClusterTableLocks {
     const [requested] = own.splice(at, 1)
     requested.isReleased = true
     for (const node of requested.nodes)
-      registryRpc.call(this.#host.transport, node, lock, knobs.tableLockRequestMs).catch(() => {})
+      this.#background.send(registryRpc.call(this.#host.transport, node, lock, knobs.tableLockRequestMs))
   }
 
   releaseAll(session: number): void {
@@ -104,7 +107,7 @@ export class ClusterTableLocks {
     for (const lock of own) lock.isReleased = true
     const body = encode(releaseAllRequest, { take: false, session })
     for (const node of new Set([...this.#host.peers(), ...own.flatMap(({ nodes }) => [...nodes])]))
-      this.#host.transport.request(node, serviceTableLocks, body, knobs.tableLockRequestMs).catch(() => {})
+      this.#background.send(this.#host.transport.request(node, serviceTableLocks, body, knobs.tableLockRequestMs))
   }
 
   /** Takes the locks of the reachable gateways. Call it before this node serves a session. */

@@ -18,6 +18,7 @@ export const guardedBy =
 const commit = guardedBy('test/sim/parallel-commit.test.ts')
 const install = guardedBy('test/sim/early-install.test.ts')
 const locks = guardedBy('test/sim/lock-handover.test.ts')
+const stop = guardedBy('test/sim/transactions/stopped-gateway.test.ts')
 
 export const parallelCommitPlants: readonly Plant[] = [
   commit('staged-commit-aborted', 'Recovery aborts a transaction that is staged everywhere.', /survives a gateway/, {
@@ -136,5 +137,10 @@ export const parallelCommitPlants: readonly Plant[] = [
     file: 'node/cluster/cluster.ts',
     find: 'store.noteRestart(member.nodeId)',
     replace: 'store.forgetNode(member.nodeId)',
+  }),
+  stop('stop-leaves-locks', 'A stopping gateway drops its last records and releases.', /nothing stays locked/, {
+    file: 'node/cluster/cluster.ts',
+    find: 'await store.routing.background.finish()',
+    replace: '',
   }),
 ]

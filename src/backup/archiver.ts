@@ -6,7 +6,7 @@ import { DbError, knobs, type Timestamp } from '../base/index.ts'
 import { type Observation, PeriodicTask, redactLocation } from '../io/index.ts'
 import { divergedArchive, markHistory, newestManifest, requireOwnArchive } from './history.ts'
 import { prefixes, writerOf } from './repository/manifest.ts'
-import { collect, pipelined } from './repository/pipeline.ts'
+import { collect } from './repository/pipeline.ts'
 import { Repository, type RepositoryOptions } from './repository/repository.ts'
 import { confirmFence, isFenceRequested, replacedByStandby } from './standby/fence.ts'
 import { type Heartbeat, heartbeatName } from './standby/heartbeat.ts'
@@ -181,11 +181,11 @@ export class Archiver {
     const after = this.#archived!
     const began = store.wallMicros()
     const write = (batch: Batch) => repository.writePart(prefixes.archivePart, after, batch)
-    const parts = await collect(pipelined(reader.round(), knobs.backupPartsInFlight, write))
+    const parts = await collect(repository.transfer(reader.round(), write))
     // Quorum rows and events do not advance a standalone node's time, but a segment needs an end after its start.
     while (parts.length > 0 && reader.timestamp === after) {
       await updateState<number>(store, 'clock', () => store.wallMicros())
-      parts.push(...(await collect(pipelined(reader.round(), knobs.backupPartsInFlight, write))))
+      parts.push(...(await collect(repository.transfer(reader.round(), write))))
     }
     const { timestamp, positions } = reader
     const isDue = isLast || timestamp - after >= idleSegmentMicros

@@ -18,7 +18,7 @@ import type { BackupOptions } from './options.ts'
 import { diffQuorumRows } from './quorum-diff.ts'
 import { rateLimit } from './rate-limit.ts'
 import { type Manifest, nameOf, type Part, prefixes, writerOf } from './repository/manifest.ts'
-import { collect, pipelined } from './repository/pipeline.ts'
+import { collect } from './repository/pipeline.ts'
 import { Repository } from './repository/repository.ts'
 import { quorumChain, readChain } from './repository/restore-plan.ts'
 import { applyRetention } from './repository/retention.ts'
@@ -227,7 +227,7 @@ class BackupRun {
     }
     let rows = parts.reduce((sum, { count }) => sum + count, 0)
     let reported = clock.monotonicMicros()
-    for await (const { read, lastKey, part } of pipelined(batches, knobs.backupPartsInFlight, write)) {
+    for await (const { read, lastKey, part } of this.#repository.transfer(batches, write)) {
       this.#job.signal.throwIfAborted()
       parts.push(part)
       rows += part.count

@@ -124,6 +124,11 @@ export class Scheduler {
     return this.#admissions.size > 0 || this.#turnMicros >= knobs.turnBudgetMicros
   }
 
+  /** Whether even the statements of open transactions must wait, so that heartbeats are not late. */
+  get isTurnFull(): boolean {
+    return this.#turnMicros >= knobs.maxTurnMicros
+  }
+
   /**
    * Whether the task's next transaction has to wait for `admit`. Once a turn has served its backlog, a transaction may overtake
    * those of its own role. Otherwise callers in this process, which return within the turn, would never let the queue empty.

@@ -87,9 +87,7 @@ export async function verifyBackups(repository: Repository, progress?: (so: Veri
       }
       previous = manifest
       if (manifest !== undefined) result.objects++
-      for await (const _ of pipelined(manifest?.parts ?? [], knobs.backupPartsInFlight, (part) =>
-        verifyPart(part).catch(report),
-      ))
+      for await (const _ of repository.transfer(manifest?.parts ?? [], (part) => verifyPart(part).catch(report)))
         progress?.(result)
       // Retention may have deleted it meanwhile, and deletes a manifest before its parts.
       if (

@@ -1,11 +1,11 @@
 /** A backup destination: the backups and the archive of one cluster, all under one key or none. */
-import { checkVersion, DbError, formats, type Timestamp } from '../../base/index.ts'
+import { checkVersion, DbError, formats, knobs, MemoryAccount, type Timestamp } from '../../base/index.ts'
 import { type Io, listObjects, type ObjectStore, openObjectStore } from '../../io/index.ts'
 import { deriveKey, nonceBytes, readKeyFile } from '../../security/aead.ts'
 import type { Batch } from '../stream/entries.ts'
 import { checksumOf, unwrapJob, wrapJob } from './envelope.ts'
 import { checkFormats, type Manifest, manifestName, nameOf, type Part, timestampOf } from './manifest.ts'
-import { collect } from './pipeline.ts'
+import { collect, pipelined } from './pipeline.ts'
 
 export interface RepositoryOptions {
   readonly keyFile?: string
@@ -26,6 +26,8 @@ interface Header {
 const headerName = 'repository'
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 const keyCheckOf = (key: Uint8Array, id: string): string => hex(deriveKey(key, `backup key check ${id}`))
+/** By node: the parts in flight of all its repositories. */
+const accounts = new WeakMap<Io, MemoryAccount>()
 
 export class Repository {
   readonly objects: ObjectStore
@@ -82,6 +84,13 @@ export class Repository {
   /** The timestamps in the names of all backups or archive segments, ascending. */
   async timestamps(prefix: string): Promise<Timestamp[]> {
     return (await this.names(prefix)).filter((name) => /^[a-z]+-\d{16}$/.test(name)).map(timestampOf)
+  }
+
+  /** Overlaps the reads or writes of parts, as far as the node's other transfers leave memory for it. */
+  transfer<I, O>(items: Iterable<I> | AsyncIterable<I>, work: (item: I) => Promise<O>): AsyncGenerator<O> {
+    const { backupPartsInFlight, backupPartBytes, nodePartsInFlight } = knobs
+    if (!accounts.has(this.#io)) accounts.set(this.#io, new MemoryAccount(nodePartsInFlight * backupPartBytes))
+    return pipelined(items, backupPartsInFlight, work, accounts.get(this.#io), backupPartBytes)
   }
 
   /** Consumes the batch's buffer. */

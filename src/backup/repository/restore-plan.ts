@@ -113,7 +113,7 @@ export function readSteps(
   sections: readonly Section[],
 ): AsyncGenerator<RestoreStep & { readonly bytes: Uint8Array }> {
   const wanted = steps.filter(({ part }) => sections.includes(part.section))
-  return pipelined(wanted, knobs.backupPartsInFlight, async (step) => ({
+  return repository.transfer(wanted, async (step) => ({
     ...step,
     bytes: await repository.readPart(step.part),
   }))

@@ -9,7 +9,6 @@ import { DbError, knobs, maxTimestamp, type Timestamp } from '../../base/index.t
 import { PeriodicTask, sleep, waitAtMost, waitWhile } from '../../io/index.ts'
 import type { TransactionStore } from '../../transaction/index.ts'
 import { type Manifest, nameOf, type Part, prefixes, timestampOf } from '../repository/manifest.ts'
-import { pipelined } from '../repository/pipeline.ts'
 import { Repository } from '../repository/repository.ts'
 import { applyEventEntries } from '../stream/event-entries.ts'
 import type { EventStores } from '../stream/source.ts'
@@ -224,7 +223,7 @@ export class Follower {
     const target = this.#target
     const replayer = this.#replayer
     const read = async (part: Part) => ({ section: part.section, bytes: await this.#read(repository.readPart(part)) })
-    for await (const { section, bytes } of pipelined(parts, knobs.backupPartsInFlight, read)) {
+    for await (const { section, bytes } of repository.transfer(parts, read)) {
       if (section === 'changes') {
         await replayer.addChanges(bytes)
         continue

@@ -12,6 +12,8 @@ export const resourceKnobs = {
   longStatementMicros: threshold(10_000, 0, 500),
   /** New transactions queue once short statements have taken this much of a turn. */
   turnBudgetMicros: threshold(5_000, 0, 500),
+  /** The statements of open transactions wait for a later turn once a turn has taken this long. */
+  maxTurnMicros: threshold(20_000, 100),
   /** Long work that has had its share leaves the thread idle for a moment, expecting a client's next statement. */
   anticipation: fastPath(),
   /** Sessions with equal roles and settings share bound statements and plans. */
@@ -28,6 +30,10 @@ export const resourceKnobs = {
   nearBudgetGarbageShare: threshold(1 / 10, 1 / 20),
   /** The same, for a process above its budget. */
   overBudgetGarbageShare: threshold(1 / 32, 1 / 64),
+  /** A server's CPU worker collects its young generation after a job once its buffers have grown by this much. */
+  workerMinorGarbageBytes: threshold(2 * 1024 * 1024, 0),
+  /** The same, for its whole heap. */
+  workerMajorGarbageBytes: threshold(24 * 1024 * 1024, 1024 * 1024),
   /** A longer message or row is charged to its session, and an idle session keeps no copy of it. */
   largeMessageBytes: threshold(256 * 1024, 64),
   /** Sessions that keep the rows of system views between statements. */
@@ -80,5 +86,6 @@ export const resourceProbes = [
   'anticipation',
   'taskPromoted',
   'transactionQueued',
+  'statementDeferred',
   'queuedForMemory',
 ] as const

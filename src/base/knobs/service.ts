@@ -159,6 +159,8 @@ export const serviceKnobs = {
   standbyPollMs: threshold(200, 50),
   /** Parts that are transferred concurrently. Each has megabytes. */
   backupPartsInFlight: threshold(4, 1),
+  /** With so many parts in flight on a node, each backup or restore transfers one at a time. */
+  nodePartsInFlight: threshold(8, 2),
   /** Manifests that are read concurrently. */
   backupManifestsInFlight: threshold(32, 1),
   /** Interval at which a backup checks whether the previous one has ended. */
@@ -200,4 +202,5 @@ export const serviceProbes = [
   'blockReplayedForLostLock',
   'responseRebuilt',
   'sharedLiveBinding',
+  'transferThrottled',
 ] as const

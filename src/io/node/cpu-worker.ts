@@ -3,8 +3,9 @@
  *
  * Not here: the queue (worker-pool.ts).
  */
+import { getHeapStatistics } from 'node:v8'
 import { parentPort, workerData } from 'node:worker_threads'
-import { DbError, setKnobs } from '../../base/index.ts'
+import { DbError, knobs, setKnobs } from '../../base/index.ts'
 import { crowding } from './run-delay.ts'
 import { lowerThreadPriority } from './thread-priority.ts'
 import type { JobAnswer, JobMessage } from './worker-pool.ts'
@@ -29,7 +30,9 @@ function pause(): void {
   turnBegan = performance.now()
 }
 
-port.on('message', async (message: JobMessage) => {
+port.on('message', (message: JobMessage) => void run(message).then(collectGarbage))
+
+async function run(message: JobMessage): Promise<void> {
   let answer: JobAnswer
   const transfer: ArrayBuffer[] = []
   try {
@@ -43,7 +46,25 @@ port.on('message', async (message: JobMessage) => {
     answer = { id: message.id, failure: { code, message: text, detail, stack } }
   }
   port.postMessage(answer, transfer)
-})
+}
+
+/** The least size of this thread's buffers since it last collected its whole heap. */
+let baselineBytes = 0
+
+/**
+ * Frees the buffers of finished jobs. V8 would wait for 64 MiB of them in each worker, which the main thread can neither see
+ * nor collect. Only a server has `gc`.
+ */
+function collectGarbage(): void {
+  const { gc } = globalThis
+  if (gc === undefined) return
+  const bytes = getHeapStatistics().external_memory
+  baselineBytes = Math.min(baselineBytes, bytes)
+  if (bytes - baselineBytes > knobs.workerMajorGarbageBytes) {
+    gc()
+    baselineBytes = getHeapStatistics().external_memory
+  } else if (bytes - baselineBytes > knobs.workerMinorGarbageBytes) gc({ type: 'minor' })
+}
 
 /** Finds the large buffers of an answer: views that own all of theirs. */
 function collect(value: unknown, into: ArrayBuffer[], depth: number): void {

@@ -1,4 +1,5 @@
 /** Jobs for node-io.test.ts. Not here: anything that production runs. */
+import { getHeapStatistics } from 'node:v8'
 import { DbError } from '../../base/index.ts'
 
 export function sumJob(input: { shared: SharedArrayBuffer; moved: ArrayBuffer }) {
@@ -12,4 +13,9 @@ export function sumJob(input: { shared: SharedArrayBuffer; moved: ArrayBuffer })
 
 export function failingJob(): never {
   throw new DbError('data_corrupted', 'planted', { detail: 'File and offset.' })
+}
+
+/** Returns the bytes of the worker's buffers, its input included. */
+export function heldJob(): number {
+  return getHeapStatistics().external_memory
 }

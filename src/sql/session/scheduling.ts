@@ -1,5 +1,5 @@
 /** A session's task in the scheduler, and its wait for admission under overload. */
-import { DbError, type Step, WAIT } from '../../base/index.ts'
+import { DbError, END, probe, type Step, WAIT } from '../../base/index.ts'
 import type { Task } from '../../io/index.ts'
 import { fingerprint } from '../../monitoring/statement-masking.ts'
 import type { CommandContext } from './contexts.ts'
@@ -18,6 +18,20 @@ export function taskOf(session: CommandContext): Task {
     },
     isBackground ? 0 : session.authenticated,
   )
+}
+
+/**
+ * Defers an open transaction's next statement while the turn is full. Like input that is still in the socket, it cannot be
+ * cancelled or time out yet: a COMMIT or ROLLBACK that failed here would leave its block open.
+ */
+export function awaitTurn(session: CommandContext): Step {
+  const { task } = session
+  if (!task.scheduler.isTurnFull) return END
+  probe('statementDeferred')
+  session.timeouts.busy()
+  const granted = task.scheduler.enqueue(task)
+  session.blocker = { ready: () => granted }
+  return WAIT
 }
 
 /** Queues the session's next transaction. A cancellation or statement_timeout ends the wait. A superuser is never rejected. */

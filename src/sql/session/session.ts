@@ -54,7 +54,7 @@ import { SessionPortals } from './portals/portals.ts'
 import { moverFor } from './portals/query-mover.ts'
 import { requireUnrestricted } from './restricted.ts'
 import { rowEstimator } from './row-estimates.ts'
-import { awaitAdmission, taskOf } from './scheduling.ts'
+import { awaitAdmission, awaitTurn, taskOf } from './scheduling.ts'
 import { bindSession } from './session-lookup.ts'
 import { CachedSettings } from './settings/cached-settings.ts'
 import { initializeSettings } from './settings/initial-settings.ts'
@@ -383,7 +383,8 @@ export class Session implements SqlSession, CommandContext {
     return !this.block.isExplicit ? 'I' : this.block.failed ? 'E' : 'T'
   }
   admit(): Step {
-    if (!this.task.scheduler.mustQueue(this.task) || this.block.tx !== undefined || this.block.isExplicit) return END
+    if (this.block.tx !== undefined || this.block.isExplicit) return awaitTurn(this)
+    if (!this.task.scheduler.mustQueue(this.task)) return END
     this.#called()
     return awaitAdmission(this)
   }

@@ -52,6 +52,36 @@ test('queueing never deadlocks with locks', async () => {
   assert.equal(await s.admin.one('select n from t'), 40)
 })
 
+test('a full turn defers the statements of open transactions, which all run', async () => {
+  await using s = await server({ turnBudgetMicros: 0, maxTurnMicros: 0 })
+  await s.admin.query('create table t as select 0 n')
+  const clients = await Promise.all(Array.from({ length: 30 }, () => s.connect()))
+  await Promise.all(clients.map((client) => client.query('begin')))
+  const [{ scheduler }, before] = [s.io, s.io.scheduler.onTurn]
+  const ranIn = new Set<number>()
+  let turn = 0
+  scheduler.onTurn = () => {
+    turn++
+    before()
+  }
+  for (const session of s.database.sessions.values()) {
+    const script = session.script.bind(session)
+    session.script = (text) => {
+      ranIn.add(turn)
+      return script(text)
+    }
+  }
+  await Promise.all(clients.map((client) => client.query('select 1')))
+  assert.equal(ranIn.size, clients.length)
+  const finish = async (client, i) => {
+    await client.query('update t set n = n + $1', [1])
+    if (i % 3 === 0) assert.equal(await client.one('select 1 / 0'), '22012')
+    await client.query(i % 3 === 1 ? 'rollback' : 'commit')
+  }
+  assert.equal(await reached('statementDeferred', () => Promise.all(clients.map(finish))), 70)
+  assert.equal(await s.admin.one('select n from t'), 10)
+})
+
 test("a loop of embedded queries lets the host's event loop turn", async () => {
   await using db = await open(':memory:')
   await using tx = await db.begin()

@@ -98,12 +98,34 @@ export const resourcePlants: readonly Plant[] = [
   {
     name: 'open-transaction-queues',
     breaks: 'A transaction that holds locks waits for admission.',
-    edits: [
-      { file: 'sql/session/session.ts', find: ' || this.block.tx !== undefined || this.block.isExplicit', replace: '' },
-    ],
+    edits: [{ file: 'sql/session/session.ts', find: 'return awaitTurn(this)', replace: 'return awaitAdmission(this)' }],
     wishes: {},
     test: 'test/sql/resources/admission.test.ts',
     guards: /never deadlocks/,
+  },
+  {
+    name: 'open-transactions-fill-turn',
+    breaks: 'One turn runs the statements of all open transactions, however long heartbeats wait.',
+    edits: [{ file: 'sql/session/session.ts', find: 'return awaitTurn(this)', replace: 'return END' }],
+    wishes: {},
+    test: 'test/sql/resources/admission.test.ts',
+    guards: /full turn/,
+  },
+  {
+    name: 'worker-keeps-garbage',
+    breaks: 'A CPU worker keeps the buffers of its finished jobs.',
+    edits: [{ file: 'io/node/cpu-worker.ts', find: '.then(collectGarbage)', replace: '' }],
+    wishes: {},
+    test: 'src/io/node/node-io.test.ts',
+    guards: /frees the buffers/,
+  },
+  {
+    name: 'transfers-not-added-up',
+    breaks: 'Each backup or restore limits its parts in flight by itself.',
+    edits: [{ file: 'backup/repository/pipeline.ts', find: 'shared.used < shared.limit', replace: 'true' }],
+    wishes: {},
+    test: 'src/backup/repository/pipeline.test.ts',
+    guards: /share one bound/,
   },
   {
     name: 'sessions-not-added-up',

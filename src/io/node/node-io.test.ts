@@ -180,19 +180,6 @@ test('a program that was given as text has workers too', () => {
   assert.equal(execFileSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' }), '.b\n')
 })
 
-test("a server's worker frees the buffers of its finished jobs", () => {
-  const program = `import { WorkerPool } from ${JSON.stringify(import.meta.resolve('./worker-pool.ts'))}
-    const [pool, held] = [new WorkerPool(1), []]
-    for (let i = 0; i < 40; i++) {
-      const moved = new ArrayBuffer(4 << 20)
-      held.push(await pool.run(${JSON.stringify(sum.module)}, 'heldJob', moved, [moved]))
-    }
-    console.log((Math.max(...held) - held[0]) >> 20)`
-  const flags = ['--expose-gc', '--no-concurrent-array-buffer-sweeping', '--input-type=module']
-  const mebibytes = Number(execFileSync(process.execPath, [...flags, '-e', program], { encoding: 'utf8' }))
-  assert.ok(mebibytes <= 32, `${mebibytes} MiB of garbage`)
-})
-
 test('a job that finds no file descriptor for its worker or its module says so, and can be run again', () => {
   const fixture = join(import.meta.dirname, 'starved-pool.fixture.ts')
   const codes = execFileSync('sh', ['-c', 'ulimit -n 128 && exec "$0" "$1"', process.execPath, fixture])

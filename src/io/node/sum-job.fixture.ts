@@ -1,4 +1,4 @@
-/** Jobs for node-io.test.ts. Not here: anything that production runs. */
+/** Jobs for the tests of workers. Not here: anything that production runs. */
 import { getHeapStatistics } from 'node:v8'
 import { DbError } from '../../base/index.ts'
 

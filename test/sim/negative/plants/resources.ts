@@ -116,7 +116,7 @@ export const resourcePlants: readonly Plant[] = [
     breaks: 'A CPU worker keeps the buffers of its finished jobs.',
     edits: [{ file: 'io/node/cpu-worker.ts', find: '.then(collectGarbage)', replace: '' }],
     wishes: {},
-    test: 'src/io/node/node-io.test.ts',
+    test: 'src/io/node/cpu-worker.test.ts',
     guards: /frees the buffers/,
   },
   {

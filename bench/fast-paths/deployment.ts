@@ -31,10 +31,14 @@ export async function deploy({ system: name, threads, cacheMiB }: Shape): Promis
   if (name === 'three-nodes') await psql(system.url, ['alter system set lattice.auto_rebalance = off'])
   // Without workers, the other threads add only the noise of compaction and of V8's compiler.
   const cpuSeconds = threads ? system.cpuSeconds : system.mainThreadSeconds
+  // A shared plan would serve both sides of a comparison, and a moved query would escape the main thread's CPU time.
+  const fixed = name === 'standalone' && !threads ? 'sharedPlans=false,movedQueries=false' : ''
   const setKnobs = async (values: string): Promise<string[]> => {
-    const responses = readdirSync(sockets).map((pid) => text(connect(join(sockets, pid)).end(`${values}\n`)))
+    const line = `${[fixed, values].filter(Boolean).join(',')}\n`
+    const responses = readdirSync(sockets).map((pid) => text(connect(join(sockets, pid)).end(line)))
     return (await Promise.all(responses)).flatMap((probes) => probes.split(','))
   }
+  await setKnobs('')
   const owned = cleanup.move()
   return {
     setKnobs,

@@ -20,15 +20,12 @@ export interface Figure {
 interface Run {
   readonly commit: string
   readonly machine: string
-  /** Copied from the page that `commit` published, and not written by the benchmark. */
-  readonly transcribed?: true
   readonly figures: readonly Figure[]
 }
 
-interface Results {
+interface Results extends Run {
   /** The arguments of bench/run.ts. */
   readonly command: string
-  readonly runs: readonly Run[]
 }
 
 const checkout = join(import.meta.dirname, '..')
@@ -62,9 +59,9 @@ export function origin(): Pick<Run, 'commit' | 'machine'> {
 /** Replaces a file's results with the run, and regenerates the page. */
 export function publish(file: string, run: Run, root = checkout): void {
   const { command } = readResults(root).get(file)!
-  const text = JSON.stringify({ command, runs: [run] }, undefined, 2)
+  const text = JSON.stringify({ command, ...run }, undefined, 2)
   const onePerLine = text.replace(
-    /^( {8})(\{[\s\S]*?^ {8}\})/gm,
+    /^( {4})(\{[\s\S]*?^ {4}\})/gm,
     (_, indent, one) => indent + one.replace(/\n */g, ' '),
   )
   writeFileSync(join(root, 'bench/results', file), `${onePerLine}\n`)
@@ -108,25 +105,24 @@ function ratioOf({ ratio }: Figure): string {
   return text.startsWith('0') ? `**${text}**` : text
 }
 
-function tableOf({ command, runs }: Results): string {
-  const rows = runs.flatMap(({ figures }, i) =>
-    figures.map((figure) => [
-      readable(figure.row).replaceAll('|', '\\|'),
-      amount(figure.ours, figure.unit),
-      [readable(figure.peerName ?? ''), amount(figure.peer, figure.unit)].filter(Boolean).join(': '),
-      ratioOf(figure),
-      runs.length > 1 ? String(i + 1) : '',
-    ]),
-  )
-  const header = ['Measurement', 'LatticeDB', 'Compared with', 'Ratio', 'Run']
+function tableOf({ command, commit, machine, figures }: Results): string {
+  const rows = figures.map((figure) => [
+    readable(figure.row).replaceAll('|', '\\|'),
+    amount(figure.ours, figure.unit),
+    [readable(figure.peerName ?? ''), amount(figure.peer, figure.unit)].filter(Boolean).join(': '),
+    ratioOf(figure),
+  ])
+  const header = ['Measurement', 'LatticeDB', 'Compared with', 'Ratio']
   const lines = [header, header.map(() => '---'), ...rows].map(
     (cells) => `| ${cells.filter((_, column) => rows.some((row) => row[column] !== '')).join(' | ')} |`,
   )
-  const origins = runs.map(
-    ({ commit, machine, transcribed }, i) =>
-      `${runs.length > 1 ? `Run ${i + 1}: commit` : 'Commit'} ${commit}${transcribed ? ' (transcribed)' : ''}, on ${machine}.`,
-  )
-  return [`\`npm run bench:${command.replace(' ', ' -- ')}\``, '', ...lines, '', ...origins].join('\n')
+  return [
+    `\`npm run bench:${command.replace(' ', ' -- ')}\``,
+    '',
+    ...lines,
+    '',
+    `Commit ${commit}, on ${machine}.`,
+  ].join('\n')
 }
 
 if (import.meta.main) updatePage(checkout)

@@ -22,10 +22,9 @@ test('an edited figure is detected', () => {
 
 test('every result names a script, a commit and a machine', () => {
   const { scripts } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-  for (const [file, { command, runs }] of results) {
-    assert.ok(`bench:${command.split(' ')[0]}` in scripts && runs.length > 0, file)
-    for (const { commit, machine } of runs)
-      assert.match(`${commit} ${machine}`, /^[0-9a-f]{8,}(-dirty)? \d+ cores/, file)
+  for (const [file, { command, commit, machine, figures }] of results) {
+    assert.ok(`bench:${command.split(' ')[0]}` in scripts && figures.length > 0, file)
+    assert.match(`${commit} ${machine}`, /^[0-9a-f]{8,}(-dirty)? \d+ cores/, file)
   }
 })
 
@@ -35,7 +34,7 @@ test('a run replaces its results and its table', () => {
   const figures = [{ row: 'Reads', ours: 1234.4, unit: '/s', peerName: 'Peer', peer: 2469, ratio: 0.5 }]
   const run = { commit: '0123abcd', machine: '4 cores', figures }
   publish('pg.json', run, copy.path)
-  assert.deepEqual(readResults(copy.path).get('pg.json'), { command: 'pg', runs: [run] })
+  assert.deepEqual(readResults(copy.path).get('pg.json'), { command: 'pg', ...run })
   const table = '--- |\n| Reads | 1,234/s | Peer: 2,469/s | **0.50** |\n\nCommit 0123abcd, on 4 cores.'
   assert.ok(readFileSync(join(copy.path, pagePath), 'utf8').includes(table))
 })

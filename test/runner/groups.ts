@@ -91,6 +91,7 @@ export const onThreads = [
 const alone = [
   'src/events/store/sync-conflicts.test.ts',
   'src/io/node/brokers/broker-url.test.ts',
+  'src/io/node/cpu-worker.test.ts',
   'src/sql/ddl/storage-parameters.test.ts',
   'src/sql/functions/registry.test.ts',
   'src/sql/methods/index-method.test.ts',

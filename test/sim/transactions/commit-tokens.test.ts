@@ -151,6 +151,26 @@ test('an expired token gives 40003, and records are deleted only after their tok
   assert.equal(await send(fenced, 'commit').ended, '55000')
 })
 
+test('a token from a node that has not yet verified its clock commits, and has an outcome', async (t) => {
+  const cluster = await start(t, accounts)
+  await cluster.crash(3)
+  cluster.skew(3, '5s')
+  await cluster.restart(3)
+  const options = '-c lattice.commit_tokens=on'
+  const writer = new pg.Client({ stream: () => cluster.socket(3), user: 'lattice', database: 'lattice', options })
+  let token = ''
+  writer.connection.on('parameterStatus', ({ parameterName, parameterValue }) => {
+    if (parameterName === 'lattice.commit_token') token ||= parameterValue
+  })
+  await writer.on('error', () => {}).connect()
+  assert.equal(cluster.opened(3).opened.store.wallMicros(), 0)
+  cluster.skew(3, 0)
+  await cluster.advance('1s')
+  assert.equal(await send(writer, pay(1)).ended, 'ok')
+  const [asker] = await sessions(cluster, 2)
+  assert.equal(await outcome(asker, token), true)
+})
+
 test('a write to a quorum table is never reported as not committed', async (t) => {
   const cluster = await start(t, 'create table reading (id int primary key) with (replication = quorum)')
   const [writer, asker] = await sessions(cluster, 1, 2)

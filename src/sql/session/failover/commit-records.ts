@@ -97,8 +97,10 @@ export class CommitRecords implements DatabaseService {
     this.#sweeper = new PeriodicTask(database.io, 'expiry of commit records', sweepMs, () => this.sweep())
   }
 
+  /** A node accepts sessions before it has verified its wall clock, which is 0 until then. */
   get nowMs(): number {
-    return Math.floor(this.#database.store.wallMicros() / 1000)
+    const { store } = this.#database
+    return Math.floor((store.wallMicros() || store.clock.last) / 1000)
   }
 
   /** A node that has issued no token does not search for expired records. */

@@ -83,6 +83,12 @@ export const failoverPlants: readonly Plant[] = [
     edit(records, 'key.at(-1) === fenceKind', 'false'),
   ),
   token(
+    'token-dated-1970',
+    'A session that opens just after a restart cannot commit.',
+    /not yet verified/,
+    edit(records, ' || store.clock.last', ''),
+  ),
+  token(
     'token-quorum-write-is-no',
     'A write to a quorum table reads as "not committed".',
     /quorum table/,

@@ -101,21 +101,26 @@ export class RowLocks {
     return true
   }
 
-  /** Throws lock_not_available, deadlock_detected, Misrouted. */
+  /**
+   * A request that its gateway has given up can arrive after the owner's next one, and must not make that one fail.
+   * Throws lock_not_available, deadlock_detected, Misrouted.
+   */
   async lock(request: LockRequest): Promise<LockAnswer> {
     const owner = this.of(request.owner)
+    const text = keyText(request.key, 0, request.key.length)
     try {
-      return await this.#lock(request, owner)
+      return await this.#lock(request, owner, text)
     } catch (error) {
-      if (error !== superseded) this.#rows.giveUp(owner)
+      // A gateway that still waits for the lock asks again.
+      if (error === superseded) return notGranted(this.#host.nodeId)
+      if (owner.waiting?.lock.key === text) this.#rows.giveUp(owner)
       throw error
     }
   }
 
-  async #lock(request: LockRequest, owner: LockOwner): Promise<LockAnswer> {
+  async #lock(request: LockRequest, owner: LockOwner, text: string): Promise<LockAnswer> {
     const { key, mode, policy } = request
     const name = ownerName(request.owner)
-    const text = keyText(key, 0, key.length)
     let hasWaited = false
     for (;;) {
       // The transaction ended or its gateway left during the wait, so nobody would release the lock.
@@ -144,7 +149,7 @@ export class RowLocks {
           continue
         }
       }
-      // An earlier request was cancelled or timed out, so nobody waits for its lock.
+      // An owner has one wait. Usually the other request was cancelled or has timed out.
       const former = owner.waiting
       if (former !== undefined && former.lock.key !== text) endWait(owner, superseded)
       if (policy === 'wait') {

@@ -4,6 +4,8 @@ import { guardedBy } from './parallel-commits.ts'
 
 const plant = guardedBy('test/sim/handovers.test.ts')
 const retaking = guardedBy('test/sim/transactions/retaken-locks.test.ts')
+const late = guardedBy('test/sim/transactions/late-lock-requests.test.ts')
+const rowLocks = 'transaction/partitions/row-locks.ts'
 const handover = 'transaction/partitions/lock-handover.ts'
 const replica = 'replication/partitions/partition-replica.ts'
 
@@ -47,5 +49,15 @@ export const handoverPlants: readonly Plant[] = [
     file: handover,
     find: 'recalls.set(replica, ended)',
     replace: '',
+  }),
+  late('late-lock-request-cancels', 'A delayed lock request makes a newer one fail.', /at the leaseholder/, {
+    file: rowLocks,
+    find: 'if (error === superseded) return notGranted(this.#host.nodeId)',
+    replace: '',
+  }),
+  late('late-lock-request-strands', 'A misrouted lock request takes a newer one out of its queue.', /does not lead/, {
+    file: rowLocks,
+    find: 'owner.waiting?.lock.key === text',
+    replace: 'true',
   }),
 ]

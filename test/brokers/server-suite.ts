@@ -99,7 +99,7 @@ export function securitySuite(kind: ServerKind, more?: (fixture: Fixture) => voi
       const url = `${server().url}&timeout=3`
       const publisher = await (await connect(url)).topic('changes', 60_000)
       const subscription = await (await (await connect(url)).topic('changes', 60_000)).subscribe('next')
-      server().suspend()
+      await server().suspend()
       const calls = [subscription.next(), publisher.publish(encode('a')), connect(url)]
       await Promise.all(calls.map((call) => assert.rejects(call, failure)))
     })

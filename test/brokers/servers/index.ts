@@ -26,7 +26,7 @@ export interface BrokerServer {
   /** Kills the broker if it runs, and resolves once it serves again. */
   restart(): Promise<void>
   /** SIGSTOP: connections stay open and nothing responds. */
-  suspend(): void
+  suspend(): Promise<void>
   resume(): void
   /** Drops all messages. RabbitMQ and LatticeDB can only delete the topics. */
   purge(): Promise<void>
@@ -67,7 +67,7 @@ export async function startBroker(kind: ServerKind, dir: string, options: Server
     url: recipe.url,
     kill: () => server.kill(),
     restart: () => server.kill().then(() => server.start()),
-    suspend: () => server.signal('SIGSTOP'),
+    suspend: () => server.suspend(),
     resume: () => server.signal('SIGCONT'),
     purge: recipe.purge,
     deleteTopics: recipe.deleteTopics,

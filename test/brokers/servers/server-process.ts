@@ -1,6 +1,6 @@
 /** A broker's process group on loopback, which a test can kill, suspend and start again. */
 import { type ChildProcess, spawn } from 'node:child_process'
-import { closeSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -55,8 +55,30 @@ export class ServerProcess {
     if (running.has(this) && this.#child?.pid !== undefined) process.kill(-this.#child.pid, name)
   }
 
+  /** One thread takes SIGSTOP for its process. Until that thread gets a core, the others go on serving. */
+  async suspend(): Promise<void> {
+    this.signal('SIGSTOP')
+    while (hasActiveProcess(this.#child!.pid!)) await sleep(1)
+  }
+
   async kill(): Promise<void> {
     this.signal('SIGKILL')
     await this.#exited
   }
+}
+
+/** Whether a process of the group is neither stopped nor a zombie. */
+function hasActiveProcess(group: number): boolean {
+  return readdirSync('/proc')
+    .filter((name) => /^\d+$/.test(name))
+    .some((pid) => {
+      let stat: string
+      try {
+        stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
+      } catch {
+        return false // It has just ended.
+      }
+      const [state, , itsGroup] = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+      return Number(itsGroup) === group && state !== 'T' && state !== 'Z'
+    })
 }

@@ -81,8 +81,12 @@ test('a write on another node ends the quiet snapshot', async (t) => {
   const table = await accounts(a)
   const total = () => a.value(`select sum(balance)::int from ${table}`)
   await holdQuietSnapshot(t, total)
-  await b.value(`update ${table} set balance = 0 where id = 1`)
-  assert.equal(await total(), 900)
+  // Other events also withdraw the snapshot, such as a revoked read lease. One of them can hide a write that does not.
+  for (let id = 1; id <= 5; id++) {
+    await readUntilQuiet(total)
+    await b.value(`update ${table} set balance = 0 where id = ${id}`)
+    assert.equal(await total(), 1000 - 100 * id)
+  }
 })
 
 test('the quiet snapshot ends with its read lease', async (t) => {

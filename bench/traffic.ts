@@ -7,7 +7,7 @@
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { lastRelease } from '../src/base/index.ts'
+import { middleRelease } from '../src/base/index.ts'
 import { tracker, type WebApplication } from './apps/tracker.ts'
 import { Options, Report } from './report.ts'
 import { record } from './results.ts'
@@ -100,7 +100,7 @@ async function measure(name: string, kind: SystemName, postgres: Load, rate: num
 /** The report's own speed, here and in the last release, which gave it as much of the thread as it took. */
 async function compareReports(name: string, rate: number): Promise<void> {
   await using system = await startSystem('standalone')
-  await using released = await startSystem('standalone', [], undefined, lastRelease.commit)
+  await using released = await startSystem('standalone', [], undefined, middleRelease.commit)
   const application = applications[name]
   const loads = [await Load.deploy(system, application), await Load.deploy(released, application)]
   const neighbour = neighbours(application.report, scratch.path)['a report']
@@ -116,7 +116,7 @@ async function compareReports(name: string, rate: number): Promise<void> {
         await loads[1].pace(seconds, requests, neighbour),
       ]
       const row = requests === 0 ? 'the report alone' : 'the report beside requests'
-      pairs.push([row, 'ms', ours.neighbourMs, lastRelease.commit, theirs.neighbourMs])
+      pairs.push([row, 'ms', ours.neighbourMs, middleRelease.commit, theirs.neighbourMs])
     }
     return pairs
   })

@@ -1,7 +1,7 @@
 /**
  * Lists everything that a release can hold in a descriptor, for the version gate (src/sql/catalog/previous-release.ts).
  *
- *   node tools/previous-release.ts CHECKOUT_OF_THE_RELEASE [previous | last]
+ *   node tools/previous-release.ts CHECKOUT_OF_THE_RELEASE [previous | middle | last]
  */
 import { writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'

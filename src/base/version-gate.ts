@@ -11,6 +11,7 @@ import { formats, formatsOn, storageIds } from './formats.ts'
 /** The release whose cluster version is `formats.cluster.oldest`. Replace it when that version is raised. */
 export const previousRelease = {
   commit: 'f3f60ba8',
+  clusterVersion: 3,
   /** Its VERSIONS file. */
   diskFormats: {
     directory: 4,
@@ -56,15 +57,38 @@ export const previousRelease = {
   ] as readonly string[],
 } as const
 
-/** The release between `previousRelease` and this one. A cluster may upgrade from either. */
-export const lastRelease = {
+/** The release between `previousRelease` and `lastRelease`. A cluster may upgrade from any of the three. */
+export const middleRelease = {
   commit: '486debbc',
   clusterVersion: 4,
-  /** Where its VERSIONS file differs from this release's. */
-  diskFormats: { indexEntries: 2, catalog: 4, job: 2, partitionLog: 4, partitionState: 4, subscription: 1 } as Readonly<
-    Record<string, number>
-  >,
-  unknownFormats: ['commitRecord'],
+  diskFormats: {
+    ...previousRelease.diskFormats,
+    sstable: 6,
+    tableSegment: 1,
+    storeHistory: 1,
+    rows: 2,
+    indexEntries: 2,
+    catalog: 4,
+    partitionLog: 4,
+    partitionState: 4,
+    subscription: 1,
+  },
+} as const
+
+/** The newest release before this one. */
+export const lastRelease = {
+  commit: '3efe44f1',
+  clusterVersion: 5,
+  diskFormats: {
+    ...middleRelease.diskFormats,
+    indexEntries: 3,
+    catalog: 5,
+    partitionLog: 5,
+    partitionState: 5,
+    job: 3,
+    subscription: 2,
+    commitRecord: 1,
+  },
 } as const
 
 /**
@@ -102,15 +126,15 @@ export const since = {
   sharedLogs: 5,
   storedLabels: 5,
   textDecoding: 5,
+  latestDefinitions: 6,
 } as const
 
 /** Returns the newest disk formats that a node writes at a cluster version. */
 export function diskFormatsAt(version: number): Readonly<Record<string, number>> {
-  if (version < lastRelease.clusterVersion) return previousRelease.diskFormats
-  const newest = Object.fromEntries([...formatsOn('disk')].map(([name, { current }]) => [name, current]))
-  if (version > lastRelease.clusterVersion) return newest
-  for (const name of lastRelease.unknownFormats) delete newest[name]
-  return { ...newest, ...lastRelease.diskFormats }
+  const release = [previousRelease, middleRelease, lastRelease].find((one) => version <= one.clusterVersion)
+  return (
+    release?.diskFormats ?? Object.fromEntries([...formatsOn('disk')].map(([name, { current }]) => [name, current]))
+  )
 }
 
 export class VersionGate {

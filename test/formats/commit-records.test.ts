@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { diskFormatsAt, lastRelease } from '../../src/base/index.ts'
+import { diskFormatsAt, middleRelease } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
 import { CommitRecords } from '../../src/sql/session/failover/commit-records.ts'
 import { parseToken } from '../../src/sql/session/failover/commit-token.ts'
@@ -24,5 +24,5 @@ for (const name of fixtureNames('commit-records'))
   })
 
 test('a directory does not name the format until the upgrade is finalized', () => {
-  assert.equal(diskFormatsAt(lastRelease.clusterVersion).commitRecord, undefined)
+  assert.equal(diskFormatsAt(middleRelease.clusterVersion).commitRecord, undefined)
 })

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { formats, lastRelease } from '../../src/base/index.ts'
+import { formats, middleRelease } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
 import { accounts, send, sessions, start } from '../sim/transactions/sessions.ts'
 import { fixtureNames, loadFixture, writeDirectory } from './archive.ts'
@@ -32,7 +32,7 @@ test('TRUNCATE marks its table only once the upgrade is finalized', async (t) =>
   const cluster = await start(t, accounts)
   const [reader, admin] = await sessions(cluster, 1, 1)
   for (const [version, outcome] of [
-    [lastRelease.clusterVersion, '40001'],
+    [middleRelease.clusterVersion, '40001'],
     [formats.cluster.current, 'ok'],
   ] as const) {
     await reader.query('begin isolation level repeatable read; select 1')

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { formats, lastRelease } from '../../src/base/index.ts'
+import { formats, middleRelease } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
 import { startOurs } from '../clients/server.ts'
 import { fixtureNames, loadFixture, writeDirectory } from './archive.ts'
@@ -29,7 +29,7 @@ test('a node with worker threads refuses long values until the upgrade is finali
   await db.query('create table t (id int primary key, body text, exclude using hash (body with =))')
   const insert = (length: number) => db.query("insert into t values ($1, repeat('x', $1))", [length])
   const { versionGate } = server.opened.opened.store
-  versionGate.version = lastRelease.clusterVersion
+  versionGate.version = middleRelease.clusterVersion
   for (let length = 1; length <= 20; length++) await insert(length)
   await assert.rejects(insert(9000), { sqlstate: '55000' })
   versionGate.version = formats.cluster.current

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { formats, lastRelease } from '../../src/base/index.ts'
+import { formats, middleRelease } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
 import { send, session, start } from '../sim/transactions/sessions.ts'
 import { fixtureNames, loadFixture, writeDirectory } from './archive.ts'
@@ -103,7 +103,7 @@ test('new definitions wait until the upgrade is finalized', async (t) => {
   )
   const admin = await session(cluster, 1)
   await admin.query('reset role')
-  for (const version of [formats.cluster.oldest, lastRelease.clusterVersion, formats.cluster.current]) {
+  for (const version of [formats.cluster.oldest, middleRelease.clusterVersion, formats.cluster.current]) {
     cluster.opened(1).opened.store.versionGate.version = version
     for (const sql of [...gated, ...released]) {
       const waits = gated.includes(sql) && version < formats.cluster.current
@@ -117,7 +117,7 @@ test('a NOT NULL that was inherited before the upgrade is local if its table dec
   const cluster = await start(t, 'reset role')
   const admin = await session(cluster, 1)
   const { versionGate } = cluster.opened(1).opened.store
-  versionGate.version = lastRelease.clusterVersion
+  versionGate.version = middleRelease.clusterVersion
   const tables =
     'create table u (n int not null); create table bare () inherits (u); create table own (n int not null) inherits (u)'
   assert.equal(await send(admin, `reset role; ${tables}`).ended, 'ok')

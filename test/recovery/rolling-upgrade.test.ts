@@ -4,7 +4,7 @@ import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { lastRelease, previousRelease, version } from '../../src/base/index.ts'
+import { formats, lastRelease, middleRelease, previousRelease, since, version } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { Writers } from '../cluster/writers.ts'
@@ -13,10 +13,10 @@ import { until } from '../wait.ts'
 import { checkOutPrevious } from './previous-release.ts'
 import { runRunbook } from './runbook.ts'
 
-const last = { ...lastRelease, name: '0.1.0' }
+const last = { ...lastRelease, name: '0.2.0' }
 const releases = scaled<{ commit: string; clusterVersion: number; name: string }[]>(
   [last],
-  [last, { commit: previousRelease.commit, clusterVersion: 3, name: '0.0.1' }],
+  [last, { ...middleRelease, name: '0.1.0' }, { ...previousRelease, name: '0.0.1' }],
 )
 
 /** Runs transactions at one node, with a rival at the other. */
@@ -135,10 +135,10 @@ async function upgrade(t: TestContext, { commit, clusterVersion, name }: (typeof
     await checkTransactions(cluster.node(node).url, cluster.node(3).url, true)
     await checkTransactions(cluster.node(3).url, cluster.node(node).url, true)
     await checkPrograms(urls(), clusterVersion, true)
-    await assert.rejects(query(node, insertLong), { sqlstate: '55000' })
+    if (clusterVersion < since.exclusionDigests) await assert.rejects(query(node, insertLong), { sqlstate: '55000' })
   }
   // The features of the active cluster version stay available.
-  if (clusterVersion === 4) await query(1, "create collation german (provider = icu, locale = 'de')")
+  if (clusterVersion >= 4) await query(1, "create collation german (provider = icu, locale = 'de')")
   await assert.rejects(query(1, 'select lattice_finalize_upgrade()'), /node 3 runs an earlier release/)
   const versions = async () =>
     String((await query(1, 'select version from lattice_nodes order by node_id')).map((row) => row.version))
@@ -164,10 +164,10 @@ async function upgrade(t: TestContext, { commit, clusterVersion, name }: (typeof
   const output = await runRunbook('docs/operating/upgrading.md', { URL: url, HTTP: `127.0.0.1:${httpPort}` })
   assert.match(
     output['Rolling upgrades'],
-    new RegExp(`cluster version ${clusterVersion}.*finalized at cluster version 5`, 's'),
+    new RegExp(`cluster version ${clusterVersion}.*finalized at cluster version ${formats.cluster.current}`, 's'),
   )
   await checkTransactions(url, cluster.node(3).url, false)
-  await checkPrograms(urls(), 5, false)
+  await checkPrograms(urls(), formats.cluster.current, false)
   await query(1, insertLong)
   await assert.rejects(query(3, insertLong), { sqlstate: '23P01' })
   await query(3, backup)
@@ -179,5 +179,5 @@ async function upgrade(t: TestContext, { commit, clusterVersion, name }: (typeof
 
   await cluster.node(3).end()
   await assert.rejects(cluster.start(3, [], { launcher: previous }), /has format \d+, not format \d+|unknown format/)
-  await assert.rejects(cluster.start(4, [1], { launcher: previous }), /accepts cluster versions 5 to 5/)
+  await assert.rejects(cluster.start(4, [1], { launcher: previous }), /accepts cluster versions 6 to 6/)
 }

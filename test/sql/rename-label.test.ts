@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, beforeEach, test } from 'node:test'
 import type { QueryConfig } from 'pg'
-import { DbError, lastRelease } from '../../src/base/index.ts'
+import { DbError, middleRelease } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
 import { programPrefix } from '../../src/sql/plan/program.ts'
 import type { Database } from '../../src/sql/session/database/database.ts'
@@ -143,7 +143,7 @@ test('a node declines a fragment that was planned with other labels', async () =
 test('during a rolling upgrade rows are rewritten, and no node writes the old label', async () => {
   await using cluster = await simCluster({ nodes: 3, seed: 31, callTimeout: '90s' })
   await cluster.connect(1).script(schema)
-  for (const node of [1, 2, 3]) cluster.opened(node).opened.store.versionGate.version = lastRelease.clusterVersion
+  for (const node of [1, 2, 3]) cluster.opened(node).opened.store.versionGate.version = middleRelease.clusterVersion
   const leader = await cluster.leaderOf('people')
   const [here, there] = [1, 2, 3].filter((n) => n !== leader)
   cluster.partition([here], [there])

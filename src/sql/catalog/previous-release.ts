@@ -3,14 +3,15 @@
  *
  * It checks against a list of everything that the previous release knows, so a new field, expression kind, built-in object,
  * setting or parameter is gated without being named here. tools/previous-release.ts generates the lists, one for each of
- * `previousRelease` and `lastRelease`.
+ * `previousRelease`, `middleRelease` and `lastRelease`.
  */
 import { firstUserOid, geographyOid, geometryOid } from '../types/oids.ts'
 import { parseGeometry } from '../types/spatial/geometry-type.ts'
 import last from './data/last-release.json' with { type: 'json' }
+import middle from './data/middle-release.json' with { type: 'json' }
 import previous from './data/previous-release.json' with { type: 'json' }
 
-type Release = typeof previous | typeof last
+type Release = typeof previous | typeof middle | typeof last
 
 import { since } from '../../base/index.ts'
 import type { CommonTable, Expr, Modify, Query } from '../query.ts'
@@ -122,18 +123,20 @@ function newField(known: Release, field: string, value: unknown): string | undef
 
 /** Names a feature that a descriptor uses and the release of a cluster version lacks. */
 export function newFeatureOf(descriptor: Descriptor, clusterVersion = 0): string | undefined {
-  if (clusterVersion >= since.postgres18Definitions) return undefined
-  const known = clusterVersion >= since.newDefinitions ? last : previous
+  if (clusterVersion >= since.latestDefinitions) return undefined
+  const known =
+    clusterVersion >= since.postgres18Definitions ? last : clusterVersion >= since.newDefinitions ? middle : previous
   if (descriptor.kind === 'extension' && !known.extensions.includes(descriptor.name))
     return `the ${descriptor.name} extension`
-  if (descriptor.kind === 'type' && descriptor.acl !== undefined) return 'a privilege on a type'
-  if (descriptor.kind === 'role' && descriptor.defaultAcls?.some(({ kind }) => kind === 'type'))
-    return 'a default privilege on types'
   if (descriptor.kind === 'setting' && descriptor.oid === systemSettingsOid) {
     const names = descriptor.values.map((value) => value.split('=')[0])
     const name = names.find((one) => one.startsWith('lattice.') && !known.settings.includes(one))
     if (name !== undefined) return `the setting ${name}`
   }
+  if (known === last) return search(descriptor, '', (field, value) => newField(known, field, value))
+  if (descriptor.kind === 'type' && descriptor.acl !== undefined) return 'a privilege on a type'
+  if (descriptor.kind === 'role' && descriptor.defaultAcls?.some(({ kind }) => kind === 'type'))
+    return 'a default privilege on types'
   return search(
     descriptor,
     '',

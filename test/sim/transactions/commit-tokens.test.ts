@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import pg from 'pg'
-import { formats, lastRelease, storageIds } from '../../../src/base/index.ts'
+import { formats, middleRelease, storageIds } from '../../../src/base/index.ts'
 import type { Database } from '../../../src/sql/session/database/database.ts'
 import { CommitRecords } from '../../../src/sql/session/failover/commit-records.ts'
 import type { SimCluster } from '../../../src/testing/index.ts'
@@ -184,7 +184,7 @@ test('tokens wait for cluster version 5', async (t) => {
   const [writer] = await sessions(cluster, 1)
   const { versionGate } = cluster.opened(1).opened.store
   const token = await tokenOf(writer)
-  versionGate.version = lastRelease.clusterVersion
+  versionGate.version = middleRelease.clusterVersion
   assert.equal(await tokenOf(writer), '')
   await assert.rejects(outcome(writer, token), { code: '55000' })
   versionGate.version = formats.cluster.current

@@ -80,7 +80,7 @@ export const laterSqlPlants: readonly Plant[] = [
     name: 'later-definitions-skip-gate',
     breaks: 'Nodes of the last release receive definitions that they misread.',
     edits: [
-      { file: 'sql/catalog/previous-release.ts', find: 'since.postgres18Definitions', replace: 'since.newDefinitions' },
+      { file: 'sql/catalog/previous-release.ts', find: 'since.latestDefinitions', replace: 'since.newDefinitions' },
     ],
     wishes: {},
     test: 'test/formats/later-sql.test.ts',

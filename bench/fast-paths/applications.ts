@@ -9,7 +9,7 @@ import { forum } from '../apps/forum.ts'
 import { shop } from '../apps/shop.ts'
 import { type Query, tracker, traffic } from '../apps/tracker.ts'
 import { sysbench, tpcc } from '../oltp-tools.ts'
-import { figure, runTool } from '../outside-tool.ts'
+import { figure } from '../outside-tool.ts'
 import { psql } from '../systems.ts'
 import { directed } from './directed.ts'
 
@@ -134,15 +134,6 @@ export const applications = {
   samples: {
     load: async () => {},
     workloads: { 'COPY, for each row (directed)': copyReadings, 'live sum (directed)': liveSum },
-  },
-  pgbench: {
-    load: (url) => runTool('pgbench', ['-i', '-q', '-I', 'dtpG', '-s', '2', url]).then(() => psql(url, ['analyze'])),
-    workloads: {
-      'TPC-B': tool(
-        (url) => runTool('pgbench', ['-n', '-M', 'prepared', '-c', '6', '-T', '3', url]),
-        /processed: (\d+)/,
-      ),
-    },
   },
   tpcc: {
     load: (url) => tpcc(url, 1, 4, 'prepare', '--no-check').then(() => psql(url, ['analyze', 'checkpoint'])),

@@ -67,7 +67,6 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
   ],
   [{ system: 'standalone', cacheMiB: 16 }, { events: { sortedFetch: 'range of an index, small cache (directed)' } }],
   [{ system: 'standalone', threads: 2 }, { sysbench: { assumedLocks: 'insert' } }],
-  [{ system: 'three-nodes' }, { pgbench: { relayedSessions: 'TPC-B' } }],
   [{ system: 'three-nodes', threads: 2 }, { sysbench: { quietSnapshots: 'point_select', pinnedReads: 'read_write' } }],
 ]
 

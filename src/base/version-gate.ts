@@ -119,7 +119,6 @@ export const since = {
   lockRuns: 5,
   postgres18Definitions: 5,
   postingLists: 5,
-  relayedSessions: 5,
   replacedStorages: 5,
   resumableCopies: 5,
   retakenLocks: 5,

@@ -16,7 +16,7 @@ export const channelLiveness = 2
 export const channelGossip = 3
 /** Messages through a third node, and probes of the link that they bypass. */
 export const channelRelay = 4
-/** Byte streams of relayed sessions. */
+/** See declined-sessions.ts. */
 export const channelSessions = 5
 
 /** Bytes given are not changed by the caller afterwards; bytes received stay valid after the handler returns. They may

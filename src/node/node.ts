@@ -51,7 +51,6 @@ import { registerQuorumMetrics } from './metrics/quorum-metrics.ts'
 import { registerSchedulerMetrics } from './metrics/scheduler-metrics.ts'
 import { registerStandbyMetrics } from './metrics/standby-metrics.ts'
 import { registerStreamMetrics } from './metrics/stream-metrics.ts'
-import { SessionRelays } from './relay/session-relays.ts'
 import type { StoreOptions } from './store/store.ts'
 import { ElasticThreads } from './threads/elastic-threads.ts'
 
@@ -171,7 +170,6 @@ class StartingNode {
     else if (isFounder && !opened.database.startedFromCopy) await this.#options.prepare?.(opened, config.data)
     await startArchive(io, config, opened.database, opened.standby?.promoted)
     this.#pg.serve(opened.database)
-    if (this.#member !== undefined) SessionRelays.start(this.#member, this.#pg)
     if (config.data !== undefined) io.disk.acceptAtLock?.(config.data, this.#pg.accept)
     this.#unready = undefined
     const millis = Math.round((io.clock.monotonicMicros() - this.#startedMicros) / 1000)

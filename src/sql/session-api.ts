@@ -50,8 +50,6 @@ export interface ConnectOptions {
   readonly isCopy?: boolean
   /** The copy runs one query that has moved to a worker thread. */
   readonly isMoved?: boolean
-  /** A copy that runs the transactions of a session on another node. That node applies the connection limits. */
-  readonly isBorrowed?: boolean
 }
 
 export interface Notice {

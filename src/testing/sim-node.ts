@@ -15,7 +15,6 @@ import { drain } from '../node/cluster/drain.ts'
 import type { QuorumConfig } from '../node/cluster/quorum.ts'
 import type { AtRestOptions } from '../node/config/at-rest.ts'
 import { type OpenedClusterDatabase, openClusterDatabase } from '../node/database.ts'
-import { SessionRelays } from '../node/relay/session-relays.ts'
 import { PgServer } from '../wire/index.ts'
 import { type Life, SimChannel } from './sim-channel.ts'
 import type { SimDisk } from './sim-disk.ts'
@@ -179,7 +178,6 @@ export class SimNode {
     const { database } = opened
     this.decommissioning = new Decommissioning(opened)
     this.#server = await PgServer.start({ io, database, host: this.host, port: pgPort, insecure: true })
-    SessionRelays.start(opened, this.#server)
     return opened
   }
 

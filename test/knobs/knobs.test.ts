@@ -12,8 +12,8 @@ import { WorkerPool } from '../../src/io/node/worker-pool.ts'
 import { configuration, defaultKnobs, drawKnobs, formatKnobs, tinyKnobs, withKnobs } from './configurations.ts'
 import { script } from './suites.ts'
 
-/** These need competing work. scheduler.test.ts, default-threads.test.ts and sim/relay switch them on and off. */
-const contended = ['anticipation', 'movedQueries', 'relayedSessions']
+/** These need competing work. scheduler.test.ts and default-threads.test.ts switch them on and off. */
+const contended = ['anticipation', 'movedQueries']
 /** The swarm reaches the fast paths of transactions and replication. */
 const switches = Object.entries(defaultKnobs)
   .filter(([name, value]) => value === true && !(name in transactionKnobs || name in replicationKnobs))

@@ -1,10 +1,6 @@
 /** The probes of SQL in a cluster: fragments, exclusion constraints and sessions on worker threads. */
 
 export const gatewayProbes = [
-  'sessionRelayed',
-  'relayReturned',
-  'relayLost',
-  'relayNotResumed',
   'fragmentStarted',
   'fragmentDelegated',
   'fragmentFallback',

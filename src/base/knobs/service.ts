@@ -16,14 +16,6 @@ export const serviceKnobs = {
   maxReusedInputBytes: threshold(64 * 1024, 16),
   /** A client's old and new session both listen for this long when it moves. */
   listenOverlapMs: threshold(100, 50),
-  /** Contended transactions of a driver that stays at its gateway run at their leaseholder. */
-  relayedSessions: fastPath(),
-  /** A relayed session returns to its gateway after one to two such periods without a request. */
-  relayIdleMs: threshold(10_000, 500),
-  /** The bytes that a stream between nodes may send before its receiver has consumed them. */
-  peerStreamWindowBytes: threshold(256 * 1024, 64),
-  /** A response up to this length is kept for a replay as it is, and a longer one as a hash. */
-  maxUnhashedResponseBytes: threshold(128, 8),
   /** Reading from the socket pauses above this many unread bytes. */
   publisherReadAheadBytes: threshold(1 << 20, 4096),
   /** Replication data that is decoded without yielding. */
@@ -195,9 +187,6 @@ export const serviceProbes = [
   'commitReread',
   'staleCopy',
   'incrementalLiveQueries',
-  'peerStreamFull',
-  'peerStreamSilent',
-  'relayIdle',
   'requestResumed',
   'blockReplayedForLostLock',
   'responseRebuilt',

@@ -10,16 +10,14 @@ import type { Io } from '../../io/index.ts'
 import { Backoff, equalJitter, sleep } from '../../io/timers.ts'
 import { backend, type FrameReader, frontend, readReport } from '../../wire/index.ts'
 import { writeError } from '../../wire/pg/server-messages.ts'
-import { bodyOf, writeFrame } from '../../wire/pg-replay/link.ts'
-import { maxReplayBytes, messageReader, Request } from '../../wire/pg-replay/request.ts'
-import { ResponseDigest } from '../../wire/pg-replay/response-digest.ts'
-import { LostState, lossOf, type Rebuilt, Resumption } from '../../wire/pg-replay/resumption.ts'
-import { commitsOnly } from '../../wire/pg-replay/statement-traits.ts'
-import { CannotResume, TransactionLog } from '../../wire/pg-replay/transaction-log.ts'
 import type { MovingSocket, RemoteChannel } from '../connection/remote-channel.ts'
+import { commitsOnly } from '../session/statement-traits.ts'
 import { NotificationMerge } from './notification-merge.ts'
-import { type LinkEvents, ServerLink } from './server-link.ts'
+import { maxReplayBytes, messageReader, Request } from './request.ts'
+import { LostState, lossOf, type Rebuilt, Resumption } from './resumption.ts'
+import { bodyOf, type LinkEvents, ServerLink, writeFrame } from './server-link.ts'
 import { SessionState } from './session-state.ts'
+import { CannotResume, newDigest, TransactionLog } from './transaction-log.ts'
 
 /** Limit: a longer response reaches the driver in parts, after which its request cannot be sent again. */
 const maxHeldBytes = 1024 * 1024
@@ -262,7 +260,7 @@ export class FailoverSession implements MovingSocket {
     const limit = request.isDelivered ? knobs.outputFlushBytes : maxHeldBytes
     if (!this.#isFlushing && type !== backend.copyOut && this.#held.length <= limit) return
     const part = drain(this.#held)
-    if (this.#isInBlock) (request.digest ??= new ResponseDigest()).update(part)
+    if (this.#isInBlock) (request.digest ??= newDigest()).update(part)
     request.isDelivered = true
     this.#onData(part)
     if (type === backend.copyIn) this.#advance()
@@ -279,8 +277,7 @@ export class FailoverSession implements MovingSocket {
     if (request.hasLostLock && this.#isInBlock && !isInBlock)
       return void this.#whileBusy(this.#replayBlock(link, request, response))
     const isRecorded = isInBlock && (this.#isInBlock || !request.isDelivered)
-    if (isInBlock)
-      this.#log.add(request, isRecorded ? (request.digest ?? new ResponseDigest()).update(response) : undefined)
+    if (isInBlock) this.#log.add(request, isRecorded ? (request.digest ?? newDigest()).update(response) : undefined)
     this.#finish(link, isInBlock, response)
     this.#advance()
   }
@@ -334,7 +331,6 @@ export class FailoverSession implements MovingSocket {
       try {
         link = this.#attach(await this.#connect())
         const rebuilt = await resumption.run(link)
-        if (rebuilt === undefined) this.#state.take(link.takeReports())
         if (link.isOpen) return this.#adopt(link, rebuilt)
       } catch (error) {
         link?.abort()

@@ -1,9 +1,9 @@
 /** One connection of a failover session. It takes the server's reports out of the stream, and passes the other messages on. */
 import { DbError } from '../../base/index.ts'
+import type { ByteWriter } from '../../encoding/index.ts'
 import type { Clock, Socket } from '../../io/index.ts'
 import { affinityReport, drainReport, type SessionReport, stateReport, tokenReport } from '../../sql/session-api.ts'
-import { type BodyReader, backend, type FrameReader, readReport } from '../../wire/index.ts'
-import { bodyOf, type Link } from '../../wire/pg-replay/link.ts'
+import { BodyReader, backend, type FrameReader, readReport } from '../../wire/index.ts'
 import type { RemoteChannel } from '../connection/remote-channel.ts'
 
 export interface LinkEvents {
@@ -21,7 +21,20 @@ interface Call {
   requests: number
 }
 
-export class ServerLink implements Link {
+/** Appends the frame's message, with its header. */
+export function writeFrame(out: ByteWriter, { type, buffer, start, end }: FrameReader): void {
+  out.u8(type)
+  out.u32(end - start + 4)
+  out.range(buffer, start, end)
+}
+
+export function bodyOf(frame: FrameReader): BodyReader {
+  const body = new BodyReader()
+  body.open(frame)
+  return body
+}
+
+export class ServerLink {
   readonly channel: RemoteChannel
   /** False for a server of an earlier release, which sends no reports. */
   readonly isTracked: boolean

@@ -3,28 +3,23 @@ import type { DbError } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { SessionReport } from '../../sql/session-api.ts'
 import * as wire from '../../wire/index.ts'
-import { bodyOf } from '../../wire/pg-replay/link.ts'
-import { type CommitResult, run } from '../../wire/pg-replay/lost-commit.ts'
-import type { ResumableState } from '../../wire/pg-replay/resumption.ts'
 import { quoteIdentifier } from '../values/values.ts'
-import type { ServerLink } from './server-link.ts'
+import { bodyOf, type ServerLink } from './server-link.ts'
 
 type Definition = NonNullable<NonNullable<SessionReport['statements']>[number][1]>
 
 /** Applied last and in this order, because each may drop the privilege to set the others. */
 const identity = ['session_authorization', 'role']
 
-const outcomeQuery = `select case when pg_catalog.lattice_commit_outcome($1)
-  then coalesce(pg_catalog.lattice_commit_result($1)::text, '{}') end`
-
 /** Writes the messages that run a statement, without Sync. */
-function writeStatement(out: ByteWriter, text: string, values: readonly string[] = []): void {
+export function writeStatement(out: ByteWriter, text: string, values: readonly string[] = []): void {
   wire.writeParse(out, '', text, [])
   wire.writeBind(out, '', '', values, [])
   wire.writeExecute(out, '', 0)
 }
 
-export class SessionState implements ResumableState<ServerLink> {
+export class SessionState {
+  /** Names the state that cannot move, if there is any. */
   pinned: string | null = null
   channels: readonly string[] = []
   #settings: NonNullable<SessionReport['settings']> = []
@@ -42,6 +37,7 @@ export class SessionState implements ResumableState<ServerLink> {
     }
   }
 
+  /** Prepared statements outlive their transaction, whether it commits or not. */
   endTransaction(): void {
     for (const [name, definition] of this.#pending) {
       if (definition === null) this.#statements.delete(name)
@@ -50,23 +46,12 @@ export class SessionState implements ResumableState<ServerLink> {
     this.#pending.clear()
   }
 
+  /** Returns the texts of the prepared statements at the start of the open transaction, by name. */
   texts(): Map<string, string> {
     return new Map([...this.#statements].map(([name, one]) => [name, typeof one === 'string' ? one : one.text]))
   }
 
-  async resolve(link: ServerLink, token: string): Promise<CommitResult | undefined> {
-    const out = new ByteWriter(512)
-    writeStatement(out, outcomeQuery, [token])
-    wire.writeBare(out, wire.frontend.sync)
-    let result: CommitResult | undefined
-    await run(link, out.copy(), ({ type, buffer, start, end }) => {
-      // A column count and a length precede the value. NULL has no bytes.
-      if (type === wire.backend.dataRow && end > start + 6) result = JSON.parse(buffer.toString('utf8', start + 6, end))
-    })
-    return result
-  }
-
-  /** Takes one round trip. */
+  /** Gives a new session the state at the start of the open transaction, in one round trip. */
   async restore(link: ServerLink): Promise<void> {
     const out = new ByteWriter(1024)
     const rank = (name: string): number => identity.indexOf(name)

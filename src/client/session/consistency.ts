@@ -5,10 +5,10 @@
  * extra round trip. It is a SET outside a transaction block and a SET LOCAL inside one. BEGIN removes the former first.
  */
 import { DbError } from '../../base/index.ts'
-import { controlsSession, rollsBack } from '../../wire/pg-replay/statement-traits.ts'
 import type { Consistency } from '../client.ts'
 import type { Channel } from '../connection/channel.ts'
 import { appliedSetting } from './session-settings.ts'
+import { controlsSession, rollsBack } from './statement-traits.ts'
 
 const setting = 'lattice.consistency'
 const levels: readonly Consistency[] = ['one', 'two', 'quorum', 'local_quorum', 'all']

@@ -6,17 +6,11 @@
  *   session objects      stay on the pool's preferred session, which a call gets whenever it is idle
  */
 import { DbError } from '../../base/index.ts'
-import {
-  abandonsBlock,
-  createsSessionObject,
-  endsBlock,
-  ordersLaterCalls,
-  resetsSettings,
-} from '../../wire/pg-replay/statement-traits.ts'
 import type { Channel } from '../connection/channel.ts'
 import type { Pool } from '../connection/pool.ts'
 import { forgetConsistency, useConsistency } from './consistency.ts'
 import { SessionSettings } from './session-settings.ts'
+import { abandonsBlock, createsSessionObject, endsBlock, ordersLaterCalls, resetsSettings } from './statement-traits.ts'
 import type { Lease } from './statements.ts'
 import { Turns } from './turns.ts'
 

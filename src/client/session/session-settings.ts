@@ -4,9 +4,8 @@
  * After a statement that may have changed them, and once its transaction has ended, they are read back from the
  * session. Any other session receives them before its next call. A client that sets nothing sends no extra statement.
  */
-
-import { changesSettings, customSettingNames } from '../../wire/pg-replay/statement-traits.ts'
 import type { Channel } from '../connection/channel.ts'
+import { changesSettings, customSettingNames } from './statement-traits.ts'
 
 /** Never modified, so that equal references mean equal settings. */
 type Values = ReadonlyMap<string, string>

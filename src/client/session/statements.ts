@@ -6,7 +6,6 @@
  */
 
 import { DbError } from '../../base/index.ts'
-import { endsBlock } from '../../wire/pg-replay/statement-traits.ts'
 import { withCallerStack } from '../caller-stack.ts'
 import type {
   AnyRow,
@@ -31,6 +30,7 @@ import { renderTemplate } from '../values/sql-template.ts'
 import { copyRows, namesOf } from './bulk-insert.ts'
 import { checkConsistency, useConsistency } from './consistency.ts'
 import type { SelfDeadlocks } from './self-deadlock.ts'
+import { endsBlock } from './statement-traits.ts'
 
 const defaultBatchRows = 1000
 /** For a statement that finds its session lost. Each idle session of the pool may cost one attempt. */

@@ -20,6 +20,7 @@ import {
   type Timestamp,
   type VersionRange,
 } from '../../base/index.ts'
+import { declineSessions } from '../../cluster/declined-sessions.ts'
 import {
   ClusterVersion,
   drawToken,
@@ -223,6 +224,7 @@ class Opening {
     }))
     if (this.#allocator.size < 1024) await supply.ready()
     const machine = new TransactionMachine(engine, clock, io)
+    declineSessions(transport)
     const relay = new Relay({
       transport,
       peers: () => this.#peers(),

@@ -45,11 +45,6 @@ export class LentSession {
     const slot = this.#slot
     this.#onWorker = { slot, cancel: () => lender.calls.tell('cancel', id, slot.request) }
     lender.sessions.add(session.owner, slot)
-    // Only this thread can relay the session to another node, after a request that it has run.
-    session.lockAffinity.onContention = () => {
-      const isElsewhere = session.lockAffinity.node !== session.database.cluster?.nodeId
-      if (isElsewhere && !session.cachedSettings.tracksState && this.#returned === undefined) this.recall(() => {})
-    }
     session.onClose(() => lender.sessions.remove(session.owner))
   }
 

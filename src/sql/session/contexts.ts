@@ -136,15 +136,11 @@ export interface PreparedStatements extends Pick<SqlSession, 'statements' | 'scr
 export interface ConnectionState extends Shared<'currvals'> {
   readonly advisory: SessionAdvisoryLocks
   readonly latestStatement: LatestStatement
-  startedMicros: number
+  readonly startedMicros: number
   /** Whether setseed() has been called. */
   isSeeded: boolean
   /** Set while a worker thread runs the session's statements. `block.tx` is then only the mirror of its transaction. */
   onWorker: { readonly slot: SessionSlot; cancel(): void } | undefined
-  /** Set while a borrowed session on another node runs this one's transactions. */
-  onNode: { cancel(): void } | undefined
-  /** In a borrowed session, replaces the reports to the client. */
-  reportToGateway: SqlSession['reportChanges']
   dropTemporary(): void
 }
 

@@ -122,10 +122,8 @@ export class Session implements SqlSession, CommandContext {
   acting = 0
   restricted = false
   temporarySchema = 0
-  startedMicros: number
+  readonly startedMicros: number
   onWorker: ClientSession['onWorker']
-  onNode: ClientSession['onNode']
-  reportToGateway: ClientSession['reportToGateway']
   closed = false
   readonly notifications = new Notifications(this)
   readonly asOf = new AsOf(this)
@@ -371,11 +369,9 @@ export class Session implements SqlSession, CommandContext {
     }
   }
   reportChanges(report: (name: string, value: string) => void): void {
-    if (this.reportToGateway === undefined) this.#reports.send(report)
-    else this.reportToGateway(report)
+    this.#reports.send(report)
   }
   get mobility(): SqlSession['mobility'] {
-    if (this.options.isBorrowed) return 'movable'
     if (!this.cachedSettings.tracksState) return undefined
     return this.notifications.channels.size > 0 ? 'listening' : 'movable'
   }
@@ -463,7 +459,6 @@ export class Session implements SqlSession, CommandContext {
   }
   cancel(error = new DbError('query_canceled', 'canceling statement due to user request')): void {
     if (this.onWorker !== undefined) return this.onWorker.cancel()
-    if (this.onNode !== undefined) return this.onNode.cancel()
     this.cancelled = error
     this.owner.waiting?.abort(error)
     this.owner.remote?.abort(error)

@@ -20,7 +20,6 @@ import { FrameReader } from './frames.ts'
 import { Outbox } from './outbox.ts'
 import type { SharedPort } from './pg-server.ts'
 import { applicationProtocol, localAddress } from './protocol.ts'
-import type { RemoteSession, RemoteSessions } from './remote-session.ts'
 import type { Rounds } from './rounds.ts'
 import * as messages from './server-messages.ts'
 import type { SessionCarrier, SessionRelay, SessionSpreader } from './session-carrier.ts'
@@ -32,7 +31,6 @@ export interface ConnectionContext {
   readonly database: SqlDatabase
   readonly rounds: Rounds
   readonly spreader: SessionSpreader | undefined
-  readonly remoteSessions: RemoteSessions | undefined
   readonly messageBytes: number
   readonly authenticationTimeoutMs: number
   readonly tls: TlsServerOptions | undefined
@@ -60,8 +58,6 @@ export class Connection {
   readonly #address: string
   readonly #carrier: SessionCarrier | undefined
   #relay: SessionRelay | undefined
-  /** Set while another node runs the session's transactions. */
-  #remote: RemoteSession | undefined
   #spreadRound = 0
   #isRelayFull = false
   #isSocketClosed = false
@@ -111,7 +107,6 @@ export class Connection {
     this.answer()
     if (this.#phase === 'closed') return
     this.#isStopping = true
-    if (this.#remote !== undefined) return this.#remote.recall(() => this.stop(interrupts), interrupts)
     if ((this.#relay ?? this.#carrier)?.recall(() => this.stop(interrupts), interrupts)) return
     if (this.#conversation === undefined) {
       this.#fatal(new DbError('admin_shutdown', 'terminating connection due to administrator command'))
@@ -175,48 +170,7 @@ export class Connection {
     }))
   }
 
-  /** Hands an idle session to another node, if its transactions run better there. */
-  #offerToNodes(): void {
-    const { remoteSessions } = this.#context
-    const session = this.#session!
-    if (remoteSessions === undefined || this.#remote !== undefined || !this.#isIdle) return
-    const target = remoteSessions.targetOf(session)
-    if (target === 0) return
-    const pause = (isPaused: boolean): void => {
-      this.#paused = isPaused
-      if (isPaused) this.#socket.pause()
-      else if (!this.#isRelayFull) this.#socket.resume()
-    }
-    if (this.#paused) pause(false)
-    this.#remote = remoteSessions.open(session, target, {
-      outbox: this.#outbox,
-      run: (input) => this.#receiveHere(input),
-      pause,
-      returned: (input) => {
-        this.#remote = undefined
-        if (input.length > 0) this.#receiveHere(Buffer.concat(input))
-      },
-      terminate: (error) => {
-        this.#conversation!.terminate(error)
-        this.#finish()
-      },
-    })
-  }
-
-  /** Whether the session has no transaction and no unread input. */
-  get #isIdle(): boolean {
-    const isBetweenRequests = this.#phase === 'session' && this.#conversation!.isReady && this.#frames.isEmpty
-    return isBetweenRequests && this.#session!.status === 'I'
-  }
-
   #receive(chunk: Uint8Array): void {
-    // The pending input may be the last that the session runs here.
-    this.answer()
-    if (this.#remote === undefined) this.#receiveHere(chunk)
-    else this.#remote.input(chunk)
-  }
-
-  #receiveHere(chunk: Uint8Array): void {
     // Several chunks in one turn, as of a COPY, are not joined.
     this.answer()
     if (this.#phase === 'closed') return
@@ -283,9 +237,7 @@ export class Connection {
           if (handled % 8 === 0 && this.#session!.task.isSpent()) return YIELD
         }
       }
-      const mayMove = this.#phase === 'session' && !this.#isStopping
-      if (mayMove) this.#offerToNodes()
-      const lender = mayMove && this.#remote === undefined ? this.#lender() : undefined
+      const lender = this.#phase === 'session' && !this.#isStopping ? this.#lender() : undefined
       if (this.#conversation === undefined) this.#outbox.flush()
       else if (lender !== undefined) this.#flushToCarrier(lender, this.#conversation)
       else if (this.#conversation.takeFlushDue()) this.#context.rounds.flush(this.#outbox)
@@ -299,7 +251,9 @@ export class Connection {
 
   #flushToCarrier(carrier: Pick<SessionCarrier, 'lend'>, conversation: Conversation): void {
     if (conversation.takeFlushDue()) this.#outbox.flush()
-    if (this.#isIdle) carrier.lend(this.#session!, this.#context.messageBytes)
+    const session = this.#session
+    if (conversation.isReady && this.#frames.isEmpty && session?.status === 'I' && this.#phase === 'session')
+      carrier.lend(session, this.#context.messageBytes)
   }
 
   /** Sees to it that what is under way comes to its end, then deals with the input that came meanwhile. */
@@ -326,7 +280,7 @@ export class Connection {
     this.#awaitInput(task)
     this.#busy = false
     if (this.#phase === 'closed') this.#closeSession()
-    else if (this.#paused && this.#remote === undefined) {
+    else if (this.#paused) {
       this.#paused = false
       if (!this.#isRelayFull) this.#socket.resume()
     }
@@ -469,14 +423,6 @@ export class Connection {
       tls: this.#secure,
       replication,
     })
-    this.#outbox.writer.raw(messages.authenticationOk)
-    this.converse(session)
-  }
-
-  /** Greets the client, and serves it with an open session. */
-  converse(session: SqlSession): void {
-    this.#fresh = false
-    this.#frames.typed()
     this.#session = session
     this.#timer?.cancel()
     this.#exchange = undefined
@@ -485,6 +431,7 @@ export class Connection {
     const conversation = new Conversation(session, this.#outbox, this.#context.io.log)
     conversation.onIdleOutput = () => this.#idleOutput()
     this.#phase = 'session'
+    this.#outbox.writer.raw(messages.authenticationOk)
     conversation.greet()
     this.#outbox.flush()
     this.#conversation = conversation
@@ -517,7 +464,6 @@ export class Connection {
 
   /** Sends what is left and closes. */
   #finish(): void {
-    this.#outbox.capture = undefined
     this.#outbox.release()
     this.#outbox.flush()
     this.#socket.end()
@@ -531,8 +477,6 @@ export class Connection {
     if (this.#phase === 'closed') return
     this.#phase = 'closed'
     this.#relay?.close()
-    this.#remote?.close()
-    this.#remote = undefined
     this.#timer?.cancel()
     this.#outbox.close()
     if (this.#busy) this.#session?.cancel()

@@ -13,6 +13,5 @@ export {
   socketPath,
 } from './pg-server.ts'
 export * from './protocol.ts'
-export type * from './remote-session.ts'
 export { Rounds } from './rounds.ts'
 export type * from './session-carrier.ts'

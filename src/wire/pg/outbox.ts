@@ -34,8 +34,6 @@ export class Outbox {
   unreadBytes = 0
   /** Pays for `unreadBytes`. */
   memory: Reservations | undefined
-  /** While it is set, it gets the output instead of the socket. */
-  capture: ((bytes: Uint8Array) => void) | undefined
 
   constructor(socket: Pick<Socket, 'write' | 'onDrain'>) {
     this.#socket = socket
@@ -93,10 +91,6 @@ export class Outbox {
     if (length === end && writer.buffer.length > 16 * nextBytes) writer.buffer = Buffer.allocUnsafeSlow(startBytes)
     writer.length = end - length
     if (this.#held > 0) this.#held = 0
-    if (this.capture !== undefined) {
-      this.capture(bytes)
-      return !this.#blocked
-    }
     this.sentBytes += length
     if (!this.#socket.write(bytes)) this.#blocked = true
     if (this.#blocked) {

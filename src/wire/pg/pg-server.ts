@@ -11,10 +11,9 @@
  */
 import { DbError } from '../../base/index.ts'
 import type { Io, Listener, Network, Socket, TlsServerOptions } from '../../io/index.ts'
-import type { SqlDatabase, SqlSession } from '../../sql/session-api.ts'
+import type { SqlDatabase } from '../../sql/session-api.ts'
 import { Connection, type ConnectionContext } from './connection.ts'
 import { applicationProtocol, defaultMessageBytes, localAddress } from './protocol.ts'
-import type { RemoteSessions } from './remote-session.ts'
 import { Rounds } from './rounds.ts'
 import type { ConnectionWorkers, SessionSpreader } from './session-carrier.ts'
 
@@ -92,9 +91,6 @@ const pendingConnections = 100
 export class PgServer {
   readonly #options: PgServerOptions
   readonly #connections = new Set<Connection>()
-  /** Those of `#connections` whose clients are connected to another node, and count against its limit. */
-  readonly #borrowed = new Set<Connection>()
-  readonly #context: ConnectionContext
   /** Ended, and not yet closed by their clients; the oldest first. */
   readonly #leaving = new Set<Connection>()
   readonly #listeners: readonly Listener[]
@@ -102,21 +98,14 @@ export class PgServer {
   readonly accept: (socket: Socket) => void
   #database: SqlDatabase | undefined
   spreader: SessionSpreader | undefined
-  remoteSessions: RemoteSessions | undefined
   #accepted = 0
   #finishedStatements = 0
   #stopping = false
   #empty: (() => void) | undefined
 
-  private constructor(
-    options: PgServerOptions,
-    context: ConnectionContext,
-    listeners: readonly Listener[],
-    accept: (socket: Socket) => void,
-  ) {
+  private constructor(options: PgServerOptions, listeners: readonly Listener[], accept: (socket: Socket) => void) {
     this.accept = accept
     this.#options = options
-    this.#context = context
     this.#listeners = listeners
     this.#database = options.database
   }
@@ -134,9 +123,6 @@ export class PgServer {
       get spreader() {
         return server!.spreader
       },
-      get remoteSessions() {
-        return server!.remoteSessions
-      },
       rounds: new Rounds(options.io.scheduler),
       messageBytes: options.messageBytes ?? defaultMessageBytes,
       authenticationTimeoutMs: options.authenticationTimeoutMs ?? 60_000,
@@ -150,12 +136,12 @@ export class PgServer {
       needsTls: (address) => options.insecure !== true && !isLoopback(address),
       sharedPort: options.sharedPort,
       mockSecret: options.io.random.bytes(32),
-      full: () => server!.#clients > maxConnections,
+      full: () => server!.#connections.size > maxConnections,
       closed: (connection) => server!.#closed(connection),
       left: (connection) => server!.#leaving.delete(connection),
     }
     const accept = (socket: Socket) => {
-      if (server === undefined || server.#stopping || server.#clients >= maxConnections + pendingConnections) {
+      if (server === undefined || server.#stopping || server.#connections.size >= maxConnections + pendingConnections) {
         socket.destroy()
         return
       }
@@ -168,31 +154,13 @@ export class PgServer {
     }
     const { sharedPort, io } = options
     const listeners = sharedPort ? [sharedPort.listen(accept)] : await listenForClients(io.network, options, accept)
-    server = new PgServer(options, context, listeners, accept)
+    server = new PgServer(options, listeners, accept)
     return server
   }
 
   /** From now on clients are served. */
   serve(database: SqlDatabase): void {
     this.#database = database
-  }
-
-  get #clients(): number {
-    return this.#connections.size - this.#borrowed.size
-  }
-
-  /**
-   * Serves a client that another node has authenticated. Returns undefined if the server is stopping or has too many.
-   * @param open opens its session
-   */
-  borrow(socket: Socket, open: () => SqlSession): Pick<Connection, 'answer' | 'stop'> | undefined {
-    if (this.#stopping || this.#borrowed.size >= this.#serving().maxConnections) return undefined
-    const session = open()
-    const connection = new Connection({ ...this.#context, spreader: undefined, remoteSessions: undefined }, socket)
-    this.#connections.add(connection)
-    this.#borrowed.add(connection)
-    connection.converse(session)
-    return connection
   }
 
   #serving(): SqlDatabase {
@@ -207,7 +175,7 @@ export class PgServer {
   stats(): PgServerStats {
     let statements = this.#finishedStatements + ((this.spreader ?? this.#options.workers?.())?.requests ?? 0)
     for (const connection of this.#connections) statements += connection.statements
-    return { connections: this.#clients, connectionsAccepted: this.#accepted, statements }
+    return { connections: this.#connections.size, connectionsAccepted: this.#accepted, statements }
   }
 
   /**
@@ -249,7 +217,6 @@ export class PgServer {
 
   #closed(connection: Connection): void {
     if (!this.#connections.delete(connection)) return
-    this.#borrowed.delete(connection)
     this.#leaving.add(connection)
     this.#finishedStatements += connection.statements
     if (this.#connections.size === 0) this.#empty?.()

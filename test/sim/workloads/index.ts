@@ -18,7 +18,6 @@ import { Past } from './past.ts'
 import { Payments } from './payments.ts'
 import { Readers } from './readers.ts'
 import { Registers } from './registers.ts'
-import { Relays } from './relays.ts'
 import { Renames } from './renames.ts'
 import { Replays } from './replays.ts'
 import { Schema } from './schema.ts'
@@ -55,7 +54,6 @@ const classes = {
   bookings: Bookings,
   appends: Appends,
   replays: Replays,
-  relays: Relays,
 } as const
 
 export type WorkloadName = keyof typeof classes

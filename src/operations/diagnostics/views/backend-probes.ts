@@ -62,9 +62,7 @@ const modes: Record<string, readonly string[]> = {
 const maxTextLength = 16_384
 
 function backendsOf(database: Database): Backend[] {
-  // The node that runs a relayed session reports it.
-  const running = [...database.sessions.values()].filter(({ onNode }) => onNode === undefined)
-  return running.map((session) => {
+  return Array.from(database.sessions.values(), (session) => {
     const { options } = session
     const { tx } = session.block
     const { state, waitsForLock, transactionMicros, text: currentText, micros } = activityOf(session)

@@ -18,7 +18,7 @@ const usage = probe('database-usage', (database) =>
   Array.from(database.databases(), ({ oid }) => ({
     ...database.service(UsageCounters).of(oid),
     oid,
-    backends: database.clients().filter(({ databaseOid }) => databaseOid === oid).length,
+    backends: [...database.sessions.values()].filter(({ databaseOid }) => databaseOid === oid).length,
   })),
 )
 

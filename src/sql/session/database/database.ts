@@ -449,12 +449,7 @@ export class Database implements SqlDatabase {
   }
 
   #sessionsIn(database: number): WorkerContext[] {
-    return this.clients().filter((s) => s.databaseOid === database)
-  }
-
-  /** The sessions whose clients are connected to this node. */
-  clients(): WorkerContext[] {
-    return [...this.sessions.values()].filter(({ options }) => !options.isBorrowed)
+    return [...this.sessions.values()].filter((s) => s.databaseOid === database)
   }
 
   anyDatabase(): number {
@@ -626,7 +621,7 @@ export class Database implements SqlDatabase {
   }
 
   connect(options: ConnectOptions): SqlSession {
-    if (this.sessions.size >= this.maxConnections && this.clients().length >= this.maxConnections)
+    if (this.sessions.size >= this.maxConnections)
       throw new DbError('too_many_connections', 'sorry, too many clients already')
     const any = this.#catalogs.values().next().value!
     const role = any.roleNamed(options.user)
@@ -640,7 +635,7 @@ export class Database implements SqlDatabase {
       throw new DbError('insufficient_privilege', 'must be superuser or replication role to start walsender', {
         hint: 'Grant it with ALTER ROLE … REPLICATION.',
       })
-    const own = () => this.clients().filter((s) => s.authenticated === role.oid)
+    const own = () => [...this.sessions.values()].filter((s) => s.authenticated === role.oid)
     if (role.connectionLimit >= 0 && !role.superuser && own().length >= role.connectionLimit)
       throw new DbError('too_many_connections', `too many connections for role "${role.name}"`)
     const database = any.databaseNamed(options.database)

@@ -1,6 +1,6 @@
 /**
- * Finds the node at which a session's transactions queue for row locks. The client connects there, or the gateway relays the
- * session (node/relay). Sessions without contention stay spread, so that every node runs statements.
+ * Finds the node at which a session's transactions queue for row locks. A client that connects there holds those locks across no
+ * round trip between nodes. Sessions without contention stay spread, so that every node runs statements.
  */
 import { knobs, probe } from '../../../base/index.ts'
 import type { OwnedTransaction } from '../../../transaction/index.ts'
@@ -11,8 +11,6 @@ const contendedShare = 1 / 4
 export class LockAffinity {
   /** 0 for no node. Undefined until the session has enough transactions to tell. */
   node: number | undefined
-  /** Runs after each window that ends with contention at `node`. */
-  onContention: (() => void) | undefined
   /** In the current window: the transactions that have waited, by node. */
   #waits: Map<number, number> | undefined
   #transactions = 0
@@ -30,7 +28,6 @@ export class LockAffinity {
       if (node !== this.node) probe('lockAffinityFound')
       this.node = node
       this.#calmWindows = 0
-      this.onContention?.()
     } else if (count > 0 && node === (this.node ?? node)) this.#calmWindows = 0
     else if (++this.#calmWindows >= knobs.affinityCalmWindows) this.node = 0
   }

@@ -98,10 +98,8 @@ export class SessionTokens {
     if (this.#token === undefined || this.#writer!.isWrittenBy(tx)) return END
     const writtenMs = this.#records.nowMs
     this.#isSpent = true
-    // The client of a borrowed session has not asked for tokens, and a step of the clock also ages them.
-    const tooOld = session.options.isBorrowed ? 'serialization_failure' : 'object_not_in_prerequisite_state'
     if (writtenMs - this.#unfencedMs > seriesLifeMs)
-      throw new DbError(tooOld, 'the commit token is more than seven days old', {
+      throw new DbError('object_not_in_prerequisite_state', 'the commit token is more than seven days old', {
         hint: 'Run the transaction again.',
       })
     const { tag, rows } = this.#result ?? {}

@@ -8,7 +8,7 @@ import type { NamedStatements } from '../statements/named-statements.ts'
 import type { PreparedStatement } from '../statements/prepared-statement.ts'
 
 /** They end with the transaction, even without LOCAL. */
-export const transactionModes = /^transaction_(isolation|read_only|deferrable)$/
+const transactionModes = /^transaction_(isolation|read_only|deferrable)$/
 
 const untracked = 'lattice.track_session off'
 
@@ -18,11 +18,6 @@ function pinnedBy(session: CommandContext): string | null {
   if (temporarySchema !== 0)
     for (const kind of ['relation', 'function', 'type'] as const)
       if (catalog.inSchema(kind, temporarySchema).length > 0) return 'temporary objects'
-  return pinnedToNode(session)
-}
-
-/** Names the state that exists only in the memory of the session's node, if there is any. */
-export function pinnedToNode(session: CommandContext): string | null {
   if (session.advisory.holdsSessionLocks) return 'session-level advisory locks'
   if (session.portals.hasHeld) return 'cursors WITH HOLD'
   return session.isSeeded ? 'the seed of setseed()' : null
@@ -55,7 +50,7 @@ export class StateReports {
     const token = session.commitTokens.text
     if (token !== this.#token) report(tokenReport, (this.#token = token))
     const { node } = session.lockAffinity
-    if (node !== this.#preferredNode && session.cachedSettings.tracksState && session.database.cluster !== undefined) {
+    if (node !== this.#preferredNode && session.database.cluster !== undefined) {
       this.#preferredNode = node
       report(affinityReport, session.database.cluster.nodes().find(({ nodeId }) => nodeId === node)?.sqlAddress ?? '')
     }

@@ -27,7 +27,6 @@ export class CachedSettings {
   defaultReadOnly = false
   commitTokens = false
   tracksState = false
-  relaysTransactions = false
   #workMemory = 0
   readonly #session: CommandContext
 
@@ -69,8 +68,7 @@ export class CachedSettings {
     timeouts.idleSession = settings.number('idle_session_timeout')
     timeouts.idleInTransaction = settings.number('idle_in_transaction_session_timeout')
     this.maxStaleness = settings.number('lattice.max_staleness')
-    this.commitTokens = settings.on('lattice.commit_tokens') || this.#session.options.isBorrowed === true
-    this.relaysTransactions = database.cluster !== undefined && settings.on('lattice.relay_transactions')
+    this.commitTokens = settings.on('lattice.commit_tokens')
     this.tracksState = settings.on('lattice.track_session')
     this.planCache = settings.on('lattice.plan_cache')
     this.monitored = settings.on('lattice.diagnostics')

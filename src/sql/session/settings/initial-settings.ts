@@ -8,7 +8,7 @@ import { SystemSettings } from './system-settings.ts'
 export function initializeSettings(session: CallContext): void {
   const { options, databaseOid, role } = session
   session.database.service(SystemSettings).applyTo(session)
-  if (options.isCopy || options.isBorrowed) return
+  if (options.isCopy) return
   session.settings.initialize('session_authorization', options.user)
   const locale = session.database.catalog(databaseOid).database(databaseOid)?.locale
   if (locale?.provider === 'c')

@@ -29,8 +29,6 @@ export class TransactionBlock {
   sequenceRecord: Promise<void> | undefined
   /** The newest timestamp that the session has read or committed at. It reads nothing older. */
   newestSeen = 0
-  /** In a replay: the now() of the lost transaction. Otherwise 0. */
-  replayedMicros = 0
   readonly #session: CommandContext
   readonly #usage: DatabaseUsage
   /** When the commit in flight began to wait, on the monotonic clock; -1 if none does. */
@@ -60,7 +58,7 @@ export class TransactionBlock {
       const isolation = this.nextIsolation ?? session.cachedSettings.defaultIsolation
       const readOnly = session.database.inRecovery || (this.nextReadOnly ?? session.cachedSettings.defaultReadOnly)
       this.tx = session.database.store.begin(session.owner, isolation, readOnly)
-      session.types.transactionMicros = this.replayedMicros || this.tx.startMicros - microsTo2000
+      session.types.transactionMicros = this.tx.startMicros - microsTo2000
     }
     return this.tx
   }
@@ -143,12 +141,11 @@ export class TransactionBlock {
     if (committed && this.tx !== undefined) this.noteSeen(Math.max(this.tx.snapshot, this.tx.commitTimestamp))
     if (committed) session.effects.clear()
     session.commitTokens.endTransaction(this.tx)
-    const { tracksState, relaysTransactions } = session.cachedSettings
-    if (this.tx !== undefined && (tracksState || relaysTransactions)) session.lockAffinity.noteTransaction(this.tx)
+    if (this.tx !== undefined && session.cachedSettings.tracksState) session.lockAffinity.noteTransaction(this.tx)
     this.tx = undefined
     session.timeouts.endTransaction()
     session.asOf.leave()
-    session.types.transactionMicros = this.replayedMicros = 0
+    session.types.transactionMicros = 0
     // It may be the transaction, with all that it has written.
     session.blocker = undefined
     this.isExplicit = false

@@ -5,8 +5,8 @@ import { guardedBy } from './parallel-commits.ts'
 const records = 'sql/session/failover/commit-records.ts'
 const functions = 'sql/system/functions/commit-functions.ts'
 const reports = 'sql/session/failover/state-reports.ts'
-const resumption = 'wire/pg-replay/resumption.ts'
-const log = 'wire/pg-replay/transaction-log.ts'
+const resumption = 'client/failover/resumption.ts'
+const log = 'client/failover/transaction-log.ts'
 const session = 'client/failover/failover-session.ts'
 const token = guardedBy('test/sim/transactions/commit-tokens.test.ts')
 const client = guardedBy('test/clients/failover.test.ts')
@@ -26,13 +26,13 @@ export const failoverPlants: readonly Plant[] = [
     'replay-without-asking',
     'A client repeats a request that has committed.',
     /^(applied-twice|failed-write-visible): replays/,
-    edit(resumption, 'await this.#state.resolve(link, request.token)', 'undefined'),
+    edit(resumption, 'await resolveCommit(link, request.token)', 'undefined'),
   ),
   swarm(
     'replay-unverified',
     'A replay commits results that the client has not seen.',
     /^wrong-value: replays/,
-    edit(log, 'response.finish() === digest', 'true'),
+    edit(log, "response.digest('base64') === digest", 'true'),
   ),
   swarm(
     'replay-skipped',
@@ -110,7 +110,7 @@ export const failoverPlants: readonly Plant[] = [
     'replay-of-commented-commit',
     'A COMMIT after a long or nested comment is sent again without asking for its outcome.',
     /after a comment/,
-    edit('wire/pg-replay/statement-traits.ts', 'obscureStart.test(text)', 'false'),
+    edit('client/session/statement-traits.ts', 'obscureStart.test(text)', 'false'),
   ),
   client(
     'moved-without-chained-settings',
@@ -126,7 +126,7 @@ export const failoverPlants: readonly Plant[] = [
     'replay-unbounded',
     'The log of a transaction grows without a limit.',
     /are bounded/,
-    edit('wire/pg-replay/request.ts', 'maxReplayBytes = 1024 * 1024', 'maxReplayBytes = 1024 * 1024 * 1024'),
+    edit('client/failover/request.ts', 'maxReplayBytes = 1024 * 1024', 'maxReplayBytes = 1024 * 1024 * 1024'),
   ),
   client(
     'moved-without-settings',

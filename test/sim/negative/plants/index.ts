@@ -28,7 +28,6 @@ import { queryPlants } from './queries.ts'
 import { quorumPlants } from './quorum.ts'
 import { raftPlants } from './raft.ts'
 import { readLeasePlants } from './read-leases.ts'
-import { relayPlants } from './relay.ts'
 import { repairPlants } from './repair.ts'
 import { resourcePlants } from './resources.ts'
 import { resultPlants } from './results.ts'
@@ -53,7 +52,6 @@ export const plants: readonly Plant[] = [
   ...sharedLogPlants,
   ...hotRowPlants,
   ...failoverPlants,
-  ...relayPlants,
   ...transactionPlants,
   ...partitionPlants,
   ...poolPlants,

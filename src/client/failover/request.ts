@@ -1,8 +1,8 @@
-/** A driver's messages up to a Sync or Query, and the proxy's knowledge of how far the server got with them. */
+/** A driver's messages up to a Sync or Query, and the client's knowledge of how far the server got with them. */
+import type { Hash } from 'node:crypto'
 import { ByteWriter } from '../../encoding/index.ts'
-import { binaryFormat, FrameReader, frontend } from '../pg/index.ts'
-import { bodyOf, writeFrame } from './link.ts'
-import type { ResponseDigest } from './response-digest.ts'
+import { binaryFormat, FrameReader, frontend } from '../../wire/index.ts'
+import { bodyOf, writeFrame } from './server-link.ts'
 
 /** Limit: the bytes of a transaction's requests that are kept for a replay. */
 export const maxReplayBytes = 1024 * 1024
@@ -30,14 +30,14 @@ export class Request {
   sentParts = 0
   /** The nodes that may have begun it. */
   attempts = 0
-  /** 'unknown' from when a node may have begun it until the proxy has learnt more. */
+  /** 'unknown' from when a node may have begun it until the client has learnt more. */
   outcome: 'none' | 'unknown' | 'committed' = 'none'
   /** The commit token when it was last sent. */
   token = ''
   /** The driver has received a part of the response. */
   isDelivered = false
   /** Of those parts, in a transaction block. */
-  digest: ResponseDigest | undefined
+  digest: Hash | undefined
   /** The notices that the driver has received, and those of the current attempt. */
   deliveredNotices = 0
   notices = 0

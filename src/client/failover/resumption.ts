@@ -7,30 +7,16 @@
  */
 import { DbError, probe } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
-import { writeQuery } from '../pg/index.ts'
-import type { Link } from './link.ts'
-import { type CommitResult, rebuildResponse, responseLost } from './lost-commit.ts'
+import { writeQuery } from '../../wire/index.ts'
+import { beginsOnly, hasOutsideEffects, mayEndBlock, rollsBackOnly } from '../session/statement-traits.ts'
+import { type CommitResult, rebuildResponse, resolveCommit, responseLost } from './lost-commit.ts'
 import type { Request, RequestContents } from './request.ts'
-import { beginsOnly, hasOutsideEffects, mayEndBlock, rollsBackOnly } from './statement-traits.ts'
+import type { ServerLink } from './server-link.ts'
+import type { SessionState } from './session-state.ts'
 import { CannotResume, type TransactionLog, tooLarge } from './transaction-log.ts'
 
 /** Limit: a request that takes its node down must not reach all of them. */
 const maxAttempts = 3
-
-/** A copy of a session's state that outlives the session's node. */
-export interface ResumableState<To extends Link> {
-  /** Names the state that cannot move, if there is any. */
-  readonly pinned: string | null
-  readonly channels: readonly string[]
-  /** Returns the texts of the prepared statements at the start of the open transaction, by name. */
-  texts(): Map<string, string>
-  /** Keeps the transaction's prepared statements, which outlive it whether it commits or not. */
-  endTransaction(): void
-  /** Returns undefined if the token has not committed. It then never will. */
-  resolve(link: To, token: string): Promise<CommitResult | undefined>
-  /** Gives the link's session the state at the start of the open transaction. */
-  restore(link: To): Promise<void>
-}
 
 /** The session had state that no other node can give it. */
 export class LostState extends DbError {
@@ -43,7 +29,7 @@ export class LostState extends DbError {
 }
 
 /** Returns the error for a session that cannot survive a time without a connection. */
-export function lossOf({ pinned, channels }: Pick<ResumableState<Link>, 'pinned' | 'channels'>): DbError | undefined {
+export function lossOf({ pinned, channels }: SessionState): DbError | undefined {
   if (pinned !== null) return new LostState(pinned)
   if (channels.length === 0) return undefined
   return new DbError('connection_failure', 'the connection to the server was lost', {
@@ -59,10 +45,10 @@ export interface Rebuilt {
   readonly loss: DbError | undefined
 }
 
-export class Resumption<To extends Link> {
+export class Resumption {
   readonly #request: Request
   readonly #contents: RequestContents
-  readonly #state: ResumableState<To>
+  readonly #state: SessionState
   readonly #log: TransactionLog
   /** The driver gives its block up, so that needs no replay. */
   readonly #rollsBack: boolean
@@ -70,7 +56,7 @@ export class Resumption<To extends Link> {
   readonly #obstacle: DbError | undefined
   #committed: CommitResult | undefined
 
-  constructor(request: Request, state: ResumableState<To>, log: TransactionLog, isInBlock: boolean) {
+  constructor(request: Request, state: SessionState, log: TransactionLog, isInBlock: boolean) {
     this.#request = request
     this.#state = state
     this.#log = log
@@ -99,10 +85,10 @@ export class Resumption<To extends Link> {
   }
 
   /** Returns undefined when the link is ready for the request. After an error, it may be called with another link. */
-  async run(link: To): Promise<Rebuilt | undefined> {
+  async run(link: ServerLink): Promise<Rebuilt | undefined> {
     const request = this.#request
     if (request.outcome === 'unknown') {
-      this.#committed = await this.#state.resolve(link, request.token)
+      this.#committed = await resolveCommit(link, request.token)
       request.outcome = this.#committed === undefined ? 'none' : 'committed'
     }
     if (this.#committed !== undefined) return this.#rebuild(link, this.#committed)
@@ -111,11 +97,12 @@ export class Resumption<To extends Link> {
     await this.#state.restore(link)
     if (this.#rollsBack) await beginEmptyBlock(link)
     else await this.#log.replay(link)
+    this.#state.take(link.takeReports())
     probe('requestResumed')
     return undefined
   }
 
-  async #rebuild(link: To, stored: CommitResult): Promise<Rebuilt> {
+  async #rebuild(link: ServerLink, stored: CommitResult): Promise<Rebuilt> {
     const state = this.#state
     const loss = stored.changesSession ? new LostState('settings or other state from its last commit') : lossOf(state)
     state.endTransaction()
@@ -139,7 +126,7 @@ export class Resumption<To extends Link> {
   }
 }
 
-async function beginEmptyBlock(link: Link): Promise<void> {
+async function beginEmptyBlock(link: ServerLink): Promise<void> {
   const out = new ByteWriter(16)
   writeQuery(out, 'BEGIN')
   await link.call([out.copy()], () => {})

@@ -1,11 +1,12 @@
-/** Rebuilds the response to a request that has committed on a node that did not deliver it. */
+/** Asks another node whether a request has committed, and rebuilds the response that its own node did not deliver. */
 import { DbError } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
-import * as wire from '../pg/index.ts'
-import { begin, end, writeCommandComplete, writeReady } from '../pg/server-messages.ts'
-import { bodyOf, type Link, writeFrame } from './link.ts'
+import * as wire from '../../wire/index.ts'
+import { begin, end, writeCommandComplete, writeReady } from '../../wire/pg/server-messages.ts'
+import { commitsOnly } from '../session/statement-traits.ts'
 import type { Request, RequestContents } from './request.ts'
-import { commitsOnly } from './statement-traits.ts'
+import { bodyOf, type ServerLink, writeFrame } from './server-link.ts'
+import { writeStatement } from './session-state.ts'
 
 /** The result of `lattice_commit_result()`. */
 export interface CommitResult {
@@ -14,14 +15,30 @@ export interface CommitResult {
   readonly changesSession?: boolean
 }
 
+const outcomeQuery = `select case when pg_catalog.lattice_commit_outcome($1)
+  then coalesce(pg_catalog.lattice_commit_result($1)::text, '{}') end`
+
 /** Runs one request, and throws its error. */
-export async function run(link: Link, request: Uint8Array, visit: (frame: wire.FrameReader) => void): Promise<void> {
+async function run(link: ServerLink, request: Uint8Array, visit: (frame: wire.FrameReader) => void): Promise<void> {
   let failure: DbError | undefined
   await link.call([request], (frame) => {
     if (frame.type === wire.backend.error) failure ??= wire.readReport(bodyOf(frame)).error
     else if (frame.type !== wire.backend.readyForQuery) visit(frame)
   })
   if (failure !== undefined) throw failure
+}
+
+/** Returns undefined if the token has not committed. It then never will. */
+export async function resolveCommit(link: ServerLink, token: string): Promise<CommitResult | undefined> {
+  const out = new ByteWriter(512)
+  writeStatement(out, outcomeQuery, [token])
+  wire.writeBare(out, wire.frontend.sync)
+  let result: CommitResult | undefined
+  await run(link, out.copy(), ({ type, buffer, start, end }) => {
+    // A column count and a length precede the value. NULL has no bytes.
+    if (type === wire.backend.dataRow && end > start + 6) result = JSON.parse(buffer.toString('utf8', start + 6, end))
+  })
+  return result
 }
 
 export function responseLost(): DbError {
@@ -33,7 +50,7 @@ export function responseLost(): DbError {
 
 /** The link's session must have the state of the lost one. It describes the statement, and does not execute it. */
 export async function rebuildResponse(
-  link: Link,
+  link: ServerLink,
   request: Request,
   { texts, isSingle, isSimple }: RequestContents,
   stored: CommitResult,

@@ -2,16 +2,18 @@
  * The completed requests of the open transaction block, each with a digest of its response. A replay sends them to another
  * node, and succeeds only if every response is the same, as in Oracle's Application Continuity.
  */
+import { createHash, type Hash } from 'node:crypto'
 import { DbError } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
-import { backend, readReport } from '../pg/index.ts'
-import { bodyOf, type Link, writeFrame } from './link.ts'
+import { backend, readReport } from '../../wire/index.ts'
+import { hasOutsideEffects, mayEndBlock, startsWithBegin } from '../session/statement-traits.ts'
 import { maxReplayBytes, type Request } from './request.ts'
-import { ResponseDigest } from './response-digest.ts'
-import { hasOutsideEffects, mayEndBlock, startsWithBegin } from './statement-traits.ts'
+import { bodyOf, type ServerLink, writeFrame } from './server-link.ts'
 
 /** Estimate: the heap of a logged request, beside its messages. */
 const requestBytes = 400
+
+export const newDigest = (): Hash => createHash('sha256')
 
 /** No other node can continue the session, so another attempt is useless. */
 export class CannotResume extends DbError {
@@ -29,16 +31,11 @@ export class TransactionLog {
   #entries: { readonly request: Request; readonly digest: string }[] = []
   #bytes = 0
 
-  /** An estimate of its memory. */
-  get bytes(): number {
-    return this.#bytes > maxReplayBytes ? 0 : this.#bytes
-  }
-
   /** @param digest undefined if the response was not recorded */
-  add(request: Request, digest: ResponseDigest | undefined): void {
+  add(request: Request, digest: Hash | undefined): void {
     this.#bytes += digest === undefined ? Number.POSITIVE_INFINITY : request.bytes + requestBytes
     if (this.#bytes > maxReplayBytes) this.#entries = []
-    else this.#entries.push({ request, digest: digest!.finish() })
+    else this.#entries.push({ request, digest: digest!.digest('base64') })
   }
 
   clear(): void {
@@ -63,19 +60,19 @@ export class TransactionLog {
   }
 
   /** Sends one request at a time: after a BEGIN that has failed, the next one would commit by itself. */
-  async replay(link: Link): Promise<void> {
+  async replay(link: ServerLink): Promise<void> {
     const out = new ByteWriter(256)
     for (const [index, { request, digest }] of this.#entries.entries()) {
-      const response = new ResponseDigest()
+      const response = newDigest()
       let failure: DbError | undefined
       await link.call(request.parts, (frame) => {
         if (frame.type === backend.notice) return
         if (frame.type === backend.error) failure ??= readReport(bodyOf(frame)).error
         out.reset()
         writeFrame(out, frame)
-        response.update(out.buffer, 0, out.length)
+        response.update(out.bytes.subarray(0, out.length))
       })
-      if (response.finish() === digest) continue
+      if (response.digest('base64') === digest) continue
       throw failure?.retryable ? failure : new CannotResume(`In a replay, request ${index + 1} had another result.`)
     }
   }

@@ -1,5 +1,5 @@
 /**
- * Recognizes, from its text, SQL that concerns session state. A remote client or a proxy has no parser, so these are patterns.
+ * Recognizes, from its text, SQL that concerns session state. A remote client has no parser, so these are patterns.
  * They guide routing and failover, but whether a transaction block is open is always taken from the session's status.
  */
 

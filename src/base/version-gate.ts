@@ -125,6 +125,8 @@ export const since = {
   sharedLogs: 5,
   storedLabels: 5,
   textDecoding: 5,
+  lockDowngrades: 6,
+  transactionIds: 6,
   latestDefinitions: 6,
 } as const
 

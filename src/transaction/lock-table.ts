@@ -275,6 +275,14 @@ export class LockTable {
     if (lock?.remove(owner, mode === undefined ? allModes : 1 << mode)) this.#wake(lock)
   }
 
+  /** Replaces the owner's modes on a row with a weaker one. */
+  downgrade(owner: LockOwner, key: string, mode: number): void {
+    const lock = this.#locks.get(key)
+    if (!lock?.remove(owner, allModes)) return
+    lock.add(owner, 1 << mode)
+    this.#wake(lock)
+  }
+
   /** What the owner holds: each key once for each mode. */
   heldBy(owner: LockOwner): { key: string; mode: number }[] {
     const out: { key: string; mode: number }[] = []

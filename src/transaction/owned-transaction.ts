@@ -9,6 +9,8 @@ import type { CheckedTable } from './transaction-image.ts'
 export interface Savepoint {
   readonly overlay: number
   readonly rowLocks: number
+  /** The number of row lock upgrades so far. */
+  readonly upgrades?: number
   readonly tableLocks: number
 }
 
@@ -78,7 +80,7 @@ export interface OwnedTransaction extends Transaction {
   makeStorage(storage: number): void
 
   savepoint(): Savepoint
-  /** Undoes the writes since the savepoint, and releases the locks first taken since. */
+  /** Undoes the writes since the savepoint, and returns the locks to their modes at that time. */
   rollbackTo(savepoint: Savepoint): void
   /** The hook runs when the writes have committed, before locks are released. Only a cluster awaits its result. */
   onCommit(hook: (at: Timestamp) => unknown): void

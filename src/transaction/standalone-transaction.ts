@@ -81,6 +81,10 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
     this.store.rows.release(this.owner, text)
   }
 
+  protected override downgradeRows(ids: readonly number[], mode: number): void {
+    for (const id of ids) this.store.rows.downgrade(this.owner, this.rowLocks.text(id), mode)
+  }
+
   protected releaseRows(): void {
     this.store.rows.releaseSet(this.owner, this.rowLocks)
   }

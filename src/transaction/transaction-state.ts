@@ -72,6 +72,9 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   protected statements = 0
   /** Ids in `rowLocks`, in the order of acquisition. */
   #lockOrder = noInts
+  /** Each upgrade of a row lock, as 4 × its id + its former mode. */
+  #upgrades = noInts
+  #upgradeCount = 0
   readonly #tableLocks: string[] = []
   readonly #tableModes: number[] = []
   protected readonly commitHooks: ((at: Timestamp) => unknown)[] = []
@@ -106,6 +109,8 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   /** Releases a lock that has just been removed from `rowLocks`. */
   protected abstract releaseRow(text: string, mode: number, last: boolean): void
   protected abstract releaseRows(): void
+  /** Weakens locks to the mode that `rowLocks` now has. A worker thread has no savepoints of its client, and keeps them. */
+  protected downgradeRows?(ids: readonly number[], mode: number): void
 
   get hasWritten(): boolean {
     return this.#hadWritten || !this.overlay.empty || this.lockCount > 0
@@ -323,6 +328,10 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     this.#hasLocksInTails ||= this.tails !== undefined && this.tailOf(rowLocks.key(id)) !== undefined
     const before = rowLocks.mode(id)
     rowLocks.set(id, mode, before > forKeyShare ? rowLocks.timestamp(id) : at)
+    if (before >= 0 && before < mode) {
+      this.#upgrades = growInts(this.#upgrades, this.#upgradeCount + 1)
+      this.#upgrades[this.#upgradeCount++] = 4 * id + before
+    }
     if (before >= 0) return
     this.#lockOrder = growInts(this.#lockOrder, this.lockCount + 1)
     this.#lockOrder[this.lockCount++] = id
@@ -403,6 +412,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     return {
       overlay: this.overlay.mark,
       rowLocks: this.lockCount,
+      upgrades: this.#upgradeCount,
       tableLocks: this.#tableLocks.length,
     }
   }
@@ -412,7 +422,22 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     this.#endClaim()
     this.overlay.rollback(savepoint.overlay)
     this.#unlockDownTo(savepoint.rowLocks)
+    this.#undoUpgrades(savepoint.upgrades ?? 0)
     this.#releaseTables(savepoint.tableLocks)
+  }
+
+  #undoUpgrades(kept: number): void {
+    const { rowLocks } = this
+    const byMode: number[][] = []
+    // A lock's first upgrade has its weakest mode.
+    for (let i = kept; i < this.#upgradeCount; i++) {
+      const [id, mode] = [this.#upgrades[i] >>> 2, this.#upgrades[i] & 3]
+      if (rowLocks.mode(id) <= mode) continue
+      rowLocks.set(id, mode, rowLocks.timestamp(id))
+      ;(byMode[mode] ??= []).push(id)
+    }
+    this.#upgradeCount = Math.min(kept, this.#upgradeCount)
+    for (const [mode, ids] of byMode.entries()) if (ids !== undefined) this.downgradeRows?.(ids, mode)
   }
 
   onCommit(hook: (at: Timestamp) => unknown): void {

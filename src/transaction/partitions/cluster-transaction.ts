@@ -406,6 +406,11 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     this.locks.release(text, mode, last)
   }
 
+  protected override downgradeRows(ids: readonly number[], mode: number): void {
+    // An earlier release would take the request for a release.
+    if (this.store.versionGate.allows(since.lockDowngrades)) this.locks.downgrade(ids, mode)
+  }
+
   repeatReleases(node?: number): void {
     if (this.state === 'active') this.#locks?.repeatReleases(node)
   }

@@ -151,7 +151,11 @@ export const lockRequest = struct<LockRequest>({
   policy,
   ifExists: trailing(flag),
 })
-export const releaseRequest = struct<ReleaseRequest>({ owner: ownerId, keys: maybe(listOf(block)) })
+export const releaseRequest = struct<ReleaseRequest>({
+  owner: ownerId,
+  keys: maybe(listOf(block)),
+  keptMode: trailing(u32),
+})
 export const unlockRequest = struct<UnlockRequest>({ owner: ownerId, keys: listOf(keyCheck) })
 export const retakeRequest = struct<RetakeRequest>({ owner: ownerId, lease: leaseId, keys: listOf(keyCheck) })
 export const retakeResponse = struct<RetakeResponse>({ lease: leaseId, held: listOf(flag) })

@@ -231,6 +231,15 @@ export class GatewayLocks {
     if ((last && this.#batches === 0) || this.#spare.size > knobs.spareLocks) this.releaseSpare()
   }
 
+  downgrade(ids: readonly number[], keptMode: number): void {
+    const { store, ownerId: owner, rowLocks } = this.#transaction
+    const keys = ids.map((id) => rowLocks.key(id))
+    this.runs?.forget()
+    for (const id of ids) this.#forgetVersion(rowLocks.text(id))
+    for (const key of keys) this.noteLeaderOf(key)
+    store.routing.release(this.nodes, { owner, keys, keptMode })
+  }
+
   releaseSpare(): void {
     const { rowLocks, ended } = this.#transaction
     const keys = [...this.#spare.keys()].filter((text) => rowLocks.find(text) < 0).map(textKey)

@@ -229,6 +229,8 @@ export interface ReleaseRequest {
   readonly owner: OwnerId
   /** Undefined: everything. */
   readonly keys: readonly Uint8Array[] | undefined
+  /** The keys stay locked in this weaker mode. */
+  readonly keptMode?: number | undefined
 }
 
 export interface UnlockRequest {

@@ -408,14 +408,14 @@ export class Routing {
 
   /** Tells nodes to release locks; nobody waits for it. */
   release(nodes: ReadonlySet<number>, request: ReleaseRequest): void {
-    const { owner, keys } = request
+    const { keys } = request
     if (
       keys !== undefined &&
       keys.length > 1 &&
       keys.reduce((sum, key) => sum + key.length + 2, 0) > knobs.releaseBytes
     ) {
-      this.release(nodes, { owner, keys: keys.slice(0, keys.length >> 1) })
-      this.release(nodes, { owner, keys: keys.slice(keys.length >> 1) })
+      this.release(nodes, { ...request, keys: keys.slice(0, keys.length >> 1) })
+      this.release(nodes, { ...request, keys: keys.slice(keys.length >> 1) })
       return
     }
     for (const node of nodes) {

@@ -254,7 +254,8 @@ export class RowLocks {
   hasKept(held: LockSet | undefined, text: string, mode: number | undefined, at: Timestamp): boolean {
     if (mode === undefined) return false
     const id = held?.find(text) ?? -1
-    const since = id < 0 ? undefined : held!.timestamp(id)
+    // A delayed downgrade may have weakened a lock that the transaction took again.
+    const since = id < 0 || held!.mode(id) < mode ? undefined : held!.timestamp(id)
     if (since === undefined) probe('rowLockLost')
     if (since === undefined) throw lostLock()
     return mode === forKeyShare && since <= at
@@ -276,7 +277,7 @@ export class RowLocks {
     return areKept
   }
 
-  release({ owner: id, keys }: ReleaseRequest): void {
+  release({ owner: id, keys, keptMode }: ReleaseRequest): void {
     const name = ownerName(id)
     const owner = this.#owners.get(name)
     if (owner === undefined) return
@@ -289,7 +290,12 @@ export class RowLocks {
     const locks = this.#held.get(owner)
     for (const key of keys) {
       const lock = locks?.find(keyText(key, 0, key.length)) ?? -1
-      if (lock >= 0) this.#releaseOne(owner, locks!, lock)
+      if (lock < 0) continue
+      if (keptMode === undefined) this.#releaseOne(owner, locks!, lock)
+      else if (locks!.mode(lock) > keptMode) {
+        locks!.set(lock, keptMode, locks!.timestamp(lock))
+        this.#rows.downgrade(owner, locks!.text(lock), keptMode)
+      }
     }
   }
 

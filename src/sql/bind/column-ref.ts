@@ -1,13 +1,15 @@
 /**
  * Names in expressions: a, t.a, s.t.a, whole rows (t), fields of composite columns, and a SQL function's parameters.
  */
+
 import type { Node } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
-import type { Expr } from '../query.ts'
+import type { Entry, Expr } from '../query.ts'
 import { errorAt } from './context.ts'
 import { bindExpr } from './expression.ts'
 import { compositeColumns, selectField } from './fields.ts'
 import { columnNumber, columnVar, findAlias, findColumn, ifPresent, type QueryScope, systemColumn } from './scope.ts'
+import { ambiguousColumn } from './variable-conflicts.ts'
 
 export function bindColumnRef(scope: QueryScope, node: any): Expr {
   const fields: any[] = node.fields
@@ -34,6 +36,37 @@ export function bindColumnRef(scope: QueryScope, node: any): Expr {
 }
 
 function resolve(scope: QueryScope, names: string[], at: number): Expr | undefined {
+  const { conflict } = scope.context.parameters
+  const preferred = conflict === 'use_variable' ? rivalVariable(scope, names) : undefined
+  if (preferred !== undefined) return preferred
+  const column = resolveColumn(scope, names, at)
+  if (column === undefined) return isOfTable(scope, names) ? rivalVariable(scope, names) : parameter(scope, names)
+  const isAmbiguous = conflict !== 'use_column' && rivalVariable(scope, names) !== undefined
+  return isAmbiguous ? ambiguousColumn(scope.context, column, names.join('.'), at) : column
+}
+
+function isOfTable(scope: QueryScope, names: string[]): boolean {
+  return names.length === 2 && findAlias(scope, undefined, names[0]) !== undefined
+}
+
+/** Returns the variable, or the field of one, that has exactly this name. */
+function rivalVariable(scope: QueryScope, names: string[]): Expr | undefined {
+  const whole = variable(scope, names.join('.'))
+  if (whole !== undefined || names.length !== 2) return whole
+  if (names[0] === scope.context.parameters.routine?.name)
+    return scope.context.parameters.routine.args.some(({ name }) => name === names[1])
+      ? argument(scope, names[1])
+      : undefined
+  try {
+    return variableFields(scope, names[0])?.find((e) => e.kind === 'field' && e.name === names[1])
+  } catch (error) {
+    // An unassigned record has no fields.
+    if (error instanceof DbError && error.code === 'object_not_in_prerequisite_state') return undefined
+    throw error
+  }
+}
+
+function resolveColumn(scope: QueryScope, names: string[], at: number): Expr | undefined {
   if (names.length === 1) return bare(scope, names[0], at)
   // schema.table.column, then table.column, then a field of a composite column.
   if (names.length >= 3) {
@@ -56,7 +89,7 @@ function resolve(scope: QueryScope, names: string[], at: number): Expr | undefin
       if (compositeColumns(scope, value) !== undefined) return selectField(scope, value, names[1])
     }
   }
-  return parameter(scope, names)
+  return undefined
 }
 
 /** row.name where a function of that name takes the table's row: the two ways to write a call of it are the same. */
@@ -67,14 +100,12 @@ function computed(scope: QueryScope, { type }: Expr, [alias, name]: string[], lo
 }
 
 function bare(scope: QueryScope, name: string, at: number): Expr | undefined {
-  const before = scope.context.parameters.first ? variable(scope, name) : undefined
-  if (before !== undefined) return before
   const column = findColumn(scope, name, at)
   if (column !== undefined) return columnVar(column.scope, column.entry, column.column, column.up)
   if (systemColumn(name, 0, 0) !== undefined) {
     let up = 0
     for (let s: QueryScope | undefined = scope; s !== undefined; s = s.parent, up++) {
-      const items = s.namespace.filter((i) => i.byColumn && !i.joined && s.entries[i.entry].kind === 'relation')
+      const items = s.namespace.filter((i) => i.byColumn && !i.joined && isTable(scope, s.entries[i.entry]))
       if (items.length > 1)
         throw errorAt(scope.context, at, new DbError('ambiguous_column', `column reference "${name}" is ambiguous`))
       if (items.length === 1) return systemColumn(name, items[0].entry, up)
@@ -82,7 +113,12 @@ function bare(scope: QueryScope, name: string, at: number): Expr | undefined {
   }
   const table = findAlias(scope, undefined, name, at)
   if (table !== undefined) return wholeRow(table.scope, table.item.entry, table.up)
-  return parameter(scope, [name])
+  return undefined
+}
+
+/** Views have no system columns. */
+function isTable({ context }: QueryScope, entry: Entry): boolean {
+  return entry.kind === 'relation' && context.names.catalog.relation(entry.relation)?.relkind !== 'v'
 }
 
 function ofAlias(table: { scope: QueryScope; up: number; item: { entry: number } }, name: string): Expr | undefined {
@@ -90,7 +126,7 @@ function ofAlias(table: { scope: QueryScope; up: number; item: { entry: number }
   const column = columnNumber(entry, name)
   if (column < 0) throw new DbError('ambiguous_column', `column reference "${name}" is ambiguous`)
   if (column > 0) return columnVar(table.scope, table.item.entry, column, table.up)
-  return entry.kind === 'relation' || entry.kind === 'returned'
+  return isTable(table.scope, entry) || entry.kind === 'returned'
     ? systemColumn(name, table.item.entry, table.up)
     : undefined
 }

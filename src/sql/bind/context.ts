@@ -4,7 +4,7 @@
 
 import type { DbError } from '../../base/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import type { FunctionDescriptor, RelationDescriptor } from '../catalog/descriptors.ts'
 import type { NameScope } from '../catalog/names.ts'
 import { checkSyntax } from '../parse/check-syntax.ts'
 import { characterPosition, type Node } from '../parse/parser.ts'
@@ -19,6 +19,10 @@ export interface ParameterField {
   readonly typmod: number
 }
 
+/** The values of plpgsql.variable_conflict. */
+export const variableConflicts = ['warn', 'error', 'use_variable', 'use_column'] as const
+export type VariableConflict = (typeof variableConflicts)[number]
+
 /** Parameter types: given ones stay, others are settled by their first use. */
 export class ParameterTypes {
   readonly oids: number[] = []
@@ -28,8 +32,11 @@ export class ParameterTypes {
   readonly names: readonly string[]
   /** The fields of a parameter that is a record, by its number. */
   readonly fields: ((number: number) => readonly ParameterField[]) | undefined
-  /** Names mean parameters before they mean columns. */
-  readonly first: boolean
+  readonly conflict: VariableConflict
+  /** The PL/pgSQL routine, whose name qualifies its arguments. */
+  routine: FunctionDescriptor | undefined
+  /** Under `warn`: the column references that could have meant a variable, until they are checked. */
+  ambiguous: Map<Expr, { readonly name: string; readonly at: number }> | undefined
   /** Returns the collation of a function's parameter or variable, if it is not that of its type. */
   collationOf: ((number: number) => number | undefined) | undefined
   /** Set while a plan is made for an execution (plan/parameter-values.ts). */
@@ -40,13 +47,13 @@ export class ParameterTypes {
     allowed = true,
     names: readonly string[] = [],
     fields?: (number: number) => readonly ParameterField[],
-    first = false,
+    conflict: VariableConflict = 'use_column',
   ) {
     this.oids.push(...given.map((oid) => (oid === 0 ? unknownOid : oid)))
     this.allowed = allowed
     this.names = names
     this.fields = fields
-    this.first = first
+    this.conflict = conflict
   }
 
   /** Whether they are a routine's arguments and variables, not a client's parameters. */

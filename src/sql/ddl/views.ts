@@ -7,6 +7,7 @@ import { commonCollation, typeCollation } from '../bind/collation.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { bindSelectNode } from '../bind/select.ts'
 import { formatType } from '../bind/type-name.ts'
+import { checkVariableConflicts } from '../bind/variable-conflicts.ts'
 import { checkOption, obstacle } from '../bind/view-target.ts'
 import { collationName, defaultCollation, sameOrder } from '../catalog/collations.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
@@ -62,10 +63,9 @@ function bindQuery(
   transitions?: BindContext['transitions'],
 ): Query {
   const context = { ...session.bindContext(text, parameters), transitions }
-  return withObjectIds(
-    session,
-    stripped(session, bindSelectNode(context, undefined, node, true) as never),
-  ) as unknown as Query
+  const query = bindSelectNode(context, undefined, node, true)
+  checkVariableConflicts(context, query)
+  return withObjectIds(session, stripped(session, query as never)) as unknown as Query
 }
 
 /** A query as it was sent, or as it was prepared, with its parameters. */

@@ -6,6 +6,7 @@ import { accessShare, rowExclusive, rowShare } from '../../transaction/index.ts'
 import type { BindContext } from '../bind/context.ts'
 import { bounded, isBounded } from '../bind/effort.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
+import { checkVariableConflicts } from '../bind/variable-conflicts.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { withHeirs } from '../catalog/inheritance.ts'
@@ -62,6 +63,7 @@ export function makePlan(
   setUpFragment?: (builder: PlanBuilder) => void,
 ): Plan {
   if (!isBounded()) return bounded(context, () => makePlan(context, query, tables, rows, explained, setUpFragment))
+  checkVariableConflicts(context, query)
   const { catalog, rights } = context.names
   const { locks, related, prunable, guarded } = lockList(query, catalog)
   if ((guarded || !rights.superuser) && context.replicated === undefined) checkRights(rights, query)

@@ -35,7 +35,7 @@ export class Code {
 
   constructor(block: Routine, borrower?: PlanContext) {
     this.block = block
-    this.places = new Places(block.variablesFirst, borrower)
+    this.places = new Places(block.conflict, borrower)
   }
 
   /** Whether a cursor or generated code ties it to the session that has run it. */

@@ -219,7 +219,7 @@ export class Procedures {
 
   /** Runs the statements of a body in SQL one after the other; what the last one has answered. */
   *#statements(f: FunctionDescriptor, frame: Frame, level: Level): Running<Answer | undefined> {
-    const queries = new Queries(this.#session, frame, new Places(), level)
+    const queries = new Queries(this.#session, frame, new Places('use_column'), level)
     let last: Answer | undefined
     level.step = 0
     const statements = parse(f.body)

@@ -9,13 +9,14 @@ import { DbError, END, knobs, probe, type Step } from '../../base/index.ts'
 import { assignPart, completed } from '../bind/assign-part.ts'
 import { outputsOf } from '../bind/call-statement.ts'
 import { tryCoerce } from '../bind/coerce.ts'
-import { type BindContext, ParameterTypes } from '../bind/context.ts'
+import { type BindContext, ParameterTypes, type VariableConflict } from '../bind/context.ts'
 import { bounded } from '../bind/effort.ts'
 import { bindExpr } from '../bind/expression.ts'
 import { QueryScope } from '../bind/scope.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import type { Execution } from '../execute/execution.ts'
 import { noteCommand, requireFinalRun } from '../execute/speculation.ts'
+import { quoteIdentifier } from '../functions/string/quote.ts'
 import { type Node, parse } from '../parse/parser.ts'
 import { describe } from '../parse/statement-names.ts'
 import { type Compiled, compile } from '../plan/expressions/compile.ts'
@@ -32,8 +33,10 @@ import { withKeys } from '../session/portals/current-row.ts'
 import { type Cursor, openCursor } from '../session/portals/cursor.ts'
 import { lockedPlan } from '../session/portals/plan-locks.ts'
 import { runPlan } from '../session/portals/run-plan.ts'
+import { executed } from '../session/statements/execute-arguments.ts'
 import type { PlanContext } from '../session/statements/plan-context.ts'
 import { bindQueryNode, isPlanned, isQuery } from '../session/statements/statements.ts'
+import { arrayOf } from '../types/container/array.ts'
 import { SqlRecord } from '../types/container/record.ts'
 import type { Type, Value } from '../types/type.ts'
 import type { Level } from './context.ts'
@@ -92,15 +95,16 @@ export class Places {
   readonly statements = new Map<string, Place>()
   readonly expressions = new Map<object, Map<string, Place>>()
   readonly cursors = new Map<string, Place>()
-  /** Whether names mean variables before they mean columns. */
-  readonly variablesFirst: boolean
+  /** Overrides plpgsql.variable_conflict. */
+  readonly conflict: string | undefined
+  routine: FunctionDescriptor | undefined
   /** Set if sessions take turns with the plans. */
   readonly borrower: PlanContext | undefined
   /** A cursor's plan may outlive the call. */
   hasOpenedCursor = false
 
-  constructor(variablesFirst = false, borrower?: PlanContext) {
-    this.variablesFirst = variablesFirst
+  constructor(conflict: string | undefined, borrower?: PlanContext) {
+    this.conflict = conflict
     this.borrower = borrower
   }
 }
@@ -236,12 +240,39 @@ export class Queries {
   /** OPEN: rows are read as they are fetched. */
   *cursor(text: string, scroll: boolean | undefined, using?: Using): Running<Cursor> {
     this.#places.hasOpenedCursor = true
-    const place = using === undefined ? placeIn(this.#places.cursors, text) : read(text)
+    const written = using === undefined ? placeIn(this.#places.cursors, text) : read(text)
+    if (written.further.length > 0)
+      throw new DbError('invalid_cursor_definition', 'cannot open multi-query plan as cursor')
+    return yield* this.#open(text, scroll, ...(yield* this.#asQuery(written, using)))
+  }
+
+  /** Returns the query behind EXECUTE, or one over the rows of SHOW or EXPLAIN, with its parameters. */
+  *#asQuery(place: Place, using: Using | undefined): Running<[Place, Using | undefined]> {
+    const { node } = place
+    if (node === undefined) return [place, using]
+    if ('ExecuteStmt' in node) {
+      noteCommand(this.#session)
+      const { statement, values } = yield* executed(this.#session, node.ExecuteStmt)
+      const args = statement.parameterTypes.map(({ oid }, i) => ({ type: oid, value: values[i] }))
+      return [{ ...read(''), text: statement.text, node: statement.node }, args]
+    }
+    if (!('ExplainStmt' in node || 'VariableShowStmt' in node)) return [place, using]
+    const { rows, types, names } = yield* this.#run(place, undefined, using)
+    const columns = types.map(({ oid, array }, i) => ({
+      type: array,
+      value: arrayOf(
+        oid,
+        rows.map((row) => row[i]),
+      ),
+    }))
+    const targets = names.map((name, i) => `pg_catalog.unnest($${i + 1}) AS ${quoteIdentifier(name)}`)
+    return [read(`SELECT ${targets}`), columns]
+  }
+
+  *#open(text: string, scroll: boolean | undefined, place: Place, using: Using | undefined): Running<Cursor> {
     const kind = place.node === undefined ? 'EmptyStmt' : Object.keys(place.node)[0]
     const values = using === undefined ? [...this.#frame.values] : using.map((u) => u.value)
     const refuse = () => new DbError('invalid_cursor_definition', `cannot open ${describe(kind)} query as cursor`)
-    if (place.further.length > 0)
-      throw new DbError('invalid_cursor_definition', 'cannot open multi-query plan as cursor')
     if (!isQuery(kind)) throw refuse()
     const make = () => {
       const plan = this.#plan(place, undefined, using, values, true)
@@ -282,9 +313,10 @@ export class Queries {
       records.push({ at: number - 1, row })
       return row.types.map((t, i) => ({ name: row.names?.[i] ?? `f${i + 1}`, type: t.oid, typmod: -1 }))
     }
-    return new ParameterTypes(types, true, names, fields, this.#places.variablesFirst).withCollations(
-      (number) => collations[number - 1] ?? inputCollation,
-    )
+    const conflict = this.#places.conflict ?? this.#session.settings.get('plpgsql.variable_conflict')
+    const parameters = new ParameterTypes(types, true, names, fields, conflict as VariableConflict)
+    parameters.routine = this.#places.routine
+    return parameters.withCollations((number) => collations[number - 1] ?? inputCollation)
   }
 
   #isCurrent(place: Place, wanted: number | undefined): boolean {

@@ -131,5 +131,7 @@ function bytesOf(routine: RoutineUse): number {
 
 /** Earlier releases stored functions without checking their RETURN statements, and those must still run. */
 function parse(f: FunctionDescriptor, borrower: PlanContext | undefined): Code {
-  return new Code(parseBlock(f.body, f.prokind === 'p' ? { kind: 'procedure', set: false } : undefined), borrower)
+  const code = new Code(parseBlock(f.body, f.prokind === 'p' ? { kind: 'procedure', set: false } : undefined), borrower)
+  code.places.routine = f
+  return code
 }

@@ -169,8 +169,8 @@ export interface Handler {
 
 /** A routine's text: its outermost block. */
 export interface Routine extends Placed {
-  /** `#variable_conflict use_variable`: a name that is both is the variable's, not the column's. */
-  readonly variablesFirst: boolean
+  /** The value of its `#variable_conflict` directive. */
+  readonly conflict: string | undefined
 }
 
 /** @param result if given, RETURN statements that do not fit it are errors */
@@ -201,7 +201,7 @@ class BlockParser {
     const { variable_conflict: conflict } = this.#options()
     const label = this.#label()
     this.#space()
-    const placed = { line: this.#line(), statement: this.block(label), variablesFirst: conflict === 'use_variable' }
+    const placed = { line: this.#line(), statement: this.block(label), conflict }
     this.#space()
     if (this.#at < this.#text.length)
       throw new DbError('syntax_error', `syntax error at or near "${/^\w+|./.exec(this.#rest())![0]}"`)

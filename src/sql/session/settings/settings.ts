@@ -8,7 +8,7 @@
  */
 import { DbError, knobs } from '../../../base/index.ts'
 import { consistencyLevels } from '../../../replication/quorum/consistency.ts'
-import { distributionModes, type PlanSettings, planWays } from '../../bind/context.ts'
+import { distributionModes, type PlanSettings, planWays, variableConflicts } from '../../bind/context.ts'
 import pgSettings from '../../catalog/data/pg_settings.json' with { type: 'json' }
 import { configurationNames } from '../../text-search/dictionaries.ts'
 import { catalogCells, columnPositions } from '../../types/catalog-table.ts'
@@ -215,6 +215,13 @@ function load(): void {
     own(...given)
     facts.set(given[0], { ...facts.get(given[0])!, context: 'superuser' })
   }
+  ofSuperuser(
+    'plpgsql.variable_conflict',
+    'enum',
+    'warn',
+    'Resolves PL/pgSQL names that are both a column and a variable.',
+  )
+  restrict('plpgsql.variable_conflict', variableConflicts)
   const ceiling = 'Sets the ceiling of lattice.statement_memory for roles that are not superusers.'
   ofSuperuser('lattice.max_statement_memory', 'integer', '1048576', ceiling, '1024', '2147483647', 'kB')
   const weight = "Sets a role's share of a busy thread, relative to other roles."

@@ -23,6 +23,7 @@ const planSettings = new Set([
   'pg_trgm.word_similarity_threshold',
   'pg_trgm.strict_word_similarity_threshold',
   'row_security',
+  'plpgsql.variable_conflict',
   'session_replication_role',
   ...planWays.map((way) => `enable_${way}`),
 ])

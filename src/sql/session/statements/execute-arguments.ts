@@ -13,11 +13,11 @@ import { compile } from '../../plan/expressions/compile.ts'
 import { PlanScope } from '../../plan/scope.ts'
 import type { Expr } from '../../query.ts'
 import type { Value } from '../../types/type.ts'
-import type { DdlContext, PreparedStatements } from '../contexts.ts'
+import type { PreparedStatements, StatementContext } from '../contexts.ts'
 import type { PreparedStatement } from './prepared-statement.ts'
 
 /** The value of a bound expression without columns. */
-export function evaluate(session: DdlContext, expr: Expr): Generator<Step, Value, void> {
+export function evaluate(session: StatementContext, expr: Expr): Generator<Step, Value, void> {
   const builder = session.planBuilder(session.bindContext('', new ParameterTypes([], false)))
   const compiled = compile(new PlanScope(builder, emptyQuery(), undefined), expr)
   const x = new Execution(builder.registers, [], session.transaction(), session)
@@ -27,7 +27,7 @@ export function evaluate(session: DdlContext, expr: Expr): Generator<Step, Value
 
 /** The statement that EXECUTE names, and the values that it gives. */
 export function* executed(
-  session: DdlContext,
+  session: StatementContext & PreparedStatements,
   node: ExecuteStmt,
   values: Value[] = [],
 ): Generator<Step, { statement: PreparedStatement; values: Value[] }, void> {

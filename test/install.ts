@@ -1,7 +1,7 @@
 /** Downloads the packages that tests would otherwise fetch on first use. Arguments select parts by name. */
 import { join } from 'node:path'
 import { dependenciesOf, ensureInstalled } from '../tools/side-packages.ts'
-import { installFlyway, installPostgraphile } from './apps/applications.ts'
+import { installDuckdb, installFlyway, installPostgraphile } from './apps/applications.ts'
 import { has, python } from './apps/programs.ts'
 import { downloadKafka } from './brokers/servers/kafka.ts'
 import { debeziumClassPath, debeziumVersions } from './recovery/debezium.ts'
@@ -19,6 +19,7 @@ const parts: Record<string, () => Promise<void>> = {
   },
   async programs() {
     await installPostgraphile()
+    if (has('python3', '-c', 'import ensurepip')) await installDuckdb()
     if (has('micromamba', '--version')) await python()
     if (!has('mvn', '--version')) return
     await installFlyway()

@@ -61,7 +61,7 @@ export const formats = {
   standaloneLog: { title: 'standalone log entry', current: 1, oldest: 1, media: ['disk'] },
 
   /** Write sets, row tuples, keys, index entries and sequence values. Version 2 adds binary jsonb, out-of-line values and INCLUDE columns. */
-  rows: { title: 'row', current: 2, oldest: 1, media: ['disk', 'peer'] },
+  rows: { title: 'row', current: 3, oldest: 1, media: ['disk', 'peer'] },
   /** The entries of spatial indexes, and of hash indexes that store hashes. Version 2 adds ranges by length and collation keys, and 3 digests in exclusion keys and posting lists. */
   indexEntries: { title: 'index entry', current: 3, oldest: 1, media: ['disk', 'peer'] },
   /** Descriptors as JSON, with their bound queries and statistics. Version 3 adds publications, stream tables and system settings, 4 privileges on built-in functions, collations and extension members, 5 `emptiedStorage`, `replacedStorages`, text search objects and the definitions of PostgreSQL 18, and 6 the marks of omitted arguments, DEFAULT and ON CONFLICT targets. */
@@ -80,6 +80,7 @@ export const formats = {
   replicationSlot: { title: 'replication slot', current: 1, oldest: 1, media: ['disk', 'peer'] },
   subscription: { title: 'subscription', current: 2, oldest: 1, media: ['disk', 'peer'] },
   commitRecord: { title: 'commit token record', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  transactionId: { title: 'transaction id record', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** The states, index entries and messages of the HTTP broker's topics. */
   topic: { title: 'broker topic', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** The backup source id, backup schedules and archive leases. */
@@ -187,6 +188,8 @@ export const storageIds = {
   subscriptions: 15,
   /** The outcomes of commit tokens. */
   commitRecords: 16,
+  /** The open transactions that have a SQL transaction id. */
+  transactionIds: 18,
   /** Tables and indexes have ids from here on. */
   firstUser: 16_384,
 } as const

@@ -56,6 +56,7 @@ import { registerInformationFunctions } from '../sql/system/functions/informatio
 import { registerPrivilegeFunctions } from '../sql/system/functions/privilege-functions.ts'
 import { registerServerFunctions } from '../sql/system/functions/server-functions.ts'
 import { registerSessionFunctions } from '../sql/system/functions/session-functions.ts'
+import { registerTransactionFunctions, transactionIdService } from '../sql/system/functions/transaction-functions.ts'
 import { registerTypeFacts } from '../sql/system/functions/type-facts.ts'
 import { registerUpgradeFunctions } from '../sql/system/functions/upgrade-functions.ts'
 import { registerSystemCatalogs } from '../sql/system/views/index.ts'
@@ -89,6 +90,8 @@ export async function openDatabase(
       ...indexMethodServices(),
       ...tableMethodServices(),
       schemaJobs,
+      // Last, because the other participants may add writes.
+      transactionIdService,
     ],
     routines: (session) => new Procedures(session),
     utilityPortal,
@@ -142,6 +145,7 @@ export async function registerBuiltins(): Promise<void> {
   registerPrivilegeFunctions()
   registerInformationFunctions()
   registerServerFunctions()
+  registerTransactionFunctions()
   registerEncryptionFunctions()
   registerTypeFacts()
   registerUpgradeFunctions()

@@ -71,9 +71,10 @@ export function replaceValues(
   start: number,
   replacements: ReadonlyMap<number, Uint8Array | OutOfLine>,
   headroom = 0,
+  stamp = 0,
 ): Uint8Array {
   const values = new Map([...outOfLineValues(layout, bytes, start), ...replacements])
-  let size = columnStart(layout, bytes, start, layout.variableCount) - start + headroom + 2
+  let size = columnStart(layout, bytes, start, layout.variableCount) - start + headroom + 6
   for (const value of values.values()) size += value instanceof OutOfLine ? 8 : value.length
   const out = new ByteWriter(size)
   out.length = headroom
@@ -95,5 +96,6 @@ export function replaceValues(
   }
   out.buffer[headroom] = positions.length === 0 ? bytes[start] & ~flag : bytes[start] | flag
   if (positions.length > 0) for (const number of [positions.length, ...positions]) out.u16(number)
+  if (stamp !== 0) out.u32(stamp)
   return new Uint8Array(out.buffer.buffer, out.buffer.byteOffset, out.length)
 }

@@ -1,7 +1,9 @@
 /** Real applications and tools, each unmodified, with a user's first steps. */
+
 import assert from 'node:assert/strict'
-import { appendFileSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { sampleFile } from '../../src/cli/server/initialization.ts'
 import { freePort } from '../cluster/process-cluster.ts'
 import { rowsAt } from '../recovery/postgres-source.ts'
 import { until } from '../wait.ts'
@@ -154,6 +156,74 @@ const exporter: Application = {
     assert.match(metrics, /^pg_up 1$/m)
     assert.match(metrics, /^pg_exporter_last_scrape_error 0$/m)
     assert.match(metrics, new RegExp(`^pg_stat_database_xact_commit.*datname="${name}".* [1-9]`, 'm'))
+  },
+}
+
+export function installDuckdb(): Promise<string> {
+  return installed('duckdb', async (into) => {
+    await run(['python3', '-m', 'venv', into])
+    await run([join(into, 'bin/pip'), 'install', '-q', 'duckdb==1.5.5', 'duckdb-extension-postgres-scanner==1.5.5'])
+  })
+}
+
+const duckdb: Application = {
+  quick: true,
+  missing: () => !has('python3', '-c', 'import ensurepip') && 'duckdb',
+  async use({ url }) {
+    await rowsAt(url, readFileSync(sampleFile, 'utf8'))
+    await rowsAt(url, 'create table keyless as select * from track; analyze')
+    // Each table must equal the server's own text of it: with the default settings, and then with one range of ctid for each page.
+    const script = `import sys, glob, duckdb, duckdb_extension_postgres_scanner as package
+db = duckdb.connect()
+db.sql('set enable_progress_bar = false')
+db.load_extension(glob.glob(package.__path__[0] + '/**/*.duckdb_extension', recursive=True)[0])
+db.sql(f"attach '{sys.argv[1]}' as pg (type postgres)")
+tables = db.sql("select table_name from duckdb_tables() where schema_name = 'public'").fetchall()
+for setting in ('reset pg_pages_per_task', 'set pg_pages_per_task = 1'):
+    db.sql(setting)
+    total = 0
+    for table, in tables:
+        text = ', '.join(f'"{name}"::text' for name in db.sql(f'from pg.{table}').columns)
+        rows = db.sql(f'select {text} from pg.{table} order by all').fetchall()
+        assert rows == db.sql(f"from postgres_query('pg', 'select {text} from {table}') order by all").fetchall(), table
+        assert db.sql(f'select count(*) from pg.{table}').fetchone() == (len(rows),), table
+        total += len(rows)
+    print(len(tables), total)`
+    assert.equal(await run([join(await installDuckdb(), 'bin/python'), '-c', script, url]), '12 19110\n'.repeat(2))
+  },
+}
+
+const pgtapScript = '/usr/share/postgresql/15/extension/pgtap.sql'
+
+const pgtap: Application = {
+  quick: true,
+  missing: () => !existsSync(pgtapScript) && 'pgtap',
+  async use({ url }) {
+    const checks = [
+      "results_eq('names', array['Ada'])",
+      "results_eq('execute numbered(1)', 'names')",
+      "results_eq('select id from customer', 'values (1)')",
+      "set_eq('names', array['Ada'])",
+      "throws_ok('select 1 / 0', '22012')",
+      "col_is_pk('customer', 'id')",
+      "results_eq('names', array['Bob'])",
+    ]
+    const commands = [
+      shop,
+      'prepare names as select name from customer; prepare numbered(int) as select name from customer where id = $1',
+      ...[`plan(${checks.length})`, ...checks].map((call) => `select ${call}`),
+    ]
+    const output = await run([
+      'psql',
+      '-XqAt',
+      '-vON_ERROR_STOP=1',
+      url,
+      '-f',
+      pgtapScript,
+      ...commands.map((sql) => `-c${sql}`),
+    ])
+    assert.deepEqual(output.match(/^(not )?ok|WARNING.*/gm), [...Array(6).fill('ok'), 'not ok'], output)
+    assert.match(output, /have: \(Ada\)\n.*want: \(Bob\)/)
   },
 }
 
@@ -328,6 +398,8 @@ export const applications: Readonly<Record<string, Application>> = {
   flyway,
   exporter,
   pgcli,
+  duckdb,
+  pgtap,
   django,
   gis,
   redmine,

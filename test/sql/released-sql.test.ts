@@ -1,7 +1,11 @@
 /** SQL that PostgreSQL rejects but an earlier release accepted, and that must keep working. */
+
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { after, test } from 'node:test'
+import pg from 'pg'
 import { open } from '../../src/client/index.ts'
+import { startOurs } from '../clients/server.ts'
 
 const db = await open(':memory:')
 after(() => db.close())
@@ -60,4 +64,48 @@ test('a clause that has no meaning in its statement is ignored', async () => {
     for (const statement of sql.split('; ')) result = Object.values((await db.query(statement)).rows[0] ?? {})[0]
     assert.equal(result, expected, sql)
   }
+})
+
+test('an ambiguous PL/pgSQL name that is not set against itself means the column, with a warning', async (t) => {
+  const server = await startOurs()
+  const client = new pg.Client(server.url)
+  t.after(() => client.end().then(server.close))
+  await client.connect()
+  const warnings: unknown[] = []
+  client.on('notice', ({ severity, message }) => warnings.push([severity, message!.split(' ')[0]]))
+  await client.query(`create table stock (id int, n int); insert into stock values (1, 5), (2, 5);
+    create function take(wanted int) returns table (id int, n int) language plpgsql as $$ declare s record; begin
+      for s in select s.id from stock s loop null; end loop;
+      return query update stock set n = n - 1 where id = wanted and n > 0 returning id, n;
+    end $$`)
+  assert.deepEqual((await client.query('select * from take(2)')).rows, [{ id: 2, n: 4 }])
+  assert.deepEqual(warnings.sort(), [
+    ['WARNING', '"id"'],
+    ['WARNING', '"n"'],
+  ])
+  await client.query('set plpgsql.variable_conflict = error')
+  await assert.rejects(client.query('select take(2)'), { code: '42702' })
+})
+
+test('the vector extension accepts its former version, and reports one that has halfvec', async () => {
+  await db.script("create extension vector version '0.5.1'; alter extension vector update")
+  assert.deepEqual(await db.sql`select extversion from pg_extension where extname = 'vector'`, [
+    { extversion: '0.7.0' },
+  ])
+})
+
+test("the manual's query finds the functions with ambiguous names", async () => {
+  const page = readFileSync(new URL('../../docs/operating/upgrading.md', import.meta.url), 'utf8')
+  await db.script(`create table login (user_id int);
+    create function by_argument(user_id int) returns void language plpgsql as 'begin delete from login l where l.user_id = user_id; end';
+    create function by_variable() returns void language plpgsql as 'declare n int; user_id int; begin update login set user_id = user_id; end';
+    create function sound(who int) returns void language plpgsql as 'begin delete from login where user_id = who; end'`)
+  const { rows } = await db.query(/### Ambiguous names.*?```sql(.*?)```/s.exec(page)![1])
+  assert.deepEqual(
+    rows
+      .filter(({ relation }) => relation === 'login')
+      .map(({ routine }) => routine)
+      .sort(),
+    ['by_argument(integer)', 'by_variable()'],
+  )
 })

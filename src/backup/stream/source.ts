@@ -46,6 +46,7 @@ const clusterState: readonly number[] = [
   storageIds.replicationSlots,
   storageIds.backups,
   storageIds.subscriptions,
+  storageIds.transactionIds,
 ]
 
 /** The transactional keyspace without `clusterState`, in ascending order. */

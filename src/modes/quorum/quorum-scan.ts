@@ -34,7 +34,6 @@ const names: Record<ScanKind, string> = {
   token: 'Quorum Token Scan',
   index: 'Quorum Index Scan',
 }
-const xminColumn = -2
 const tableoidColumn = -6
 /** A scan that reads this many deleted rows raises a warning. */
 const manyTombstones = 10_000
@@ -44,7 +43,6 @@ export class QuorumScan extends Operator {
   readonly options: QuorumScanOptions
   readonly #byColumn: (number | undefined)[] = []
   readonly #key: number | undefined
-  readonly #xmin: number | undefined
   readonly #tableoid: number | undefined
   #reader: RowReader | undefined
   #pages: Pages | undefined
@@ -62,7 +60,6 @@ export class QuorumScan extends Operator {
     this.options = options
     for (const [column, register] of options.registers) if (column > 0) this.#byColumn[column] = register
     this.#key = options.registers.get(rowKey)
-    this.#xmin = options.registers.get(xminColumn)
     this.#tableoid = options.registers.get(tableoidColumn)
   }
 
@@ -109,7 +106,6 @@ export class QuorumScan extends Operator {
     const { codec } = this.options
     codec.decode(record, this.#byColumn, x.r)
     if (this.#key !== undefined) x.r[this.#key] = key
-    if (this.#xmin !== undefined) x.r[this.#xmin] = record.timestamp % 2 ** 32
     if (this.#tableoid !== undefined) x.r[this.#tableoid] = codec.table.descriptor.oid
   }
 

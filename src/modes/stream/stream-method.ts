@@ -17,6 +17,7 @@ const streamMethod: TableMethod = {
   description: 'is replicated through a broker',
   capabilities: new Set<TableCapability>([
     'insert',
+    'xmin',
     'update',
     'delete',
     'upsert',

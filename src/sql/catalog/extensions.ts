@@ -15,6 +15,8 @@ import type { Catalog } from './catalog.ts'
 
 export interface Extension {
   readonly version: string
+  /** The version that earlier releases reported. Commands still accept it. */
+  readonly formerVersion?: string
   readonly comment: string
   /** Absent: it has no objects. */
   readonly first?: number
@@ -28,7 +30,15 @@ export const extensions: ReadonlyMap<string, Extension> = new Map([
   ['pgcrypto', { version: '1.3', comment: 'cryptographic functions', first: firstExtensionOid }],
   ['uuid-ossp', { version: '1.1', comment: 'generate universally unique identifiers (UUIDs)', first: 15_200 }],
   ['citext', { version: '1.6', comment: 'data type for case-insensitive character strings', first: 15_300 }],
-  ['vector', { version: '0.5.1', comment: 'vector data type and ivfflat and hnsw access methods', first: 15_500 }],
+  [
+    'vector',
+    {
+      version: '0.7.0',
+      formerVersion: '0.5.1',
+      comment: 'vector data type and ivfflat and hnsw access methods',
+      first: 15_500,
+    },
+  ],
   [
     'pg_trgm',
     { version: '1.6', comment: 'text similarity measurement and index searching based on trigrams', first: 15_700 },

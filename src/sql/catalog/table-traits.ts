@@ -36,6 +36,10 @@ export const tableCapabilities = [
   'rewrite',
   // The rows are in the transactional store, so the change feed carries them: publications and lattice_changes().
   'changeFeed',
+  // Committed rows have xmin and xmax.
+  'xmin',
+  // A row can carry its transaction's id, so its xmin is known before the commit.
+  'rowStamps',
   // Statements may run while the node has no catalog lease.
   'offline',
 ] as const

@@ -75,25 +75,26 @@ class CopyOut extends PlainPortal {
     const out = this.#out
     if (!this.#started) {
       this.#started = true
-      out.reset()
+      // The binary header goes out with the first row, where DuckDB expects it.
       if (this.#options.format === 'binary') {
         out.raw(binarySignature)
         out.u32(0)
         out.u32(0)
-      } else if (this.#options.header !== false) this.#writer.header(this.#names, out)
-      if (out.length > 0) sink.copyOut(out.bytes)
+      } else if (this.#options.header !== false) {
+        this.#writer.header(this.#names, out)
+        this.#send(sink)
+      }
     }
     if (!this.#done) {
       const step = this.#inner.run(
         {
           row: (r) => {
-            out.reset()
             this.#rows++
             this.#writer.write(
               this.#slots.map((s) => r[s]),
               out,
             )
-            return sink.copyOut(out.bytes)
+            return this.#send(sink)
           },
           copyOut: () => true,
         },
@@ -101,15 +102,19 @@ class CopyOut extends PlainPortal {
       )
       if (step !== END) return step
       if (this.#options.format === 'binary') {
-        out.reset()
         out.u16(0xffff)
-        sink.copyOut(out.bytes)
+        this.#send(sink)
       }
       this.tag = `COPY ${this.#rows}`
       this.#done = true
     }
     if (this.#last && this.#session.block.finishImplicit() === WAIT) return WAIT
     return END
+  }
+  #send(sink: RowSink): boolean {
+    const hasSpace = sink.copyOut(this.#out.bytes)
+    this.#out.reset()
+    return hasSpace
   }
   override ready(): Promise<void> {
     return this.#session.ready()

@@ -12,6 +12,7 @@ import {
   type OutOfLine,
   outOfLineValues,
   replaceValues,
+  stampOf,
   valueKey,
 } from '../../encoding/index.ts'
 import { type Found, type Slab, slabOf } from '../../storage/index.ts'
@@ -100,9 +101,8 @@ export class LargeValueReader {
         isLast ? slab.bytes.subarray(valueStart, valueEnd) : copyOf(slab.bytes, valueStart, valueEnd),
       )
     }
-    return slabOf(
-      replaceValues(this.#access.layout(((tuple[0] << 8) | tuple[1]) & layoutMask), tuple, 0, values, headroom),
-    )
+    const layout = this.#access.layout(((tuple[0] << 8) | tuple[1]) & layoutMask)
+    return slabOf(replaceValues(layout, tuple, 0, values, headroom, stampOf(layout, tuple, 0, tuple.length)))
   }
 
   /** As `assemble`, for the row that the transaction has just found. The result takes its place in `found`. */

@@ -25,6 +25,8 @@ export interface TransactionParticipant {
   commit(): Step
   /** Discards the transaction's state, after a commit or an abort. */
   end(): void
+  /** Runs before a request ends, to wait for work that `end` began. Returns END, or WAIT with the session's blocker set. */
+  settle?(): Step
 }
 
 export interface Participating {

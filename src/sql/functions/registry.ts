@@ -105,3 +105,10 @@ export function isImplemented(row: FunctionRow): boolean {
 export function mayInspectSession({ source, volatility }: FunctionRow): boolean {
   return volatility !== 'i' && registered.has(source)
 }
+
+/** Whether a built-in function may suspend its expression. */
+export function mayWait({ source }: FunctionRow): boolean {
+  return /^(pg_(try_)?advisory|lattice_(?!token)|pg_crypt|pg_current_(xact_id|snapshot)|pg_get_viewdef$|pg_promote|pg_sleep|nextval|setval|pg_\w*replication_slot|pg_blocking_pids|pg_(cancel|terminate)_backend|pg_stat_(get_(numscans|db_)|reset))/.test(
+    source,
+  )
+}

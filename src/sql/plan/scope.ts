@@ -37,6 +37,7 @@ const disabledCost = 1e10
 /** Types of the columns that no table declares, by attribute number. */
 const pseudoTypes: Readonly<Record<number, number>> = {
   [-2]: xidOid,
+  [-4]: xidOid,
   [-6]: oidOid,
   [rowPresence]: boolOid,
   [rowKey]: byteaOid,

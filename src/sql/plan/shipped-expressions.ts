@@ -2,10 +2,12 @@
  * The rules for expressions that another node computes alike: immutable built-in functions, whose results depend on no
  * setting, session or time. The gateway evaluates the invariant rest, and sends the values in the program (program.ts).
  */
+
 import { functionRow } from '../bind/calls.ts'
 import type { BindContext } from '../bind/context.ts'
 import { forEachChild } from '../bind/scope.ts'
 import type { Eval } from '../execute/execution.ts'
+import { mayWait } from '../functions/registry.ts'
 import type { Aggregate, Expr } from '../query.ts'
 import { firstUserOid } from '../types/oids.ts'
 import type { PlanScope } from './scope.ts'
@@ -46,7 +48,11 @@ export function isInvariant(context: BindContext, e: Expr): boolean {
   if (e.kind === 'const' || e.kind === 'sqlvalue') return true
   if (e.kind === 'param') return context.parameters.collationOf?.(e.number) === undefined
   if (e.kind === 'func')
-    return 'is'.includes(volatilityOf(context, e.func) ?? 'v') && e.args.every((arg) => isInvariant(context, arg))
+    return (
+      'is'.includes(volatilityOf(context, e.func) ?? 'v') &&
+      !mayWait(functionRow(context, e.func)!) &&
+      e.args.every((arg) => isInvariant(context, arg))
+    )
   return (e.kind === 'relabel' || e.kind === 'viatext') && isInvariant(context, e.arg)
 }
 

@@ -430,6 +430,7 @@ export class Session implements SqlSession, CommandContext {
     this.repetition.end()
     this.effects.clear()
     if (this.advisory.awaitReleases() === WAIT) return WAIT
+    for (const participant of this.participants) if (participant.settle?.() === WAIT) return WAIT
     this.notifications.deliver()
     if (this.running !== undefined && this.latestStatement.text.length > knobs.largeMessageBytes)
       this.statements.trimUnnamed()

@@ -77,9 +77,9 @@ export class TidType extends BaseType {
   }
 
   override compare(a: string, b: string): number {
-    const [x, y] = [a, b].map((tid) => tid.slice(1, -1).split(','))
-    if (x.length === 1 || y.length === 1) return y.length - x.length || (a < b ? -1 : a > b ? 1 : 0)
-    return Number(x[0]) - Number(y[0]) || Number(x[1]) - Number(y[1])
+    // Primary keys lie within the first page, so that ranges of pages cover each of them once.
+    const [x, y] = [a, b].map((tid) => (tid.includes(',') ? tid.slice(1, -1).split(',').map(Number) : [0, 1.5]))
+    return x[0] - y[0] || x[1] - y[1] || (a < b ? -1 : a > b ? 1 : 0)
   }
 
   override encodeKey(value: string, out: ByteWriter): void {
@@ -98,8 +98,9 @@ export function tidOf(key: Uint8Array): string {
   const { length } = key
   if (length === 12) {
     const id = (readI32(key, 4) >>> 0) * 0x1_0000_0000 + (readI32(key, 8) >>> 0)
-    const block = Math.floor(id / 0x1_0000)
-    if (block <= 0xffffffff) return `(${block},${id % 0x1_0000})`
+    // No row has offset 0, where the inclusive ranges of parallel readers meet.
+    const block = Math.floor((id - 1) / 0xffff)
+    if (id > 0 && block < 0xffffffff) return `(${block},${id - block * 0xffff})`
   }
   return `(${formatHex(key.subarray(4))})`
 }

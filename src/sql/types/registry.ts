@@ -36,6 +36,7 @@ import { FloatType } from './number/floats.ts'
 import { Int8Type, SmallIntegerType, UnsignedType } from './number/integers.ts'
 import { MoneyType } from './number/money.ts'
 import { NumericType } from './number/numeric-type.ts'
+import { SnapshotType } from './snapshot.ts'
 import { GeometryType } from './spatial/geometry-type.ts'
 import { PointOrBoxType } from './spatial/point-box.ts'
 import { BitType } from './string/bit.ts'
@@ -56,6 +57,8 @@ const makers: Record<string, (facts: TypeFacts) => Type> = {
   cid: (f) => new UnsignedType(f),
   xid8: (f) => new Unsigned64Type(f),
   pg_lsn: (f) => new Unsigned64Type(f),
+  pg_snapshot: (f) => new SnapshotType(f),
+  txid_snapshot: (f) => new SnapshotType(f),
   tid: (f) => new TidType(f),
   float4: (f) => new FloatType(f, true),
   float8: (f) => new FloatType(f, false),
@@ -107,7 +110,7 @@ const makers: Record<string, (facts: TypeFacts) => Type> = {
 
 const opaque = new Set(
   (
-    'pg_node_tree pg_ndistinct pg_dependencies aclitem refcursor txid_snapshot pg_snapshot ' +
+    'pg_node_tree pg_ndistinct pg_dependencies aclitem refcursor ' +
     'pg_brin_bloom_summary pg_brin_minmax_multi_summary gtsvector'
   ).split(' '),
 )

@@ -114,6 +114,8 @@ const noStorages = new Map<number, StorageWrites>()
 
 /** Versions are identified by numbers; -1 means none. */
 export class Overlay {
+  /** The `xmin` that new row versions carry once the transaction has a SQL transaction id, or 0. */
+  rowStamp = 0
   /** Bytes and entries written, superseded versions included. */
   bytes = 0
   entries = 0

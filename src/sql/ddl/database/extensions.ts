@@ -37,7 +37,7 @@ function* create(session: DdlContext, node: any): Command {
     })
   const options = new Map(((node.options ?? []) as any[]).map((o) => [o.DefElem.defname, o.DefElem.arg?.String?.sval]))
   const { version } = extension
-  if ((options.get('new_version') ?? version) !== version)
+  if (![version, extension.formerVersion].includes(options.get('new_version') ?? version))
     throw new DbError(
       'invalid_parameter_value',
       `extension "${name}" has no installation script nor update path for version "${options.get('new_version')}"`,
@@ -94,9 +94,9 @@ function* update(session: DdlContext, { extname: name, options }: any): Command 
   const extension = session.catalog.extensionNamed(name)
   if (extension === undefined) throw new DbError('undefined_object', `extension "${name}" does not exist`)
   requireOwner(session, extension.owner, `extension ${name}`)
-  const { version } = extension
+  const { version, formerVersion } = extensions.get(name)!
   const wanted = options?.[0].DefElem.arg.String.sval ?? version
-  if (wanted !== version)
+  if (wanted !== version && wanted !== formerVersion)
     throw new DbError(
       'invalid_parameter_value',
       `extension "${name}" has no update path from version "${version}" to version "${wanted}"`,

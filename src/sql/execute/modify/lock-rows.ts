@@ -15,6 +15,7 @@ import type { RowDecoder } from '../scan/decoder.ts'
 import { settled } from '../settled.ts'
 import { requireRealRun } from '../speculation.ts'
 import type { TableAccess } from '../tables.ts'
+import { foundXmin } from '../version-columns.ts'
 import { movedAt } from './moved-rows.ts'
 import { concurrent, latest, newest, retry } from './row-locks.ts'
 import type { Writing } from './row-writer.ts'
@@ -27,6 +28,8 @@ export interface Recheck {
   readonly decoder: (key: Uint8Array) => RowDecoder
   readonly table: (key: Uint8Array) => TableAccess
   readonly condition: Eval | undefined
+  /** Returns the register of `xmin`, if the statement reads it. */
+  readonly xmin: () => number | undefined
 }
 
 /** Locks a row the statement found, and brings the registers up to date. False: the row no longer qualifies. */
@@ -83,6 +86,8 @@ function* recheckLocked(
   const { found } = x.tx
   if (foundHasLargeValues(found)) yield* new LargeValueReader(x.tx, x, table, 'latest').assembleFound(key)
   recheck.decoder(key).decode(x.r, found.slab.bytes, found.slab.view, found.valueStart)
+  const xmin = recheck.xmin()
+  if (xmin !== undefined) x.r[xmin] = foundXmin(x, table, key)
   return recheck.condition === undefined || (yield* patiently(x, recheck.condition)) === true
 }
 

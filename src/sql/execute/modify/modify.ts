@@ -18,6 +18,7 @@ import { IndexScan } from '../scan/index-scan.ts'
 import { relationOf } from '../scan/scan.ts'
 import { resultIfSettled, settled } from '../settled.ts'
 import { requireRealRun } from '../speculation.ts'
+import { foundXmin, ownXmax, type VersionRegisters, writtenXmin } from '../version-columns.ts'
 import { DeleteRuns } from './delete-run.ts'
 import { lockFound, type Recheck } from './lock-rows.ts'
 import { markMoved } from './moved-rows.ts'
@@ -26,7 +27,7 @@ import { copyRow, type RowVersions } from './row-versions.ts'
 import type { RowWriter, Writing } from './row-writer.ts'
 import { locksOtherKeys } from './write-inputs.ts'
 
-export interface ModifyOptions {
+export interface ModifyOptions extends Partial<VersionRegisters> {
   readonly writer?: RowWriter
   readonly triggers: TableTriggers | undefined
   readonly returning: readonly Computation[] | undefined
@@ -180,7 +181,8 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
   }
   /** Makes the row in the target's registers OLD or NEW. */
   protected noteVersion(x: Execution, version: keyof RowVersions, exists = true): void {
-    const { versions } = this.options
+    const { versions, xmax } = this.options
+    if (xmax !== undefined && version === 'old') x.r[xmax] = ownXmax(x)
     if (versions !== undefined) copyRow(x, versions[version], exists)
   }
 
@@ -229,11 +231,27 @@ abstract class Write<Options extends WriteOptions> extends Modify<Options> {
   }
 
   /** Puts the row, as it is written, where RETURNING reads it. */
-  protected showWritten(x: Execution, values: readonly Value[], key: Uint8Array): void {
+  protected showWritten(x: Execution, values: readonly Value[], key: Uint8Array, isUpserted = false): void {
+    const { xmin, xmax, writer } = this.options
+    this.showAt(x, values, key)
+    if (xmin !== undefined) x.r[xmin] = writtenXmin(x, writer.options.access, key)
+    if (xmax !== undefined) x.r[xmax] = isUpserted ? ownXmax(x) : 0
+    this.noteVersion(x, 'new')
+  }
+
+  protected showAt(x: Execution, values: readonly Value[], key: Uint8Array): void {
     const { rowKey } = this.options
     this.#show(x, values)
     if (rowKey !== undefined) x.r[rowKey] = key
-    this.noteVersion(x, 'new')
+  }
+
+  /** Returns the key of an updated row. */
+  protected keyAfter(x: Execution, key: Uint8Array, before: readonly Value[], values: readonly Value[]): Uint8Array {
+    const { writer } = this.options
+    if (writer.locks)
+      for (const column of writer.options.access.keyColumns)
+        if (values[column - 1] !== before[column - 1]) return writer.keyOf(x, values)
+    return key
   }
 
   #show(x: Execution, values: readonly Value[]): void {
@@ -343,8 +361,9 @@ export class Insert extends Write<InsertOptions> {
         hint: 'Ensure that no rows proposed for insertion within the same command have duplicate constrained values.',
       })
     }
+    if (this.options.xmin !== undefined) x.r[this.options.xmin] = foundXmin(x, access, key)
     const before = yield* readFoundRow(x.tx, x, access, key)
-    this.showWritten(x, before, key)
+    this.showAt(x, before, key)
     this.noteVersion(x, 'old')
     show(x, conflict.excluded, proposed)
     if (conflict.where !== undefined && (yield* patiently(x, conflict.where)) !== true) return false
@@ -363,7 +382,7 @@ export class Insert extends Write<InsertOptions> {
     if (keeper !== undefined) yield* keeper.keep(x, 'update', before, values)
     if (triggers !== undefined) yield* triggers.after(x, 'update', before, values, conflict.columns)
     if (checks !== undefined) yield* this.checkViews(x, values)
-    if (returning !== undefined) this.showWritten(x, values, key)
+    if (returning !== undefined) this.showWritten(x, values, this.keyAfter(x, key, before, values), true)
     return true
   }
 
@@ -446,7 +465,7 @@ export class Update extends Write<ChangeOptions> {
     if (keeper !== undefined) yield* keeper.keep(x, 'update', before, values)
     if (triggers !== undefined) yield* triggers.after(x, 'update', before, values, columns)
     if (checks !== undefined) yield* this.checkViews(x, values)
-    if (returning !== undefined) this.showWritten(x, values, key)
+    if (returning !== undefined) this.showWritten(x, values, this.keyAfter(x, key, before, values))
     return true
   }
   protected events() {

@@ -1,4 +1,5 @@
 /** Writes the tuples of one table, and the values that they keep out of line (../large-values.ts reads them). */
+
 import { assert, knobs, ROW, since } from '../../../base/index.ts'
 import {
   ByteWriter,
@@ -14,6 +15,7 @@ import type { Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import { isDry } from '../speculation.ts'
 import type { TableAccess } from '../tables.ts'
+import { stampFor } from '../version-columns.ts'
 import { latest } from './row-locks.ts'
 import type { Writing } from './row-writer.ts'
 
@@ -54,6 +56,8 @@ export class RowEncoder {
     for (let i = 0; i < columns.length; i++) packed[i] = kept?.has(columns[i]) ? null : values[columns[i] - 1]
     row.reset()
     current.write(packed, row, usesFormat2)
+    const stamp = stampFor(x, this.#access)
+    if (stamp !== 0) row.u32(stamp)
     this.bytes = row.buffer
     this.length = row.length
     if (this.#moved.size > 0) this.#moved.clear()
@@ -72,7 +76,7 @@ export class RowEncoder {
       }
     }
     if (replacements.size === 0) return
-    this.bytes = replaceValues(current, row.buffer, 0, replacements)
+    this.bytes = replaceValues(current, row.buffer, 0, replacements, 0, stamp)
     this.length = this.bytes.length
   }
 

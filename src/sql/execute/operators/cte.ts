@@ -48,8 +48,12 @@ export class SharedRows {
       if (rows.waiting) return waitFor(x, rows)
       // Only the main statement's rows count in its tag.
       const { affected } = x
-      const step = this.plan.next(x)
-      x.affected = affected
+      let step: Step
+      try {
+        step = this.plan.next(x)
+      } finally {
+        x.affected = affected
+      }
       if (step === END) {
         state.complete = true
         this.plan.close(x)

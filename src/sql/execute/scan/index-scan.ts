@@ -270,7 +270,8 @@ export class IndexScan extends BatchedScan {
         step = this.fetchRow(x, window.key(window.at))
       else if (step === ROW) {
         this.decoder!.decode(x.r, bytes, view, window.start)
-        if (this.wantsPseudo) this.pseudo(x, () => window.key(window.at), window.timestamp)
+        if (this.wantsPseudo)
+          this.pseudo(x, () => window.key(window.at), window.timestamp, window.tuples.slab, window.start, window.end)
       }
       if (step !== WAIT) window.at++
       if (step !== END) return step
@@ -362,7 +363,14 @@ export class IndexScan extends BatchedScan {
     const slab = batch.slabs[batch.slab[i]]
     decoder.decode(x.r, slab.bytes, slab.view, batch.valueStart[i])
     if (this.wantsPseudo)
-      this.pseudo(x, () => copyOf(slab.bytes, batch.keyStart[i], batch.keyEnd[i]), batch.timestamps[i])
+      this.pseudo(
+        x,
+        () => copyOf(slab.bytes, batch.keyStart[i], batch.keyEnd[i]),
+        batch.timestamps[i],
+        slab,
+        batch.valueStart[i],
+        batch.valueEnd[i],
+      )
   }
 
   #wait(x: Execution): Step {

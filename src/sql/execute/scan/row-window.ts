@@ -19,12 +19,14 @@ export class RowWindow {
   /** After `row` returns ROW: the tuple begins at `start` in `tuples`. */
   readonly tuples = new ByteWriter(1 << 16)
   start = 0
+  end = 0
   timestamp = 0
   readonly #storage: number
   /** The row key suffixes, as records of a sorted run whose tags are their numbers. */
   readonly #keys = new ByteWriter(1 << 16)
   readonly #keyStarts: number[] = []
   readonly #starts: number[] = []
+  readonly #ends: number[] = []
   readonly #timestamps: number[] = []
   #order: Int32Array | undefined
   #fetched = 0
@@ -81,6 +83,7 @@ export class RowWindow {
       this.#starts[i] = step === END ? absent : this.tuples.length
       this.#timestamps[i] = timestamp
       if (step === ROW) this.tuples.range(slab.bytes, valueStart, valueEnd)
+      this.#ends[i] = this.tuples.length
     }
     return ROW
   }
@@ -88,6 +91,7 @@ export class RowWindow {
   /** Looks at row `at`: ROW, END if it does not exist, or WAIT if it has to be fetched by its key. */
   row(): Step {
     this.start = this.#starts[this.at]
+    this.end = this.#ends[this.at]
     this.timestamp = this.#timestamps[this.at]
     return this.start === unfetched ? WAIT : this.start === absent ? END : ROW
   }

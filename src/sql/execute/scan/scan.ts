@@ -19,6 +19,7 @@ import { SliceCursor } from '../distributed/slice-cursor.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { foundHasLargeValues, LargeValueReader } from '../large-values.ts'
 import { rowSpan, type TableAccess } from '../tables.ts'
+import { xmaxColumn, xminColumn, xminOf } from '../version-columns.ts'
 import { AssemblingCursor, anyOutOfLine } from './assembling-cursor.ts'
 import { RowDecoder } from './decoder.ts'
 
@@ -50,7 +51,6 @@ export interface ScanOptions {
 /** Attribute numbers of the pseudo columns, as in plan/expressions/compile.ts. */
 export const presenceColumn = -100
 export const keyColumn = -101
-const xminColumn = -2
 const tableoidColumn = -6
 
 export abstract class TableScan extends Operator {
@@ -60,6 +60,7 @@ export abstract class TableScan extends Operator {
   /** For EXPLAIN: the columns that are read later (late-fetch.ts). The scan then needs a row's key only for that. */
   lateColumns: string | undefined
   #xmin = -1
+  #xmax = -1
   #tableoid = -1
   #key = -1
   #ready = false
@@ -103,10 +104,15 @@ export abstract class TableScan extends Operator {
       unread ? new Map([...registers].filter(([n]) => !unread.includes(n))) : registers,
     )
     this.#xmin = this.options.registers.get(xminColumn) ?? -1
+    this.#xmax = registers.get(xmaxColumn) ?? -1
     this.#tableoid = this.options.registers.get(tableoidColumn) ?? -1
     this.#key = this.options.registers.get(keyColumn) ?? -1
     this.wantsPseudo =
-      this.#key >= 0 || this.#xmin >= 0 || this.#tableoid >= 0 || this.options.registers.has(presenceColumn)
+      this.#key >= 0 ||
+      this.#xmin >= 0 ||
+      this.#xmax >= 0 ||
+      this.#tableoid >= 0 ||
+      this.options.registers.has(presenceColumn)
     const { types } = access
     this.needsLargeValues = this.#key >= 0 || this.decoder.columns.some((n) => types[n - 1].storage === 'bytes')
   }
@@ -164,15 +170,23 @@ export abstract class TableScan extends Operator {
     }
     const { found } = tx
     decoder.decode(x.r, found.slab.bytes, found.slab.view, found.valueStart)
-    if (this.wantsPseudo) this.pseudo(x, () => key, found.timestamp)
+    if (this.wantsPseudo) this.pseudo(x, () => key, found.timestamp, found.slab, found.valueStart, found.valueEnd)
     return ROW
   }
 
   /** Sets the pseudo columns that the plan asks for. @param key stays as it is: sorted and hashed rows keep theirs. */
-  protected pseudo(x: Execution, key: () => Uint8Array, timestamp: number): void {
+  protected pseudo(
+    x: Execution,
+    key: () => Uint8Array,
+    timestamp: number,
+    slab: Slab,
+    start: number,
+    end: number,
+  ): void {
     const presence = this.options.registers.get(presenceColumn)
     if (presence !== undefined) x.r[presence] = true
-    if (this.#xmin >= 0) x.r[this.#xmin] = timestamp % 0x1_0000_0000
+    if (this.#xmin >= 0) x.r[this.#xmin] = xminOf(x, this.options.access, key, timestamp, slab, start, end)
+    if (this.#xmax >= 0) x.r[this.#xmax] = 0
     if (this.#tableoid >= 0) x.r[this.#tableoid] = this.options.access.descriptor.oid
     if (this.#key >= 0) x.r[this.#key] = key()
   }
@@ -426,7 +440,15 @@ export class SeqScan extends BatchedScan {
       if (this.gathered !== undefined) return
     }
     decoder.decode(x.r, slab.bytes, slab.view, batch.valueStart[i])
-    if (this.#pseudo) this.pseudo(x, () => copyOf(slab.bytes, batch.keyStart[i], batch.keyEnd[i]), batch.timestamps[i])
+    if (this.#pseudo)
+      this.pseudo(
+        x,
+        () => copyOf(slab.bytes, batch.keyStart[i], batch.keyEnd[i]),
+        batch.timestamps[i],
+        slab,
+        batch.valueStart[i],
+        batch.valueEnd[i],
+      )
   }
 
   fill(x: Execution, acceptsColumns = false): Step {

@@ -1,5 +1,7 @@
 /** Rows from elsewhere than tables: functions in FROM, system relations, set operations. */
 
+import { hash } from 'node:crypto'
+import { crc32 } from 'node:zlib'
 import { DbError, END, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { type ColumnBound, type Rows, systemRelation } from '../../catalog/system-schema.ts'
 import { SqlArray } from '../../types/container/array.ts'
@@ -8,6 +10,8 @@ import type { Type, Value } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { allOf } from '../journal.ts'
 import type { Condition } from '../operators/basic.ts'
+import { xmaxColumn, xminColumn } from '../version-columns.ts'
+import { keyColumn, presenceColumn } from './scan.ts'
 
 export interface TableFunction {
   /** All rows of one call: values, or arrays of column values for composite results. */
@@ -158,7 +162,7 @@ export class SystemScan extends Operator {
         const row = this.#rows[this.#at++]
         for (let i = 0; i < this.columns.length; i++) {
           const c = this.columns[i]
-          x.r[this.registers[i]] = c > 0 ? (row[c - 1] ?? null) : c === -6 ? this.relation : true
+          x.r[this.registers[i]] = c > 0 ? (row[c - 1] ?? null) : systemValue(this.relation, row, c)
         }
       }
       if (this.filter === undefined) return ROW
@@ -281,4 +285,12 @@ export class SetOperationScan extends Operator {
       properties: { 'Node Type': 'SetOp', Strategy: 'Hashed', Command: command },
     }
   }
+}
+
+/** Catalog rows are computed, so their contents serve as their version and their key. */
+function systemValue(relation: number, row: readonly Value[], column: number): Value {
+  if (column === presenceColumn) return true
+  if (column !== xminColumn && column !== keyColumn) return column === xmaxColumn ? 0 : relation
+  const contents = JSON.stringify(row, (_, value) => (typeof value === 'bigint' ? String(value) : value))
+  return column === xminColumn ? 4 + (crc32(contents) >>> 2) : hash('sha1', contents, 'buffer')
 }

@@ -12,7 +12,7 @@ import { functionRow, operatorCall } from '../../bind/calls.ts'
 import { errorAt } from '../../bind/context.ts'
 import { inputSuspends } from '../../bind/domain-calls.ts'
 import { spend } from '../../bind/effort.ts'
-import { exprKey, raise, rowPresence } from '../../bind/scope.ts'
+import { exprKey, raise, rowPresence, tableOidColumn } from '../../bind/scope.ts'
 import { formatType } from '../../bind/type-name.ts'
 import { missingHint } from '../../catalog/extensions.ts'
 import type { Eval, Execution } from '../../execute/execution.ts'
@@ -22,7 +22,7 @@ import type { Computation } from '../../execute/operators/basic.ts'
 import { checkedInput } from '../../execute/user-calls.ts'
 import type { CallSite, FunctionCode } from '../../functions/function.ts'
 import { meterInput } from '../../functions/metering.ts'
-import { castBetween, codeOf, operatorByOid, slowCode } from '../../functions/registry.ts'
+import { castBetween, codeOf, mayWait, operatorByOid, slowCode } from '../../functions/registry.ts'
 import type { Const, CurrentRow, Expr, Func } from '../../query.ts'
 import type { SqlArray } from '../../types/container/array.ts'
 import { CompositeType } from '../../types/container/record.ts'
@@ -47,6 +47,7 @@ import { compileRoutine } from './routine.ts'
 import { noteSettingChanges } from './setting-changes.ts'
 import { isSteady, oncePerExecution } from './steady.ts'
 import { compileSublink } from './sublink.ts'
+import { versionColumn, wholeKeyCtid } from './system-columns.ts'
 
 export interface Compiled {
   readonly eval: Eval
@@ -393,7 +394,8 @@ function buildVar(scope: PlanScope, expr: Expr & { kind: 'var' }, c: Collector):
     expr.up === 0 ? expr : { ...expr, up: 0 },
   )
   if (computed !== undefined) return build(owner, computed, c)
-  return fromRegister(owner.register(expr.entry, expr.column), c)
+  const stored = fromRegister(owner.register(expr.entry, expr.column), c)
+  return expr.column < 0 && expr.column > tableOidColumn ? versionColumn(owner, expr, stored, c) : stored
 }
 
 function currentRow(x: Execution, { cursor, parameter, relation }: CurrentRow): Value {
@@ -454,18 +456,13 @@ function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector): Node
     site,
   )
   // int2 becomes an oid by way of int4.
-  const code: FunctionCode = row.source === 'i2toi4' && oidLike.has(expr.type) ? (v: number) => v >>> 0 : plain
+  const code: FunctionCode =
+    row.source === 'i2toi4' && oidLike.has(expr.type) ? (v: number) => v >>> 0 : (wholeKeyCtid(scope, expr) ?? plain)
   if (row.volatility === 'v') {
     c.volatile = true
     noteSettingChanges(scope, expr)
   }
-  // Waits inside the expression.
-  if (
-    /^(pg_(try_)?advisory|lattice_(?!token)|pg_crypt|pg_get_viewdef$|pg_promote|pg_sleep|nextval|setval|pg_\w*replication_slot|pg_blocking_pids|pg_(cancel|terminate)_backend|pg_stat_(get_(numscans|db_)|reset))/.test(
-      row.source,
-    )
-  )
-    c.suspends = true
+  if (mayWait(row)) c.suspends = true
   const builtIn = context.names.catalog.function(expr.func) === undefined
   if (row.volatility !== 'i') sameCatalog(scope)
   const routine = builtIn ? checkingDomains(context, row, expr.type, expr.columns, code) : code

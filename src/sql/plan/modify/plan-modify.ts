@@ -23,6 +23,7 @@ import type { CompiledIndex, RowWriter } from '../../execute/modify/row-writer.t
 import type { Computation } from '../../execute/operators/basic.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
 import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
+import { type VersionRegisters, xmaxColumn, xminColumn } from '../../execute/version-columns.ts'
 import type { Expr, Modify, Query, Target } from '../../query.ts'
 import { generatesUniqueValues } from '../cluster-planning.ts'
 import { compile, typeOf } from '../expressions/compile.ts'
@@ -292,6 +293,7 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
       policies,
       tableoid,
       rowKey: key,
+      ...versionRegisters(scope),
       writerOf: of,
       keeper,
       returning: computations,
@@ -369,6 +371,7 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
     policies,
     tableoid,
     rowKey: key,
+    ...versionRegisters(scope),
     writerOf: of,
     keeper,
     returning: computations,
@@ -415,6 +418,11 @@ export function registerOf(scope: PlanScope, entry: number, column: number): num
   return source.kind === 'registers' ? source.byColumn.get(column) : undefined
 }
 
+export function versionRegisters(scope: PlanScope): VersionRegisters {
+  const { target } = scope.query.modify!
+  return { xmin: registerOf(scope, target, xminColumn), xmax: registerOf(scope, target, xmaxColumn) }
+}
+
 export function viewChecks(scope: PlanScope, { checks }: Modify): ChangeOptions['checks'] {
   return checks?.map((c) => ({ view: c.view, test: compile(scope, c.test).eval }))
 }
@@ -435,6 +443,7 @@ export function recheckOf(scope: PlanScope, entry: number, access: TableAccess):
   return {
     single,
     table: tableOf,
+    xmin: () => registerOf(scope, entry, xminColumn),
     condition: single && conditions.length > 0 ? compileAll(conditions).eval : undefined,
     decoder: (key) => {
       const table = tableOf(key)

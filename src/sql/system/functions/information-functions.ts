@@ -1,13 +1,12 @@
 /**
  * Functions about the server and its parts that are no definitions: default privileges, sizes as text, partitions,
- * transaction ids, log positions, counters, key words.
+ * log positions, counters, key words.
  *
  * Not here: functions over the catalog's objects (catalog-functions.ts).
  */
 
 import { DbError } from '../../../base/index.ts'
 import { hideSecrets } from '../../../monitoring/statement-masking.ts'
-import type { Transaction } from '../../../transaction/index.ts'
 import { changesTo, takesValues } from '../../bind/view-target.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { factsOf, factsWith } from '../../catalog/facts.ts'
@@ -16,7 +15,7 @@ import { predefinedRoles } from '../../catalog/privileges.ts'
 import { systemRelation, systemRelationNamed } from '../../catalog/system-schema.ts'
 import { registerCode, registerSetCode } from '../../functions/registry.ts'
 import { activityOf } from '../../session/activity.ts'
-import type { CatalogAccess, NodeAccess, TransactionAccess, WorkerContext } from '../../session/contexts.ts'
+import type { NodeAccess, WorkerContext } from '../../session/contexts.ts'
 import { sessionOf } from '../../session/session-lookup.ts'
 import { endLsn } from '../../types/commit-lsn.ts'
 import { arrayOf, type SqlArray } from '../../types/container/array.ts'
@@ -268,30 +267,12 @@ function properties(): void {
   )
 }
 
-/** Transactions are numbered by their start: what matters to clients is that the number is theirs and grows. */
-function transactionId(s: CatalogAccess): number {
-  return s.types.transactionMicros
-}
-
 /** A position that replication slots reach without further writes. In a cluster it is this node's clock. */
 function logPosition({ database: { store } }: NodeAccess): bigint {
   return endLsn(store.latest())
 }
 
-/** Transactions that have asked for their id. One that writes or locks a row has an id without asking. */
-const identified = new WeakSet<Transaction>()
-
-function hasTransactionId({ block: { tx }, participants }: TransactionAccess): boolean {
-  return tx !== undefined && (identified.has(tx) || tx.hasWritten || participants.some((p) => p.savepoint() !== 0))
-}
-
 function transactions(): void {
-  sessionFunction('pg_current_xact_id', (s) => {
-    identified.add(s.transaction())
-    return transactionId(s)
-  })
-  sessionFunction('pg_current_xact_id_if_assigned', (s) => (hasTransactionId(s) ? transactionId(s) : null))
-  sessionFunction('pg_current_snapshot', (s) => `${transactionId(s)}:${transactionId(s)}:`)
   for (const source of ['pg_current_wal_lsn', 'pg_current_wal_insert_lsn', 'pg_current_wal_flush_lsn'])
     sessionFunction(source, logPosition)
   sessionFunction('pg_trigger_depth', (s) => s.procedures.triggerDepth)

@@ -1,4 +1,4 @@
-/** Functions that monitors and migration tools call: log positions, snapshots, ages and the control file. */
+/** Functions that monitors and migration tools call: log positions and the control file. */
 import { createHash } from 'node:crypto'
 import { DbError } from '../../../base/index.ts'
 import { factsOf } from '../../catalog/facts.ts'
@@ -77,22 +77,6 @@ function logPositions(): void {
   })
 }
 
-function snapshots(): void {
-  const parse = (snapshot: string): bigint[] =>
-    snapshot
-      .split(/[:,]/)
-      .filter(Boolean)
-      .map((part) => {
-        if (/^\d{1,20}$/.test(part) && snapshot.split(':').length === 3) return BigInt(part)
-        throw new DbError('invalid_text_representation', `invalid input syntax for type pg_snapshot: "${snapshot}"`)
-      })
-  registerCode('pg_snapshot_xmin', () => (snapshot: string) => canonical(parse(snapshot)[0] ?? 0n))
-  registerCode('pg_snapshot_xmax', () => (snapshot: string) => canonical(parse(snapshot)[1] ?? 0n))
-  registerSetCode('pg_snapshot_xip', () => (snapshot: string) => parse(snapshot).slice(2).map(canonical))
-  // Transaction ids never wrap around, so nothing ages towards a freeze.
-  for (const source of ['xid_age', 'mxid_age']) registerCode(source, () => () => 0)
-}
-
 /** The splitmix32 sequence, as fractions of 1. */
 function seeded(seed: number): () => number {
   let state = createHash('sha1').update(String(seed)).digest().readInt32BE()
@@ -120,7 +104,6 @@ const lastTicks = new WeakMap<WorkerContext, bigint>()
 export function registerServerFunctions(): void {
   viewFunctions()
   logPositions()
-  snapshots()
   sessionFunction('uuidv7', uuidv7)
   sessionFunction('setseed', (session, seed: number) => {
     if (!(Math.abs(seed) <= 1))

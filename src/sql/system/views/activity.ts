@@ -53,7 +53,7 @@ function defineExtensions(): void {
     'pg_available_extensions',
     function* (s) {
       for (const [name, { version, comment }] of extensions) {
-        const installed = name === 'plpgsql' ? version : (s.catalog.extensionNamed(name)?.version ?? null)
+        const installed = name === 'plpgsql' || s.catalog.extensionNamed(name) !== undefined ? version : null
         yield { name, default_version: version, installed_version: installed, comment }
       }
     },

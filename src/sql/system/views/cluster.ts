@@ -7,7 +7,7 @@
 
 import type { RoleDescriptor } from '../../catalog/descriptors.ts'
 import { systemSettingsOid } from '../../catalog/descriptors.ts'
-import { schemaOfFact } from '../../catalog/extensions.ts'
+import { extensions, schemaOfFact } from '../../catalog/extensions.ts'
 import { extensionOfFact, factsOf } from '../../catalog/facts.ts'
 import {
   databaseOwner,
@@ -236,7 +236,7 @@ export function defineCluster(): void {
         extowner: e.owner,
         extnamespace: e.schema,
         extrelocatable: true,
-        extversion: e.version,
+        extversion: extensions.get(e.name)!.version,
         ...(table && { extconfig: arrayOf(26, [table]), extcondition: arrayOf(25, [customSrids]) }),
       }
     }

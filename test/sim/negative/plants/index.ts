@@ -14,6 +14,7 @@ import { feedPlants } from './feed.ts'
 import { handoverPlants } from './handovers.ts'
 import { historyPlants } from './history.ts'
 import { hotRowPlants } from './hot-rows.ts'
+import { idiomPlants } from './idioms.ts'
 import { importPlants } from './imports.ts'
 import { knobPlants } from './knobs.ts'
 import { laterSqlPlants } from './later-sql.ts'
@@ -70,6 +71,7 @@ export const plants: readonly Plant[] = [
   ...queryPlants,
   ...knobPlants,
   ...resultPlants,
+  ...idiomPlants,
   ...laterSqlPlants,
   ...catalogPlants,
   ...executionPlants,

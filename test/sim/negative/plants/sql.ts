@@ -56,7 +56,7 @@ export const sqlPlants: readonly Plant[] = [
   {
     name: 'waiting-expression-loses-its-row',
     breaks: 'a row whose expression had to wait for another node is not given out',
-    edits: [{ file: 'sql/plan/expressions/compile.ts', find: 'pg_sleep|nextval|setval', replace: 'pg_sleep' }],
+    edits: [{ file: 'sql/functions/registry.ts', find: 'pg_sleep|nextval|setval', replace: 'pg_sleep' }],
     wishes: { nodes: 3, faults: ['kill'], workloads: ['sequences'] },
     guards: /reading 'n'|^sequence/,
   },

@@ -1,0 +1,49 @@
+/** Compiles references to `ctid`, `xmin`, `xmax`, `cmin` and `cmax`. */
+
+import { DbError, requireOrderingThread, since } from '../../../base/index.ts'
+import { toXid } from '../../../encoding/index.ts'
+import { rowCtid, systemColumnName } from '../../bind/scope.ts'
+import { requireCapability, supports } from '../../catalog/table-traits.ts'
+import { transactionIdOf } from '../../execute/transaction-id.ts'
+import { ownVersion, xmaxColumn, xminColumn } from '../../execute/version-columns.ts'
+import type { FunctionCode } from '../../functions/function.ts'
+import type { Func, Var } from '../../query.ts'
+import { formatHex } from '../../types/string/bytea.ts'
+import type { PlanScope } from '../scope.ts'
+import type { Collector, Node } from './compile.ts'
+
+/** @param scope that of the column's own query */
+export function versionColumn(scope: PlanScope, { entry, column }: Var, stored: Node, c: Collector): Node {
+  const name = `system column "${systemColumnName(column)}"`
+  if (column !== xminColumn && column !== xmaxColumn)
+    throw new DbError('feature_not_supported', `${name} is not supported`, {
+      hint: 'Rows have no command ids. Use xmin as a row version.',
+    })
+  const { modify } = scope.query
+  const source = scope.entry(entry)
+  const table = scope.builder.context.names.catalog.relation(
+    source.kind === 'relation' ? source.relation : (modify?.relation ?? 0),
+  )
+  if (table === undefined) return stored
+  requireCapability(table, 'xmin', name)
+  if (column === xmaxColumn) return stored
+  requireOrderingThread()
+  c.suspends = true
+  return {
+    eval: (x) => {
+      const version = stored.eval(x)
+      if (version !== ownVersion) return version
+      requireCapability(table, 'rowStamps', 'xmin of an uncommitted row')
+      x.tx.store.versionGate.check('xmin of an uncommitted row', since.transactionIds)
+      return toXid(transactionIdOf(x.session).get(x))
+    },
+  }
+}
+
+/** Returns the code of `ctid` for a table outside the transactional store, whose keys do not begin with a storage id. */
+export function wholeKeyCtid(scope: PlanScope, { func, args: [key] }: Func): FunctionCode | undefined {
+  if (func !== rowCtid || key.kind !== 'var') return undefined
+  const entry = scope.outer(key.up).entry(key.entry)
+  const table = entry.kind === 'relation' ? scope.builder.context.names.catalog.relation(entry.relation) : undefined
+  return table === undefined || supports(table, 'xmin') ? undefined : (bytes: Uint8Array) => `(${formatHex(bytes)})`
+}

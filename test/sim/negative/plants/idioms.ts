@@ -1,0 +1,67 @@
+/** Planted bugs in row versions, transaction ids and other idioms of PostgreSQL applications. */
+import type { Plant } from '../plant.ts'
+
+export const idiomPlants: readonly Plant[] = [
+  {
+    name: 'snapshot-omits-other-nodes',
+    breaks: 'A snapshot lists only the transactions of its own node.',
+    edits: [
+      {
+        file: 'transaction/open-ids.ts',
+        find: 'ids.push(entry.id)',
+        replace: 'if (entry.node === this.#node) ids.push(entry.id)',
+      },
+    ],
+    wishes: {},
+    test: 'test/sim/transactions/transaction-ids.test.ts',
+    guards: /fault: none/,
+  },
+  {
+    name: 'aborted-id-commits',
+    breaks: 'A transaction commits after readers have passed its id.',
+    edits: [{ file: 'transaction/open-ids.ts', find: 'tx.require(key, entry.id)', replace: '' }],
+    wishes: {},
+    test: 'test/sim/transactions/transaction-ids.test.ts',
+    guards: /given up on/,
+  },
+  {
+    name: 'recheck-keeps-old-xmin',
+    breaks: 'An update that has waited tests the version that it first saw.',
+    edits: [{ file: 'sql/execute/modify/lock-rows.ts', find: 'if (xmin !== undefined)', replace: 'if (false)' }],
+    wishes: {},
+    test: 'test/sim/transactions/transaction-ids.test.ts',
+    guards: /compare xmin/,
+  },
+  {
+    name: 'returned-xmin-not-stored',
+    breaks: 'A row has another xmin than its writer read.',
+    edits: [{ file: 'sql/execute/transaction-id.ts', find: 'tx.put(key, row.bytes)', replace: '' }],
+    wishes: {},
+    test: 'test/sql/scripts/scripts.test.ts',
+    guards: /row-versions/,
+  },
+  {
+    name: 'self-comparison-accepted',
+    breaks: 'An ambiguous PL/pgSQL name compares a column with itself.',
+    edits: [
+      { file: 'sql/bind/variable-conflicts.ts', find: 'if (found !== undefined) throw', replace: 'if (false) throw' },
+    ],
+    wishes: {},
+    test: 'test/sql/scripts/scripts.test.ts',
+    guards: /variable-conflicts/,
+  },
+  {
+    name: 'downgrade-releases-lock',
+    breaks: 'ROLLBACK TO releases a lock that was taken before the savepoint.',
+    edits: [
+      {
+        file: 'transaction/lock-table.ts',
+        find: 'lock.add(owner, 1 << mode)\n    this.#wake(lock)',
+        replace: 'this.#wake(lock)',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/idioms.test.ts',
+    guards: /earlier mode/,
+  },
+]

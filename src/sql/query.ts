@@ -57,6 +57,8 @@ export interface Const extends Typed {
   readonly text: string | undefined
   /** Where it stands in the statement, for errors and normalisation; absent in stored expressions. */
   readonly at?: number
+  /** Stands for DEFAULT in a stored write (bind/stored-statement.ts). */
+  readonly isDefault?: true
 }
 /** $n, from 1. */
 export interface Param extends Typed {
@@ -78,6 +80,8 @@ export interface Func extends Typed {
   readonly args: readonly Expr[]
   /** The last argument collects VARIADIC arguments written separately. */
   readonly variadic?: boolean
+  /** Set if a user's function has defaults: the positions in `args` that the call left to them. */
+  readonly omitted?: readonly number[]
   /** The columns that FROM declares for a function that returns a record. */
   readonly columns?: readonly EntryColumn[]
   /** 'cast' when a cast made it: displayed as x::type; 'implicit' is not displayed. */
@@ -183,6 +187,8 @@ export interface FieldSelect extends Typed {
   readonly arg: Expr
   readonly field: number
   readonly name: string
+  /** Only in a stored write: the result is the whole row, with this value in the field. */
+  readonly assign?: Expr
 }
 /** A cast that changes no bits (varchar to text), or applies a modifier when `typmod` ≥ 0 and `coerce` is set. */
 export interface Relabel extends Typed {
@@ -273,6 +279,7 @@ export interface SqlValue extends Typed {
 /** A set-returning function in a target list. */
 export interface SetReturning extends Typed {
   readonly kind: 'srf'
+  readonly omitted?: Func['omitted']
   readonly func: number
   readonly args: readonly Expr[]
   readonly operator?: number
@@ -593,6 +600,9 @@ export interface MergeClause {
 export interface Conflict {
   /** Index oids that arbitrate; empty = any unique index. */
   readonly indexes: readonly number[]
+  /** Only in a stored write: the conflict target, from which `indexes` are inferred, or the constraint that it names. */
+  readonly inferred?: { readonly keys: readonly Expr[]; readonly where: Expr | undefined }
+  readonly constraint?: number
   readonly action: 'nothing' | 'update'
   readonly columns: readonly number[]
   readonly values: readonly Expr[]

@@ -18,32 +18,51 @@ export async function startGateway(role: GatewayRole, threads: number) {
   const root = mkdtempSync(join(tmpdir(), 'lattice-gateway-'))
   const [count, replicas] = role === 'follower' ? [3, 3] : [role === 'remote' ? 2 : 1, 1]
   const seed = { host, port: await freePort() }
-  const nodes = []
-  for (let nodeId = 1; nodeId <= count; nodeId++) {
+  const peers = [seed]
+  const open = async (nodeId: number) => {
     const io = nodeIo({ logLevel: 'error' })
     const node = await openClusterDatabase({
       ...{ io, nodeId, directory: join(root, String(nodeId)), locality: {}, insecure: true, allowSameHost: true },
-      ...{ peer: nodeId === 1 ? seed : { host, port: await freePort() }, pg: { host, port: 0 }, httpPort: 0 },
+      ...{ peer: (peers[nodeId - 1] ??= { host, port: await freePort() }), pg: { host, port: 0 }, httpPort: 0 },
       ...{ replicas, threads: nodeId === count ? threads : 1, seeds: nodeId === 1 ? [] : [seed] },
     })
-    nodes.push({ ...node, io })
+    return { ...node, io }
   }
-  const gateway = nodes.at(-1)!
-  const { io, database } = gateway
+  const nodes: Awaited<ReturnType<typeof open>>[] = []
+  for (let nodeId = 1; nodeId <= count; nodeId++) nodes.push(await open(nodeId))
+  let gateway = nodes.at(-1)!
   await until('all replicas', 120_000, () =>
     gateway.opened.host.router.routes.every((route) => route.nodes.length >= replicas),
   )
-  const workers = gateway.workers && (() => gateway.workers)
-  const server = await PgServer.start({ io, database, host, port: 0, workers })
+  const listen = (port: number) =>
+    PgServer.start({
+      io: gateway.io,
+      database: gateway.database,
+      host,
+      port,
+      workers: gateway.workers && (() => gateway.workers),
+    })
+  let server = await listen(0)
   const { port } = server
+  const stop = async (stopped: typeof nodes): Promise<void> => {
+    for (let turns = 0; turns < 1000 && server.stats().connections > 0; turns++) await gateway.io.tasks.yield()
+    await server.stop(1000)
+    for (const node of stopped) await node.close().then(() => node.io.stop())
+  }
   return {
     ...{ url: `postgres://lattice@${host}:${port}/lattice`, host, port, user: 'lattice', database: 'lattice' },
     nodes,
-    opened: gateway,
+    get opened() {
+      return gateway
+    },
+    /** Restarts the gateway on its port. */
+    async restart() {
+      await stop([gateway])
+      gateway = nodes[count - 1] = await open(count)
+      server = await listen(port)
+    },
     async close() {
-      for (let turns = 0; turns < 1000 && server.stats().connections > 0; turns++) await io.tasks.yield()
-      await server.stop(1000)
-      for (const node of nodes.toReversed()) await node.close().then(() => node.io.stop())
+      await stop(nodes.toReversed())
       rmSync(root, { recursive: true })
     },
   }

@@ -4,7 +4,6 @@ import { usesOf } from '../../sql/bind/dependencies.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
 import type { Descriptor, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { formatAcl, parseAcl } from '../../sql/catalog/privileges.ts'
-import { collationsIn } from '../../sql/ddl/collations.ts'
 import { objectsOf } from '../../sql/ddl/database/copy-database.ts'
 import { tableRestorers } from '../../sql/methods/table-restorer.ts'
 import { firstUserOid } from '../../sql/types/oids.ts'
@@ -101,7 +100,7 @@ function restoredView(backup: Catalog, now: Catalog, view: RelationDescriptor): 
 
 /** Rows and bound expressions name other objects by OID, so those must still be the same objects. */
 function requireDependencies(backup: Catalog, now: Catalog, relation: RelationDescriptor, own: ReadonlySet<unknown>) {
-  const { relations, functions, types, searchObjects } = usesOf(relation, undefined)
+  const { relations, functions, types, searchObjects, collations } = usesOf(relation, undefined)
   const find = (catalog: Catalog, oid: number) =>
     catalog.relation(oid) ??
     catalog.type(oid) ??
@@ -119,7 +118,8 @@ function requireDependencies(backup: Catalog, now: Catalog, relation: RelationDe
     ...functions,
     ...searchObjects,
     ...types,
-    ...collationsIn(relation),
+    ...collations,
+    ...(relation.partitioning?.collations ?? []),
     relation.ofType ?? 0,
   ]) {
     const then = oid < firstUserOid || own.has(oid) ? undefined : find(backup, oid)

@@ -86,12 +86,20 @@ function assignField(
       'undefined_column',
       `cannot assign to field "${name}" of column "${column.name}" because there is no such column in data type ${formatType(scope.context, whole.type, -1)}`,
     )
-  const items = fields.map((f, i) => {
-    if (i !== at) return selectField(scope, whole, f.name)
-    if (rest.length > 0)
-      return completed(scope, f, assignPart(scope, selectField(scope, whole, name), rest, value, column))
-    return converted(scope, value, f.type, f.typmod, `subfield "${name}" is of type`)
-  })
+  const field = fields[at]
+  const assign =
+    rest.length > 0
+      ? completed(scope, field, assignPart(scope, selectField(scope, whole, name), rest, value, column))
+      : converted(scope, value, field.type, field.typmod, `subfield "${name}" is of type`)
+  if (scope.context.isStored)
+    return { kind: 'field', arg: whole, field: at, name, assign, type: whole.type, typmod: -1 }
+  return withField(scope, whole, at, assign)
+}
+
+/** Returns a row with one field replaced. */
+export function withField(scope: QueryScope, whole: Expr, at: number, value: Expr): Expr {
+  const fields = compositeColumns(scope, whole)!
+  const items = fields.map((f, i) => (i === at ? value : selectField(scope, whole, f.name)))
   return { kind: 'row', items, names: fields.map((f) => f.name), type: whole.type, typmod: -1 }
 }
 

@@ -93,6 +93,8 @@ export interface NameDependency {
 export interface BindContext {
   /** The query has moved to a worker thread, where it may call users' routines. */
   readonly isMoved?: boolean | undefined
+  /** A rule or a function body will store the statement, and stored-statement.ts completes it. */
+  readonly isStored?: boolean
   readonly names: NameScope
   readonly types: TypeContext
   readonly text: string

@@ -1,7 +1,8 @@
 /** Finds the objects that a stored expression or query depends on. */
 
-import type { Entry, Modify, Query } from '../query.ts'
-import { firstUserOid, isCoreOid, regconfigOid, regdictionaryOid } from '../types/oids.ts'
+import { isQueryTree } from '../catalog/tree.ts'
+import type { Expr, Func, Query, Var } from '../query.ts'
+import { firstUserOid, isCoreOid, regclassOid, regconfigOid, regdictionaryOid } from '../types/oids.ts'
 import { forEachUngrouped } from './grouping.ts'
 import { isTargetVersion, tableOidColumn } from './scope.ts'
 
@@ -13,88 +14,128 @@ export interface Uses {
   readonly types: Set<number>
   /** Users' text search configurations and dictionaries. */
   readonly searchObjects: Set<number>
+  readonly collations: Set<number>
+  readonly schemas: Set<number>
+  /** Those that ON CONFLICT names. */
+  readonly constraints: Set<number>
+  /** The fields of rows that are read or assigned, by their position among the live ones. */
+  readonly fields: { readonly type: number; readonly field: number }[]
+  /** The tables whose primary keys a query relies on: it groups by them, and reads other columns. */
+  readonly groupedByKey: Set<number>
 }
 
-/** The fields that the walk reads, of whichever kind of node has them. */
-interface TreeNode {
-  readonly kind?: string
-  readonly vars?: unknown
-  readonly command?: string
-  readonly entries?: readonly TreeNode[]
-  readonly columns?: readonly number[]
-  readonly modify?: Modify
-  readonly text?: string
-  readonly up: number
-  readonly entry: number
-  readonly column: number
-  readonly relation: number
-  readonly sequence: number
-  readonly operator: number
-  readonly func: number
-  readonly type: number
+/** The sets that the constants of regproc, regprocedure, regoper, regoperator, regtype and so on go to, by type. */
+const constantUses: Readonly<Record<number, Exclude<keyof Uses, 'relations' | 'fields'>>> = {
+  24: 'functions',
+  2202: 'functions',
+  2203: 'operators',
+  2204: 'operators',
+  2206: 'types',
+  4089: 'schemas',
+  4191: 'collations',
+  [regconfigOid]: 'searchObjects',
+  [regdictionaryOid]: 'searchObjects',
 }
 
-/** What a stored expression or query mentions. `self` is the table whose columns bare column references mean. */
-export function usesOf(tree: unknown, self: number | undefined): Uses {
+/** The other expressions take their types from a column, a function or an operand. */
+const kindsWithOwnType = new Set([
+  'const',
+  'param',
+  'row',
+  'array',
+  'relabel',
+  'viatext',
+  'arraycoerce',
+  'domain',
+  'json',
+])
+
+/**
+ * Returns the objects that a tree mentions.
+ * @param self the table whose columns the references outside any query mean
+ * @param reach 'written' omits the objects that are reached only through another, such as a column's type or an argument's default
+ */
+export function usesOf(tree: unknown, self: number | undefined, reach: 'all' | 'written' = 'all'): Uses {
   const uses: Uses = {
     relations: new Map(),
     functions: new Set(),
     operators: new Set(),
     types: new Set(),
     searchObjects: new Set(),
+    collations: new Set(),
+    schemas: new Set(),
+    constraints: new Set(),
+    fields: [],
+    groupedByKey: new Set(),
   }
-  const relation = (oid: number, column: number) => {
-    const columns = uses.relations.get(oid) ?? new Set()
-    uses.relations.set(oid, columns.add(column))
-  }
-  /** @param levels the entries of the queries around, innermost first. */
-  const visit = (node: unknown, levels: readonly (readonly TreeNode[])[]): void => {
+  /** @param outer the queries around the node, innermost first */
+  const visit = (node: unknown, outer: readonly Query[]): void => {
     if (node === null || typeof node !== 'object') return
-    if (Array.isArray(node)) {
-      for (const v of node) visit(v, levels)
-      return
+    const levels = isQueryTree(node) ? [node, ...outer] : outer
+    if (isQueryTree(node)) addQuery(uses, node)
+    const e = node as Expr
+    if (e.kind === 'var') addColumn(uses, e, levels[e.up], self)
+    if (e.kind === 'const' && e.isDefault) return
+    addObjects(uses, e)
+    const isNamed = reach === 'all' || kindsWithOwnType.has(e.kind) || e.kind === undefined
+    if (isNamed && typeof e.type === 'number' && !isCoreOid(e.type)) uses.types.add(e.type)
+    for (const [key, part] of Object.entries(node)) {
+      // Column lists also have the columns that the query does not read.
+      const isList =
+        key === 'vars' ||
+        key === 'setOperation' ||
+        (key === 'columns' && !('constraints' in node || 'defined' in node || 'include' in node))
+      if (isList || key === 'rewritten') continue
+      const omitted = reach === 'written' && key === 'args' ? (e as Func).omitted : undefined
+      visit(omitted ? (e as Func).args.filter((_, i) => !omitted.includes(i)) : part, levels)
     }
-    const value = node as TreeNode
-    // A join's entry lists all that could be named through it; what is, stands where it is read.
-    if (value.kind === 'join' && value.vars !== undefined) return
-    const inner = Array.isArray(value.entries) && value.command !== undefined ? [value.entries, ...levels] : levels
-    if (value.kind === 'var') {
-      const entries = levels[value.up]
-      const entry = entries?.[isTargetVersion(entries[value.entry] as unknown as Entry) ? 0 : value.entry]
-      const oid = value.up >= levels.length ? self : entry?.kind === 'relation' ? entry.relation : undefined
-      if (oid !== undefined)
-        relation(oid, oid === self && value.column === tableOidColumn ? tableOidColumn : Math.max(0, value.column))
-    }
-    if (value.kind === 'relation' && typeof value.relation === 'number' && value.columns !== undefined)
-      relation(value.relation, 0)
-    for (const written of [value.modify, value.modify?.conflict, ...(value.modify?.merge ?? [])])
-      for (const c of written?.columns ?? []) relation(value.modify!.relation, c)
-    if (value.kind === 'nextval') relation(value.sequence, 0)
-    if (value.kind === 'const' && value.type === 2205 && /^\d+$/.test(value.text ?? '')) relation(Number(value.text), 0)
-    if (
-      value.kind === 'const' &&
-      [regconfigOid, regdictionaryOid].includes(value.type) &&
-      Number(value.text) >= firstUserOid
-    )
-      uses.searchObjects.add(Number(value.text))
-    if (!isCoreOid(value.operator ?? 0)) uses.operators.add(value.operator)
-    else if (!isCoreOid(value.func ?? 0)) uses.functions.add(value.func)
-    if (!isCoreOid(value.type ?? 0)) uses.types.add(value.type)
-    // A table's entry lists all its columns, and only those that are read count. A descriptor has the same kind, and uses all.
-    const isEntry = (value.kind === 'relation' && !('constraints' in value)) || value.kind === 'returned'
-    const unread = isEntry ? value.columns : undefined
-    for (const part of Object.values(value)) if (part !== unread) visit(part, inner)
   }
   visit(tree, [])
   return uses
 }
 
-/** Tables whose primary keys a stored query relies on: it groups by them, and reads other columns. */
-export function groupedByKey(tree: unknown, found = new Set<number>()): Set<number> {
-  if (tree === null || typeof tree !== 'object') return found
-  const query = tree as Query
-  if (query.groupBy?.length)
-    forEachUngrouped(query, (v) => found.add((query.entries[v.entry] as { relation: number }).relation))
-  for (const part of Object.values(tree)) groupedByKey(part, found)
-  return found
+function addRelation({ relations }: Uses, oid: number, column = 0): void {
+  relations.set(oid, (relations.get(oid) ?? new Set<number>()).add(column))
+}
+
+function addQuery(uses: Uses, query: Query): void {
+  const { entries, modify } = query
+  for (const entry of entries) {
+    if (entry.kind === 'relation') addRelation(uses, entry.relation)
+    if (entry.kind === 'join' && entry.view !== undefined) addRelation(uses, entry.view.relation)
+  }
+  if (query.groupBy.length > 0)
+    forEachUngrouped(query, (v) => uses.groupedByKey.add((entries[v.entry] as { relation: number }).relation))
+  if (modify === undefined) return
+  const { conflict, given = [], merge = [] } = modify
+  for (const n of [...given, ...[modify, conflict, ...merge].flatMap((written) => written?.columns ?? [])])
+    addRelation(uses, modify.relation, n)
+  if (conflict?.constraint !== undefined) uses.constraints.add(conflict.constraint)
+  else for (const index of conflict?.indexes ?? []) addRelation(uses, index)
+}
+
+function addColumn(uses: Uses, { entry: at, column }: Var, query: Query | undefined, self: number | undefined): void {
+  const entry = query?.entries[isTargetVersion(query.entries[at]) ? 0 : at]
+  const oid = query === undefined ? self : entry?.kind === 'relation' ? entry.relation : undefined
+  if (oid !== undefined)
+    addRelation(uses, oid, oid === self && column === tableOidColumn ? column : Math.max(0, column))
+  let field = column - 1
+  for (const { call, columns, composite } of entry?.kind === 'function' ? entry.functions : []) {
+    if (composite && field >= 0 && field < columns.length) uses.fields.push({ type: call.type, field })
+    field -= columns.length
+  }
+}
+
+function addObjects(uses: Uses, e: Expr): void {
+  if (e.kind === 'nextval') addRelation(uses, e.sequence)
+  if (e.kind === 'field') uses.fields.push({ type: e.arg.type, field: e.field })
+  if ('collation' in e && e.collation >= firstUserOid) uses.collations.add(e.collation)
+  if (e.kind === 'const' && /^\d+$/.test(e.text ?? '')) {
+    const oid = Number(e.text)
+    if (e.type === regclassOid) addRelation(uses, oid)
+    else if (e.type in constantUses && !isCoreOid(oid)) uses[constantUses[e.type]].add(oid)
+  }
+  if ('operators' in e) for (const oid of e.operators ?? []) if (!isCoreOid(oid)) uses.operators.add(oid)
+  if ('operator' in e && !isCoreOid(e.operator ?? 0)) uses.operators.add(e.operator!)
+  else if ('func' in e && !isCoreOid(e.func)) uses.functions.add(e.func)
 }

@@ -5,7 +5,7 @@
 
 import type { JoinExpr, JsonTable, Node, RangeFunction, RangeSubselect, RangeVar } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
-import { defaultCollation } from '../catalog/collations.ts'
+import { entryColumn } from '../catalog/derived-parts.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { findRelation, refuseForeignTemporary } from '../catalog/names.ts'
 import { laterColumns, systemRelation } from '../catalog/system-schema.ts'
@@ -112,14 +112,7 @@ export function aliasNames(alias: any): string[] {
 
 export function relationColumns(relation: RelationDescriptor): EntryColumn[] {
   const later = laterColumns.get(relation.oid)
-  return relation.columns.map((c) => ({
-    name: c.name,
-    type: c.type,
-    typmod: c.typmod,
-    collation: c.collation > defaultCollation ? c.collation : undefined,
-    dropped: c.dropped || undefined,
-    hidden: later?.includes(c.name) || undefined,
-  }))
+  return relation.columns.map((c) => (later?.includes(c.name) ? { ...entryColumn(c), hidden: true } : entryColumn(c)))
 }
 
 function bindRangeVar(scope: QueryScope, node: RangeVar): Entry {

@@ -51,11 +51,11 @@ export function bindMerge(context: BindContext, parent: QueryScope | undefined, 
   if (stmt.withClause) bindWith(scope, stmt.withClause)
   const clauses = ((stmt.mergeWhenClauses ?? []) as any[]).map((c): MergeWhenClause => c.MergeWhenClause)
   const named = targetRelation(context, stmt.relation)
+  const events = clauses.flatMap(({ commandType }) => viewEvents[commandType!] ?? [])
   refuseRules(named)
-  const view = named.relkind === 'v' ? openForMerge(context, named, clauses) : undefined
+  const view = context.isStored ? undefined : openForMerge(context, named, events)
   const written = addTarget(scope, stmt.relation!, named, view)
   const { relation } = written
-  refuseRules(relation)
   requireCapability(relation, 'merge', 'MERGE')
   checkReachable(clauses)
   const target = 0
@@ -122,16 +122,16 @@ function refuseRules({ name, rules }: RelationDescriptor): void {
     })
 }
 
-/** Returns undefined if the view's INSTEAD OF triggers carry out all actions. */
-function openForMerge(
+/** Returns undefined for a table, and for a view whose INSTEAD OF triggers carry out all actions. */
+export function openForMerge(
   context: BindContext,
   view: RelationDescriptor,
-  clauses: readonly MergeWhenClause[],
+  events: readonly ViewEvent[],
 ): OpenedView | undefined {
   const { catalog } = context.names
-  const events = clauses.flatMap(({ commandType }) => viewEvents[commandType!] ?? [])
+  refuseRules(view)
   const untriggered = (one: RelationDescriptor) => events.filter((event) => !hasInstead(catalog, one, event))
-  if (untriggered(view).length === 0) return undefined
+  if (view.relkind !== 'v' || untriggered(view).length === 0) return undefined
   for (let one = view; one.relkind === 'v' && untriggered(one).length > 0; one = viewedRelation(catalog, one)) {
     refuseRules(one)
     for (const event of untriggered(one)) {
@@ -144,7 +144,9 @@ function openForMerge(
         hint: 'To enable merging into the view, either provide a full set of INSTEAD OF triggers or drop the existing INSTEAD OF triggers.',
       })
   }
-  return openView(catalog, view, events[0])
+  const opened = openView(catalog, view, events[0])
+  refuseRules(opened.table)
+  return opened
 }
 
 function checkReachable(clauses: readonly MergeWhenClause[]): void {

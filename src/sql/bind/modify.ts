@@ -14,8 +14,10 @@ import type {
   UpdateStmt,
 } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
+import { nullOf } from '../catalog/derived-parts.ts'
 import type { Column, RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
 import { refuseForeignTemporary } from '../catalog/names.ts'
+import { withStoredConstants } from '../catalog/stored-constants.ts'
 import type { Conflict, Expr, FromNode, Modify, Query, Target } from '../query.ts'
 import * as oid from '../types/oids.ts'
 import { assignPart, completed, noDefault, partOf } from './assign-part.ts'
@@ -51,6 +53,7 @@ export function bindModifyNode(context: BindContext, parent: QueryScope | undefi
   if (!isBounded()) return bounded(context, () => bindModifyNode(context, parent, node))
   if (parent === undefined) requireSupported(context, node)
   const query = bindChange(context, parent, node)
+  if (context.isStored) return query
   if (parent === undefined) return rewrite(context, query)
   refuseRules(context, query)
   return query
@@ -111,11 +114,12 @@ function begin(
   withClause: any,
   node: any,
   event: ViewEvent,
+  opensView = !context.isStored,
 ): { scope: QueryScope; written: Written } {
   const scope = new QueryScope(context, parent)
   if (withClause) bindWith(scope, withClause)
   const named = targetRelation(context, node)
-  const view = named.relkind === 'v' ? openTarget(context, named, event) : undefined
+  const view = named.relkind === 'v' && opensView ? openTarget(context, named, event) : undefined
   return { scope, written: addTarget(scope, node, named, view) }
 }
 
@@ -135,7 +139,7 @@ export function addTarget(
 }
 
 /** The view as it is written through; undefined when its triggers take care. Raises object_not_in_prerequisite_state. */
-function openTarget(context: BindContext, view: RelationDescriptor, event: ViewEvent): OpenedView | undefined {
+export function openTarget(context: BindContext, view: RelationDescriptor, event: ViewEvent): OpenedView | undefined {
   const { catalog } = context.names
   if (hasInstead(catalog, view, event) || hasInsteadRule(context, view, event)) return undefined
   const rules = rulesFor(context, view, event)
@@ -168,7 +172,9 @@ export function columnWritten({ named, view }: Written, column: Column, event: '
 // ---- INSERT
 
 export function bindInsert(context: BindContext, parent: QueryScope | undefined, stmt: InsertStmt): Query {
-  const { scope, written: into } = begin(context, parent, stmt.withClause, stmt.relation, 'insert')
+  // ON CONSTRAINT names a constraint of the table behind a view.
+  const opensView = !context.isStored || stmt.onConflictClause?.infer?.conname !== undefined
+  const { scope, written: into } = begin(context, parent, stmt.withClause, stmt.relation, 'insert', opensView)
   const { relation, view } = into
   const columns = insertColumns(context, into.named, stmt.cols, true)
   const explicit = stmt.cols !== undefined && stmt.cols.length > 0
@@ -230,7 +236,7 @@ export function bindInsert(context: BindContext, parent: QueryScope | undefined,
     const before = used.indexOf(column.number)
     if (before >= 0 && parts[i] === undefined)
       throw new DbError('syntax_error', `multiple assignments to same column "${column.name}"`)
-    const base = before < 0 ? { ...noValue(column.type), typmod: column.typmod } : targets[before].expr
+    const base = before < 0 ? { ...nullOf(column.type), typmod: column.typmod } : targets[before].expr
     const steps = parts[i]
     const expr =
       steps === undefined
@@ -392,7 +398,7 @@ function withDefaults(context: BindContext, stmt: SelectStmt, into: Written, col
     return stmt
   // One too many is refused with the other values.
   const of = (c: Column | undefined) =>
-    c === undefined ? noValue(oid.textOid) : defaultWritten(context, into, columnWritten(into, c, 'insert'))
+    c === undefined ? nullOf(oid.textOid) : defaultWritten(context, into, columnWritten(into, c, 'insert'))
   return {
     ...stmt,
     valuesLists: stmt.valuesLists.map((row: any) => ({
@@ -403,19 +409,24 @@ function withDefaults(context: BindContext, stmt: SelectStmt, into: Written, col
   }
 }
 
-function defaultWritten(context: BindContext, { view }: Written, column: Column): Expr {
+export function defaultWritten(context: BindContext, { view }: Written, column: Column): Expr {
+  if (context.isStored)
+    return { kind: 'const', text: undefined, type: column.type, typmod: column.typmod, isDefault: true }
   return view?.defaults.get(column) ?? defaultOf(context, column)
+}
+
+/** Unlike INSERT, an UPDATE of a view does not fall back on the table's default. */
+export function updateDefault(context: BindContext, written: Written, column: Column): Expr {
+  const { view, named } = written
+  if (view === undefined || column.identity === 'a') return defaultWritten(context, written, column)
+  return defaultOf(context, named.columns.find((c) => tableColumn(view, c) === column)!)
 }
 
 /** What a column without a value gets. */
 export function defaultOf(context: BindContext, column: Column): Expr {
   if (column.identitySequence !== undefined)
     return { kind: 'nextval', sequence: column.identitySequence, type: column.type, typmod: -1 }
-  return column.default ?? domainDefault(context, column) ?? noValue(column.type)
-}
-
-function noValue(type: number): Expr {
-  return { kind: 'const', text: undefined, type, typmod: -1 }
+  return column.default ?? domainDefault(context, column) ?? nullOf(column.type)
 }
 
 /** What a domain gives a column of it that has no default of its own: perhaps NULL, which it may refuse. */
@@ -428,7 +439,7 @@ export function domainDefault({ names }: BindContext, { type }: Column): Expr | 
     value ??= d.default
     base = d
   }
-  const arg = value ?? noValue(base.base!)
+  const arg = value ?? nullOf(base.base!)
   return { kind: 'domain', arg, type, typmod: -1, form: 'implicit' }
 }
 
@@ -464,14 +475,15 @@ function bindConflict(scope: QueryScope, written: Written, clause: OnConflictCla
     const hint = 'For example, ON CONFLICT (column_name).'
     throw errorAt(scope.context, clause.location, new DbError('syntax_error', message, { hint }))
   }
-  const indexes = clause.infer === undefined ? [] : inferIndexes(scope, relation, clause.infer, clause.action)
+  const arbiter =
+    clause.infer === undefined ? { indexes: [] } : bindArbiter(scope, relation, clause.infer, clause.action)
   const excluded = scope.addEntry({
     kind: 'excluded',
     alias: 'excluded',
     explicitAlias: true,
     columns: relationColumns(relation),
   })
-  if (action === 'nothing') return { indexes, action, columns: [], values: [], where: undefined, excluded }
+  if (action === 'nothing') return { ...arbiter, action, columns: [], values: [], where: undefined, excluded }
   const visible = scope.namespace
   // EXCLUDED has the view's columns, too.
   const shown =
@@ -489,16 +501,16 @@ function bindConflict(scope: QueryScope, written: Written, clause: OnConflictCla
   const assigned = bindAssignments(scope, written, clause.targetList as Node[])
   const where = bindWhere(scope, clause.whereClause)
   scope.namespace = visible
-  return { indexes, action, columns: assigned.columns, values: assigned.values, where, excluded }
+  return { ...arbiter, action, columns: assigned.columns, values: assigned.values, where, excluded }
 }
 
-function inferIndexes(
+function bindArbiter(
   scope: QueryScope,
   relation: RelationDescriptor,
   infer: InferClause,
   action: string | undefined,
-): number[] {
-  const catalog = scope.context.names.catalog
+): Pick<Conflict, 'indexes' | 'inferred' | 'constraint'> {
+  const { context } = scope
   if (infer.conname) {
     const constraint = relation.constraints.find((c) => c.name === infer.conname)
     if (constraint === undefined)
@@ -508,7 +520,7 @@ function inferIndexes(
     if (constraint.type === 'x' && action === 'ONCONFLICT_UPDATE')
       throw new DbError('wrong_object_type', 'ON CONFLICT DO UPDATE not supported with exclusion constraints')
     if (constraint.deferrable && constraint.type !== 'p') throw deferrableArbiter()
-    return [constraint.index]
+    return { indexes: [constraint.index], constraint: context.isStored ? constraint.oid : undefined }
   }
   const wanted = (infer.indexElems ?? []).map((n: any) => {
     const elem = n.IndexElem
@@ -518,8 +530,27 @@ function inferIndexes(
       ? bindExpr(scope, { ColumnRef: { fields: [{ String: { sval: elem.name } }] } } as Node)
       : bindExpr(scope, elem.expr)
   })
-  const known = new Set(conjuncts(bindWhere(scope, infer.whereClause)).map(exprKey))
-  const keys = new Set(wanted.map(exprKey))
+  const inferred = withStoredConstants(context.types, { keys: wanted, where: bindWhere(scope, infer.whereClause) })
+  const isNarrowed = infer.indexElems?.some((n) => 'IndexElem' in n && (n.IndexElem.collation ?? n.IndexElem.opclass))
+  if (isNarrowed && matchingIndexes(context, relation, inferred).length > 1)
+    throw new DbError(
+      'feature_not_supported',
+      'choosing among unique indexes by collation or operator class is not supported',
+      {
+        hint: 'Use ON CONFLICT ON CONSTRAINT, or name only the columns.',
+      },
+    )
+  return context.isStored ? { indexes: [], inferred } : { indexes: matchingIndexes(context, relation, inferred) }
+}
+
+/** Returns the unique indexes that a conflict target describes. Throws if there is none. */
+export function matchingIndexes(
+  { names: { catalog } }: BindContext,
+  relation: RelationDescriptor,
+  target: NonNullable<Conflict['inferred']>,
+): number[] {
+  const known = new Set(conjuncts(target.where).map(exprKey))
+  const keys = new Set(target.keys.map(exprKey))
   const out = relation.indexes.filter((id) => {
     const index = catalog.relationOf(id).index!
     if (
@@ -531,15 +562,6 @@ function inferIndexes(
     const own = new Set(index.columns.map((c) => exprKey(c.column > 0 ? columnExpr(relation, c.column) : c.expr!)))
     return own.size === keys.size && [...own].every((k) => keys.has(k))
   })
-  const isNarrowed = infer.indexElems?.some((n) => 'IndexElem' in n && (n.IndexElem.collation ?? n.IndexElem.opclass))
-  if (isNarrowed && out.length > 1)
-    throw new DbError(
-      'feature_not_supported',
-      'choosing among unique indexes by collation or operator class is not supported',
-      {
-        hint: 'Use ON CONFLICT ON CONSTRAINT, or name only the columns.',
-      },
-    )
   if (out.length === 0)
     throw new DbError(
       'invalid_column_reference',
@@ -554,7 +576,7 @@ function deferrableArbiter(): DbError {
   return new DbError('object_not_in_prerequisite_state', message)
 }
 
-function columnExpr(relation: RelationDescriptor, number: number): Expr {
+export function columnExpr(relation: RelationDescriptor, number: number): Expr {
   const c = relation.columns[number - 1]
   return { kind: 'var', up: 0, entry: 0, column: number, type: c.type, typmod: c.typmod }
 }
@@ -590,16 +612,9 @@ export function bindAssignments(scope: QueryScope, written: Written, nodes: read
     checkUpdatable(column, value === 'default' && !takesViewDefault)
     if (value === 'default') {
       if (res.indirection) throw noDefault(scope, { ResTarget: res } as Node)
-      if (column.generated !== undefined) return
+      if (column.generated !== undefined && !scope.context.isStored) return
       columns.push(column.number)
-      const isNull = takesViewDefault && !written.view!.defaults.has(column)
-      values.push(
-        defaultWritten(
-          scope.context,
-          written,
-          isNull ? { ...column, default: undefined, identitySequence: undefined } : column,
-        ),
-      )
+      values.push(updateDefault(scope.context, written, column))
       return
     }
     if (res.indirection) {
@@ -677,7 +692,7 @@ function bindMultiSource(scope: QueryScope, source: any, count: number): Expr[] 
   )
 }
 
-function checkUpdatable(column: Column, isDefault: boolean): void {
+export function checkUpdatable(column: Column, isDefault: boolean): void {
   if (isDefault) return
   if (column.generated !== undefined) {
     throw new DbError('generated_always', `column "${column.name}" can only be updated to DEFAULT`, {

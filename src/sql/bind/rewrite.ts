@@ -12,6 +12,7 @@
  *
  * Not here: CREATE RULE (ddl/routine/rules.ts), running the statements (execute/modify/rewritten.ts). COPY knows no rules.
  */
+
 import { DbError } from '../../base/index.ts'
 import type { Column, RelationDescriptor, Rule } from '../catalog/descriptors.ts'
 import type { Entry, Expr, FromNode, Modify, Query, Rewritten, Target } from '../query.ts'
@@ -23,6 +24,7 @@ import { relationColumns } from './from.ts'
 import { defaultOf } from './modify.ts'
 import { ifPresent, isQuery, isTargetVersion, raise } from './scope.ts'
 import { emptyQuery } from './select.ts'
+import { completeStatement } from './stored-statement.ts'
 import { conjunction, substitute } from './view-target.ts'
 
 type Changing = Query & { readonly modify: Modify; readonly command: Rule['event'] }
@@ -112,7 +114,7 @@ function expand(context: BindContext, statement: Made, events: readonly Event[])
     if (rule.instead && where === undefined) instead = true
     else if (rule.instead && !instead) passed.push(row.place(where!))
     for (const entry of rule.query.entries.slice(2)) {
-      const action = (entry as Entry & { kind: 'subquery' }).query
+      const action = completeStatement(context, (entry as Entry & { kind: 'subquery' }).query)
       const made = row.apply(action, where, !returns)
       returns ||= made.modify!.returning !== undefined
       const from = { relation: relation.oid, query: action }
@@ -271,6 +273,13 @@ class Row {
     const given = modify.returning
     if (asked === undefined || given === undefined || !mayReturn)
       return { ...action, modify: { ...modify, returning: undefined } }
+    const live = this.#relation.columns.filter((c) => !c.dropped)
+    if (live.length !== given.length || live.some((c, i) => c.type !== given[i].expr.type))
+      throw new DbError(
+        'invalid_object_definition',
+        `the RETURNING list of a rule no longer matches the columns of "${this.#relation.name}"`,
+        { hint: 'Use CREATE OR REPLACE RULE.' },
+      )
     let at = 0
     const columns = this.#relation.columns.map((c) => (c.dropped ? this.#default(c) : given[at++].expr))
     const written = this.#context.names.catalog.relationOf(modify.relation)

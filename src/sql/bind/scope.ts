@@ -410,7 +410,9 @@ const keys = new WeakMap<Expr, string>()
 export function exprKey(expr: Expr): string {
   let text = keys.get(expr)
   if (text === undefined) {
-    text = JSON.stringify(expr, (key, value) => (key === 'at' || key === 'form' ? undefined : value))
+    text = JSON.stringify(expr, (key, value) =>
+      key === 'at' || key === 'form' || key === 'omitted' ? undefined : value,
+    )
     spend(text.length >> 2)
     keys.set(expr, text)
   }

@@ -12,6 +12,7 @@
 
 import { DbError } from '../../base/index.ts'
 import { firstUserOid } from '../types/oids.ts'
+import { changesShape, definitionKinds, rowTypesOf, withDerivedParts } from './derived-parts.ts'
 import { byMention, byName, byQualifiedName, bySchema, type Index } from './descriptor-indexes.ts'
 import { DescriptorMap, type Identity, type Test } from './descriptor-map.ts'
 import type {
@@ -80,6 +81,8 @@ export class Catalog {
   readonly lineage: object
   /** A new object after each definition or change of an enum. */
   readonly enumVersion: object | undefined
+  /** A new object after each change to the fields of a composite type, or of a row type that other objects use. */
+  #rowTypeVersion: object | undefined
   readonly #tables: Readonly<Record<Kind, DescriptorMap>>
 
   constructor(
@@ -101,8 +104,31 @@ export class Catalog {
     return new Catalog(databaseOid, 1, tables)
   }
 
-  /** The next snapshot, with the changes laid over. What does not change is shared. */
+  /** Returns the next snapshot, with the changes and the derived parts that follow from them. It shares the rest. */
   with(changes: Iterable<Change>): Catalog {
+    const list = [...changes]
+    const next = this.#replaced(list, this.version + 1)
+    const usersOf = (oids: number[]): Descriptor[] => definitionKinds.flatMap((kind) => next.mentioning(kind, oids))
+    const affected = new Set<Descriptor>()
+    for (const { kind, oid } of list) {
+      const after = definitionKinds.some((one) => one === kind) ? next.descriptor(kind, oid, 0) : undefined
+      if (after === undefined) continue
+      affected.add(after)
+      const before = this.descriptor(kind, oid, 0)
+      if (before === undefined || !changesShape(before, after)) continue
+      const ofType = after.kind === 'relation' ? usersOf(rowTypesOf(next, after)) : []
+      for (const user of [...usersOf([oid]), ...ofType]) affected.add(user)
+      // The relation, its row type and the array type always mention the row type.
+      if (ofType.length > 3 || (after.kind === 'relation' && after.relkind === 'c')) next.#rowTypeVersion = {}
+    }
+    const derived = [...affected].flatMap((stored) => {
+      const descriptor = withDerivedParts(next, stored)
+      return descriptor === stored ? [] : { kind: stored.kind, oid: stored.oid, sub: 0, descriptor }
+    })
+    return derived.length === 0 ? next : next.#replaced(derived, next.version)
+  }
+
+  #replaced(changes: readonly Change[], version: number): Catalog {
     const byKind = new Map<Kind, [Identity, Descriptor | undefined][]>()
     for (const change of changes) {
       const entry: [Identity, Descriptor | undefined] = [
@@ -119,7 +145,9 @@ export class Catalog {
       const d = next ?? this.#tables.type.get(id)
       return d?.kind === 'type' && d.form === 'enum'
     })
-    return new Catalog(this.databaseOid, this.version + 1, tables, this.lineage, hasEnum ? {} : this.enumVersion)
+    const next = new Catalog(this.databaseOid, version, tables, this.lineage, hasEnum ? {} : this.enumVersion)
+    next.#rowTypeVersion = this.#rowTypeVersion
+    return next
   }
 
   /** Whether keeping this snapshot beside the other takes a bounded amount of memory. */
@@ -145,6 +173,7 @@ export class Catalog {
       this.#tables.collation === other.#tables.collation &&
       this.#tables.searchConfiguration === other.#tables.searchConfiguration &&
       this.#tables.searchDictionary === other.#tables.searchDictionary &&
+      this.#rowTypeVersion === other.#rowTypeVersion &&
       this.#sameValueTypes(other) &&
       !this.#hasRenamed('schema', other) &&
       // The search path may contain "$user".
@@ -163,6 +192,8 @@ export class Catalog {
   sameRoles(other: Catalog): boolean {
     const { role, schema } = this.#tables
     if (role !== other.#tables.role || this.builtinAcls() !== other.builtinAcls()) return false
+    // The owner is a member of pg_database_owner.
+    if (this.database(this.databaseOid)?.owner !== other.database(this.databaseOid)?.owner) return false
     const [grants, otherGrants] = [this.systemGrants(), other.systemGrants()]
     if (grants.length !== otherGrants.length || grants.some((r, i) => r !== otherGrants[i])) return false
     return schema.differences(other.#tables.schema, isLastingSchema).length === 0

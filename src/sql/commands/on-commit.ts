@@ -2,10 +2,12 @@
  * What ON COMMIT says of temporary tables, done when the transaction is about to commit: DROP drops the table, DELETE
  * ROWS forgets the rows that the transaction has written. There are no others: none ever reached the store.
  */
+
 import { DbError, type Step, WAIT } from '../../base/index.ts'
 import { catalogStorage } from '../catalog/catalog-store.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { dropRelation } from '../ddl/drop.ts'
+import { catalogObject } from '../ddl/dependency/dependency-graph.ts'
+import { dropObjects } from '../ddl/dependency/drop-objects.ts'
 import { referencesTo } from '../execute/constraints/foreign-keys.ts'
 import type { CatalogAccess, DdlContext, TransactionAccess } from '../session/contexts.ts'
 
@@ -18,13 +20,8 @@ export function endTemporaryTables(session: DdlContext): Step | undefined {
   const own = catalog.relationsWhere(ends).filter((t) => t.schema === session.temporarySchema)
   if (own.length === 0) return undefined
   for (const table of own) if (table.onCommit === 'delete') forgetRows(session, table)
-  // Whatever hangs on a temporary table is temporary, and goes without a word.
-  const going = new Set(catalog.inSchema('relation', session.temporarySchema).map((r) => r.oid))
-  for (const { oid, onCommit } of own) {
-    const table = session.catalog.relation(oid)
-    if (onCommit !== 'drop' || table === undefined) continue
-    for (const step of dropRelation(session, table, true, going)) if (step === WAIT) return WAIT
-  }
+  const dropped = own.flatMap((table) => (table.onCommit === 'drop' ? catalogObject(table) : []))
+  for (const step of dropObjects(session, dropped, 'silent')) if (step === WAIT) return WAIT
   return undefined
 }
 

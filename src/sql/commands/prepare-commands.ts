@@ -1,8 +1,10 @@
 /** PREPARE, EXECUTE, DEALLOCATE, DISCARD. */
+
 import { DbError, type Step } from '../../base/index.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import { resolveTypeName } from '../bind/type-name.ts'
-import { dropRelation } from '../ddl/drop.ts'
+import { catalogObject } from '../ddl/dependency/dependency-graph.ts'
+import { dropObjects } from '../ddl/dependency/drop-objects.ts'
 import type { CommandContext, Planning, PreparedStatements, WorkerContext } from '../session/contexts.ts'
 import type { CommandTable } from '../session/portals/utility-portal.ts'
 import { type Command, ExecutePortal, UtilityPortal } from '../session/portals/utility-portal.ts'
@@ -84,11 +86,11 @@ function* discard(session: WorkerContext, node: any): Command {
 /** They are gone when the command answers, or with the transaction block. */
 function* dropTemporaryTables(session: WorkerContext): Generator<Step, void, void> {
   const own = session.catalog.inSchema('relation', session.temporarySchema).filter((r) => r.relkind !== 'i')
-  const going = new Set(own.map((r) => r.oid))
-  for (const { oid } of own) {
-    const table = session.catalog.relation(oid)
-    if (table !== undefined) yield* dropRelation(session, table, true, going)
-  }
+  yield* dropObjects(
+    session,
+    own.map((r) => catalogObject(r.relkind === 'c' ? session.catalog.type(r.rowType)! : r)),
+    'silent',
+  )
   if (session.block.isExplicit) return
   yield* committed(session)
   session.dropTemporary()

@@ -1,13 +1,15 @@
 /** CREATE, ALTER and DROP COLLATION. A database's collations have distinct names, whatever their schemas. */
+
 import type { AlterOwnerStmt, DefineStmt, DropStmt, Node, RenameStmt } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import { nameParts } from '../bind/type-name.ts'
-import type { Catalog } from '../catalog/catalog.ts'
 import { collationNamed, findCollation, localeOf, orderingLocale } from '../catalog/collations.ts'
 import type { CollationDescriptor } from '../catalog/descriptors.ts'
 import { requireNewOwner, requireOwner } from './access/privileges.ts'
 import { roleOf } from './access/roles.ts'
 import { type Command, type CommandTable, type DdlContext, targetSchema } from './context.ts'
+import { catalogObject } from './dependency/dependency-graph.ts'
+import { dropObjects } from './dependency/drop-objects.ts'
 import { optionText } from './publication/publications.ts'
 
 const entry = (run: CommandTable[string]['run']): CommandTable[string] => ({
@@ -112,33 +114,6 @@ function* drop(session: DdlContext, node: DropStmt): Command {
   for (const name of node.objects!.map((object) => partsOf(object).at(-1)!))
     if (node.missing_ok && findCollation(session.catalog, name) === undefined)
       session.notice(`collation "${name}" does not exist, skipping`)
-    else dropCollation(session, ownCollation(session, name))
+    else yield* dropObjects(session, [catalogObject(ownCollation(session, name))], node.behavior === 'DROP_CASCADE')
   return { tag: 'DROP COLLATION' }
-}
-
-/** The OIDs of the collations that a descriptor names at any depth. */
-export function collationsIn(value: unknown, field = ''): number[] {
-  if (typeof value === 'number') return /^collations?$/.test(field) ? [value] : []
-  if (typeof value !== 'object' || value === null || ('dropped' in value && value.dropped)) return []
-  return Object.entries(value).flatMap(([name, inner]) => collationsIn(inner, Array.isArray(value) ? field : name))
-}
-
-function usersOf(catalog: Catalog, oid: number): string[] {
-  const all = [...catalog.relations(), ...catalog.types(), ...catalog.functions(), ...catalog.triggers()]
-  return all.filter((descriptor) => collationsIn(descriptor).includes(oid)).map(({ name }) => name)
-}
-
-export function dropCollation(session: DdlContext, { oid, name }: CollationDescriptor): void {
-  const users = usersOf(session.catalog, oid)
-  if (users.length > 0)
-    throw new DbError(
-      'dependent_objects_still_exist',
-      `cannot drop collation ${name} because other objects depend on it`,
-      {
-        detail: `It is used by ${users.join(', ')}.`,
-        hint: 'Change or drop them first. CASCADE does not drop the users of a collation.',
-      },
-    )
-  if (session.catalog.comment(oid) !== undefined) session.change('comment', oid, undefined)
-  session.change('collation', oid, undefined)
 }

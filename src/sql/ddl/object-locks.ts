@@ -15,21 +15,19 @@
 
 import { knobs, type Step, YIELD } from '../../base/index.ts'
 import { accessExclusive, accessShare, keyText, share, shareRowExclusive, textKey } from '../../transaction/index.ts'
-import { usesOf } from '../bind/dependencies.ts'
+import { dependenciesOf } from '../bind/object-dependencies.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import { descriptorKey, nameKey } from '../catalog/catalog-store.ts'
 import { nameOf } from '../catalog/descriptor-indexes.ts'
 import { type Descriptor, inputsOf } from '../catalog/descriptors.ts'
 import { extensionOf } from '../catalog/extensions.ts'
 import { parseAcl } from '../catalog/privileges.ts'
-import { searchPartsOf } from '../catalog/search-objects.ts'
 import { awaited } from '../execute/awaited.ts'
 import { ObjectIdsExhausted } from '../ports/cluster.ts'
 import { lastOf } from '../session/database/catalog-sync.ts'
 import { isIndexAddition, onlyAddsIndexes } from '../session/transaction/index-additions.ts'
 import { catchUpWith, granted, lockKeys, lockTable } from '../session/transaction/table-locks.ts'
 import { firstUserOid } from '../types/oids.ts'
-import { collationsIn } from './collations.ts'
 import { type Command, type DdlContext, Outdated } from './context.ts'
 import { neighbourLocks } from './neighbour-locks.ts'
 
@@ -154,7 +152,7 @@ class Claims {
         this.names.add(key)
       }
       for (const other of namedBy(catalog, descriptor)) {
-        const key = other === undefined ? undefined : lockOf(catalog, other)
+        const key = lockOf(catalog, other)
         if (key !== undefined) this.used.add(key)
       }
     }
@@ -195,20 +193,28 @@ function lockOf(catalog: Catalog, oid: number): string | undefined {
   return object && String(oid)
 }
 
-/** Ids of what a descriptor cannot do without. Foreign keys and inheritance write the descriptors of both tables. */
-function* namedBy(catalog: Catalog, d: Descriptor): Iterable<number | undefined> {
-  const { relations, functions, operators, types, searchObjects } = usesOf(d, undefined)
-  yield* [...relations.keys(), ...functions, ...operators, ...types, ...searchObjects]
-  if (d.kind === 'searchConfiguration' || d.kind === 'searchDictionary') yield* searchPartsOf(d)
+/** Returns the OIDs of the objects and roles that a descriptor needs. */
+function* namedBy(catalog: Catalog, d: Descriptor): Iterable<number> {
+  // Commands lock the tables that they link, in the modes that PostgreSQL does.
+  const linked =
+    d.kind === 'relation'
+      ? [
+          d.oid,
+          d.partitionOf?.parent,
+          ...(d.parents ?? []),
+          d.index?.table,
+          ...d.constraints.flatMap((c) => [c.foreign?.table, c.index]),
+        ]
+      : d.kind === 'trigger'
+        ? [d.table]
+        : d.kind === 'publication'
+          ? d.tables.map(({ table }) => table)
+          : []
+  for (const { dependent, on, type } of dependenciesOf(catalog, d))
+    if (type !== 'P' && (!linked.includes(on.oid) || (/rule|policy/.test(dependent.kind) && on.oid !== d.oid)))
+      yield on.oid
   yield 'owner' in d ? d.owner : d.oid
-  if ('schema' in d) yield d.schema
   if ('acl' in d) for (const { grantee } of parseAcl(catalog, d.acl ?? [])) yield grantee
-  if (catalog.count('collation') > 0) yield* collationsIn(d).filter((oid) => oid >= firstUserOid)
   if (d.kind === 'role') yield* d.memberOf
-  if (d.kind === 'type') yield* [d.base, d.subtype]
-  if (d.kind === 'function') yield* [d.result, d.aggregate?.step, d.aggregate?.final, d.aggregate?.state]
-  if (d.kind !== 'relation') return
-  yield* [d.ofType, d.sequence?.ownedTable]
-  for (const { roles } of d.policies ?? []) yield* roles
-  for (const { opclass } of d.index?.columns ?? []) yield opclass
+  if (d.kind === 'relation') for (const { roles } of d.policies ?? []) yield* roles
 }

@@ -35,7 +35,8 @@ import type { SearchConfiguration, SearchDictionary } from '../types/type.ts'
 import { requireNewOwner, requireOwner } from './access/privileges.ts'
 import { roleOf } from './access/roles.ts'
 import { type Command, type CommandTable, type DdlContext, targetSchema } from './context.ts'
-import { dropSearchObject } from './routine/function-dependents.ts'
+import { catalogObject } from './dependency/dependency-graph.ts'
+import { dropObjects } from './dependency/drop-objects.ts'
 import { optionText } from './storage-parameters.ts'
 
 export const searchObjectTypes = {
@@ -212,6 +213,11 @@ function* drop(session: DdlContext, node: DropStmt): Command {
   for (const parts of node.objects!.map(partsOf))
     if (node.missing_ok && findSearchObject(session.names, kind, parts) === undefined)
       session.notice(`${searchKindNames[kind]} "${parts.join('.')}" does not exist, skipping`)
-    else yield* dropSearchObject(session, ownSearchObject(session, kind, parts), node.behavior === 'DROP_CASCADE')
+    else
+      yield* dropObjects(
+        session,
+        [catalogObject(ownSearchObject(session, kind, parts))],
+        node.behavior === 'DROP_CASCADE',
+      )
   return { tag: `DROP ${searchKindNames[kind].toUpperCase()}` }
 }

@@ -5,6 +5,7 @@ import { DbError, END, ROW, type Step, YIELD } from '../../base/index.ts'
 import { exclusive } from '../../transaction/index.ts'
 import { commonCollation, typeCollation } from '../bind/collation.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
+import { usesOf } from '../bind/dependencies.ts'
 import { bindSelectNode } from '../bind/select.ts'
 import { formatType } from '../bind/type-name.ts'
 import { checkVariableConflicts } from '../bind/variable-conflicts.ts'
@@ -38,10 +39,9 @@ import {
   requireFree,
   targetSchema,
 } from './context.ts'
-import { relationsOf } from './drop.ts'
 import { insertRow, relay, writerFor } from './index/indexes.ts'
 import { checkParameters, optionsOf } from './storage-parameters.ts'
-import { columnType, stripped, withObjectIds } from './table/columns.ts'
+import { columnType, stripped } from './table/columns.ts'
 import { saved } from './table/constraints.ts'
 import { replacedStoragesOf } from './table/older-snapshots.ts'
 import { emptyTable, newTable } from './table/tables.ts'
@@ -65,7 +65,7 @@ function bindQuery(
   const context = { ...session.bindContext(text, parameters), transitions }
   const query = bindSelectNode(context, undefined, node, true)
   checkVariableConflicts(context, query)
-  return withObjectIds(session, stripped(session, query as never)) as unknown as Query
+  return stripped(session, query)
 }
 
 /** A query as it was sent, or as it was prepared, with its parameters. */
@@ -182,7 +182,9 @@ function saveView(session: DdlContext, view: RelationDescriptor): void {
 
 /** A view lives no longer than what it reads. */
 function readsTemporary(session: DdlContext, query: Query): boolean {
-  return [...relationsOf(query)].some((oid) => session.catalog.relation(oid)?.persistence === 't')
+  return [...usesOf(query, undefined).relations.keys()].some(
+    (oid) => session.catalog.relation(oid)?.persistence === 't',
+  )
 }
 
 function checkReplace(session: DdlContext, before: RelationDescriptor, columns: readonly Column[]): void {

@@ -13,11 +13,12 @@ import type { BindContext } from '../bind/context.ts'
 import { rowCtid } from '../bind/scope.ts'
 import { formatType, quoteIdentifier } from '../bind/type-name.ts'
 import { collationName } from '../catalog/collations.ts'
+import { fieldsOfType } from '../catalog/derived-parts.ts'
+import { inputsOf } from '../catalog/descriptors.ts'
 import { schemaOfFact } from '../catalog/extensions.ts'
 import { effectivePath, pgCatalog, schemaName, schemaOfFunction } from '../catalog/names.ts'
 import { operatorByOid } from '../functions/registry.ts'
 import type { Const, Expr, Frame, Query, Relabel, SortItem, Window } from '../query.ts'
-import { CompositeType } from '../types/container/record.ts'
 import * as oid from '../types/oids.ts'
 import { jsonText } from './json.ts'
 import { isSimple } from './parentheses.ts'
@@ -48,12 +49,24 @@ export interface Deparser {
   readonly layout?: { indent: number }
 }
 
-/** (content).name, as the field is called now. */
 function fieldText(d: Deparser, e: Expr & { kind: 'field' }): string {
-  const type = d.context.types.types.type(e.arg.type)
-  const name = type instanceof CompositeType ? type.fields[e.field].name : e.name
   const arg = deparse(d, e.arg)
-  return `${e.arg.kind === 'field' ? arg : `(${arg})`}.${quoteIdentifier(name)}`
+  return `${e.arg.kind === 'field' ? arg : `(${arg})`}${partText(d, e)}`
+}
+
+/** Returns the subscripts, or the field's present name after a dot. */
+function partText(d: Deparser, e: Expr & { kind: 'field' | 'subscript' }): string {
+  if (e.kind === 'subscript')
+    return e.upper.map((u, i) => `[${e.slice ? `${maybe(d, e.lower[i])}:` : ''}${maybe(d, u)}]`).join('')
+  return `.${quoteIdentifier(fieldsOfType(d.context.names.catalog, e.arg.type)?.[e.field]?.name ?? e.name)}`
+}
+
+/** Splits a column's new value into the assignments that were written, such as `a[1]` and `a[2].x`. */
+export function assignedParts(d: Deparser, target: string, value: Expr): [target: string, value: Expr][] {
+  const e = value.kind === 'domain' ? value.arg : value
+  if ((e.kind !== 'field' && e.kind !== 'subscript') || !e.assign) return [[target, value]]
+  const earlier = assignedParts(d, target, e.arg).filter(([part]) => part !== target)
+  return [...earlier, ...assignedParts(d, target + partText(d, e), e.assign)]
 }
 
 /** @param implicit whether a cast that nobody wrote is shown, where it is the outermost. */
@@ -102,16 +115,12 @@ export function deparse(d: Deparser, e: Expr, implicit = false): string {
     case 'row': {
       const items = e.items.map((item) => valueText(d, item))
       if (e.type === oid.recordOid) return `ROW(${items.join(', ')})`
-      // The type may have gained columns since.
-      const { catalog } = d.context.names
-      const columns = catalog.relation(catalog.type(e.type)?.relation ?? 0)?.columns.filter((c) => !c.dropped) ?? []
-      for (const c of columns.slice(items.length)) items.push(`NULL::${typeName(d, c.type, c.typmod)}`)
       return `ROW(${items.join(', ')})::${typeName(d, e.type, -1)}`
     }
     case 'rowcompare':
       return `(ROW(${list(d, e.left)}) ${e.test} ROW(${list(d, e.right)}))`
     case 'subscript':
-      return `${bracketed(d, e.arg)}${e.upper.map((u, i) => `[${e.slice ? `${maybe(d, e.lower[i])}:` : ''}${maybe(d, u)}]`).join('')}`
+      return `${bracketed(d, e.arg)}${partText(d, e)}`
     case 'field':
       return fieldText(d, e)
     case 'relabel':
@@ -192,6 +201,7 @@ export function quoteLiteral(text: string): string {
 }
 
 function constant(d: Deparser, e: Const): string {
+  if (e.isDefault) return 'DEFAULT'
   if (e.text === undefined) return `NULL::${typeName(d, e.type, e.typmod)}`
   const text = display(d, e)
   switch (e.type) {
@@ -254,7 +264,12 @@ function call(d: Deparser, e: Expr & { kind: 'func' }, implicit: boolean): strin
 }
 
 function plain(d: Deparser, e: Expr & { kind: 'func' | 'srf' }): string {
-  const args = e.args.map((a) => deparse(d, a, true))
+  const { omitted = [] } = e
+  const args = e.args.flatMap((arg, i) => {
+    if (omitted.includes(i)) return []
+    const f = i > omitted[0] ? d.context.names.catalog.function(e.func) : undefined
+    return `${f ? `${quoteIdentifier(inputsOf(f)[i].name)} => ` : ''}${deparse(d, arg, true)}`
+  })
   if (e.variadic !== undefined && args.length > 0) args[args.length - 1] = `VARIADIC ${args[args.length - 1]}`
   return `${functionName(d, e.func)}(${args.join(', ')})`
 }

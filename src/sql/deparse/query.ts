@@ -14,6 +14,7 @@
  */
 
 import { conjuncts, forEachChild, isTargetVersion, rowCtid, rowPresence, systemColumnName } from '../bind/scope.ts'
+import { conflictTarget } from '../bind/stored-statement.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import { collationName } from '../catalog/collations.ts'
 import type { Rule } from '../catalog/descriptors.ts'
@@ -33,6 +34,7 @@ import type {
   Target,
 } from '../query.ts'
 import {
+  assignedParts,
   type Deparser,
   deparse,
   relationName,
@@ -103,6 +105,8 @@ class QueryWriter {
   /** Columns that expressions of this query are moved right by. */
   readonly #indent: number
   readonly #levels: readonly Level[]
+  /** The joins that have been written with USING. */
+  readonly #using = new Set<FromNode>()
 
   constructor(context: TextContext, query: Query, style: QueryStyle) {
     this.#context = context
@@ -146,16 +150,10 @@ class QueryWriter {
     return `${alias}${quoteIdentifier(this.#columnName(isTargetVersion(entry) ? owner.query.entries[0] : entry, v.column))}`
   }
 
-  /** A table's column by its present name: what the query was bound with may have been renamed since. Namesakes are numbered. */
+  /** Columns of one name are numbered. */
   #columnName(entry: Entry, column: number): string {
-    if (entry.kind === 'relation' && (entry.columnAliases?.length ?? 0) < column) {
-      const relation =
-        this.#context.names.catalog.relation(entry.relation) ?? systemRelation(entry.relation)?.descriptor
-      const present = relation?.columns[column - 1]
-      if (present !== undefined && !present.dropped) return present.name
-    }
     const { name } = entry.columns[column - 1]
-    const same = entry.columns.slice(0, column - 1).filter((c) => c.name === name).length
+    const same = entry.columns.slice(0, column - 1).filter((c) => c.name === name && !c.dropped).length
     return same === 0 ? name : `${name}_${same}`
   }
 
@@ -277,15 +275,17 @@ class QueryWriter {
     return names.length === 0 ? '' : ` (${names.join(', ')})`
   }
 
-  /** @param values undefined: the column's default */
-  #insertedValues(values: readonly (Expr | undefined)[], plus: number): string {
+  #insertedValues(values: readonly Expr[], plus: number): string {
     if (values.length === 0) return ' DEFAULT VALUES'
-    const texts = values.map((e) => (e === undefined ? 'DEFAULT' : valueText(this.#d, e, false)))
+    const texts = values.map((e) => valueText(this.#d, e, false))
     return this.#line(` VALUES (${texts.join(', ')})`, plus)
   }
 
   #inserted(q: Query, { columns, given = columns, overriding, conflict }: Modify): string {
-    let out = this.#insertedColumns(given)
+    const cells = [...new Set(given)].flatMap((c) =>
+      this.#assigned(c, q.targets[columns.indexOf(c)]?.expr ?? { kind: 'const', isDefault: true }),
+    )
+    let out = cells.length === 0 ? '' : ` (${cells.map(([target]) => target).join(', ')})`
     if (overriding !== undefined) out += ` OVERRIDING ${overriding.toUpperCase()} VALUE`
     const [from] = q.from
     const source = from?.kind === 'entry' ? q.entries[from.entry] : undefined
@@ -294,34 +294,38 @@ class QueryWriter {
       const text = queryText(this.#context, source.query, style)
       out += text.startsWith(' VALUES ') ? text : ` ${text}`
     } else {
-      const values = given.map((c) => q.targets[columns.indexOf(c)]?.expr)
+      const values = cells.map(([, value]) => value)
       out += this.#insertedValues(values, 1)
     }
     return conflict === undefined ? out : `${out}${this.#conflict(conflict)}`
   }
 
-  #conflict({ indexes, action, columns, values, where }: Conflict): string {
+  #conflict(conflict: Conflict): string {
+    const { indexes, action, columns, values, where } = conflict
+    const { catalog } = this.#context.names
+    const target = conflictTarget(catalog, conflict)
     let out = ' ON CONFLICT'
-    if (indexes.length > 0) {
-      const { index, name } = this.#context.names.catalog.relationOf(indexes[0])
+    if (target !== undefined) {
       const d: Deparser = {
         ...this.#d,
         column: (v) => quoteIdentifier(this.#columnName(this.#query.entries[0], v.column)),
       }
-      const keys = index!.columns.map((c) =>
-        c.column > 0 ? quoteIdentifier(this.#columnName(this.#query.entries[0], c.column)) : `(${deparse(d, c.expr!)})`,
-      )
-      const predicate = index!.predicate === undefined ? '' : ` WHERE ${deparse(d, index!.predicate)}`
-      out += index!.unique ? `(${keys.join(', ')})${predicate}` : ` ON CONSTRAINT ${quoteIdentifier(name)}`
-    }
+      const keys = target.keys.map((key) => (key.kind === 'var' ? deparse(d, key) : `(${deparse(d, key)})`))
+      out += `(${keys.join(', ')})${target.where === undefined ? '' : ` WHERE ${deparse(d, target.where)}`}`
+    } else if (indexes.length > 0)
+      out += ` ON CONSTRAINT ${quoteIdentifier(catalog.relation(indexes[0])?.name ?? String(indexes[0]))}`
     if (action === 'nothing') return `${out} DO NOTHING`
     out += ` DO UPDATE SET ${this.#assignments(columns, values)}`
     return where === undefined ? out : `${out}${this.#line(` WHERE ${deparse(this.#d, where)}`, 1)}`
   }
 
   #assignments(columns: readonly number[], values: readonly Expr[]): string {
-    const name = (c: number) => quoteIdentifier(this.#columnName(this.#query.entries[0], c))
-    return columns.map((c, i) => `${name(c)} = ${deparse(this.#d, values[i])}`).join(', ')
+    const cells = columns.flatMap((c, i) => this.#assigned(c, values[i]))
+    return cells.map(([target, value]) => `${target} = ${deparse(this.#d, value)}`).join(', ')
+  }
+
+  #assigned(column: number, value: Expr): [target: string, value: Expr][] {
+    return assignedParts(this.#d, quoteIdentifier(this.#columnName(this.#query.entries[0], column)), value)
   }
 
   #groups(): string {
@@ -372,13 +376,25 @@ class QueryWriter {
     const wrapRight = this.#style.pretty && node.right.kind === 'join'
     const right = this.#fromItem(node.right)
     let out = `${this.#fromItem(node.left)}${this.#line(cross ? ' CROSS JOIN ' : word, 4)}${wrapRight ? `(${right})` : right}`
-    if (node.using?.every((name, i) => this.#allNamed(conjuncts(node.on)[i], name)))
-      out += ` USING (${node.using.map(quoteIdentifier).join(', ')})`
+    if (this.#keepsUsing(node)) out += ` USING (${node.using!.map(quoteIdentifier).join(', ')})`
     else if (node.on !== undefined)
       out += this.#style.pretty ? ` ON ${deparse(this.#d, node.on)}` : ` ON (${deparse(this.#d, node.on)})`
     else if (!cross) out += ' ON TRUE'
     // A join's alias is left out: it would hide the tables, by which its columns are written.
     return this.#style.pretty ? out : `(${out})`
+  }
+
+  /** Whether USING still finds the joined columns, which may have been renamed or gained a namesake. */
+  #keepsUsing(join: FromNode & { kind: 'join' }): boolean {
+    const count = (node: FromNode, name: string): number => {
+      if (node.kind === 'entry')
+        return this.#query.entries[node.entry].columns.filter((c) => c.name === name && !c.dropped).length
+      return this.#using.has(node) && node.using!.includes(name) ? 1 : count(node.left, name) + count(node.right, name)
+    }
+    const isFound = (name: string, i: number): boolean =>
+      this.#allNamed(conjuncts(join.on)[i], name) && count(join.left, name) + count(join.right, name) === 2
+    if (join.using?.every(isFound)) this.#using.add(join)
+    return this.#using.has(join)
   }
 
   /** Whether all columns of the expression have the name, as USING needs. */
@@ -393,7 +409,7 @@ class QueryWriter {
   #entry(entry: Entry, unique: string): string {
     const alias = quoteIdentifier(unique)
     const table = entry.kind === 'relation' ? this.#context.names.catalog.relation(entry.relation) : undefined
-    const live = entry.columns.flatMap((c, i) => (c.dropped || c.hidden || table?.columns[i].dropped ? [] : [i + 1]))
+    const live = entry.columns.flatMap((c, i) => (c.dropped || c.hidden ? [] : [i + 1]))
     const columns = `(${live.map((n) => quoteIdentifier(this.#columnName(entry, n))).join(', ')})`
     const apart = new Set(live.map((n) => entry.columns[n - 1].name)).size === live.length
     const aliases = entry.columnAliases === undefined && apart ? '' : columns

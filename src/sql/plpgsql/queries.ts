@@ -13,6 +13,7 @@ import { type BindContext, ParameterTypes, type VariableConflict } from '../bind
 import { bounded } from '../bind/effort.ts'
 import { bindExpr } from '../bind/expression.ts'
 import { QueryScope } from '../bind/scope.ts'
+import { bodyStatement } from '../bind/stored-statement.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import type { Execution } from '../execute/execution.ts'
 import { noteCommand, requireFinalRun } from '../execute/speculation.ts'
@@ -345,7 +346,7 @@ export class Queries {
     if (known !== undefined && !known.busy) return known
     const records: { at: number; row: SqlRecord }[] = []
     const context = this.#context(place.text, using, records)
-    let query = place.query ?? bindQueryNode(context, place.node!)
+    let query = place.query ? bodyStatement(context, place.query) : bindQueryNode(context, place.node!)
     if (wanted !== undefined && query.targets.length === 1) {
       const converted = tryCoerce(context, query.targets[0].expr, wanted, -1, 'assignment')
       if (converted !== undefined) query = { ...query, targets: [{ ...query.targets[0], expr: converted }] }

@@ -36,6 +36,8 @@ export type Value = any
 
 /** Session settings that input and output of types depend on. */
 export interface TypeContext {
+  /** The text of a row may lack the fields that its type has gained since. */
+  readonly padsRows?: boolean
   /** As SET TimeZone: an IANA name or an offset such as '+02:00'. */
   timeZone: string
   /** How dates are written. */

@@ -5,14 +5,14 @@
  * Not here: ALTER … OWNER TO (rename.ts, alter-table.ts).
  */
 
-import { DbError, type Step } from '../../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 import type { RelationDescriptor, RoleDescriptor } from '../../catalog/descriptors.ts'
-import { dropCollation } from '../collations.ts'
+import { isConstructor } from '../../catalog/descriptors.ts'
 import type { Command, CommandTable, DdlContext } from '../context.ts'
-import { describeRelation, dropRelation } from '../drop.ts'
+import { catalogObject } from '../dependency/dependency-graph.ts'
+import { dropObjects } from '../dependency/drop-objects.ts'
+import { describeObject, describeRelation } from '../dependency/object-names.ts'
 import { dropPublication } from '../publication/publications.ts'
-import { dropSearchObject, searchWords } from '../routine/function-dependents.ts'
-import { removeTrigger } from '../routine/triggers.ts'
 import { removeStatistics, replaceStatistics, statisticsWords } from '../table/statistics.ts'
 import { hooksOf } from '../table-hooks.ts'
 import { mentions, ownedBy, withoutGrants } from './grants.ts'
@@ -74,52 +74,28 @@ function* dropOwned(session: DdlContext, node: any): Command {
   for (const oid of roles) requireReach(session, oid, 'drop')
   const cascade = node.behavior === 'DROP_CASCADE'
   for (const p of [...session.catalog.publications()]) if (roles.has(p.owner)) dropPublication(session, p.name, false)
-  yield* dropRelations(session, roles, cascade)
   for (const s of [...session.catalog.statisticsObjects()]) if (roles.has(s.object.owner)) removeStatistics(session, s)
-  for (const f of [...session.catalog.functions()]) {
-    if (!roles.has(f.owner)) continue
-    const triggers = [...session.catalog.triggers()].filter((t) => t.func === f.oid)
-    if (triggers.length > 0 && !cascade) throw inUse(`function ${f.name}`)
-    for (const t of triggers) removeTrigger(session, t)
-    session.change('function', f.oid, undefined)
-  }
-  for (const t of [...session.catalog.types()]) {
-    if (!roles.has(t.owner) || t.relation !== undefined) continue
-    const users = [...session.catalog.relations()].some((r) => r.columns.some((c) => !c.dropped && c.type === t.oid))
-    if (users) throw inUse(`type ${t.name}`)
-    session.change('type', t.oid, undefined)
-  }
-  for (const o of session.catalog.searchObjects())
-    if (roles.has(o.owner)) yield* dropSearchObject(session, o, node.behavior === 'DROP_CASCADE')
-  for (const c of [...session.catalog.collations()]) if (roles.has(c.owner)) dropCollation(session, c)
-  for (const s of [...session.catalog.schemas()]) {
-    if (!roles.has(s.owner)) continue
-    if ([...session.catalog.relations()].some((r) => r.schema === s.oid)) throw inUse(`schema ${s.name}`)
-    session.change('schema', s.oid, undefined)
-  }
+  const { catalog } = session
+  const objects = [
+    ...catalog.all('relation').filter((r) => !'ic'.includes(r.relkind) && r.sequence?.ownedTable === undefined),
+    ...catalog
+      .all('type')
+      .filter(
+        (t) => (t.element ?? t.range) === undefined && (catalog.relation(t.relation ?? 0)?.relkind ?? 'c') === 'c',
+      ),
+    ...catalog.all('function').filter((f) => !isConstructor(f)),
+    ...catalog.searchObjects(),
+    ...catalog.collations(),
+    ...catalog.schemas(),
+  ]
+  yield* dropObjects(
+    session,
+    objects.flatMap((object) => (roles.has(object.owner) ? catalogObject(object) : [])),
+    cascade,
+  )
   for (const oid of roles) withoutRole(session, oid)
   for (const oid of roles) withoutGrants(session, session.catalog.role(oid)!)
   return { tag: 'DROP OWNED' }
-}
-
-function inUse(what: string): DbError {
-  return new DbError('dependent_objects_still_exist', `cannot drop ${what} because other objects depend on it`, {
-    hint: 'Drop the objects that use it first, or give it to another role with REASSIGN OWNED.',
-  })
-}
-
-function* dropRelations(
-  session: DdlContext,
-  roles: ReadonlySet<number>,
-  cascade: boolean,
-): Generator<Step, void, void> {
-  const own = [...session.catalog.relations()].filter((r) => roles.has(r.owner) && r.relkind !== 'i')
-  const going = new Set(own.map((r) => r.oid))
-  for (const { oid } of own) {
-    const now = session.catalog.relation(oid)
-    // Sequences go with their tables, views with what they read.
-    if (now !== undefined && now.sequence?.ownedTable === undefined) yield* dropRelation(session, now, cascade, going)
-  }
 }
 
 /** Raises dependent_objects_still_exist for a role that owns objects here, or was granted something. */
@@ -146,7 +122,7 @@ export function refuseDependents(session: DdlContext, role: RoleDescriptor): voi
   for (const { oid, acl } of catalog.builtinAcls() ?? [])
     note({ oid, owner: 0, acl }, `function ${session.types.names.display('regprocedure', oid)}`)
   for (const p of [...catalog.publications(), ...catalog.collations()]) note(p, `${p.kind} ${p.name}`)
-  for (const o of catalog.searchObjects()) note(o, searchWords(session, o))
+  for (const o of catalog.searchObjects()) note(o, describeObject(session, o))
   for (const d of catalog.databases()) note(d, `database ${d.name}`)
   for (const r of catalog.roles())
     if (r.defaultAcls?.some((d) => d.database === session.databaseOid && granted(d.acl)) && r.oid !== role.oid)

@@ -4,17 +4,17 @@
  *
  * Not here: what they do (plan/row-security.ts).
  */
+
 import { DbError, type Step } from '../../../base/index.ts'
 import { coerceBoolean } from '../../bind/coerce.ts'
-import { usesOf } from '../../bind/dependencies.ts'
 import { nameParts } from '../../bind/type-name.ts'
 import type { Policy, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { findRelation } from '../../catalog/names.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import type { Expr } from '../../query.ts'
 import { bindOver, type Command, type CommandTable, contextOf, type DdlContext, openRelation } from '../context.ts'
-import { describeRelation } from '../drop.ts'
-import { stripped, withObjectIds } from '../table/columns.ts'
+import { describeRelation } from '../dependency/object-names.ts'
+import { stripped } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
 import { requireRelationOwner } from './privileges.ts'
 import { roleOf } from './roles.ts'
@@ -55,10 +55,7 @@ function rolesOf(session: DdlContext, nodes: readonly any[]): number[] {
 function test(session: DdlContext, table: RelationDescriptor, node: any): Expr | undefined {
   if (node === undefined) return undefined
   const context = contextOf(session, session.latestStatement.text)
-  return withObjectIds(
-    session,
-    stripped(session, coerceBoolean(context, bindOver(context, table, node, 'policy'), 'POLICY')),
-  )
+  return stripped(session, coerceBoolean(context, bindOver(context, table, node, 'policy'), 'POLICY'))
 }
 
 function policyNamed(table: RelationDescriptor, name: string): Policy {
@@ -162,18 +159,6 @@ export function policyOf(session: DdlContext, parts: readonly string[]): Depende
 export interface Dependent {
   readonly table: RelationDescriptor
   readonly policy: Policy
-}
-
-/** Policies that read a relation, or one of its columns; a table's own count for columns only. */
-export function policiesReading(session: DdlContext, relation: number, column?: number): Dependent[] {
-  const out: Dependent[] = []
-  for (const table of session.catalog.mentioning('relation', relation))
-    for (const policy of table.policies ?? []) {
-      const read = usesOf([policy.using, policy.check], table.oid).relations.get(relation)
-      if (column === undefined ? read !== undefined && table.oid !== relation : read?.has(column))
-        out.push({ table, policy })
-    }
-  return out
 }
 
 /** As those who would drop what it reads are told of it. */

@@ -12,10 +12,13 @@ import { ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { share } from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { Descriptor, Kind, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { hasPart, isObjectName, mapConstants, storedContext } from '../../catalog/stored-constants.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
+import { CatalogTypes } from '../../catalog/type-lookup.ts'
 import { awaited } from '../../execute/awaited.ts'
 import { storageSpan } from '../../execute/tables.ts'
-import { firstUserOid } from '../../types/oids.ts'
+import { firstUserOid, oidOid } from '../../types/oids.ts'
+import type { TypeContext } from '../../types/type.ts'
 import { type DdlContext, lockRelation, Outdated } from '../context.ts'
 import { hooksOf } from '../table-hooks.ts'
 
@@ -110,8 +113,27 @@ export function renumberObjects(
     )
   const oids = new Map([...fresh(old.oid), ...fixed])
   const storages = fresh(old.storage)
+  const source = session.catalog.with(objects)
+  const stored = storedContext({ ...session.types, types: new CatalogTypes(() => source) })
+  const context: TypeContext = {
+    ...stored,
+    names: { ...stored.names, display: (_, oid) => String(oids.get(oid) ?? oid) },
+  }
+  const translated = (oid: number, text: string): string => {
+    const isCopied = text.match(/\b\d+\b/g)?.some((digits) => oids.has(Number(digits)))
+    if (isCopied && oid === oidOid) return String(oids.get(Number(text)))
+    if (!isCopied || !hasPart(context.types, oid, isObjectName)) return text
+    const type = context.types.type(oid)
+    return type.format(type.parse(text, -1, context), context)
+  }
   for (const { kind, oid, sub, descriptor } of objects)
-    session.catalogWriter.changeIn(target, kind, oids.get(oid) ?? oid, renamed(descriptor, oids, storages), sub)
+    session.catalogWriter.changeIn(
+      target,
+      kind,
+      oids.get(oid) ?? oid,
+      renamed(mapConstants(source, descriptor, translated), oids, storages),
+      sub,
+    )
   return storages
 }
 
@@ -134,17 +156,9 @@ function renamed<D extends Descriptor>(
     if (typeof value !== 'object' || value === null) return value
     const out: Record<string, unknown> = {}
     for (const [name, item] of Object.entries(value)) out[name] = walk(item, name)
-    // A constant like 'orders'::regclass holds the oid in its text.
-    if (out.kind === 'const' && typeof out.text === 'string' && /^\d{5,}$/.test(out.text) && isReg(out.type as number))
-      out.text = String(oids.get(Number(out.text)) ?? out.text)
     return out
   }
   return walk(descriptor, '') as D
-}
-
-/** oid and the reg* types. */
-function isReg(type: number): boolean {
-  return type === 26 || type === 24 || (type >= 2202 && type <= 2206) || [3734, 3769, 4089, 4096, 4191].includes(type)
 }
 
 function* copyRows(session: DdlContext, from: number, to: number): Generator<Step, void, void> {

@@ -12,7 +12,8 @@ import { setBuiltinAcls } from '../access/grants.ts'
 import { mayInDatabase, requireOwner } from '../access/privileges.ts'
 import type { Command, CommandTable, DdlContext } from '../context.ts'
 import { targetSchema } from '../context.ts'
-import { dropExtensionUsers } from '../routine/function-dependents.ts'
+import { catalogObject } from '../dependency/dependency-graph.ts'
+import { dropObjects } from '../dependency/drop-objects.ts'
 import { postgisObjects } from './postgis-objects.ts'
 
 export const extensionCommands: CommandTable = {
@@ -133,19 +134,13 @@ export function* dropExtension(
     return
   }
   requireOwner(session, extension.owner, `extension ${name}`)
-  for (const oid of extension.members?.toReversed() ?? []) {
-    const member = session.catalog.relation(oid) ?? session.catalog.function(oid)
-    if (member === undefined) continue
-    const kind = member.kind === 'function' ? 'function' : member.view === undefined ? 'table' : 'view'
-    const target = session.types.names.display(kind === 'function' ? 'regprocedure' : 'regclass', oid)
-    yield* runScript(session, `drop ${kind} ${target}${cascade ? ' cascade' : ''}`)
-  }
-  yield* dropExtensionUsers(session, extension, cascade)
+  yield* dropObjects(session, [catalogObject(extension)], cascade)
+}
+
+export function removeMemberGrants(session: DdlContext, name: string): void {
   for (const { oid } of session.catalog.systemGrants())
     if (extensionOf(oid) === name) session.change('relation', oid, undefined)
   const acls = session.catalog.builtinAcls() ?? []
   const kept = acls.filter(({ oid }) => extensionOf(oid) !== name)
   if (kept.length < acls.length) setBuiltinAcls(session, kept)
-  if (session.catalog.comment(extension.oid) !== undefined) session.change('comment', extension.oid, undefined)
-  session.change('extension', extension.oid, undefined)
 }

@@ -5,6 +5,7 @@
  *
  * Not here: when that is to be done (partitions.ts).
  */
+
 import { DbError, type Step } from '../../../base/index.ts'
 import { usesOf } from '../../bind/dependencies.ts'
 import { isTargetVersion } from '../../bind/scope.ts'
@@ -12,7 +13,7 @@ import type { Column, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { renumbered, renumberedIndex } from '../../catalog/inheritance.ts'
 import type { EntryColumn } from '../../query.ts'
 import type { DdlContext } from '../context.ts'
-import { describeRelation } from '../drop.ts'
+import { describeRelation } from '../dependency/object-names.ts'
 import { requireUnpublished } from '../publication/publication-dependents.ts'
 import { saved } from '../table/constraints.ts'
 import { requireNoHolders } from '../table/stored-rows.ts'

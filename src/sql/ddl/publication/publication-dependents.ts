@@ -13,11 +13,6 @@ export function publicationsUsing({ catalog }: DdlContext, table: number, column
   })
 }
 
-export function removeFromPublication(session: DdlContext, publication: PublicationDescriptor, table: number): void {
-  const tables = publication.tables.filter((one) => one.table !== table)
-  session.change('publication', publication.oid, { ...publication, tables })
-}
-
 /** @param action completes "cannot …" */
 export function requireUnpublished(
   session: DdlContext,

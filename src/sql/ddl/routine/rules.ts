@@ -4,8 +4,8 @@
  *
  * Not here: what they do (bind/rewrite.ts). A rule ON SELECT is a view's own: CREATE VIEW makes it.
  */
+
 import { DbError, type Step } from '../../../base/index.ts'
-import { usesOf } from '../../bind/dependencies.ts'
 import { relationEntry } from '../../bind/from.ts'
 import { bindChange } from '../../bind/modify.ts'
 import { isQuery, QueryScope } from '../../bind/scope.ts'
@@ -16,8 +16,7 @@ import { findRelation } from '../../catalog/names.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import type { Entry, Query, Target } from '../../query.ts'
 import { type Command, type CommandTable, contextOf, type DdlContext, openRelation } from '../context.ts'
-import { describeRelation } from '../drop.ts'
-import { stripped, withObjectIds } from '../table/columns.ts'
+import { storesAsWritten, stripped } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
 
 export const ruleCommands: CommandTable = {
@@ -73,7 +72,7 @@ function* create(session: DdlContext, node: any): Command {
 
 /** OLD and NEW as entries of a query around the actions; see the descriptor. */
 function bindRule(session: DdlContext, relation: RelationDescriptor, node: any, event: Rule['event']): Query {
-  const context = contextOf(session, session.latestStatement.text)
+  const context = { ...contextOf(session, session.latestStatement.text), isStored: storesAsWritten(session) }
   const scope = new QueryScope(context, undefined)
   const [old, fresh] = ['old', 'new'].map((alias) => scope.addEntry(relationEntry(relation, alias)))
   const shown = (entries: readonly number[], byColumn: boolean) =>
@@ -97,7 +96,7 @@ function bindRule(session: DdlContext, relation: RelationDescriptor, node: any, 
     return { kind: 'subquery', query, lateral: true, alias: '', explicitAlias: false, columns: [] }
   })
   const query = { ...emptyQuery(), entries: [...scope.entries, ...actions], where }
-  return withObjectIds(session, stripped(session, query as never)) as unknown as Query
+  return stripped(session, query)
 }
 
 /** Raises invalid_object_definition for an action that uses a row which the event does not have. */
@@ -196,21 +195,4 @@ export function ruleOf(session: DdlContext, parts: readonly string[]): Dependent
 export interface Dependent {
   readonly relation: RelationDescriptor
   readonly rule: Rule
-}
-
-/** Rules that use a relation, or one of its columns; a relation's own count for columns only. */
-export function rulesUsing(session: DdlContext, relation: number, column?: number): Dependent[] {
-  const found = session.catalog.mentioning('relation', relation).flatMap((r) =>
-    (r.rules ?? []).flatMap((rule) => {
-      const used = usesOf(rule.query, undefined).relations.get(relation)
-      const depends = column === undefined ? used !== undefined && r.oid !== relation : used?.has(column)
-      return depends ? [{ relation: r, rule }] : []
-    }),
-  )
-  return found.sort((a, b) => a.rule.oid - b.rule.oid)
-}
-
-/** As those who would drop what it uses are told of it. */
-export function ruleWords(session: DdlContext, { relation, rule }: Dependent): string {
-  return `rule ${rule.name} on ${describeRelation(session, relation)}`
 }

@@ -2,8 +2,9 @@
  * Bodies that are written as SQL, not as a text: RETURN expression, and BEGIN ATOMIC … END. They are bound when the function is
  * made and stored like views: names mean what they meant then, and follow renames.
  *
- * Not here: running them (plan/expressions/routine.ts), their text (deparse/definitions.ts), what depends on what (function-dependents.ts).
+ * Not here: running them (plan/expressions/routine.ts), their text (deparse/definitions.ts), what depends on what (bind/object-dependencies.ts).
  */
+
 import { DbError } from '../../../base/index.ts'
 import { isPolymorphic, tryCoerce } from '../../bind/coerce.ts'
 import { type BindContext, ParameterTypes } from '../../bind/context.ts'
@@ -17,7 +18,7 @@ import type { Expr, Query } from '../../query.ts'
 import { isQuery } from '../../session/statements/statements.ts'
 import { recordOid, voidOid } from '../../types/oids.ts'
 import type { DdlContext } from '../context.ts'
-import { stripped, withObjectIds } from '../table/columns.ts'
+import { storesAsWritten, stripped } from '../table/columns.ts'
 
 /** @param f as it will be, but for its body */
 export function bindBody(session: DdlContext, f: FunctionDescriptor, node: any, text: string): SqlBody {
@@ -27,7 +28,10 @@ export function bindBody(session: DdlContext, f: FunctionDescriptor, node: any, 
     throw invalid('SQL function with unquoted function body cannot have polymorphic arguments')
   const types = inputs.map((a) => a.type)
   const names = inputs.map((a) => a.name)
-  const context = session.bindContext(text, new ParameterTypes(types, true, names))
+  const context = {
+    ...session.bindContext(text, new ParameterTypes(types, true, names)),
+    isStored: storesAsWritten(session),
+  }
   const value = node.ReturnStmt?.returnval
   const written: Node[] =
     value === undefined
@@ -52,7 +56,7 @@ function bindStatement(session: DdlContext, context: BindContext, node: Node): Q
   }
   const query =
     kind === 'SelectStmt' ? bindSelectNode(context, undefined, node, true) : bindModifyNode(context, undefined, node)
-  return withObjectIds(session, stripped(session, query as never)) as unknown as Query
+  return stripped(session, query)
 }
 
 function invalid(message: string, detail?: string, where?: string): DbError {

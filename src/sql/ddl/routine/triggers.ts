@@ -28,7 +28,7 @@ import type { Expr, Var } from '../../query.ts'
 import { triggerOid } from '../../types/oids.ts'
 import { type Command, type CommandTable, columnNamed, contextOf, type DdlContext, openRelation } from '../context.ts'
 import { writerFor } from '../index/indexes.ts'
-import { stripped, withObjectIds } from '../table/columns.ts'
+import { stripped } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
 import { lockAndRenew } from '../table/lock-levels.ts'
 
@@ -245,7 +245,7 @@ function bindWhen(
     forEachChild(e, visit)
   }
   visit(expr)
-  return withObjectIds(session, stripped(session, expr))
+  return stripped(session, expr)
 }
 
 function triggerNamed(session: DdlContext, table: RelationDescriptor, name: string): TriggerDescriptor {

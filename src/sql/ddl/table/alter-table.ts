@@ -2,17 +2,17 @@
 
 import { DbError, type Step } from '../../../base/index.ts'
 import { share } from '../../../transaction/index.ts'
-import { groupedByKey } from '../../bind/dependencies.ts'
 import { domainDefault } from '../../bind/modify.ts'
+import { plainColumnsOf } from '../../bind/object-dependencies.ts'
 import { attributesOf } from '../../bind/scope.ts'
 import type { Column, Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { declaredType } from '../../catalog/index-traits.ts'
+import { storedContext } from '../../catalog/stored-constants.ts'
 import { requireCapability, supports } from '../../catalog/table-traits.ts'
-import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
 import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
 import { evaluate } from '../../session/statements/execute-arguments.ts'
-import { plainContext, type StorageKind } from '../../types/type.ts'
+import type { StorageKind } from '../../types/type.ts'
 import { giveRelation } from '../access/ownership.ts'
 import { requireNewOwner } from '../access/privileges.ts'
 import { roleOf } from '../access/roles.ts'
@@ -27,17 +27,17 @@ import {
   openRelation,
   queueForForeignKeys,
 } from '../context.ts'
-import { describeRelation, dropIndex, requireCascade, sequencesOf, viewsOver } from '../drop.ts'
+import { catalogObject } from '../dependency/dependency-graph.ts'
+import { dropDependents, dropIndex } from '../dependency/drop-objects.ts'
 import { containsNull, isEmpty, rewriteTable } from '../index/indexes.ts'
 import { requireNoMember } from '../publication/publication-dependents.ts'
-import { withReaders } from '../routine/function-dependents.ts'
 import { enableRule } from '../routine/rules.ts'
 import { enableTriggers } from '../routine/triggers.ts'
 import { alterSequence } from '../sequences.ts'
 import { changedOptions, kindOf } from '../storage-parameters.ts'
 import { hooksOf, interceptAlter, tableDefiners } from '../table-hooks.ts'
 import { alterConstraint } from './alter-constraint.ts'
-import { columnsOfKey, computesWith, dropColumnDependents, inheritedColumns } from './column-dependents.ts'
+import { inheritedColumns } from './column-dependents.ts'
 import { alterTypes, checkForeignKeys } from './column-type.ts'
 import {
   bindDefault,
@@ -453,7 +453,7 @@ function* addColumn(
       if (constant === null && column.notNull && !empty) throw containsNull(session.catalog, table, column.name)
       // Rows that are there get the value when they are read: nothing is rewritten.
       if (constant !== null) {
-        const missing = session.types.types.type(column.type).format(constant, plainContext(session.types))
+        const missing = session.types.types.type(column.type).format(constant, storedContext(session.types))
         next = { ...next, columns: columns.map((c) => (c.number === column.number ? { ...c, missing } : c)) }
       }
       saved(session, next)
@@ -495,7 +495,7 @@ function* missingValue(session: DdlContext, expr: Expr, isEmptyTable: boolean): 
 }
 
 /** @param withChildren also reports and drops the dependents in the descendants, which then lose the column one by one */
-export function* dropColumn(
+function* dropColumn(
   session: DdlContext,
   table: RelationDescriptor,
   name: string,
@@ -506,25 +506,23 @@ export function* dropColumn(
   requireOutsideKey(table, column, 'drop')
   const inherited = withChildren ? yield* inheritedColumns(session, table, name) : []
   for (const child of inherited) requireOutsideKey(child.table, child.column, 'drop')
-  yield* dropColumnDependents(session, [...inherited, { table, column }], cascade)
-  for (const c of session.catalog.relationOf(table.oid).constraints) {
-    const columns = c.type === 'c' || c.type === 'f' ? c.columns : columnsOfKey(session, c)
-    const isComputed = c.type === 'x' && computesWith(session.catalog.relationOf(c.index!), column.number)
-    if (!columns.includes(column.number) && !isComputed) continue
-    if (c.type === 'p') yield* dropPrimary(session, session.catalog.relationOf(table.oid), c)
-    else removeConstraint(session, table.oid, c.oid)
-  }
-  for (const oid of session.catalog.relationOf(table.oid).indexes) {
-    const index = session.catalog.relationOf(oid)
-    const { columns, include } = index.index!
-    const isKey = columns.some((c) => c.column === column.number) || include.includes(column.number)
-    if (isKey || computesWith(index, column.number)) dropIndex(session, index, true)
-  }
-  for (const r of sequencesOf(session, table.oid)) {
-    if (r.sequence!.ownedColumn !== column.number) continue
-    session.catalogWriter.dropStorage(r.storage)
-    session.change('relation', r.oid, undefined)
-  }
+  yield* dropDependents(
+    session,
+    [...inherited, { table, column }].map((one) => catalogObject(one.table, one.column.number)),
+    cascade,
+  )
+  yield* removeColumn(session, table, column)
+}
+
+/** Removes a column whose dependents are gone. */
+export function* removeColumn(
+  session: DdlContext,
+  table: RelationDescriptor,
+  column: Column,
+): Generator<Step, void, void> {
+  for (const c of session.catalog.relationOf(table.oid).constraints)
+    if (c.type === 'p' && plainColumnsOf(session.catalog.relationOf(c.index!).index!).includes(column.number))
+      yield* dropPrimary(session, session.catalog.relationOf(table.oid), c)
   yield* withoutField(session, session.catalog.relationOf(table.oid), column)
   const now = withoutStatisticsOf(session, session.catalog.relationOf(table.oid), column.number)
   const columns = now.columns.map(
@@ -573,7 +571,7 @@ export function removeConstraint(session: DdlContext, table: number, constraint:
   const found = now.constraints.find((c) => c.oid === constraint)
   saved(session, { ...now, constraints: now.constraints.filter((c) => c.oid !== constraint) })
   if (found !== undefined && (found.type === 'u' || found.type === 'x') && found.index !== undefined)
-    dropIndex(session, session.catalog.relationOf(found.index), true)
+    dropIndex(session, session.catalog.relationOf(found.index))
 }
 
 function setDefault(session: DdlContext, table: RelationDescriptor, cmd: any): void {
@@ -684,21 +682,8 @@ function* dropConstraint(
     session.notice(`constraint "${cmd.name}" of relation "${table.name}" does not exist, skipping`)
     return
   }
-  if (c.type === 'p' || c.type === 'u' || c.type === 'x') {
-    const users = referencesTo(session.catalog, table.oid).filter((r) => r.constraint.index === c.index)
-    const dependents = users.map((u) => {
-      const name = `constraint ${u.constraint.name} on ${describeRelation(session, u.child)}`
-      return { name, needs: `index ${c.name}` }
-    })
-    const what = `constraint ${c.name} on table ${table.name}`
-    const views = viewsOver(session, table.oid)
-      .filter((v) => declaredType(session.catalog, c) === 'p' && groupedByKey(v.view).has(table.oid))
-      .flatMap((v) => [...withReaders(session, v, what)])
-    requireCascade(session, what, [...dependents, ...views], cascade)
-    for (const v of views) yield* v.drop()
-    for (const u of users) yield* lockRelation(session, u.child.oid)
-    for (const u of users) removeConstraint(session, u.child.oid, u.constraint.oid)
-  }
+  if (c.type !== 'c' && c.type !== 'f')
+    yield* dropDependents(session, [{ kind: 'constraint', oid: c.oid, holder: table }], cascade)
   const now = session.catalog.relationOf(table.oid)
   if (c.type === 'p') yield* dropPrimary(session, now, c)
   else removeConstraint(session, table.oid, c.oid)

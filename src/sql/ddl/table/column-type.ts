@@ -12,7 +12,7 @@ import { columnsOf } from '../../bind/scope.ts'
 import { formatType, resolveTypeName } from '../../bind/type-name.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { collationName, isNondeterministic, sameOrder } from '../../catalog/collations.ts'
-import type { Column, RelationDescriptor, TriggerDescriptor } from '../../catalog/descriptors.ts'
+import type { Column, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { withHeirs } from '../../catalog/inheritance.ts'
 import { leavesOf, withParts } from '../../catalog/partitions.ts'
 import { deparserOver } from '../../deparse/definitions.ts'
@@ -21,7 +21,6 @@ import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
 import { operatorClasses } from '../../functions/registry.ts'
 import { type Node, parse } from '../../parse/parser.ts'
 import type { Expr } from '../../query.ts'
-import { policiesReading, policyWords } from '../access/policies.ts'
 import {
   bindCondition,
   bindOver,
@@ -29,13 +28,13 @@ import {
   contextOf,
   type DdlContext,
   lockRelation,
+  requireImmutable,
   tableScope,
 } from '../context.ts'
-import { describeRelation, viewsReading } from '../drop.ts'
+import { type CatalogObject, catalogObject, DependencyGraph } from '../dependency/dependency-graph.ts'
+import { describeObject } from '../dependency/object-names.ts'
 import { indexColumn } from '../index/indexes.ts'
 import { requireUnpublished } from '../publication/publication-dependents.ts'
-import { bodiesUsing } from '../routine/function-dependents.ts'
-import { rulesUsing, ruleWords } from '../routine/rules.ts'
 import { alterSequence } from '../sequences.ts'
 import { convertedText } from '../type/stored-values.ts'
 import { columnType, requireIdentityType, stripped } from './columns.ts'
@@ -45,15 +44,9 @@ import { keepsValues } from './kept-values.ts'
 import { emptiedStorageOf } from './older-snapshots.ts'
 import { requireOutsideKey } from './partitions.ts'
 import { forgetStatisticsOf } from './statistics.ts'
-import { refuseSelfHolding, requireNoHolders, viewsOfField } from './stored-rows.ts'
-import { storedRowExpression } from './table-references.ts'
+import { refuseSelfHolding, requireNoHolders } from './stored-rows.ts'
 import { checkRows, rewriteWith, rowExpression } from './table-rewrite.ts'
 import { requirePeriodType } from './temporal-keys.ts'
-
-/** Whether a trigger is about the column, by UPDATE OF or WHEN. */
-export function readsColumn(t: TriggerDescriptor, column: number): boolean {
-  return t.columns.includes(column) || (t.when !== undefined && columnsOf(t.when).includes(column))
-}
 
 /** A column as it will be, and what it holds then, by the row as it is now; undefined where the bytes stay. */
 interface Retyping {
@@ -226,31 +219,35 @@ function alterAttribute(session: DdlContext, type: RelationDescriptor, cmd: any)
   saved(session, { ...type, columns: type.columns.map((c) => (c === column ? changed : c)) })
 }
 
-/** Raises feature_not_supported for a column that a view, a function, a generated column or a trigger reads. */
-function refuseUsers(session: DdlContext, table: RelationDescriptor, column: Column): void {
-  const { name, number } = column
-  const refuse = (by: string, detail: string) => {
-    throw new DbError('feature_not_supported', `cannot alter type of a column used ${by}`, { detail })
-  }
-  const [view] = [...viewsReading(session, table.oid, number), ...viewsOfField(session, table, column)]
-  if (view !== undefined)
-    refuse('by a view or rule', `rule _RETURN on ${describeRelation(session, view)} depends on column "${name}"`)
-  const [rule] = rulesUsing(session, table.oid, number)
-  if (rule !== undefined) refuse('by a view or rule', `${ruleWords(session, rule)} depends on column "${name}"`)
-  const [body] = bodiesUsing(session, [table.oid], (uses) => uses.relations.get(table.oid)?.has(number) === true, '')
-  if (body !== undefined) refuse('by a function or procedure', `${body.name} depends on column "${name}"`)
-  const generated = table.columns.find((c) => !c.dropped && c.generated && columnsOf(c.generated).includes(number))
-  if (generated !== undefined && generated.number !== number)
-    refuse('by a generated column', `Column "${name}" is used by generated column "${generated.name}".`)
-  const trigger = session.catalog.triggersOf(table.oid).find((t) => readsColumn(t, number))
-  if (trigger !== undefined) {
-    const on = describeRelation(session, table)
-    refuse('in a trigger definition', `trigger ${trigger.name} on ${on} depends on column "${name}"`)
-  }
+/** Throws feature_not_supported for a column with a dependent that cannot follow a change of its type. */
+function refuseUsers(session: DdlContext, table: RelationDescriptor, { name, number }: Column): void {
   requireUnpublished(session, 'alter type of a column', table, number)
-  const [policy] = policiesReading(session, table.oid, number)
-  if (policy !== undefined)
-    refuse('in a policy definition', `${policyWords(session, policy)} depends on column "${name}"`)
+  const users = new DependencyGraph(session.catalog).dependentsOf(catalogObject(table, number))
+  const isCheck = ({ kind }: CatalogObject): number => Number(kind === 'constraint')
+  for (const user of users.sort((a, b) => isCheck(a) - isCheck(b) || a.oid - b.oid)) {
+    const { kind, oid, column, holder } = user
+    const relation = holder?.kind === 'relation' ? holder : undefined
+    if (
+      user.isAutomatic ||
+      relation?.constraints.some((c) => c.oid === oid && (c.foreign || relation.oid === table.oid))
+    )
+      continue
+    const isView = kind === 'relation' && relation!.view !== undefined
+    const isGenerated = kind === 'relation' && column !== undefined
+    const by =
+      isView || kind === 'rule'
+        ? 'by a view or rule'
+        : isGenerated
+          ? 'by a generated column'
+          : kind === 'function'
+            ? 'by a function or procedure'
+            : `in a ${kind} definition`
+    throw new DbError('feature_not_supported', `cannot alter type of a column used ${by}`, {
+      detail: isGenerated
+        ? `Column "${name}" is used by generated column "${relation!.columns[column - 1].name}".`
+        : `${isView ? 'rule _RETURN on ' : ''}${describeObject(session, user)} depends on column "${name}"`,
+    })
+  }
 }
 
 /** Widening a varchar and the like leaves the stored bytes as they are. */
@@ -287,6 +284,7 @@ function retypeDependents(
     const columns = info.columns.map((c) => {
       if (!changes.has(c.column) && !reads(c.expr)) return c
       const expr = reads(c.expr) ? stripped(session, bindOver(context, after, written(c.expr), 'index')) : undefined
+      if (expr !== undefined) requireImmutable(context, expr, 'functions in index expression must be marked IMMUTABLE')
       const { column, name, descending, nullsFirst } = c
       const named = operatorClasses.find((row) => row.oid === c.opclass && !row.isDefault)
       // A unique index keeps the equality that its own COLLATE clause gave it.
@@ -299,6 +297,8 @@ function retypeDependents(
     const predicate = reads(info.predicate)
       ? stripped(session, bindCondition(context, after, written(info.predicate), 'index predicate', 'WHERE'))
       : info.predicate
+    if (predicate !== info.predicate)
+      requireImmutable(context, predicate!, 'functions in index predicate must be marked IMMUTABLE')
     const own = index.columns.map((c, i) => ({ ...c, type: columns[i].type, typmod: columns[i].typmod }))
     session.change('relation', oid, { ...index, columns: own, index: { ...info, columns, predicate } })
   }
@@ -306,7 +306,7 @@ function retypeDependents(
     reads(c.check)
       ? {
           ...c,
-          check: storedRowExpression(session, after, bindCondition(context, after, written(c.check), 'check', 'CHECK')),
+          check: stripped(session, bindCondition(context, after, written(c.check), 'check', 'CHECK')),
         }
       : c,
   )

@@ -1,6 +1,6 @@
 /** Column definitions: types, defaults, serial and identity, generated columns. */
 
-import { DbError } from '../../../base/index.ts'
+import { DbError, since } from '../../../base/index.ts'
 import { coerce, tryCoerce } from '../../bind/coerce.ts'
 import { declaredCollation } from '../../bind/collation.ts'
 import { type BindContext, errorAt } from '../../bind/context.ts'
@@ -8,11 +8,12 @@ import { bindExpr } from '../../bind/expression.ts'
 import { columnsOf, forEachChild, QueryScope, systemColumn } from '../../bind/scope.ts'
 import { formatType, nameParts, resolveTypeName } from '../../bind/type-name.ts'
 import type { Column, RelationDescriptor, SequenceInfo } from '../../catalog/descriptors.ts'
+import { withStoredConstants } from '../../catalog/stored-constants.ts'
+import { mapTree } from '../../catalog/tree.ts'
 import type { Node } from '../../parse/parser.ts'
-import type { Expr } from '../../query.ts'
-import { RangeType } from '../../types/container/range.ts'
+import type { Expr, Query } from '../../query.ts'
 import * as oid from '../../types/oids.ts'
-import { plainContext, type Type, type TypeLookup } from '../../types/type.ts'
+import type { Type } from '../../types/type.ts'
 import {
   bindOver,
   contextOf,
@@ -24,7 +25,6 @@ import {
 } from '../context.ts'
 import { createSequence, sequenceOptions } from '../sequences.ts'
 import { requireBuiltinsOnly } from './generated-columns.ts'
-import { storedRowExpression } from './table-references.ts'
 
 const serials: Record<string, number> = {
   serial: oid.int4Oid,
@@ -144,7 +144,7 @@ export function bindDefault(session: DdlContext, column: Column, node: Node): Ex
   const expr = asColumnType(context, raw, column)
   if (expr.kind === 'const' && expr.text === undefined) return undefined
   if (expr.kind === 'const') validate(session, expr)
-  return withObjectIds(session, stripped(session, expr))
+  return stripped(session, expr)
 }
 
 function asColumnType(context: BindContext, raw: Expr, column: Column): Expr {
@@ -161,37 +161,17 @@ function validate(session: DdlContext, e: Expr & { kind: 'const' }): void {
   session.types.types.type(e.type).parse(e.text!, e.typmod, session.types)
 }
 
-/** Stored expressions carry no text positions, and times that mean the same in every session: DateStyle and TimeZone differ. */
-export function stripped<T extends Expr>(session: DdlContext, expr: T): T {
-  const plain = plainContext(session.types)
-  return JSON.parse(
-    JSON.stringify(expr, (key, value) => {
-      if (key === 'at') return undefined
-      if (value?.kind !== 'const' || typeof value.text !== 'string' || !isTime(session.types.types, value.type))
-        return value
-      const type = session.types.types.type(value.type)
-      return { ...value, text: type.format(type.parse(value.text, value.typmod, session.types), plain) }
-    }),
-  )
+/** Whether every node reads the marks of omitted arguments, and completes stored writes. */
+export function storesAsWritten({ database }: DdlContext): boolean {
+  return database.store.versionGate.allows(since.latestDefinitions)
 }
 
-/** Times and spans of time, and arrays and ranges of them. */
-function isTime(types: TypeLookup, oid: number): boolean {
-  const type = types.type(oid)
-  if (type instanceof RangeType) return isTime(types, type.subtype.oid)
-  const { category, element } = type
-  return /[DT]/.test(category) || (category === 'A' && element !== 0 && isTime(types, element))
-}
-
-/** Stored expressions name relations and the like by object id, so that they follow renames. */
-export function withObjectIds<T extends Expr>(session: DdlContext, expr: T): T {
-  return JSON.parse(JSON.stringify(expr), (_key, value) => {
-    if (value === null || typeof value !== 'object' || value.kind !== 'const' || typeof value.text !== 'string')
-      return value
-    const type = session.types.types.type(value.type)
-    if (!type.name.startsWith('reg') || /^\d+$|^-$/.test(value.text)) return value
-    return { ...value, text: String(type.parse(value.text, -1, session.types)) }
-  })
+/** Returns a bound tree as a descriptor holds it. */
+export function stripped<T extends Expr | Query>(session: DdlContext, tree: T): T {
+  const readable = storesAsWritten(session)
+    ? tree
+    : mapTree(tree, (node) => ('omitted' in node ? { ...node, omitted: undefined } : node))
+  return withStoredConstants(session.types, readable)
 }
 
 function readsWholeRow(expr: Expr): boolean {
@@ -223,7 +203,7 @@ export function bindGenerated(
     })
   requireImmutable(context, raw, 'generation expression is not immutable')
   if (column.virtual) requireBuiltinsOnly(session, column, raw)
-  return storedRowExpression(session, relation, asColumnType(context, raw, column))
+  return stripped(session, asColumnType(context, raw, column))
 }
 
 /** Raises invalid_object_definition for a generated column that reads another. */

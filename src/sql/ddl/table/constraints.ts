@@ -26,10 +26,10 @@ import {
 import { addExclusion, createExclusion } from '../index/exclusion.ts'
 import { createIndex, indexColumn } from '../index/indexes.ts'
 import { checkDescriptor, hooksOf } from '../table-hooks.ts'
+import { stripped } from './columns.ts'
 import { mergeCheck } from './inheritance.ts'
 import { lockAndRenew } from './lock-levels.ts'
 import { requireKeyColumns } from './partitions.ts'
-import { storedRowExpression } from './table-references.ts'
 import { checkTemporalReference, requireSamePeriod, temporalKey } from './temporal-keys.ts'
 
 /** What stands in the way of a constraint's name, and which names this command has given. */
@@ -92,7 +92,7 @@ export function* addConstraint(
     case 'CONSTR_CHECK': {
       const context = contextOf(session, session.latestStatement.text)
       const bound = bindCondition(context, relation, node.raw_expr, 'check', 'CHECK')
-      const check = storedRowExpression(session, relation, bound)
+      const check = stripped(session, bound)
       refuseSystemColumns(check, 'CHECK')
       const columns = columnsOf(check)
       const validated = node.skip_validation !== true

@@ -2,6 +2,7 @@
  * FOR VALUES …: which rows a partition takes, and whether another one takes them already. Values are kept as text in plain
  * settings.
  */
+
 import { DbError, type Step } from '../../../base/index.ts'
 import { tryCoerce } from '../../bind/coerce.ts'
 import { errorAt, placeOf } from '../../bind/context.ts'
@@ -9,10 +10,10 @@ import { QueryScope } from '../../bind/scope.ts'
 import { formatType } from '../../bind/type-name.ts'
 import type { PartitionBound, RangeEnd, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { compareEnds, parseEnd, partitionKeyOf, partitionKeyTypes } from '../../catalog/partitions.ts'
+import { storedContext } from '../../catalog/stored-constants.ts'
 import { deparserOver } from '../../deparse/definitions.ts'
 import { deparse } from '../../deparse/expression.ts'
 import { evaluate } from '../../session/statements/execute-arguments.ts'
-import { plainContext } from '../../types/type.ts'
 import { contextOf, type DdlContext } from '../context.ts'
 import { bindWithoutColumns } from './columns.ts'
 
@@ -39,7 +40,7 @@ function* valueText(
   }
   try {
     const value = yield* evaluate(session, expr)
-    return value === null ? null : session.types.types.type(part.type).format(value, plainContext(session.types))
+    return value === null ? null : session.types.types.type(part.type).format(value, storedContext(session.types))
   } catch (error) {
     throw error instanceof DbError ? errorAt(context, placeOf(written), error) : error
   }

@@ -4,6 +4,7 @@
  *
  * Not here: what ANALYZE finds (commands/multicolumn-statistics.ts), what it is good for (plan/cost/multicolumn-estimate.ts).
  */
+
 import { DbError, type Step } from '../../../base/index.ts'
 import { accessShare, shareUpdateExclusive } from '../../../transaction/index.ts'
 import { systemColumn } from '../../bind/scope.ts'

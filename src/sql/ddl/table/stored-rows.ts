@@ -10,10 +10,9 @@
 import { DbError, type Step } from '../../../base/index.ts'
 import { shareUpdateExclusive } from '../../../transaction/index.ts'
 import type { Column, RelationDescriptor } from '../../catalog/descriptors.ts'
-import type { Expr } from '../../query.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import { type DdlContext, lockRelation } from '../context.ts'
-import { describeRelation } from '../drop.ts'
+import { describeRelation } from '../dependency/object-names.ts'
 import {
   type Conversion,
   convertDefinitions,
@@ -56,24 +55,8 @@ export function refuseSelfHolding(session: DdlContext, table: RelationDescriptor
     throw new DbError('invalid_table_definition', `composite type ${table.name} cannot be made a member of itself`)
 }
 
-/** Views that read one column of a table's rows as a field of a value. */
-export function viewsOfField(session: DdlContext, table: RelationDescriptor, column: Column): RelationDescriptor[] {
-  const field = placeOf(table, column)
-  return session.catalog
-    .mentioning('relation', [table.oid, table.rowType])
-    .filter((r) => r.view !== undefined && reads(r.view, table.rowType, field))
-}
-
 const placeOf = (table: RelationDescriptor, column: Column): number =>
   table.columns.filter((c) => !c.dropped).findIndex((c) => c.number === column.number)
-
-function reads(tree: unknown, rowType: number, field: number): boolean {
-  if (tree === null || typeof tree !== 'object') return false
-  const e = tree as Expr
-  if (e.kind === 'field' && e.arg.type === rowType && e.field === field) return true
-  if (spreadFields(tree, rowType, field).some(({ vars, column }) => vars.some((v) => v.column === column))) return true
-  return Object.values(tree).some((v) => reads(v, rowType, field))
-}
 
 /** Where functions in a query's FROM return such rows: which column of the entry the field is, and all that reads the entry. */
 function spreadFields(

@@ -4,12 +4,14 @@
  *
  * Not here: the changes (stored-rows.ts, enum-labels.ts).
  */
+
 import type { Descriptor } from '../../catalog/descriptors.ts'
+import { storedContext } from '../../catalog/stored-constants.ts'
 import { SqlArray } from '../../types/container/array.ts'
 import { SqlMultirange } from '../../types/container/multirange.ts'
 import { type Bound, SqlRange } from '../../types/container/range.ts'
 import { SqlRecord } from '../../types/container/record.ts'
-import { plainContext, type Value } from '../../types/type.ts'
+import type { Value } from '../../types/type.ts'
 import type { DdlContext } from '../context.ts'
 
 /** The types that a user's type is made of. */
@@ -74,7 +76,7 @@ export function converting(session: DdlContext, held: number, change: (value: Va
 
 /** The same for a value as the catalog keeps it. */
 export function convertedText(session: DdlContext, convert: Conversion, oid: number, text: string): string {
-  const [type, plain] = [session.types.types.type(oid), plainContext(session.types)]
+  const [type, plain] = [session.types.types.type(oid), storedContext(session.types)]
   return type.format(convert(oid, type.parse(text, -1, plain)), plain)
 }
 

@@ -544,8 +544,11 @@ function* applyAction(
       const to = table.descriptor.columns[column - 1]
       const cast = () => x.session.casts.assigned(newKey![i] ?? null, from.type, to.type, to.typmod)
       values[column - 1] = yield* patiently(x, () => checkedInput(x, cast, cast))
-    } else if (setColumns.includes(column))
-      values[column - 1] = action === 'n' ? null : (yield* evaluate(x, [x.session.defaultOf(table, column)]))[0]
+    } else if (setColumns.includes(column)) {
+      const declaring = action === 'n' ? undefined : x.session.tables.access(x.session.catalog, declaringTable(x, ref))
+      values[column - 1] =
+        declaring === undefined ? null : (yield* evaluate(x, [x.session.defaultOf(declaring, column)]))[0]
+    }
   }
   if (triggers !== undefined) values = yield* triggers.row(x, 'before', 'update', before, values, setColumns)
   if (values === undefined) return

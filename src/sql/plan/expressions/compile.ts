@@ -15,6 +15,7 @@ import { spend } from '../../bind/effort.ts'
 import { exprKey, raise, rowPresence, tableOidColumn } from '../../bind/scope.ts'
 import { formatType } from '../../bind/type-name.ts'
 import { missingHint } from '../../catalog/extensions.ts'
+import { hasPart, isObjectName } from '../../catalog/stored-constants.ts'
 import type { Eval, Execution } from '../../execute/execution.ts'
 import { Journal } from '../../execute/journal.ts'
 import { readingExpressions } from '../../execute/lookahead.ts'
@@ -332,7 +333,7 @@ export function constantValue(scope: PlanScope, expr: Const): Value {
     throw error
   }
   if (isRelativeTime(type, expr.text)) scope.builder.reuse = 'never'
-  else if (type.name.startsWith('reg')) sameCatalog(scope)
+  else if (hasPart(scope.builder.context.types.types, type.oid, isObjectName)) sameCatalog(scope)
   else if (keep && type.category !== 'D' && type.category !== 'T') parsed.set(expr, { value, type })
   return value
 }

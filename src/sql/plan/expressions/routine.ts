@@ -4,6 +4,7 @@
  *
  * Not here: functions in PL/pgSQL, and those in SQL that run other commands than queries (plpgsql/procedures.ts).
  */
+
 import { DbError, END, ROW, requireOrderingThread, type Step, unreachable, WAIT, YIELD } from '../../../base/index.ts'
 import { rerunStatement, rowExclusive } from '../../../transaction/index.ts'
 import { functionRow, settlePolymorphic } from '../../bind/calls.ts'
@@ -12,6 +13,7 @@ import { type BindContext, ParameterTypes } from '../../bind/context.ts'
 import { bounded } from '../../bind/effort.ts'
 import { bindModifyNode } from '../../bind/modify.ts'
 import { bindSelectNode, convertOutputs } from '../../bind/select.ts'
+import { bodyStatement } from '../../bind/stored-statement.ts'
 import { formatType } from '../../bind/type-name.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { type FunctionDescriptor, inputsOf } from '../../catalog/descriptors.ts'
@@ -125,7 +127,9 @@ class Body {
   #plan(catalog: Catalog): void {
     const f = this.#f
     const context = bodyContext(this.#builder.context, catalog, f)
-    const queries = f.sqlBody?.statements ?? bodyOf(f).map((node) => bindStatement(context, node))
+    const queries =
+      f.sqlBody?.statements.map((query) => bodyStatement(context, query)) ??
+      bodyOf(f).map((node) => bindStatement(context, node))
     this.statements = queries.map((query, i) =>
       planStatement(this.#builder, f, context, query, i, i === queries.length - 1 ? this.#results : undefined),
     )

@@ -62,7 +62,7 @@ export class PlanContext implements PlanBorrower {
 
   #types(): TypeContext {
     // `Required` makes the compiler ask for each member that `TypeContext` gains.
-    const methods: Required<Omit<TypeContext, (typeof settings)[number]>> & { [owner]: PlanContext } = {
+    const methods: Required<Omit<TypeContext, (typeof settings)[number] | 'padsRows'>> & { [owner]: PlanContext } = {
       [owner]: this,
       notice: (message, fields) => this.session.types.notice!(message, fields),
       checkDomain: (domain, value) => this.session.types.checkDomain!(domain, value),

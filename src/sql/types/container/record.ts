@@ -189,13 +189,12 @@ export class CompositeType extends RecordType {
   override parse(text: string, _typmod: number, context: TypeContext): SqlRecord {
     const fields = this.fields
     const texts = readRecord(text)
-    if (texts.length < fields.length && !(fields.length === 0 && texts.length === 1))
-      throw malformed(text, 'Too few columns.')
+    if (texts.length < fields.length && !context.padsRows) throw malformed(text, 'Too few columns.')
     if (texts.length > fields.length && !(fields.length === 0 && texts[0] === null))
       throw malformed(text, 'Too many columns.')
     return this.row(
       fields.map((field, i) => {
-        const item = texts[i]
+        const item = texts[i] ?? null
         if (item !== null) return field.type.parse(item, field.typmod, context)
         if (field.type.kind === 'd') context.checkDomain?.(field.type.oid, null)
         return null

@@ -128,6 +128,8 @@ export const since = {
   lockDowngrades: 6,
   transactionIds: 6,
   latestDefinitions: 6,
+  localMigrations: 6,
+  streamMigrations: 6,
 } as const
 
 /** Returns the newest disk formats that a node writes at a cluster version. */

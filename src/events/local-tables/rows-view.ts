@@ -53,27 +53,23 @@ export function stateCells({ cells }: { readonly cells: string }): CellRow {
   return decodeCellRow(fromBase64(cells))
 }
 
-/** What the cells say, by column; null when the row is deleted. */
-export function rowOf({ life, cells }: CellRow): Record<string, unknown> | null {
-  if (!life.alive) return null
-  const row: Record<string, unknown> = Object.create(null)
+/** Returns the row by column, or null if it is deleted. Numbers are rounded as by JSON.parse. */
+export function rowOf(row: CellRow): Record<string, unknown> | null {
+  return row.life.alive ? Object.fromEntries(sourcesOf(row).flatMap((text) => Object.entries(JSON.parse(text)))) : null
+}
+
+/** Returns a JSON object for each cell. Of those that have a column, the last holds its value. */
+export function sourcesOf({ cells }: CellRow): string[] {
   // A column may have been in other registers before: when a CHECK that tied it to others was dropped.
   const registers = [...cells.values()].filter((cell) => cell.kind === 'register')
-  for (const { value } of registers.sort((a, b) => compareTimes(a.at, b.at))) {
-    Object.assign(row, JSON.parse(decoder.decode(value)))
-  }
+  const sources = registers.sort((a, b) => compareTimes(a.at, b.at)).map(({ value }) => decoder.decode(value))
   for (const [name, cell] of cells) {
-    switch (cell.kind) {
-      case 'counter': {
-        const value = counterValue(cell)
-        row[name.slice(2)] = Number.isSafeInteger(Number(value)) ? Number(value) : String(value)
-        break
-      }
-      case 'set':
-        row[name.slice(2)] = setValue(cell).map((element) => JSON.parse(element))
-    }
+    if (cell.kind === 'register') continue
+    const value = cell.kind === 'set' ? `[${setValue(cell)}]` : counterValue(cell)
+    const isText = cell.kind === 'counter' && !Number.isSafeInteger(Number(value))
+    sources.push(`{${JSON.stringify(name.slice(2))}:${isText ? `"${value}"` : value}}`)
   }
-  return { ...row }
+  return sources
 }
 
 /** An event that is not JSON concerns no row. */

@@ -6,17 +6,16 @@ import { cellToleranceMicros } from '../../events/local-tables/row-event.ts'
 import type { StoredEvent } from '../../events/store/index.ts'
 import { sleep } from '../../io/index.ts'
 import { Applier, commit, drive, qualifiedName, type Values } from '../../operations/apply/applier.ts'
-import { quoteIdentifier } from '../../sql/bind/type-name.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { WorkerContext } from '../../sql/session/contexts.ts'
 import { asOwner } from '../../sql/session/restricted.ts'
 import { releaseSavepoint } from '../../sql/session/transaction/savepoints.ts'
-import { parseJson } from '../../sql/types/json/json-parser.ts'
-import { jsonbOid } from '../../sql/types/oids.ts'
-import type { Value } from '../../sql/types/type.ts'
+import { firstUserOid, textOid } from '../../sql/types/oids.ts'
+import { plainContext } from '../../sql/types/type.ts'
 import { originOf, primaryColumns, publishedName, put, type RowTime, rowTime, stampKey } from './bridge.ts'
 import { type Change, changeOf } from './change.ts'
+import { RowJson } from './row-json.ts'
 
 const decoder = new TextDecoder()
 
@@ -26,6 +25,7 @@ export class TableChanges {
   readonly #name: string
   readonly #origin: string
   readonly #applier: Applier
+  readonly #json: RowJson
   /** What this transaction has applied, by row key. */
   readonly #applied = new Map<string, RowTime>()
 
@@ -40,6 +40,7 @@ export class TableChanges {
     this.#table = table
     this.#name = publishedName(session.catalog, table)
     this.#origin = origin
+    this.#json = new RowJson(table, session.types, undefined)
     this.#applier = new Applier(session)
   }
 
@@ -76,9 +77,9 @@ export class TableChanges {
     // Stores see to it that an event's own time is not far ahead; whoever says more is believed by nobody.
     if (change.commit > timestamp + cellToleranceMicros) return
     await this.#itsTime(change)
-    // Statements take the event's text: its numbers may have more digits than JavaScript's.
+    // Values come from the event's text: its numbers may have more digits than JavaScript's.
     const text = decoder.decode(value)
-    const keyValues = await this.#read(primaryColumns(this.#table)!, "$1 -> 'key'", text)
+    const keyValues = await this.#read(primaryColumns(this.#table)!, ['key'], text)
     const key = this.#keyOf(keyValues)
     if (key === undefined) return
     await this.#run(this.#applier.lock([key]))
@@ -88,7 +89,7 @@ export class TableChanges {
     if (change.op === 'delete') await this.#run(this.#applier.delete(this.#table, [keyValues]))
     else {
       const columns = this.#table.columns.filter((c) => !c.dropped && c.generated === undefined).map((c) => c.number)
-      const values = await this.#read(columns, "($1 -> 'row') || ($1 -> 'key')", text)
+      const values = await this.#read(columns, ['row', 'key'], text)
       await this.#run(this.#applier.upsert(this.#table, columns, [values]))
     }
     const time = { at: change.commit, origin: change.origin }
@@ -133,15 +134,27 @@ export class TableChanges {
     return out.copy()
   }
 
-  /** Converts the members of `object`, an SQL expression over the event, to the values of some columns. */
-  async #read(columns: readonly number[], object: string, event: string): Promise<Values> {
-    const table = this.#table
-    const text = (): string =>
-      `SELECT ${columns.map((number) => `r.${quoteIdentifier(table.columns[number - 1].name)}`)}
-        FROM jsonb_populate_record(NULL::${qualifiedName(this.#session.catalog, table)}, ${object}) r`
-    const [row] = await this.#run(this.#applier.query(object, text, [jsonbOid], [parseJson(event)]))
-    const values: Value[] = []
-    for (const [i, number] of columns.entries()) values[number - 1] = row[i]
+  /** Converts the members of the event's objects to the values of some columns, and checks their domains. */
+  async #read(columns: readonly number[], objects: readonly string[], event: string): Promise<Values> {
+    const { types } = this.#session
+    const values = this.#json.decodeChange(event, objects, columns)
+    const checked = columns.map((number) => this.#table.columns[number - 1]).filter(({ type }) => type >= firstUserOid)
+    if (checked.length === 0) return values
+    const plain = plainContext(types)
+    const texts = checked.map(({ number, type }) =>
+      values[number - 1] === null ? null : types.types.type(type).format(values[number - 1], plain),
+    )
+    const { catalog } = this.#session
+    const casts = (): string =>
+      `SELECT ${checked.map(({ type }, i) => `$${i + 1}::${qualifiedName(catalog, catalog.type(type)!)}`)}`
+    await this.#run(
+      this.#applier.query(
+        String(objects),
+        casts,
+        checked.map(() => textOid),
+        texts,
+      ),
+    )
     return values
   }
 

@@ -4,14 +4,16 @@
  *
  * Not here: continuous views (continuous-views.ts), CREATE TABLE itself (ddl/table/tables.ts).
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, since } from '../../base/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import { optionOf, withOption } from '../../sql/catalog/table-traits.ts'
 import { declaresKey, keyConstraint, pendingKey } from '../../sql/ddl/table/pending-key.ts'
+import type { TableDefiner } from '../../sql/ddl/table-hooks.ts'
 import { parse } from '../../sql/parse/parser.ts'
 import type { Query } from '../../sql/query.ts'
 import { int2Oid, int4Oid, int8Oid, textOid } from '../../sql/types/oids.ts'
 import type { TypeLookup } from '../../sql/types/type.ts'
-import { isLocalTable, isMerging, keyColumn, mergeKind } from './local-table.ts'
+import { isMerging, keyColumn, memberName, mergeKind } from './local-table.ts'
 
 const mergeKinds = ['lww', 'counter', 'set']
 const integers = [int2Oid, int4Oid, int8Oid]
@@ -83,9 +85,16 @@ export function checkLocalTable(table: RelationDescriptor, types: TypeLookup): v
       'a local table must have a single-column primary key',
       'Concatenate the columns into one text key, or use a ULID or UUID.',
     )
+  const invalid = table.options!.find((option) => option.startsWith('dropped.') && !/=[1-9]\d{0,8}$/.test(option))
+  if (invalid !== undefined)
+    throw new DbError('invalid_parameter_value', `invalid option ${invalid}`, {
+      hint: 'Give the number of times that a column of this name was dropped.',
+    })
   const key = keyColumn(table)
-  if (isMerging(table)) checkMerging(table, types)
-  else if (key.type !== textOid || key.typmod !== -1) {
+  if (isMerging(table)) {
+    checkMerging(table, types)
+    checkMergedColumns(table)
+  } else if (key.type !== textOid || key.typmod !== -1) {
     throw refused(
       `the key "${key.name}" of a grow-only local table must be text`,
       'Its rows are events, whose keys are ULIDs: use key text PRIMARY KEY DEFAULT ulid(), or "merge.COLUMN" options.',
@@ -101,7 +110,7 @@ function checkMerging(table: RelationDescriptor, types: TypeLookup): void {
     const wrong = (what: string, hint: string) => new DbError('invalid_parameter_value', what, { hint })
     const column = table.columns.find((c) => c.name === name && !c.dropped)
     // A dump keeps the options of dropped columns.
-    if (column === undefined && pendingKey(table) !== undefined) continue
+    if (column === undefined && (pendingKey(table) !== undefined || memberName(table, name) !== name)) continue
     if (column === undefined)
       throw wrong(`"merge.${name}": column "${name}" does not exist`, 'Name a column of the table.')
     if (column === key) throw wrong(`"merge.${name}": the primary key is immutable`, 'Omit the option.')
@@ -116,6 +125,10 @@ function checkMerging(table: RelationDescriptor, types: TypeLookup): void {
     if (kind === 'set' && type.category !== 'A')
       throw wrong(`column "${name}" of type ${type.name} cannot be a set`, 'A set column must be an array.')
   }
+}
+
+function checkMergedColumns(table: RelationDescriptor): void {
+  const key = keyColumn(table)
   const counted = table.columns.filter((c) => !c.dropped && c !== key && mergeKind(table, c) !== 'lww')
   for (const { name, type, columns } of table.constraints) {
     const column = type === 'c' ? counted.find((c) => columns.includes(c.number)) : undefined
@@ -159,15 +172,48 @@ const alterations = [
 ]
 
 /** Raises feature_not_supported. @param command an AlterTableCmd, as parsed. */
-export function checkLocalAlteration(table: RelationDescriptor, { subtype, def, name }: any): void {
+export function checkLocalAlteration(table: RelationDescriptor, { subtype, def }: any): void {
   if (def?.Constraint?.contype === 'CONSTR_PRIMARY' && pendingKey(table) !== undefined) return
-  const dropsKey = subtype === 'AT_DropColumn' && isLocalTable(table) && name === keyColumn(table).name
-  if (alterations.includes(subtype) && !dropsKey) {
-    const constraints = subtype === 'AT_AddColumn' ? checkElements([{ ColumnDef: def }]) : []
-    if (!constraints.some((c) => c.contype === 'CONSTR_CHECK' || c.contype === 'CONSTR_PRIMARY')) return
+  if (alterations.includes(subtype)) {
+    const constraints = subtype === 'AT_AddColumn' ? checkElements([def]) : []
+    if (!constraints.some((c) => c.contype === 'CONSTR_PRIMARY')) return
   }
   throw refused(
     `this form of ALTER TABLE is not supported on local table "${table.name}"`,
     'You can add and drop columns and change defaults. Otherwise, create another table and use INSERT … SELECT.',
   )
 }
+
+const recreate = 'Create another table and fill it with INSERT … SELECT.'
+
+/** Events never change, so a migration must leave the old ones readable as they are. */
+export const localMigrations = {
+  droppingColumn(session, table, { name, number }) {
+    if (number === keyColumn(table).number)
+      throw refused(`dropping the key column is not supported on local table "${table.name}"`, recreate)
+    session.database.store.versionGate.check('dropping a column of a local table', since.localMigrations)
+    return withOption(table, `dropped.${name}`, String(Number(optionOf(table, `dropped.${name}`) ?? 0) + 1)).options
+  },
+  *columnsChanged(session, table, added) {
+    if (added === undefined) return
+    if (mergeKind(table, added) !== 'lww')
+      throw refused(
+        `the name of the dropped ${mergeKind(table, added)} "${added.name}" cannot be reused`,
+        'Choose another name.',
+      )
+    const member = memberName(table, added.name)
+    if (member !== added.name)
+      session.notice(`column "${added.name}" is "${member}" in events, because a dropped column had its name`)
+  },
+  altered(_session, table, { subtype }) {
+    if (subtype === 'AT_AddColumn' && isMerging(table)) checkMergedColumns(table)
+  },
+  *convertingValues(_session, table, { kind, columns }) {
+    const isIdentity = columns.some((c) => c.number === keyColumn(table).number || mergeKind(table, c) === 'set')
+    if (kind === 'field added' && !isIdentity) return table.options
+    throw refused(
+      `this change to the type of column "${columns[0].name}" is not supported on local table "${table.name}"`,
+      recreate,
+    )
+  },
+} satisfies Partial<TableDefiner>

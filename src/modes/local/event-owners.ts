@@ -2,7 +2,7 @@
  * Ownership of event databases, which all SQL databases share. Only the owner may attach a local table or a bridge to one;
  * other roles reach its events through privileges on those tables. Ownership outlasts the tables, as the events do.
  */
-import { DbError, type Step } from '../../base/index.ts'
+import { DbError, type Step, since } from '../../base/index.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { roleName } from '../../sql/catalog/privileges.ts'
@@ -37,11 +37,14 @@ function ownerOf(session: DdlContext, name: string): number | undefined {
   return (session.catalog.eventDatabaseNamed(name) ?? attachedTables(session, name).at(0))?.owner
 }
 
-function setOwner(session: DdlContext, name: string, owner: number): void {
+/** @param table a local table also makes the event database its SQL database's */
+function setOwner(session: DdlContext, name: string, owner: number, table?: RelationDescriptor): void {
   const before = session.catalog.eventDatabaseNamed(name)
-  if (before?.owner === owner) return
+  const claims = isLocalTable(table) && session.database.store.versionGate.allows(since.localMigrations)
+  const sqlDatabase = claims ? session.databaseOid : before?.sqlDatabase
+  if (before?.owner === owner && before.sqlDatabase === sqlDatabase) return
   const oid = before?.oid ?? session.newOid()
-  session.change('eventDatabase', oid, { kind: 'eventDatabase', oid, name, owner })
+  session.change('eventDatabase', oid, { kind: 'eventDatabase', oid, name, owner, sqlDatabase })
 }
 
 /** Throws insufficient_privilege unless the session may attach the table. A new event database gets the table's owner. */
@@ -59,13 +62,13 @@ export function* claimEventDatabase(
       detail: `Its owner is role "${roleName(session.catalog, owner)}". All SQL databases share the event databases.`,
       hint: 'Choose another name, or have the owner create the table and grant you privileges on it.',
     })
-  setOwner(session, name, owner)
+  setOwner(session, name, owner, table)
 }
 
 /** Records implied owners, before the table that implies them is dropped or changed. */
 export function recordEventOwners(session: DdlContext, table: RelationDescriptor): void {
   for (const name of eventDatabasesOf(session.catalog, table))
-    setOwner(session, name, ownerOf(session, name) ?? superuser)
+    setOwner(session, name, ownerOf(session, name) ?? superuser, table)
 }
 
 /** After ALTER TABLE … OWNER TO: the event database that the table writes follows, once all its tables have that owner. */

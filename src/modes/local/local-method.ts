@@ -10,7 +10,13 @@ import { findParticipant } from '../../sql/execute/participant.ts'
 import { registerTableMethod, type TableMethod } from '../../sql/methods/table-method.ts'
 import { checkRights } from '../../sql/plan/query-privileges.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
-import { checkLocalAlteration, checkLocalChange, checkLocalTable, localElements } from './definition.ts'
+import {
+  checkLocalAlteration,
+  checkLocalChange,
+  checkLocalTable,
+  localElements,
+  localMigrations,
+} from './definition.ts'
 import { eventHooks } from './event-hooks.ts'
 import { claimEventDatabase } from './event-owners.ts'
 import { localPaths } from './local-path.ts'
@@ -21,6 +27,7 @@ import { isContinuousView, isMerging, storeName } from './local-table.ts'
 import { withMissingValues } from './pending-key.ts'
 import { continuousRestore, localRestore } from './restore.ts'
 import { restoresDefaultKey, settlePendingKey, suspendKey } from './restored-key.ts'
+import { withStore } from './store-choice.ts'
 
 const eventBacked = {
   description: 'is replicated locally',
@@ -61,6 +68,7 @@ const eventBacked = {
 
 const localMethod: TableMethod = {
   ...eventBacked,
+  ...localMigrations,
   name: 'local',
   capabilities: new Set(['insert', 'update', 'delete', 'primaryKey', 'alter', 'offline']),
   owns: (relation) => replicationOf(relation) === 'local',
@@ -74,14 +82,14 @@ const localMethod: TableMethod = {
       { ...options, indexes: [], unordered: [], exclusions: [] },
       storeName(catalog, options.access.descriptor),
     ),
-  acceptsOption: (name) => /^(primary_key$|merge\.|missing\.)/.test(name),
+  acceptsOption: (name) => /^(primary_key$|event_database$|dropped\.|merge\.|missing\.)/.test(name),
   draft(session, { elements, options: written, temporary }) {
     const restoresKey = pendingKey({ options: written }) === undefined && restoresDefaultKey(session, elements)
     const options = restoresKey ? [...written, 'primary_key=key'] : written
     return { elements: localElements(elements, temporary, pendingKey({ options })), options, temporary }
   },
   *define(session, table) {
-    return withMissingValues(table, session.types)
+    return withStore(session, withMissingValues(table, session.types))
   },
   /** The event database stays even if the transaction aborts: it may be older than the table. */
   *created(session, table) {

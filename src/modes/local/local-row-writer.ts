@@ -19,11 +19,10 @@ import {
   type WriterOptions,
   type Writing,
 } from '../../sql/execute/modify/row-writer.ts'
-import { jsonForm } from '../../sql/functions/json/json-output.ts'
 import type { SqlArray } from '../../sql/types/container/array.ts'
 import { plainContext, type Type, type Value } from '../../sql/types/type.ts'
 import { requireLocal } from './local-session.ts'
-import { isMerging, keyColumn, mergeKind, registerGroups } from './local-table.ts'
+import { isMerging, keyColumn, memberName, mergeKind, registerGroups } from './local-table.ts'
 import { RowJson } from './row-json.ts'
 import { eventsByKey, mergedByKey } from './row-source.ts'
 
@@ -57,13 +56,13 @@ export class LocalRowWriter extends RowWriter {
     this.#groups = groups.map((columns) => ({
       cell: cellName(
         'register',
-        columns.map((c) => c.name),
+        columns.map((c) => memberName(table, c.name)),
       ),
       columns,
     }))
     this.#counted = table.columns.flatMap((column) => {
       const kind = column.dropped || column === this.#key || !this.#merging ? 'lww' : mergeKind(table, column)
-      return kind === 'lww' ? [] : [{ cell: cellName(kind, [column.name]), column, kind }]
+      return kind === 'lww' ? [] : [{ cell: cellName(kind, [memberName(table, column.name)]), column, kind }]
     })
   }
 
@@ -256,8 +255,8 @@ export class LocalRowWriter extends RowWriter {
 
   #elements(x: Execution, column: Column, value: SqlArray | null): Set<string> {
     if (value === null) return new Set()
-    const form = jsonForm(value.elementOid, plainContext(x.types))
-    return new Set(value.items.map((item) => (item === null ? this.#nullElement(column) : form.text(item))))
+    if (value.items.includes(null)) this.#nullElement(column)
+    return new Set(this.#rows(x).elements(column, value))
   }
 
   #nullElement(column: Column): never {

@@ -8,6 +8,7 @@ import { Appliers } from './appliers.ts'
 import { ContinuousViews } from './continuous-views.ts'
 import { LocalSession } from './local-session.ts'
 import { LocalTables } from './local-tables.ts'
+import { sharedStores } from './store-choice.ts'
 
 export class LocalService implements DatabaseService {
   readonly tables: LocalTables
@@ -29,6 +30,10 @@ export class LocalService implements DatabaseService {
   }
 
   start(): void {
+    const database = this.#database
+    database.io.problems.watch(() => sharedStores(database))
+    for (const [, subject, cause] of sharedStores(database))
+      database.io.log.warn('event-database-shared', { subject, reason: (cause as Error).message })
     this.tables.start()
     this.views.start()
     this.#appliers.start()

@@ -5,7 +5,7 @@ import { optionOf } from '../../sql/catalog/table-traits.ts'
 import { keyNames, withKeyOption } from '../../sql/ddl/table/pending-key.ts'
 import { plainContext, type TypeContext } from '../../sql/types/type.ts'
 import { isBridged } from './bridge.ts'
-import { isLocalTable } from './local-table.ts'
+import { isLocalTable, storeOption } from './local-table.ts'
 
 /** Returns the value of pg_class.reloptions. */
 export function dumpedOptions(table: RelationDescriptor): readonly string[] | undefined {
@@ -13,8 +13,9 @@ export function dumpedOptions(table: RelationDescriptor): readonly string[] | un
   const missing = table.columns
     .filter((c) => !c.dropped && c.missing !== undefined)
     .map((c) => `missing.${c.name}=${c.missing}`)
+  const store = table.eventView === undefined ? [] : [`${storeOption}=${table.eventView}`]
   // A restore recognises the default key by its name.
-  return [...(keyNames(table) === 'key' ? table : withPendingKey(table)).options!, ...missing]
+  return [...(keyNames(table) === 'key' ? table : withPendingKey(table)).options!, ...missing, ...store]
 }
 
 /** Moves the dumped `missing.COLUMN` options into the columns. Events older than a column read as that value. */

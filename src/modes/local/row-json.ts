@@ -1,119 +1,206 @@
 /**
- * Rows of a table as the JSON objects that its events hold, by column name.
+ * Rows of a table as the JSON objects that its events hold (docs/formats/local-tables.md).
  *
- * NULL is written by leaving the column out, or as null where older rows have something else there. What is read and does
- * not fit its column is NULL: events come from anywhere, and none must make a table unreadable.
- *
- * Not here: JSON of single values in general (functions/json/json-output.ts, json-record.ts).
+ * A column is its `to_json` form. Where that would read back as another value, a second member holds the exact one.
+ * An invalid value reads as NULL: events come from anywhere, and none may make a table unreadable.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, since } from '../../base/index.ts'
+import { sourcesOf, stateCells } from '../../events/local-tables/rows-view.ts'
 import type { Column, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { type JsonForm, jsonForm } from '../../sql/functions/json/json-output.ts'
 import { valueFromJson } from '../../sql/functions/json/json-record.ts'
+import { type JsonNode, memberOf, readJsonText, sourceOf } from '../../sql/functions/json/json-text.ts'
+import type { SqlArray } from '../../sql/types/container/array.ts'
 import { parseJson } from '../../sql/types/json/json-parser.ts'
-import { type Jsonb, JsonObject, quoteJson } from '../../sql/types/json/jsonb.ts'
+import { quoteJson } from '../../sql/types/json/jsonb.ts'
+import { hstoreOid } from '../../sql/types/oids.ts'
 import { plainContext, type Type, type TypeContext, type Value } from '../../sql/types/type.ts'
+import { fromExactJson, toExactJson, withoutDomains } from './exact-json.ts'
+import { isMerging, memberName } from './local-table.ts'
 
 interface Member {
   readonly column: Column
   readonly type: Type
   readonly form: JsonForm
   readonly name: string
+  readonly quoted: string
+  readonly exactName: string
+  /** Its JSON numbers survive JSON.parse if they are safe integers, or in any case. */
+  readonly numbers: 'integers' | 'all' | undefined
   readonly missing: Value
+}
+
+interface Source {
+  readonly text: string
+  readonly node: JsonNode
 }
 
 const decoder = new TextDecoder()
 const encoder = new TextEncoder()
 
-/** A row as it is found: its JSON text, or the object of which that would be the text. */
-export type RowText = Uint8Array | { readonly [name: string]: unknown }
+/** An event's JSON text, or an object from a view. A merged row has its cells, which hold the text of its values. */
+export type RowText = Uint8Array | { readonly row: Readonly<Record<string, unknown>>; readonly cells?: string }
 
 export class RowJson {
   readonly #members: (Member | undefined)[]
   readonly #context: TypeContext
+  /** DROP COLUMN can split a register, and the old one must not show through. */
+  readonly #writesNulls: boolean
 
-  /** @param without the column that is no member: the key. */
+  /** @param without the key, which is not a member */
   constructor(table: RelationDescriptor, types: TypeContext, without: Column | undefined) {
     this.#context = plainContext(types)
+    this.#writesNulls = isMerging(table) && table.layouts.length > 1
     this.#members = table.columns.map((column) => {
       if (column.dropped || column === without) return undefined
       const type = types.types.type(column.type)
       const missing = column.missing === undefined ? null : type.parse(column.missing, -1, this.#context)
-      return { column, type, form: jsonForm(column.type, this.#context), name: quoteJson(column.name), missing }
+      const name = memberName(table, column.name)
+      const numbers = /^int[248]$/.test(type.name) ? 'integers' : /^float[48]$/.test(type.name) ? 'all' : undefined
+      const form = jsonForm(column.type, this.#context)
+      return { column, type, form, name, quoted: quoteJson(name), exactName: `$exact:${name}`, numbers, missing }
     })
   }
 
-  /** @param values by attribute number − 1. */
+  /** @param values by attribute number − 1 */
   encode(values: readonly Value[]): Uint8Array {
-    return encoder.encode(this.text(values, this.#members))
+    return this.#encode(values, this.#members)
   }
 
-  /** The object of some columns. */
   encodeColumns(columns: readonly Column[], values: readonly Value[]): Uint8Array {
-    return encoder.encode(
-      this.text(
-        values,
-        columns.map((c) => this.#members[c.number - 1]),
-      ),
+    return this.#encode(
+      values,
+      columns.map((c) => this.#members[c.number - 1]),
     )
   }
 
-  text(values: readonly Value[], members: readonly (Member | undefined)[]): string {
+  #encode(values: readonly Value[], members: readonly (Member | undefined)[]): Uint8Array {
     const parts: string[] = []
     for (const m of members) {
       if (m === undefined) continue
       const value = values[m.column.number - 1] ?? null
-      if (value !== null) parts.push(`${m.name}:${m.form.text(value)}`)
-      else if (m.missing !== null) parts.push(`${m.name}:null`)
+      if (value === null) {
+        if (m.missing !== null || this.#writesNulls) parts.push(`${m.quoted}:null`)
+        continue
+      }
+      const text = m.form.text(value)
+      parts.push(`${m.quoted}:${text}`)
+      if (m.form.scalar || this.#readsBack(text, value, m.type)) continue
+      this.#context.requireFinalized?.(`this value of "${m.column.name}" in an event`, since.localMigrations)
+      parts.push(`${quoteJson(m.exactName)}:${JSON.stringify(toExactJson(value, m.type, this.#context))}`)
     }
-    return `{${parts.join(',')}}`
+    return encoder.encode(`{${parts.join(',')}}`)
   }
 
-  /** The values of some columns, by attribute number − 1; others are left as they are. */
+  /** Returns the JSON texts of a set's elements. Throws feature_not_supported for one that has none. */
+  elements(column: Column, { elementOid, items }: SqlArray): string[] {
+    const type = this.#context.types.type(elementOid)
+    const form = jsonForm(elementOid, this.#context)
+    return items.map((item) => {
+      if (form.scalar) return form.text(item)
+      const texts = [form.text(item), quoteJson(type.format(item, this.#context))]
+      const text = texts.find((one) => this.#readsBack(one, item, type))
+      if (text !== undefined) return text
+      throw new DbError('feature_not_supported', `this value cannot be an element of the set "${column.name}"`, {
+        hint: 'A set cannot hold a JSON null, or json with outer spaces. Use a column that merges as lww.',
+      })
+    })
+  }
+
+  #readsBack(text: string, value: Value, type: Type): boolean {
+    if (type.name === 'jsonb') return text !== 'null'
+    const read = orNull(() => this.#fromJson(text, type, -1))
+    return read !== null && type.format(read, this.#context) === type.format(value, this.#context)
+  }
+
+  #fromJson(text: string, type: Type, typmod: number): Value {
+    if (withoutDomains(type).oid === hstoreOid && text.startsWith('{'))
+      return type.parse(hstoreText(JSON.parse(text)), -1, this.#context)
+    const written = type.name === 'jsonb' ? undefined : { text, node: readJsonText(text) }
+    return valueFromJson(parseJson(text), type, typmod, this.#context, written)
+  }
+
+  /** Sets the values of some columns, by attribute number − 1. */
   decode(row: RowText, columns: readonly number[], into: Value[]): void {
-    const object = row instanceof Uint8Array ? parsed(row) : row
-    let exact: Jsonb | undefined
-    const exactly = (): Jsonb => {
-      exact ??= parseJson(row instanceof Uint8Array ? decoder.decode(row) : JSON.stringify(row))
-      return exact
-    }
+    const object = row instanceof Uint8Array ? parsed(row) : row.row
+    let sources: readonly Source[] | undefined
     for (const number of columns) {
       const m = this.#members[number - 1]
       if (m === undefined) continue
-      const { name } = m.column
-      const value = object !== undefined && Object.hasOwn(object, name) ? object[name] : undefined
-      into[number - 1] = value === undefined ? m.missing : value === null ? null : this.#value(value, m, exactly)
+      const value = Object.hasOwn(object, m.name) ? object[m.name] : undefined
+      const text = plainText(value, m)
+      try {
+        if (value === undefined) into[number - 1] = m.missing
+        else if (value === null && !Object.hasOwn(object, m.exactName)) into[number - 1] = null
+        else if (text !== undefined) into[number - 1] = m.type.parse(text, m.column.typmod, this.#context)
+        else into[number - 1] = this.#read((sources ??= textsOf(row).map(toSource)), m)
+      } catch (error) {
+        if (!(error instanceof DbError)) throw error
+        into[number - 1] = null
+      }
     }
   }
 
-  #value(value: unknown, { type, column }: Member, exactly: () => Jsonb): Value {
-    try {
-      const text = plainText(value, type)
-      if (text !== undefined) return type.parse(text, column.typmod, this.#context)
-      const object = exactly()
-      if (!(object instanceof JsonObject)) return null
-      const at = object.indexOf(column.name)
-      return at < 0 ? null : valueFromJson(object.values[at], type, column.typmod, this.#context)
-    } catch (error) {
-      if (error instanceof DbError) return null
-      throw error
-    }
+  /** Reads the named objects of a bridge's event, of which the last takes precedence. Throws for an invalid value. */
+  decodeChange(event: string, objects: readonly string[], columns: readonly number[]): Value[] {
+    const root = readJsonText(event)
+    const sources = objects.map((name) => ({ text: event, node: memberOf(root, name)! }))
+    const values: Value[] = []
+    for (const number of columns) values[number - 1] = this.#read(sources, this.#members[number - 1]!)
+    return values
+  }
+
+  #read(sources: readonly Source[], { name, exactName, type, column }: Member): Value {
+    const source = sources.findLast(({ node }) => memberOf(node, name) !== undefined)
+    if (source === undefined) return null
+    const exact = memberOf(source.node, exactName)
+    const text = sourceOf(source.text, exact ?? memberOf(source.node, name)!)
+    return exact === undefined
+      ? this.#fromJson(text, type, column.typmod)
+      : fromExactJson(JSON.parse(text), type, column.typmod, this.#context)
   }
 }
 
-/** The text that the type reads, where that is plain to see; numbers that JavaScript cannot hold are not. */
-function plainText(value: unknown, type: Type): string | undefined {
-  if (type.kind !== 'b' || type.category === 'A' || type.name === 'json' || type.name === 'jsonb') return undefined
+const toSource = (text: string): Source => ({ text, node: readJsonText(text) })
+
+function textsOf(row: RowText): string[] {
+  if (row instanceof Uint8Array) return [decoder.decode(row)]
+  return row.cells === undefined ? [JSON.stringify(row.row)] : sourcesOf(stateCells({ cells: row.cells }))
+}
+
+/** Returns the type's input text, unless JSON.parse may have changed the value. */
+function plainText(value: unknown, { form, numbers }: Member): string | undefined {
+  if (!form.scalar) return undefined
   if (typeof value === 'string') return value
-  if (typeof value === 'boolean' || Number.isSafeInteger(value)) return String(value)
-  return typeof value === 'number' && (type.name === 'float8' || type.name === 'float4') ? String(value) : undefined
+  // A view stores −0 as 0.
+  const isExact = numbers === 'all' ? typeof value === 'number' && value !== 0 : numbers && Number.isSafeInteger(value)
+  return isExact || typeof value === 'boolean' ? String(value) : undefined
 }
 
-function parsed(bytes: Uint8Array): Record<string, unknown> | undefined {
+function hstoreText(object: Readonly<Record<string, unknown>>): string {
+  const quoted = (value: unknown): string =>
+    value === null
+      ? 'NULL'
+      : `"${(typeof value === 'string' ? value : JSON.stringify(value)).replace(/["\\]/g, '\\$&')}"`
+  return Object.entries(object)
+    .map((pair) => pair.map(quoted).join('=>'))
+    .join()
+}
+
+function orNull(read: () => Value): Value {
+  try {
+    return read()
+  } catch (error) {
+    if (error instanceof DbError) return null
+    throw error
+  }
+}
+
+function parsed(bytes: Uint8Array): Readonly<Record<string, unknown>> {
   try {
     const value: unknown = JSON.parse(decoder.decode(bytes))
-    return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : undefined
+    return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {}
   } catch {
-    return undefined
+    return {}
   }
 }

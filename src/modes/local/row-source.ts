@@ -53,7 +53,7 @@ function rowsOf(events: readonly (StoredEvent | undefined)[], upTo: number): Fou
 
 /** Groups of a continuous view. */
 export function groupPages({ views }: OpenTable, view: string, bound: number | undefined): RowPages {
-  return entryPages(views, view, bound, (key, value) => [{ key, row: value as Record<string, unknown> }])
+  return entryPages(views, view, bound, (key, value) => [{ key, row: { row: value as Record<string, unknown> } }])
 }
 
 /** Rows of a merging table, those that live. */
@@ -87,7 +87,7 @@ export function mergedByKey({ views }: OpenTable, keys: readonly string[], bound
 
 function living(key: string, answer: unknown): FoundRow[] {
   const row = (answer as RowAnswer | undefined)?.row
-  return row === null || row === undefined ? [] : [{ key, row }]
+  return row === null || row === undefined ? [] : [{ key, row: answer as RowText }]
 }
 
 function once(read: () => Promise<FoundRow[]>): RowPages {

@@ -59,6 +59,18 @@ export const quorumDefinition = {
     checkAlteration(table, action)
     return false
   },
+  droppingColumn(_session, table, { number }) {
+    if (!quorumTable(table).key.includes(number)) return table.options
+    throw unsupported(`dropping a key column is not supported on quorum table "${table.name}"`, recreate)
+  },
+  *convertingValues(_session, table, { kind, columns }) {
+    const key = columns.find(({ number }) => quorumTable(table).key.includes(number))
+    if (key === undefined || kind === 'field renamed') return table.options
+    throw unsupported(
+      `changing the type of key column "${key.name}" is not supported on quorum table "${table.name}"`,
+      recreate,
+    )
+  },
   /** A node that missed the TRUNCATE would go on acknowledging writes to the discarded rows. */
   truncating(session, table) {
     const { peers, replica } = quorumSession(session).quorum.node
@@ -148,7 +160,7 @@ function checkIndex(table: RelationDescriptor, { unique, method, predicate, colu
   )
 }
 
-function checkAlteration(table: RelationDescriptor, { subtype, name, def }: AlterTableCmd): void {
+function checkAlteration(table: RelationDescriptor, { subtype, def }: AlterTableCmd): void {
   const refuse = (what: string, hint: string): DbError =>
     unsupported(`${what} is not supported on quorum table "${table.name}"`, hint)
   if (!alterations.has(subtype!))
@@ -156,8 +168,6 @@ function checkAlteration(table: RelationDescriptor, { subtype, name, def }: Alte
       'this form of ALTER TABLE',
       `You can add and drop columns, and change defaults and ttl. Constraints that need coordination require a consensus table. ${recreate}`,
     )
-  if (subtype === 'AT_DropColumn' && quorumTable(table).key.some((number) => table.columns[number - 1].name === name))
-    throw refuse('dropping a key column', recreate)
   if (def !== undefined && 'ColumnDef' in def) {
     const kinds = (def.ColumnDef.constraints ?? []).map((node) =>
       'Constraint' in node ? node.Constraint.contype : undefined,

@@ -81,6 +81,13 @@ export class Publisher {
     return step === ROW ? this.#committed.found : undefined
   }
 
+  /** As `before`, with the transaction's own writes. */
+  *latest(key: Uint8Array): Writing<Found | undefined> {
+    let step: Step
+    while ((step = this.#tx.getLatest(key)) === WAIT) yield this.#wait(this.#tx)
+    return step === ROW ? this.#tx.found : undefined
+  }
+
   #wait(tx: Transaction): Step {
     this.blocker = tx.blocker
     return WAIT

@@ -90,12 +90,11 @@ export class ApplyBatch {
     if (session.catalog.relation(descriptor.oid) !== descriptor)
       throw new DbError('serialization_failure', `table "${descriptor.name}" has changed`)
     session.relyOn(descriptor.oid)
-    const { floor, dropped } = this.progress.table(name)
+    const { floor } = this.progress.table(name)
     try {
       const merger = new RowMerger(applier, streamTable(session, descriptor), {
         self: this.#host.log.id,
         floor,
-        dropped,
       })
       this.#mergers.set(name, merger)
       return merger
@@ -123,7 +122,7 @@ export class ApplyBatch {
     floor: Vector,
   ): Promise<void> {
     for (const reader = new StateReader(section.states, origin, header.columns); !reader.done; ) {
-      const flushing = this.add(merger, { state: reader.state(section.commit), floor })
+      const flushing = this.add(merger, { state: reader.state(section.commit), floor, sender: header })
       if (flushing !== undefined) await flushing
     }
   }

@@ -248,7 +248,7 @@ function differences(
     if (local?.checksum === checksum || state.siblings.length === 0) continue
     const rewrite =
       local !== undefined && (local.damaged || (sameColumns && donorWins(local, { state, checksum }, donor, self)))
-    found.push({ suffix, state, floor, rewrite })
+    found.push({ suffix, state, floor, rewrite, sender: header })
   }
   for (const { key, damaged } of own.values()) found.push({ suffix: key, state: absentRow, floor, rewrite: damaged })
   return found

@@ -1,7 +1,14 @@
 /** The `lattice_conflicts` view and `lattice_resolve_conflict()`. */
 import { DbError } from '../../base/index.ts'
 import { Applier } from '../../operations/apply/applier.ts'
-import { isConflict, peerIdText, type Row, type RowState, type Version } from '../../replication/stream/index.ts'
+import {
+  annotationColumn,
+  isConflict,
+  peerIdText,
+  type Row,
+  type RowState,
+  type Version,
+} from '../../replication/stream/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { isSecured } from '../../sql/catalog/privileges.ts'
 import { awaited, suspendFor, suspendOn } from '../../sql/execute/awaited.ts'
@@ -19,6 +26,7 @@ import { readPage, rowExclusive, type Transaction, transact } from '../../transa
 import { streamSession } from './stream-session.ts'
 import { type StreamTable, selectColumns, streamTable, streamTables, versionSpaces } from './stream-table.ts'
 import { readRow } from './table-ranges.ts'
+import { shownRow } from './version-fitting.ts'
 
 /** The view lists this many conflicting rows of each table. */
 const maxRows = 10_000
@@ -58,7 +66,12 @@ export function listConflicts(session: QueryContext): Cells[] {
             committed: version.timestamp - microsTo2000,
             deleted: version.deleted,
             winner: version === (table.visible(state) ?? state.siblings.at(-1)),
-            data: version.deleted ? null : toJson(table, version.row!),
+            data: version.deleted
+              ? null
+              : toJson(
+                  table,
+                  selectColumns(version.row!, (name) => name !== annotationColumn),
+                ),
           })
     return cells
   })
@@ -132,7 +145,10 @@ function* resolve(applier: Applier, oid: number, key: Jsonb, id: string): Writin
   if (chosen.deleted) {
     yield* applier.delete(table.descriptor, [values])
     tx.delete(rowKey)
-  } else yield* applier.upsert(table.descriptor, table.fit(chosen.row!.columns).known, [table.valuesOf(chosen.row!)])
+  } else {
+    const row = shownRow(table, chosen.row!)
+    yield* applier.upsert(table.descriptor, table.fit(row.columns).known, [table.valuesOf(row)])
+  }
   // The publisher takes this as the order to supersede all siblings.
   tx.delete(table.versionKey(versionSpaces.conflicts, rowKey))
   return true

@@ -1,8 +1,10 @@
 /** DDL for stream tables. It allows only what stays true when peers write independently. */
 import type { AlterTableCmd, Node } from '@pgsql/types'
-import { DbError } from '../../base/index.ts'
+import { DbError, since } from '../../base/index.ts'
+import { columnForm } from '../../replication/stream/index.ts'
 import type { IndexInfo, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { optionOf } from '../../sql/catalog/table-traits.ts'
+import { lockRelation } from '../../sql/ddl/context.ts'
 import { saved } from '../../sql/ddl/table/constraints.ts'
 import {
   declaresKey,
@@ -19,10 +21,12 @@ import type { TableDefiner } from '../../sql/ddl/table-hooks.ts'
 import type { DdlContext, TransactionAccess } from '../../sql/session/contexts.ts'
 import { firstUserOid } from '../../sql/types/oids.ts'
 import type { Type } from '../../sql/types/type.ts'
+import { historyOf, historyOption, withHistory } from './column-history.ts'
 import { mergeFunctionOf } from './merge-function.ts'
+import { convertVersions, fitColumns } from './migration.ts'
 import { placedTables } from './replica.ts'
 import { streamSession } from './stream-session.ts'
-import { conflictPolicy, streamTables, usesFunction } from './stream-table.ts'
+import { conflictPolicy, streamTable, streamTables, usesFunction } from './stream-table.ts'
 
 const recreate = 'Create another table and fill it with INSERT … SELECT.'
 
@@ -31,7 +35,7 @@ function unsupported(what: string, table: RelationDescriptor, hint: string): DbE
 }
 
 export const streamDefinition = {
-  acceptsOption: (name) => ['conflict', 'stream_name', 'primary_key'].includes(name),
+  acceptsOption: (name) => ['conflict', 'stream_name', 'primary_key', historyOption].includes(name),
   draft(_session, draft) {
     const key = pendingKey(draft)
     const hasLike = draft.elements.some((element) => 'TableLikeClause' in (element as object))
@@ -61,7 +65,41 @@ export const streamDefinition = {
     if (settleKey(session, table, action)) return streamSession(session).restored.add(table.oid) !== undefined
     if (dropsKeyInRestore(session, table, action)) return saved(session, withKeyOption(table)) !== undefined
     checkAlteration(session, table, action)
+    streamSession(session).altered.add(table.oid)
     return false
+  },
+  altered(session, table, { subtype, name, def }) {
+    const setsDefault = /^AT_(AddIdentity|SetIdentity|ColumnDefault)$/.test(subtype!) && def !== undefined
+    // A dump of a table that an earlier release accepted must restore.
+    if (setsDefault && name === keyNames(table) && pendingKey(table) === undefined) checkCounter(session, table)
+  },
+  droppingColumn(session, table, { name }) {
+    const form = columnForm(streamTable(session, table).header, name)
+    if (form === undefined) return table.options
+    session.database.store.versionGate.check('dropping a column of a stream table', since.streamMigrations)
+    return withHistory(table, [[name, 'dropped', form]]).options
+  },
+  columnsChanged(session, { oid }, added) {
+    streamSession(session).altered.add(oid)
+    return fitColumns(session, oid, added && [added.name, 'added'])
+  },
+  *convertingValues(session, table, change) {
+    if (change.kind !== 'label renamed') yield* lockRelation(session, table.oid)
+    if (change.kind === 'field renamed') return table.options
+    session.database.store.versionGate.check('converting the values of a stream table', since.streamMigrations)
+    streamSession(session).altered.add(table.oid)
+    if (change.kind === 'field dropped' && session.block.outlastsCommand)
+      throw unsupported(
+        "dropping an attribute of a column's type inside a transaction block",
+        table,
+        'Run the command alone.',
+      )
+    return yield* convertVersions(session, table, change)
+  },
+  rewriting(session, { oid }) {
+    const { altered, converted } = streamSession(session)
+    altered.add(oid)
+    if (!session.block.outlastsCommand) converted.add(oid)
   },
   checkChange(before, after) {
     if (keyNames(before) !== '' && keyNames(after) !== keyNames(before))
@@ -133,9 +171,14 @@ function checkKey(session: DdlContext, table: RelationDescriptor): void {
         'Use a built-in type, such as text, or a domain over one.',
       )
   }
+  checkCounter(session, table)
+}
+
+function checkCounter(session: DdlContext, table: RelationDescriptor): void {
+  const { columns } = table.constraints.find(({ type }) => type === 'p')!
   const counts = ({ sequence }: RelationDescriptor): boolean =>
     sequence?.ownedTable === table.oid &&
-    sequence.ownedColumn === key.columns[0] &&
+    sequence.ownedColumn === columns[0] &&
     Math.abs(Number(sequence.increment)) === 1
   if (columns.length === 1 && [...session.catalog.relations()].some(counts))
     throw unsupported(
@@ -147,12 +190,15 @@ function checkKey(session: DdlContext, table: RelationDescriptor): void {
 
 /** A dump may create the function after the table. */
 function checkPolicy(session: DdlContext, table: RelationDescriptor): void {
+  if (historyOf(table).length > 0)
+    session.database.store.versionGate.check(`the option ${historyOption}`, since.streamMigrations)
   if (usesFunction(conflictPolicy(table)) && !isRestoring(session)) mergeFunctionOf(session.catalog, table)
 }
 
 function checkAlteration(session: DdlContext, table: RelationDescriptor, { subtype, name, def }: AlterTableCmd): void {
   if (subtype === 'AT_ForceRowSecurity')
     throw unsupported('FORCE ROW LEVEL SECURITY', table, "Other peers' rows are applied as the table's owner.")
+  if (subtype === 'AT_SetUnLogged') throw unsupported('UNLOGGED', table, 'Use a consensus table.')
   const retypes = subtype === 'AT_AlterColumnType'
   if (retypes && keyNames(table).split(',').includes(name!))
     throw unsupported('changing the type of a key column', table, recreate)

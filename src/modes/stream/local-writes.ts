@@ -4,8 +4,13 @@ import type { ByteWriter } from '../../encoding/index.ts'
 import {
   absentRow,
   afterWrite,
+  type Cells,
+  cellsOf,
+  editCells,
+  isProvisional,
   type Row,
   type RowState,
+  rowOfCells,
   StateReader,
   type Version,
   writeState,
@@ -17,7 +22,8 @@ import type { Value } from '../../sql/types/type.ts'
 import type { Found } from '../../storage/index.ts'
 import { putOutboxEntry, type Transaction } from '../../transaction/index.ts'
 import type { ChangeSink, Publisher } from '../replicate/publisher.ts'
-import { type StreamTable, selectColumns, versionSpaces, withColumns } from './stream-table.ts'
+import { type StreamTable, versionSpaces } from './stream-table.ts'
+import { carriedPart, completedState, shownRow } from './version-fitting.ts'
 
 const maxRowBytes = 16 * 1024 * 1024
 const noVersions: readonly Version[] = []
@@ -25,6 +31,18 @@ const noVersions: readonly Version[] = []
 /** Decodes a stored state. `self` is this peer's id, or 0 where it does not matter. */
 export function foundState({ slab, valueStart, valueEnd, timestamp }: Found, self: number): RowState {
   return new StateReader(slab.bytes.subarray(valueStart, valueEnd), self).state(timestamp)
+}
+
+/** Describes a transaction that alters or backfills a table. */
+export interface Migration {
+  readonly altered: boolean
+  /** The storage of the committed rows. */
+  readonly storage: number
+  readonly added: readonly string[]
+  /** The columns of an UPDATE that fills NULLs. */
+  readonly backfilled: readonly string[]
+  /** False if some peer needs backfills as ordinary writes. */
+  readonly amends: boolean
 }
 
 export class LocalWrites implements ChangeSink {
@@ -35,9 +53,18 @@ export class LocalWrites implements ChangeSink {
   readonly #node: number
   readonly #restored: boolean
   readonly #entry: ByteWriter
+  readonly #migration: Migration | undefined
 
   /** @param entry a buffer that nobody else uses until `flush` */
-  constructor(table: StreamTable, tx: Transaction, node: number, entry: ByteWriter, restored: boolean) {
+  constructor(
+    table: StreamTable,
+    tx: Transaction,
+    node: number,
+    entry: ByteWriter,
+    restored: boolean,
+    migration?: Migration,
+  ) {
+    this.#migration = migration
     this.access = table.access
     this.#table = table
     this.#tx = tx
@@ -54,45 +81,93 @@ export class LocalWrites implements ChangeSink {
   *change(key: Uint8Array, after: Value[] | undefined, publisher: Publisher): Writing {
     const table = this.#table
     const stateKey = this.companionKey(key)
+    const migration = this.#migration
     // The applier has written it, with another peer's version.
-    if (this.#tx.overlay.find(stateKey) >= 0) return
-    const stored = yield* publisher.before(stateKey)
+    if (!migration?.altered && this.#tx.overlay.find(stateKey) >= 0) return
+    const stored = yield* migration?.altered ? publisher.latest(stateKey) : publisher.before(stateKey)
     const state = stored === undefined ? absentRow : foundState(stored, 0)
     const visible = table.visible(state)
-    const resolves =
-      state.siblings.length > 1 && this.#tx.overlay.find(table.versionKey(versionSpaces.conflicts, key)) >= 0
-    const found = after === undefined || visible?.row !== undefined ? yield* publisher.before(key) : undefined
+    const marker = state.siblings.length > 1 ? table.versionKey(versionSpaces.conflicts, key) : undefined
+    const resolves = marker !== undefined && this.#tx.overlay.find(marker) >= 0 && !(yield* publisher.latest(marker))
+    const byCell = visible !== undefined && (migration !== undefined || visible.row !== undefined)
+    const found = after === undefined || byCell ? yield* publisher.before(this.#committedKey(key)) : undefined
     const before = found && this.access.readRow(found)
     if (after === undefined) {
-      const values = before ?? (resolves ? table.valuesOf(state.siblings[0].row!) : undefined)
-      if (values !== undefined) this.#write(key, state, noVersions, true, table.keyRowOf(values))
+      const last = resolves ? table.valuesOf(shownRow(table, state.siblings[0].row!)) : undefined
+      if (before ?? last) this.#write(key, state, noVersions, true, table.keyRowOf((before ?? last)!))
       return
     }
     const row = table.rowOf(after)
-    const extra = visible?.row && this.#carried(state, visible.row, before, row)
     const keeps = table.header.conflict === 'keep_both' && visible !== undefined && !resolves
-    this.#write(key, state, keeps ? state.siblings.filter((v) => v !== visible) : noVersions, false, row, extra)
+    const kept = keeps ? state.siblings.filter((v) => v !== visible) : noVersions
+    if (!byCell || before === undefined) return this.#write(key, state, kept, false, row)
+    const old = table.rowOf(before)
+    const cells = cellsOf(visible.row)
+    const isMerged = table.mergesRows && state.siblings.length > 1
+    // DDL of this transaction may have copied a carried cell into the row.
+    const isCopied = (name: string, i: number): boolean =>
+      migration?.altered === true &&
+      (!isMerged || migration.added.includes(name)) &&
+      cells.get(name)?.form === undefined &&
+      cells.get(name)?.text === row.texts[i]
+    const changed = row.columns.filter((name, i) => row.texts[i] !== old.texts[i] && !isCopied(name, i))
+    const isFill = (name: string): boolean =>
+      migration!.added.includes(name) ||
+      (migration!.backfilled.includes(name) && old.texts[row.columns.indexOf(name)] === null)
+    if (migration !== undefined && !resolves && changed.every(isFill) && (migration.amends || changed.length === 0))
+      return this.#amend(key, state, row, changed)
+    this.#write(key, state, kept, false, this.#updated(visible, cells, row, changed))
   }
 
-  /**
-   * Returns the stored columns that an update keeps: those that this peer lacks, and those that it has just added and not
-   * yet filled, unless the update sets them.
-   */
-  #carried(state: RowState, stored: Row, before: Value[] | undefined, row: Row): Row | undefined {
-    if (state.siblings.length > 1 || before === undefined) return this.#table.unknownPart(stored)
-    const { texts } = this.#table.rowOf(before)
-    const kept = selectColumns(
-      stored,
-      (name) => texts[row.columns.indexOf(name)] === row.texts[row.columns.indexOf(name)],
-    )
-    return kept.columns.length > 0 ? kept : undefined
+  #committedKey(key: Uint8Array): Uint8Array {
+    if (this.#migration === undefined) return key
+    const moved = Buffer.from(key)
+    moved.writeUInt32BE(this.#migration.storage)
+    return moved
   }
 
-  #write(key: Uint8Array, before: RowState, kept: readonly Version[], deleted: boolean, row: Row, extra?: Row): void {
+  /** Returns the row of an update's version. It keeps the carried cells, and provisional ones stay so, unless it changes them. */
+  #updated(previous: Version, cells: Cells, row: Row, changed: readonly string[]): Row {
+    for (const [name, cell] of cells)
+      if (cell.source === 'filled' && cell.form !== undefined)
+        cells.set(name, { ...cell, source: 'stale', since: previous.timestamp + 1 })
+    for (const [i, name] of row.columns.entries()) {
+      const cell = cells.get(name)
+      const isChanged = changed.includes(name)
+      // A write to a column that peers have dropped must not replace the value of its successor.
+      if (cell?.form !== undefined && (!isChanged || (cell.drops ?? 0) > this.#table.dropsOf(name))) continue
+      cells.set(name, { ...(isProvisional(cell) && !isChanged ? cell : undefined), text: row.texts[i] })
+    }
+    return rowOfCells(cells)
+  }
+
+  /** Publishes a backfill as part of the version that it completes, so that any write of the row supersedes it. */
+  #amend(key: Uint8Array, state: RowState, row: Row, changed: readonly string[]): void {
+    const table = this.#table
+    const { added, amends } = this.#migration!
+    const visible = table.visible(state)
+    let isAmended = false
+    const amended = editCells(state, (cells, version) => {
+      for (const [i, name] of version === visible || table.mergesRows ? row.columns.entries() : []) {
+        const cell = cells.get(name)
+        const fills = amends && (changed.includes(name) || (added.includes(name) && isProvisional(cell)))
+        if (!fills || cell?.form !== undefined) continue
+        cells.set(name, { text: row.texts[i], source: 'filled' })
+        isAmended = true
+      }
+    })
+    if (!isAmended) return
+    this.#publish(key, state, completedState(table, amended, row))
+  }
+
+  #write(key: Uint8Array, before: RowState, kept: readonly Version[], deleted: boolean, row: Row): void {
+    const write = { origin: 0, timestamp: 0, deleted, restored: this.#restored, row }
+    this.#publish(key, before, afterWrite(before, write, kept))
+  }
+
+  #publish(key: Uint8Array, before: RowState, after: RowState): void {
     const table = this.#table
     const out = this.#entry
-    const write = { origin: 0, timestamp: 0, deleted, restored: this.#restored, row: withColumns(row, extra) }
-    const after = afterWrite(before, write, kept)
     if (out.length === 0) out.block(table.headerBytes)
     const start = out.length
     writeState(out, after, 0, table.header.columns)
@@ -103,7 +178,9 @@ export class LocalWrites implements ChangeSink {
         { hint: 'Store large values elsewhere, or split them across rows.' },
       )
     // The table holds the values of a lone version.
-    const stored = deleted || kept.length > 0 ? after : { ...after, siblings: [{ ...after.siblings[0], row: extra }] }
+    const [first] = after.siblings
+    const isLone = after.siblings.length === 1 && !first.deleted
+    const stored = isLone ? { ...after, siblings: [{ ...first, row: carriedPart(table, first.row!) }] } : after
     table.putState(this.#tx, key, before, stored, 0)
     this.rows++
     if (out.length >= knobs.streamEntryBytes) this.flush()

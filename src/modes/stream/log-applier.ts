@@ -8,6 +8,7 @@ import {
   type Delivery,
   decodeMessage,
   encodeMessage,
+  entryOf,
   type LogMessage,
   parseHeader,
   positionAfter,
@@ -131,6 +132,8 @@ export class LogApplier {
         const merger = skips ? undefined : (batch.opened(name) ?? (await batch.open(name)))
         const differs = merger !== undefined && text !== merger.table.headerText
         const problem = differs ? schemaMismatch(merger.table.header, header) : failed.get(name)
+        // A checkpoint has brought these changes in the current schema.
+        if (problem !== undefined && message.timestamp <= entryOf(progress.table(name).covered, origin)) continue
         if (problem !== undefined && !progress.table(name).paused.includes(origin)) {
           this.#replica.database.io.log.warn('stream-table-paused', { table: name, reason: problem })
           progress.pause(name, [origin], problem)

@@ -50,24 +50,27 @@ export function closeHoles(replica: Replica): Promise<void> {
   })
 }
 
-/** Fills added columns from the values that peers sent earlier, forgets dropped ones, and applies a new conflict policy. */
+/** After a migration: computes the rows with carried cells or conflicts again, and removes the cells that the table now holds. */
 export async function fitVersions(replica: Replica): Promise<void> {
   for (const name of replica.tables.keys()) {
     const current = replica.table(name)
-    const { header: text, dropped } = replica.progress.table(name)
-    if (current === undefined || current.headerText === text) continue
+    const { header: text } = replica.progress.table(name)
+    if (current === undefined || current.schemaText === text) continue
     if (text !== undefined) {
-      const gone = [...dropped, ...parseHeader(text).columns].filter(
-        (column) => !current.header.columns.includes(column),
-      )
-      await replica.change(async ({ progress }) => progress.update(name, { dropped: [...new Set(gone)] }))
+      const upgrades = parseHeader(text).format === undefined
       const holdsValues = ({ value }: StoredEntry): boolean =>
         new StateReader(value, 0).state(0).siblings.some(({ deleted, row }) => !deleted && row !== undefined)
       await forEachPage(replica, name, versionSpaces.states, holdsValues, async (batch, merger, keys) => {
-        for (const key of keys) await batch.add(merger, { key, state: absentRow, floor: emptyVector, rewrite: true })
+        for (const key of keys)
+          await batch.add(merger, { key, state: absentRow, floor: emptyVector, rewrite: true, upgrades })
       })
     }
-    await replica.change(async ({ progress }) => progress.update(name, { header: current.headerText }))
+    await replica.change(async ({ progress }) => {
+      progress.update(name, { header: current.schemaText })
+      // No log carries the values that a migration gave the rows here, so the other peers pull them.
+      if (text === undefined ? current.history.length > 0 : parseHeader(text).format !== undefined)
+        progress.generation = replica.database.store.clock.next()
+    })
   }
 }
 

@@ -12,6 +12,7 @@ import {
   parseHeader,
   peerIdText,
   type Row,
+  type RowState,
   StateReader,
   sameVersion,
   schemaMismatch,
@@ -21,6 +22,7 @@ import type { PeerStatus, StreamStatus, TableStatus } from '../../sql/ports/stre
 import { hasChanges, positionOf, type RowRequest, type RowResponse, type SyncRequest } from './peer-requests.ts'
 import type { Replicator } from './replicator.ts'
 import { readRow } from './table-ranges.ts'
+import { receivedState, shownRow } from './version-fitting.ts'
 
 export interface BarrierRequest {
   readonly level: Consistency
@@ -36,6 +38,7 @@ export type PeerRow =
 
 export const operations = {
   status,
+  peersAmend,
   position,
   waitFor,
   readBarrier,
@@ -82,6 +85,11 @@ export function status(replicator: Replicator): StreamStatus {
     tables,
     logBytes: log.bytes,
   }
+}
+
+/** False if a peer is known to run a release that would ignore a backfill. */
+function peersAmend({ registry }: Replicator): boolean {
+  return registry.peers.every(({ heartbeat }) => heartbeat === undefined || heartbeat.amends === true)
 }
 
 function position({ replica }: Replicator): Promise<Vector> {
@@ -218,12 +226,15 @@ async function readFromPeers(
     for (const { id, response } of responses) {
       const header = response?.body && parseHeader(response.body.header)
       if (!header || schemaMismatch(table.header, header) !== undefined) continue
-      state = mergeStates(
-        state,
-        seen,
-        new StateReader(response.payload!, id, header.columns).state(0),
-        response.body!.floor,
-      )
+      const sent = new StateReader(response.payload!, id, header.columns).state(0)
+      let received: RowState
+      try {
+        received = receivedState(table, sent, header)
+      } catch (error) {
+        if (error instanceof DbError) continue
+        throw error
+      }
+      state = mergeStates(state, seen, received, response.body!.floor)
       seen = join(seen, response.body!.floor)
     }
     const visible = table.visible(state)
@@ -231,7 +242,7 @@ async function readFromPeers(
     if (visible === undefined) return { outcome: 'absent' }
     if (unchanged && found) return { outcome: 'local' }
     const shown = table.mergesRows ? state.siblings.filter(({ deleted }) => !deleted) : [visible]
-    return { outcome: 'remote', rows: shown.map(({ row }) => row!) }
+    return { outcome: 'remote', rows: shown.map(({ row }) => shownRow(table, row!)) }
   })
   return responses.length === 0 || merged === undefined ? { outcome: 'local' } : merged
 }

@@ -150,7 +150,11 @@ export class Recovery {
   /** Makes one attempt for each table that misses changes. */
   async syncTables(): Promise<void> {
     for (const [name, { descriptor }] of this.#replica.tables) {
-      if (this.#holes(name).length + this.#unpulled(name).length === 0 || this.#aside.has(name)) continue
+      const isComplete = this.#holes(name).length + this.#unpulled(name).length === 0
+      // The peer whose checkpoint did not fit may have gone.
+      if (isComplete && this.#replica.progress.table(name).problem !== undefined)
+        await this.#replica.change(async ({ progress }) => progress.cover(name, []))
+      if (isComplete || this.#aside.has(name)) continue
       const last = this.#attempts.get(name)
       if (last?.descriptor === descriptor && this.#now < last.nextMicros) continue
       const attempt = last?.descriptor === descriptor ? last : { descriptor, nextMicros: 0 }

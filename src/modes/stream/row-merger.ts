@@ -5,12 +5,15 @@ import {
   absentRow,
   emptyVector,
   entryOf,
+  isAnnotated,
   join,
+  mergeCells,
   mergeStates,
   type Row,
   type RowState,
   sameState,
   sameVersion,
+  type TableHeader,
   type Vector,
   type Version,
 } from '../../replication/stream/index.ts'
@@ -22,12 +25,17 @@ import { compareKeys, type Found } from '../../storage/index.ts'
 import { keyText } from '../../transaction/index.ts'
 import { foundState } from './local-writes.ts'
 import { mergeFunctionOf, mergeRows } from './merge-function.ts'
-import { type StreamTable, selectColumns, versionSpaces, withColumns } from './stream-table.ts'
+import { type StreamTable, versionSpaces, withColumns } from './stream-table.ts'
+import { carriedPart, completedState, receivedState, shownRow, withoutAnnotations } from './version-fitting.ts'
 
 export interface Incoming {
   readonly state: RowState
   /** The sender's floor. */
   readonly floor: Vector
+  /** The sender's schema. It is needed only if the state has siblings. */
+  readonly sender?: TableHeader
+  /** Discards the stored annotations, which a release of format 1 has not maintained. */
+  readonly upgrades?: boolean
   /** The row's key. It is needed only if the state has no siblings. */
   readonly key?: Uint8Array
   /** Writes the row even if its versions stay the same, with the sender's values if they have the same version. */
@@ -40,6 +48,10 @@ const transientClasses = /^(08|40|53|55|57|58|72)/
 export const isTransient = (error: DbError): boolean => error.retryable || transientClasses.test(error.sqlstate)
 
 const isDeleted = (version: Version): boolean => version.deleted
+
+const hasAnnotations = ({ state }: Incoming): boolean => state.siblings.some(isAnnotated)
+const rowsText = ({ siblings }: RowState): string => JSON.stringify(siblings.map(({ row }) => row))
+const valuesText = (state: RowState): string => rowsText(withoutAnnotations(state))
 
 interface PendingRow {
   readonly key: Uint8Array
@@ -66,7 +78,6 @@ function byKey(pending: PendingRow[]): PendingRow[] {
 export interface MergerOptions {
   readonly self: number
   readonly floor: Vector
-  readonly dropped: readonly string[]
 }
 
 export class RowMerger {
@@ -100,7 +111,9 @@ export class RowMerger {
   }
 
   /** Queues a state. Returns false if `flush` must come first, so that triggers see each change of a row. */
-  add(incoming: Incoming): boolean {
+  add(sent: Incoming): boolean {
+    const state = receivedState(this.table, sent.state, sent.sender!)
+    const incoming = state === sent.state ? sent : { ...sent, state }
     const parsed = incoming.state.siblings.at(-1)?.row
     const values = parsed && this.table.valuesOf(parsed)
     const key = incoming.key ?? this.table.keyOf(values ?? [])
@@ -159,24 +172,30 @@ export class RowMerger {
     const { key, incoming } = pending
     const tx = this.#applier.session.transaction()
     const { self, floor } = this.#options
-    let state = stored
+    const byCell = !stored.siblings.every(table.isExact) || incoming.some(hasAnnotations)
+    const completed = byCell ? yield* this.#completed(pending, stored) : stored
+    let state = completed
     let rewrite = false
     for (const one of incoming) {
+      const { siblings } = state
       // The merge keeps the values of its first argument where both have a version.
       state = one.rewrite
         ? mergeStates(one.state, one.floor, state, emptyVector)
         : mergeStates(state, floor, one.state, one.floor)
+      if (byCell) state = mergeCells(state, [...siblings, ...one.state.siblings])
       rewrite ||= one.rewrite === true
     }
-    if (!rewrite && (sameState(state, stored) || state.siblings.length + stored.siblings.length === 0)) return
+    const amended = byCell && rowsText(state) !== rowsText(completed)
+    if (!rewrite && !amended && (sameState(state, stored) || state.siblings.length + stored.siblings.length === 0))
+      return
     const shown = table.visible(stored)
-    const lone = stored.siblings.length === 1 && state.siblings.includes(shown!)
+    const lone = stored.siblings.length === 1 && state.siblings.some((version) => sameVersion(version, shown))
     const current = lone || table.visible(state) === undefined || rewrite ? yield* this.#read(key) : undefined
     const values = current && table.access.readRow(current)
     const siblings: Version[] = []
     for (const version of state.siblings) {
-      if (lone && version === shown && values === undefined) continue
-      siblings.push(this.#fitted(version, lone && version === shown ? values : undefined))
+      if (!lone || version !== shown) siblings.push(version)
+      else if (values !== undefined) siblings.push({ ...version, row: withColumns(table.rowOf(values), version.row) })
     }
     state = { vector: state.vector, siblings }
     const visible = table.visible(state)
@@ -186,23 +205,24 @@ export class RowMerger {
       if (values === undefined || (rewrite && !sameBytes(table.keyOf(values), key))) tx.delete(key)
       else this.#deletes.push(values)
     } else if (live.length > 1) yield* this.#writeMerged(live)
-    else if (rewrite || stored.siblings.length > 1 || !sameVersion(visible, shown))
-      this.#upsert(visible.row!, pending, stored.siblings.every(isDeleted) && !rewrite)
+    else if (rewrite || byCell || stored.siblings.length > 1 || !sameVersion(visible, shown))
+      this.#upsert(shownRow(table, visible.row!), pending, stored.siblings.every(isDeleted) && !rewrite)
     // Commit validates only written rows, so the row is written whenever its state is.
     else tx.put(key, current!.slab.bytes.slice(current!.valueStart, current!.valueEnd))
-    this.changed++
+    if (!amended || !sameState(state, stored) || valuesText(state) !== valuesText(completed)) this.changed++
     if (siblings.length > Math.max(1, stored.siblings.length)) this.conflicts++
     if (siblings.length === 1 && visible !== undefined)
-      state = { vector: state.vector, siblings: [{ ...visible, row: table.unknownPart(visible.row!) }] }
+      state = { vector: state.vector, siblings: [{ ...visible, row: carriedPart(table, visible.row!) }] }
     table.putState(tx, key, stored, state, self)
   }
 
-  /** Completes a version with the table's values, and removes dropped columns from it. */
-  #fitted(version: Version, values: Values | undefined): Version {
-    const { dropped } = this.#options
-    if (values === undefined && dropped.length === 0) return version
-    const row = values === undefined ? version.row! : withColumns(this.table.rowOf(values), version.row)
-    return { ...version, row: selectColumns(row, (name) => !dropped.includes(name)) }
+  /** Returns a stored state with all its cells. A lone version is lost together with the table's row. */
+  *#completed({ key, incoming }: PendingRow, stored: RowState): Writing<RowState> {
+    const { table } = this
+    const found = yield* this.#read(key)
+    if (found === undefined && stored.siblings.length === 1 && table.visible(stored)) return { ...stored, siblings: [] }
+    const state = incoming[0].upgrades ? withoutAnnotations(stored) : stored
+    return completedState(table, state, found && table.rowOf(table.access.readRow(found)))
   }
 
   #upsert(row: Row, pending: PendingRow, absent: boolean): void {
@@ -218,7 +238,7 @@ export class RowMerger {
   *#writeMerged(versions: readonly Version[]): Writing {
     const { table } = this
     const { session } = this.#applier
-    const rows = versions.map(({ row }) => row!)
+    const rows = versions.map(({ row }) => shownRow(table, row!))
     session.block.savepoint('merge')
     try {
       yield* this.#applier.upsert(table.descriptor, table.numbers, [yield* mergeRows(this.#applier, table, rows)])

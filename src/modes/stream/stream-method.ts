@@ -1,8 +1,8 @@
 /** The table method of stream tables: ordinary tables whose changes reach independent peers through a broker. */
 import { replicationOf, type TableCapability } from '../../sql/catalog/table-traits.ts'
-import { RowWriter } from '../../sql/execute/modify/row-writer.ts'
 import { registerTableMethod, type TableMethod } from '../../sql/methods/table-method.ts'
 import { registerAdministration } from './administration.ts'
+import { streamWriter } from './backfill.ts'
 import { streamDefinition } from './definition.ts'
 import { neededPeers } from './operations.ts'
 import { streamPaths } from './peer-fallback.ts'
@@ -45,7 +45,7 @@ const streamMethod: TableMethod = {
   service: (database, { streams }) => new StreamService(database, streams),
   estimateRows: (context, table) => context.storedRows(table),
   paths: streamPaths,
-  writer: (options) => new RowWriter(options),
+  writer: (options, _catalog, query) => streamWriter(options, query),
   consistency(session, _table, use) {
     const { level, service } = streamSession(session)
     const replicas = service.peerCount

@@ -8,12 +8,13 @@ import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import { findParticipant, type Participating, type TransactionParticipant } from '../../sql/execute/participant.ts'
-import type { CallContext, Planning } from '../../sql/session/contexts.ts'
+import type { CallContext, DdlContext, Planning } from '../../sql/session/contexts.ts'
 import type { OwnedTransaction, Transaction } from '../../transaction/index.ts'
 import { Publisher, writtenTables } from '../replicate/publisher.ts'
-import { LocalWrites } from './local-writes.ts'
+import { LocalWrites, type Migration } from './local-writes.ts'
+import { keepPeerValues, repeatDeletions } from './migration.ts'
 import type { StreamService } from './stream-service.ts'
-import { streamTable, streamTables } from './stream-table.ts'
+import { type StreamTable, streamTable, streamTables } from './stream-table.ts'
 
 const cancelCheckMs = 50
 const entryCapacity = 1024
@@ -25,6 +26,12 @@ export class StreamSession implements TransactionParticipant {
   onlyMerged = false
   /** Tables whose restore from a dump this transaction completes. */
   readonly restored = new Set<number>()
+  /** Tables on which this transaction has run DDL. */
+  readonly altered = new Set<number>()
+  /** Tables that its only command has rewritten. That changes no version. */
+  readonly converted = new Set<number>()
+  /** By table: the columns of its backfills. */
+  readonly #backfills = new Map<number, Set<number>>()
   readonly #session: CallContext & Planning
   #entry: ByteWriter | undefined
   #written: readonly RelationDescriptor[] | undefined
@@ -115,6 +122,9 @@ export class StreamSession implements TransactionParticipant {
       const tables = streamTables(this.#session.catalog)
       if (tables.size === 0) return END
       this.#written = writtenTables(tables, tx)
+      // A rewrite of a table whose rows were all deleted writes nothing.
+      if (this.altered.size > 0)
+        this.#written = [...tables.values()].filter((t) => this.#written!.includes(t) || this.#isRewritten(t))
       if (this.#written.length > 0) this.#publishing = this.#publish(tx, this.#written)
     }
     const step = this.#publishing?.next().value
@@ -125,6 +135,11 @@ export class StreamSession implements TransactionParticipant {
     return WAIT
   }
 
+  #isRewritten({ oid, storage }: RelationDescriptor): boolean {
+    const { database, databaseOid } = this.#session
+    return this.altered.has(oid) && database.catalog(databaseOid).relation(oid)?.storage !== storage
+  }
+
   *#publish(tx: Transaction, tables: readonly RelationDescriptor[]): Writing {
     const session = this.#session
     const { cluster } = session.database
@@ -132,15 +147,63 @@ export class StreamSession implements TransactionParticipant {
     this.#entry ??= new ByteWriter(entryCapacity)
     this.#publisher = new Publisher(tx)
     for (const descriptor of tables) {
-      // A rewrite by ALTER COLUMN … TYPE changes no version. It runs alone in its transaction.
-      if ((committed.relation(descriptor.oid) ?? descriptor).storage !== descriptor.storage) continue
+      if (this.converted.has(descriptor.oid)) continue
       const table = streamTable(session, descriptor)
-      const sink = new LocalWrites(table, tx, cluster?.nodeId ?? 0, this.#entry, this.restored.has(descriptor.oid))
+      const before = committed.relation(descriptor.oid) ?? descriptor
+      const migrates = this.altered.has(descriptor.oid) || this.#backfills.has(descriptor.oid)
+      const migration = migrates ? yield* this.#asPublisher(this.#migration(table, before)) : undefined
+      const sink = new LocalWrites(
+        table,
+        tx,
+        cluster?.nodeId ?? 0,
+        this.#entry,
+        this.restored.has(descriptor.oid),
+        migration,
+      )
       yield* this.#publisher.publish(sink)
       sink.flush()
       if (sink.rows > 0) this.#published.push(table.header.name)
     }
     this.#closePublisher()
+  }
+
+  *#migration(table: StreamTable, before: RelationDescriptor): Writing<Migration> {
+    const session = this.#session as DdlContext
+    const { oid, storage, columns } = table.descriptor
+    const nameOf = (number: number): string => columns[number - 1].name
+    const altered = this.altered.has(oid)
+    const added = table.numbers.filter((number) => number > before.columns.length).map(nameOf)
+    const backfilled = [...(this.#backfills.get(oid) ?? [])]
+      .map(nameOf)
+      .filter((name) => altered || table.history.some(([column, change]) => column === name && change === 'added'))
+    if (storage !== before.storage) yield* repeatDeletions(session, table)
+    if (added.length > 0) yield* keepPeerValues(session, table, added)
+    const amends =
+      table.header.format !== undefined &&
+      added.length + backfilled.length > 0 &&
+      (this.service.options.broker === undefined ||
+        !this.service.inUse ||
+        (yield* awaited(session, this.cancellable(this.service.call('peersAmend', undefined)))))
+    return { altered, storage: before.storage, added, backfilled, amends }
+  }
+
+  /** Runs steps that set the session's blocker. */
+  *#asPublisher<T>(steps: Writing<T>): Writing<T> {
+    try {
+      for (;;) {
+        const { done, value } = steps.next()
+        if (done) return value
+        this.#publisher!.blocker = (this.#session as DdlContext).blocker
+        yield value
+      }
+    } finally {
+      steps.return(undefined as T)
+    }
+  }
+
+  noteBackfill(table: number, columns: readonly number[]): void {
+    if (!this.#backfills.has(table)) this.#backfills.set(table, new Set())
+    for (const column of columns) this.#backfills.get(table)!.add(column)
   }
 
   commit(): Step {
@@ -174,6 +237,9 @@ export class StreamSession implements TransactionParticipant {
 
   end(): void {
     this.#closePublisher()
+    this.#publishing?.return()
+    if (this.altered.size + this.#backfills.size > 0)
+      for (const set of [this.altered, this.converted, this.#backfills]) set.clear()
     if (this.restored.size > 0) this.restored.clear()
     if (this.#published.length > 0) this.#published = []
     if (this.#entry !== undefined && this.#entry.buffer.length > 16 * entryCapacity) this.#entry = undefined

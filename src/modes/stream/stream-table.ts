@@ -5,7 +5,7 @@
  *   version storage │ 2 │ row key    present while the row has a conflict
  *   version storage │ 3 │ row key    present while the row is a tombstone
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, since } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import {
   isConflict,
@@ -21,11 +21,15 @@ import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { optionOf } from '../../sql/catalog/table-traits.ts'
 import type { TableAccess } from '../../sql/execute/tables.ts'
-import type { CatalogAccess, Planning } from '../../sql/session/contexts.ts'
+import type { NodeAccess, Planning } from '../../sql/session/contexts.ts'
 import { isCoreOid } from '../../sql/types/oids.ts'
 import { plainContext, type TypeContext, type Value } from '../../sql/types/type.ts'
 import type { Span } from '../../storage/index.ts'
 import type { Transaction } from '../../transaction/index.ts'
+import { formOf, type HistoryEntry, historyOf, labelsOf } from './column-history.ts'
+
+/** Limit: the dropped columns that a header names. Peers that still have one keep its values when this peer updates a row. */
+const maxListedDrops = 32
 
 export const versionSpaces = { states: 1, conflicts: 2, tombstones: 3 } as const
 
@@ -48,12 +52,16 @@ export function streamTables(catalog: Catalog): ReadonlyMap<number, RelationDesc
   return tables
 }
 
+const formatOf = ({ database }: NodeAccess): number | undefined =>
+  database.store.versionGate.allows(since.streamMigrations) ? 2 : undefined
+
 const byAccess = new WeakMap<TableAccess, StreamTable>()
 
-export function streamTable(session: Planning, descriptor: RelationDescriptor): StreamTable {
+export function streamTable(session: NodeAccess & Planning, descriptor: RelationDescriptor): StreamTable {
   const access = session.tables.access(session.catalog, descriptor)
   let table = byAccess.get(access)
-  if (table === undefined) byAccess.set(access, (table = new StreamTable(session, access)))
+  if (table?.catalog !== session.catalog || table.header.format !== formatOf(session))
+    byAccess.set(access, (table = new StreamTable(session, access)))
   return table
 }
 
@@ -78,16 +86,23 @@ export class StreamTable {
   readonly context: TypeContext
   /** The attribute numbers of `header.columns`. Generated columns are not replicated. */
   readonly numbers: readonly number[]
+  /** The header names types, which can change while the descriptor stays. */
+  readonly catalog: Catalog
+  readonly history: readonly HistoryEntry[]
+  /** The header, and the rest of the schema that decides which carried cells the table can show. */
+  readonly schemaText: string
   readonly #fits = new WeakMap<readonly string[], Fit>()
 
-  constructor(session: CatalogAccess, access: TableAccess) {
+  constructor(session: NodeAccess & Planning, access: TableAccess) {
     const { descriptor } = access
     const columns = descriptor.columns.filter((column) => !column.dropped && column.generated === undefined)
     this.access = access
     this.descriptor = descriptor
     this.context = plainContext(session.types)
     this.numbers = columns.map(({ number }) => number)
-    this.header = {
+    this.catalog = session.catalog
+    this.history = historyOf(descriptor)
+    const header: TableHeader = {
       name: descriptor.streamName!,
       conflict: conflictPolicy(descriptor),
       columns: columns.map(({ name }) => name),
@@ -99,7 +114,22 @@ export class StreamTable {
       ),
       key: access.keyColumns.map((number) => descriptor.columns[number - 1].name),
     }
+    const forms = columns.flatMap(({ name, type }, i) => {
+      const form = formOf(
+        session,
+        type,
+        header.types[i],
+        this.history.filter(([column]) => column === name),
+      )
+      return form === header.types[i] ? [] : [[name, form] as const]
+    })
+    const drops = [...new Set(this.history.flatMap(([name, change]) => (change === 'dropped' ? name : [])).reverse())]
+      .filter((name, i) => i < maxListedDrops || header.columns.includes(name))
+      .map((name) => [name, this.dropsOf(name)] as const)
+    this.header = { ...header, format: formatOf(session), forms: forms[0] && forms, drops: drops[0] && drops }
     this.headerText = JSON.stringify(this.header)
+    const accepted = columns.map(({ type, notNull }) => [notNull, ...labelsOf(session.catalog, type)])
+    this.schemaText = JSON.stringify({ ...this.header, accepted })
     this.headerBytes = Buffer.from(this.headerText)
   }
 
@@ -110,6 +140,16 @@ export class StreamTable {
   visible(state: RowState): Version | undefined {
     return visibleVersion(state, this.header.conflict === 'lww')
   }
+
+  dropsOf(name: string): number {
+    return this.history.filter(([column, change]) => column === name && change === 'dropped').length
+  }
+
+  /** Whether a version has the table's columns and nothing else. */
+  readonly isExact = ({ row, deleted }: Pick<Version, 'row' | 'deleted'>): boolean =>
+    deleted ||
+    row === undefined ||
+    (row.columns.length === this.numbers.length && this.fit(row.columns).unknown.length === 0)
 
   fit(columns: readonly string[]): Fit {
     let fit = this.#fits.get(columns)

@@ -2,7 +2,16 @@
 import { hash } from 'node:crypto'
 import { ROW, successor } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
-import { absentRow, type Row, type RowState, StateReader } from '../../replication/stream/index.ts'
+import {
+  absentRow,
+  annotationColumn,
+  cellsOf,
+  isAnnotated,
+  isProvisional,
+  type Row,
+  type RowState,
+  StateReader,
+} from '../../replication/stream/index.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
 import type { Span } from '../../storage/index.ts'
 import { readPage, type StoredEntry, settle, type Transaction } from '../../transaction/index.ts'
@@ -88,14 +97,22 @@ function rangeRow(
     shown = withColumns(shown, visible.row)
     state = { vector: state.vector, siblings: [{ ...visible, row: shown }] }
   }
-  const versions = state.siblings.map(({ origin, timestamp }) => `${origin}:${timestamp}`)
+  const versions = state.siblings.map(({ origin, timestamp, row }) => `${origin}:${timestamp}${provisional(row)}`)
   const checksum = hash('sha1', `${key} ${versions} ${shown ? canonical(shown) : ''}`, 'base64').slice(0, 16)
   return { key, state, checksum, damaged: (visible === undefined) !== (shown === undefined) }
+}
+
+/** Names the cells whose final values another peer may have. */
+function provisional(row: Row | undefined): string {
+  return isAnnotated({ row })
+    ? String([...cellsOf(row)].flatMap(([name, cell]) => (isProvisional(cell) ? name : [])).sort())
+    : ''
 }
 
 /** The same text for any order of columns, with or without columns that are NULL. */
 function canonical({ columns, texts }: Row): string {
   const cells: string[] = []
-  for (let i = 0; i < columns.length; i++) if (texts[i] !== null) cells.push(`${columns[i]}\0${texts[i]}`)
+  for (let i = 0; i < columns.length; i++)
+    if (texts[i] !== null && columns[i] !== annotationColumn) cells.push(`${columns[i]}\0${texts[i]}`)
   return cells.sort().join('\0')
 }

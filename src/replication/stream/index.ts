@@ -1,3 +1,4 @@
+export * from './cells.ts'
 export * from './link.ts'
 export * from './log-message.ts'
 export * from './progress.ts'

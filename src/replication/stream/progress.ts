@@ -19,9 +19,9 @@ export interface TableProgress {
   readonly floor: Vector
   /** By peer: the `generation` that the last checkpoint from it included. */
   readonly pulled: Vector
-  /** The table header that the stored versions were last fitted to. */
+  /** The schema that the stored versions were last fitted to. */
   readonly header?: string | undefined
-  /** Columns that were dropped here. Peers may still send them. */
+  /** Unused. Releases of format 1 read it after a rollback. */
   readonly dropped: readonly string[]
   /** The origins whose changes are being skipped, and the last reason. */
   readonly paused: readonly number[]

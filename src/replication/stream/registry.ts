@@ -44,6 +44,8 @@ export interface Heartbeat {
   /** The time of its last checkpoint sync. Other peers check their tables when it changes. */
   readonly recoveredAt: Timestamp
   readonly problem?: string | undefined
+  /** It applies backfills, which amend versions that it has seen. */
+  readonly amends?: boolean
   readonly members: readonly Member[]
 }
 

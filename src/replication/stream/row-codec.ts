@@ -15,6 +15,12 @@ export interface TableHeader {
   readonly columns: readonly string[]
   readonly types: readonly string[]
   readonly key: readonly string[]
+  /** 2 if the peer maintains the annotations of cells. */
+  readonly format?: number | undefined
+  /** The columns whose form is not the name of their type. */
+  readonly forms?: readonly (readonly [column: string, form: string])[] | undefined
+  /** How often each name has been dropped: those of current columns, and the most recent others. */
+  readonly drops?: readonly (readonly [column: string, count: number])[] | undefined
 }
 
 const deletedFlag = 1
@@ -120,7 +126,13 @@ export function parseHeader(text: string): TableHeader {
   const isNames = (list: unknown): boolean => Array.isArray(list) && list.every((item) => typeof item === 'string')
   try {
     const header: TableHeader = JSON.parse(text)
-    if ([[header.name, header.conflict], header.columns, header.types, header.key].every(isNames)) return header
+    if (
+      [[header.name, header.conflict], header.columns, header.types, header.key, ...(header.forms ?? [])].every(
+        isNames,
+      ) &&
+      (header.drops ?? []).every(Array.isArray)
+    )
+      return header
   } catch {}
   throw new DbError('data_corrupted', 'invalid table header')
 }
@@ -131,9 +143,27 @@ export function schemaMismatch(own: TableHeader, other: TableHeader): string | u
     return `the primary key is (${own.key.join(', ')}) here and (${other.key.join(', ')}) at a peer`
   if (own.conflict !== other.conflict)
     return `the conflict policy is ${own.conflict} here and ${other.conflict} at a peer`
-  for (const [i, name] of own.columns.entries()) {
-    const type = other.types[other.columns.indexOf(name)] ?? own.types[i]
-    if (type !== own.types[i]) return `column "${name}" has type ${own.types[i]} here and ${type} at a peer`
+  for (const name of own.columns) {
+    const [ours, theirs] = [columnForm(own, name)!, columnForm(other, name)]
+    if (theirs !== undefined && !sameForm(ours, theirs)) return formMismatch(name, ours, theirs)
   }
   return undefined
+}
+
+/** Returns undefined if the table lacks the column. */
+export function columnForm({ forms, types, columns }: TableHeader, name: string): string | undefined {
+  return forms?.find(([column]) => column === name)?.[1] ?? types[columns.indexOf(name)]
+}
+
+/** A peer of format 1 names a composite type without its fields. */
+export function sameForm(a: string, b: string): boolean {
+  const bare = (form: string): string => form.replace(/\{.*\}$/, '')
+  return a === b || a === bare(b) || bare(a) === b
+}
+
+export function formMismatch(column: string, ours: string, theirs: string): string {
+  const remedy = / revision /.test(ours + theirs)
+    ? ': run the same migrations on both, or copy the option column_history'
+    : ''
+  return `column "${column}" has type ${ours} here and ${theirs} at a peer${remedy}`
 }

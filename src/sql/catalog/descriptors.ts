@@ -52,6 +52,8 @@ export interface DatabaseDescriptor extends Named {
 /** Records the owner; see local/event-owners.ts. */
 export interface EventDatabaseDescriptor extends Named {
   readonly kind: 'eventDatabase'
+  /** The OID of the database whose local table last had it. A table of the same name elsewhere gets another. */
+  readonly sqlDatabase?: number | undefined
 }
 
 export interface RoleDescriptor extends Named {
@@ -359,7 +361,7 @@ export interface RelationDescriptor extends Named {
   readonly view?: Query
   /** A materialized view that was made or refreshed WITH NO DATA: it cannot be read. */
   readonly unpopulated?: boolean
-  /** A continuous view's name in the event database, when the usual one is taken; or a restored local table's event database. */
+  /** A continuous view's name in the event database, when the usual one is taken; or a local table's event database, if it has another name. */
   readonly eventView?: string
   /** A stream table's name among the peers. It stays when the table's database is renamed. */
   readonly streamName?: string

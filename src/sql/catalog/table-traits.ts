@@ -139,3 +139,8 @@ export function requireCapability(
 export function optionOf(relation: Pick<RelationDescriptor, 'options'>, name: string): string | undefined {
   return relation.options?.find((o) => o.startsWith(`${name}=`))?.slice(name.length + 1)
 }
+
+export function withOption(table: RelationDescriptor, name: string, value: string): RelationDescriptor {
+  const others = table.options?.filter((option) => !option.startsWith(`${name}=`)) ?? []
+  return { ...table, options: [...others, `${name}=${value}`] }
+}

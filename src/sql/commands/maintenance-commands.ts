@@ -4,7 +4,7 @@ import type { DefElem } from '@pgsql/types'
 import { DbError, type Step } from '../../base/index.ts'
 import { waitAtMost } from '../../io/index.ts'
 import { diskFull } from '../../storage/index.ts'
-import { share, shareUpdateExclusive } from '../../transaction/index.ts'
+import { accessExclusive, share, shareUpdateExclusive } from '../../transaction/index.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { withParts } from '../catalog/partitions.ts'
@@ -15,7 +15,8 @@ import { indexDefiners, maintainIndexes } from '../ddl/index/index-definer.ts'
 import { fillIndex } from '../ddl/index/indexes.ts'
 import { withClaims } from '../ddl/object-locks.ts'
 import { optionText } from '../ddl/storage-parameters.ts'
-import { storageReplaced } from '../ddl/table-hooks.ts'
+import { rewriteWith } from '../ddl/table/table-rewrite.ts'
+import { hooksOf, storageReplaced } from '../ddl/table-hooks.ts'
 import { awaited } from '../execute/awaited.ts'
 import type { CallContext, CatalogAccess, DdlContext, Notices, WorkerContext } from '../session/contexts.ts'
 import { vacuumEverywhere } from '../session/database/vacuum.ts'
@@ -51,6 +52,7 @@ function* vacuum(session: WorkerContext, node: any): Command {
   if (isVacuum) refuseInBlock(session, 'VACUUM')
   const analyze = !isVacuum || isOn(node.options, 'analyze')
   const skipsLocked = isOn(node.options, 'skip_locked')
+  const isFull = isVacuum && isOn(node.options, 'full')
   const verb = isVacuum ? 'vacuum' : 'analyze'
   const named = ((node.rels ?? []) as any[]).map((r) => lookUpRelation(contextOf(session), r.VacuumRelation.relation))
   const isOurs = (r: RelationDescriptor) => r.persistence !== 't' || r.schema === session.temporarySchema
@@ -69,10 +71,14 @@ function* vacuum(session: WorkerContext, node: any): Command {
       if (named.includes(table))
         session.notice(`skipping ${verb} of "${table.name}" --- ${reason}`, 'WARNING', { code })
     }
-    if (!(yield* lockForMaintenance(session, table.oid, skipsLocked))) {
+    const rewrites = isFull && mayPurgeColumns(session, table)
+    if (
+      !(yield* lockForMaintenance(session, table.oid, rewrites ? accessExclusive : shareUpdateExclusive, skipsLocked))
+    ) {
       warn('lock not available', 'lock_not_available')
       continue
     }
+    if (rewrites) yield* withClaims(session, () => purgeColumns(session, table.oid))
     // It may have been changed or dropped meanwhile.
     const now = table.oid < 16384 ? table : session.catalog.relation(table.oid)
     if (now === undefined) warn('relation no longer exists', 'undefined_table')
@@ -83,21 +89,39 @@ function* vacuum(session: WorkerContext, node: any): Command {
   const storages = owned
     .flatMap((r) => [r.oid, ...r.indexes])
     .flatMap((oid) => session.catalog.relation(oid)?.storage || [])
-  if (isVacuum && isOn(node.options, 'full') && storages.length > 0)
-    yield* awaited(session, vacuumEverywhere(database, storages))
+  if (isFull && storages.length > 0) yield* awaited(session, vacuumEverywhere(database, storages))
   return { tag: isVacuum ? 'VACUUM' : 'ANALYZE' }
 }
 
-/** Takes SHARE UPDATE EXCLUSIVE. Returns false if it skips the table instead of waiting. */
+/** Whether the table has dropped columns, whose values a rewrite can remove. Warns if it cannot. */
+function mayPurgeColumns(session: DdlContext, table: RelationDescriptor): boolean {
+  if (table.relkind !== 'r' || table.partitioning !== undefined || !table.columns.some(({ dropped }) => dropped))
+    return false
+  const isBridged = hooksOf(table).some((hooks) => hooks.replicatesAsText?.(table))
+  if (supports(table, 'rewrite') && !isBridged && !session.transaction().readOnly) return true
+  session.notice(`"${table.name}" cannot be rewritten, so it keeps the values of its dropped columns`, 'WARNING', {
+    hint: 'A rewrite needs a read-write transaction, and a consensus or stream table without a bridge.',
+  })
+  return false
+}
+
+function* purgeColumns(session: DdlContext, oid: number): Command {
+  const table = session.catalog.relation(oid)
+  if (table !== undefined) yield* rewriteWith(session, table, table, (values) => values)
+  return { tag: 'VACUUM' }
+}
+
+/** Returns false if it skips the table instead of waiting. */
 function* lockForMaintenance(
   session: WorkerContext,
   oid: number,
+  mode: number,
   skipsLocked: boolean,
 ): Generator<Step, boolean, void> {
   const tx = session.block.open()
   const before = tx.savepoint()
   try {
-    yield* lockTable(session, oid, shareUpdateExclusive, !skipsLocked)
+    yield* lockTable(session, oid, mode, !skipsLocked)
     return true
   } catch (error) {
     if (!skipsLocked || !(error instanceof DbError) || error.code !== 'lock_not_available') throw error

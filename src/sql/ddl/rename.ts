@@ -48,7 +48,7 @@ import { refuseSystemName } from './table/columns.ts'
 import { saved } from './table/constraints.ts'
 import { notNullNamed, renameNotNull, withNotNullName } from './table/not-null.ts'
 import { giveStatistics, moveStatistics, renameStatistics } from './table/statistics.ts'
-import { renewHolders } from './table/stored-rows.ts'
+import { changingField, renewHolders } from './table/stored-rows.ts'
 import { tablesChangedWith } from './table/typed-tables.ts'
 import { adapted, requireRenamable } from './table-hooks.ts'
 import { nameNotNull, namesNotNull } from './type/domain-not-null.ts'
@@ -94,6 +94,7 @@ function* rename(session: DdlContext, node: any): Command {
       refuseTaken(table, to)
       if (table.partitionOf !== undefined) throw inheritedName('column', column.name)
       if (table.ofType !== undefined) throw new DbError('wrong_object_type', 'cannot rename column of typed table')
+      yield* changingField(session, table, 'field renamed')
       for (const t of tablesChangedWith(session, table, node.behavior === 'DROP_CASCADE')) {
         yield* lockRelation(session, t.oid)
         yield* renameColumn(session, t, liveColumn(t, column.name)!.number, to)

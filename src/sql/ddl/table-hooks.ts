@@ -2,11 +2,12 @@
 import type { AlterTableCmd } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
-import type { IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
+import type { Column, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
 import { requireCapability, supports, type TableKind, TableMethods, type TableTraits } from '../catalog/table-traits.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
 import type { Query } from '../query.ts'
 import type { DdlContext } from '../session/contexts.ts'
+import type { Value } from '../types/type.ts'
 
 export type TableEvent = 'column renamed' | 'emptied'
 
@@ -57,7 +58,30 @@ export interface TableDraft {
   readonly temporary: boolean
 }
 
+/** A change to the values of some columns, which starts at the table or at a type that they hold. */
+export interface ValueChange {
+  readonly kind: 'retyped' | 'field added' | 'field dropped' | 'field renamed' | 'label renamed'
+  /** As they will be. */
+  readonly columns: readonly Column[]
+  /** Converts a row. Call it as the table's owner. Undefined if the values' text stays the same. */
+  readonly convert?: ((values: Value[]) => Value[]) | undefined
+  /** The label that is renamed. */
+  readonly label?: string
+}
+
+type Options = RelationDescriptor['options']
+
 export interface TableDefiner extends TableTraits, TableHooks {
+  /** Validates the result of an ALTER TABLE action. */
+  altered?(session: DdlContext, table: RelationDescriptor, action: AlterTableCmd): void
+  /** Runs before a column is dropped, also by a cascade. Returns the table's next options. */
+  droppingColumn?(session: DdlContext, table: RelationDescriptor, column: Column): Options
+  /** Converts the values that the method keeps beside the rows, before the catalog changes. Returns the table's next options. */
+  convertingValues?(session: DdlContext, table: RelationDescriptor, change: ValueChange): Writing<Options>
+  /** Runs after a column was added, dropped or retyped, and before new constraints are checked. */
+  columnsChanged?(session: DdlContext, table: RelationDescriptor, added?: Column): Writing
+  /** Runs before the rows move to new storage. */
+  rewriting?(session: DdlContext, table: RelationDescriptor): void
   /** Validates CREATE TABLE, and may add elements and options. */
   draft?(session: DdlContext, draft: TableDraft): TableDraft
   /** Completes a new descriptor before it is first saved. */
@@ -95,6 +119,27 @@ export function* tableCreated(
 
 export function* storageReplaced(session: DdlContext, tables: readonly RelationDescriptor[]): Writing {
   for (const hooks of sharedTableHooks) if (hooks.storageReplaced) yield* hooks.storageReplaced(session, tables)
+}
+
+/** Lets the table's method follow or reject a change of values. Returns the table, with the options that the method has saved. */
+export function* convertingValues(
+  session: DdlContext,
+  table: RelationDescriptor,
+  change: ValueChange,
+): Writing<RelationDescriptor> {
+  const method = tableDefiners.of(table)
+  if (method.convertingValues === undefined || change.columns.length === 0) return table
+  const next = { ...table, options: yield* method.convertingValues(session, table, change) }
+  if (next.options !== table.options) session.catalogWriter.changeUnfenced(table.oid, next)
+  return next
+}
+
+/** @param added the name of a column that has become an ordinary one */
+export function* columnsChanged(session: DdlContext, oid: number, added?: string): Writing {
+  const table = session.catalog.relationOf(oid)
+  const method = tableDefiners.of(table)
+  const column = table.columns.find(({ name }) => name === added)
+  if (method.columnsChanged) yield* method.columnsChanged(session, table, column)
 }
 
 /** Validates a descriptor that is about to be saved. */

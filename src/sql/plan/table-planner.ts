@@ -35,7 +35,8 @@ export interface TablePlanner extends TableTraits {
   visibleRows?(table: RelationDescriptor, entry: number, builder: PlanBuilder): Expr | undefined
   /** Rejects writes that the capabilities allow but this table does not. */
   checkModify?(table: RelationDescriptor, query: Query): void
-  writer(options: WriterOptions, catalog: Catalog): RowWriter
+  /** @param query the statement that writes, if there is one */
+  writer(options: WriterOptions, catalog: Catalog, query?: Query): RowWriter
 }
 
 export const tablePlanners = new TableMethods<TablePlanner>()

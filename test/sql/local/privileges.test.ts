@@ -129,7 +129,11 @@ test('only the owner attaches tables to an event database', async () => {
       `create table x with ${option.replace(')', ', primary_key = n)')} as select 1 n`,
       `create table p ${columns} partition by list (key); create table x partition of p default with ${option}`,
     ])
-    for (const sql of [local(name), ...bridges]) assert.equal(await as('eve', sql, 'own'), '42501', sql)
+    for (const sql of bridges) assert.equal(await as('eve', sql, 'own'), '42501', sql)
+    // The name of another database's local table gives a new event database.
+    const isApart = `assert (select 'event_database=${name}-own' = any (reloptions) from pg_class where relname = '${name}')`
+    const outcome = await as('eve', `begin; ${local(name)}; do $$ begin ${isApart}; end $$; rollback`, 'own')
+    assert.equal(outcome, ['pay', 'merging', 'dropped'].includes(name) ? 'ok' : '42501', name)
   }
   for (const sql of [
     `create schema s; ${local('s.pay')}; drop schema public; alter schema s rename to public`,
@@ -156,7 +160,7 @@ test('without a recorded owner, as in catalog format 1, the oldest table decides
   const database = db.opened.database as Database
   const { kind, oid } = database.catalog(database.anyDatabase()).eventDatabaseNamed('older')!
   database.install(0, [{ kind, oid, sub: 0, descriptor: undefined }])
-  assert.equal(await as('eve', local('older'), 'own'), '42501')
+  assert.equal(await as('eve', `create table spy ${columns} with ("apply.from" = older)`, 'own'), '42501')
   assert.equal(await as('ann', 'drop table older'), 'ok')
   assert.equal(await as('ann', local('older')), 'ok')
 })

@@ -60,7 +60,7 @@ import { saved } from '../table/constraints.ts'
 import { refuseVirtualKeys } from '../table/generated-columns.ts'
 import { replacedStoragesOf } from '../table/older-snapshots.ts'
 import { alignParts, requireKeyColumns } from '../table/partitions.ts'
-import { hooksOf, storageReplaced } from '../table-hooks.ts'
+import { hooksOf, storageReplaced, tableDefiners } from '../table-hooks.ts'
 import { accessMethod, indexDefiners } from './index-definer.ts'
 import { SortedBuild } from './sorted-build.ts'
 
@@ -267,6 +267,7 @@ export function* forEachRow(
   /** Must read as the cursor does. */
   largeValues = new LargeValueReader(session.transaction(), session, access, 'latest', only, false),
 ): Generator<Step, void, void> {
+  requireCapability(access.descriptor, 'rewrite', 'a command that reads all stored rows')
   const numbers = access.descriptor.columns.map((c) => (c.dropped || only?.includes(c.number) === false ? 0 : c.number))
   yield* forEachBatch(session, cursor, largeValues, function* ({ count, slabs, slab, keyStart, keyEnd, valueStart }) {
     for (let i = 0; i < count; i++) {
@@ -472,6 +473,8 @@ export function rewriteTable(
   after: RelationDescriptor,
   convert: (values: Value[], x: Execution) => Value[],
 ): Generator<Step, void, void> {
+  requireCapability(before, 'rewrite', 'a command that rewrites the rows')
+  tableDefiners.of(before).rewriting?.(session, before)
   return asOwner(session, after.owner, () => copyRows(session, before, after, convert))
 }
 

@@ -35,7 +35,7 @@ import { enableRule } from '../routine/rules.ts'
 import { enableTriggers } from '../routine/triggers.ts'
 import { alterSequence } from '../sequences.ts'
 import { changedOptions, kindOf } from '../storage-parameters.ts'
-import { hooksOf, interceptAlter, tableDefiners } from '../table-hooks.ts'
+import { columnsChanged, hooksOf, interceptAlter, tableDefiners } from '../table-hooks.ts'
 import { alterConstraint } from './alter-constraint.ts'
 import { inheritedColumns } from './column-dependents.ts'
 import { alterTypes, checkForeignKeys } from './column-type.ts'
@@ -151,6 +151,7 @@ export function* actionWithOthers(
   if (before.partitionOf !== undefined || before.parents !== undefined) refuseInherited(session, before, cmd)
   if (!only) yield* checkSpreadNotNull(session, before, cmd)
   yield* action(session, oid, cmd, !only)
+  tableDefiners.of(before).altered?.(session, session.catalog.relationOf(oid), cmd)
   if (before.heirs !== undefined) yield* changeHeirs(session, before, cmd, only, { action, addColumn })
   if (before.partitioning !== undefined && !(only && sparesParts(session, before, cmd)))
     yield* changeParts(session, before, cmd)
@@ -225,13 +226,15 @@ function* action(session: DdlContext, oid: number, cmd: any, recurses = false): 
       }
       return yield* dropColumn(session, table, cmd.name, cascade, recurses)
     case 'AT_AlterColumnType':
-      return yield* alterTypes(session, table, cmd.together)
+      yield* alterTypes(session, table, cmd.together)
+      return yield* columnsChanged(session, oid)
     case 'AT_ColumnDefault':
       return setDefault(session, table, cmd)
     case 'AT_SetNotNull':
       return yield* setNotNull(session, table, cmd.name)
     case 'AT_DropNotNull':
-      return dropNotNull(session, table, cmd.name)
+      dropNotNull(session, table, cmd.name)
+      return yield* columnsChanged(session, oid)
     case 'AT_AddConstraint':
     case 'AT_AddIndexConstraint':
       return yield* addAndCheck(session, session.catalog.relationOf(oid), {
@@ -289,7 +292,8 @@ function* action(session: DdlContext, oid: number, cmd: any, recurses = false): 
     case 'AT_SetExpression':
       return yield* setExpression(session, table, cmd)
     case 'AT_DropExpression':
-      return dropExpression(session, table, cmd)
+      dropExpression(session, table, cmd)
+      return yield* columnsChanged(session, oid, cmd.name)
     case 'AT_ChangeOwner': {
       const role = roleOf(session, cmd.newowner)
       requireNewOwner(session, role.oid, table.schema)
@@ -466,6 +470,7 @@ function* addColumn(
     else yield* recompute(session, table, next, column.number, value)
   } else saved(session, next)
   for (const holder of holders) saved(session, { ...session.catalog.relationOf(holder.oid), columns: holder.columns })
+  yield* columnsChanged(session, table.oid, column.name)
   declareNotNulls(session, table.oid, written)
   const names = new ConstraintNames(session, session.catalog.relationOf(table.oid))
   for (const w of mergeAttributes(written)) {
@@ -520,6 +525,7 @@ export function* removeColumn(
   table: RelationDescriptor,
   column: Column,
 ): Generator<Step, void, void> {
+  const options = tableDefiners.of(table).droppingColumn?.(session, session.catalog.relationOf(table.oid), column)
   for (const c of session.catalog.relationOf(table.oid).constraints)
     if (c.type === 'p' && plainColumnsOf(session.catalog.relationOf(c.index!).index!).includes(column.number))
       yield* dropPrimary(session, session.catalog.relationOf(table.oid), c)
@@ -545,7 +551,8 @@ export function* removeColumn(
   )
   const layouts =
     now.relkind === 'c' ? now.layouts : [...now.layouts, columns.filter((c) => !c.dropped).map((c) => c.number)]
-  saved(session, { ...now, columns, layouts })
+  saved(session, { ...now, columns, layouts, options: options ?? now.options })
+  yield* columnsChanged(session, now.oid)
   yield* renewHolders(session, now.oid)
 }
 

@@ -21,6 +21,7 @@ import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
 import { operatorClasses } from '../../functions/registry.ts'
 import { type Node, parse } from '../../parse/parser.ts'
 import type { Expr } from '../../query.ts'
+import type { Value } from '../../types/type.ts'
 import {
   bindCondition,
   bindOver,
@@ -36,6 +37,7 @@ import { describeObject } from '../dependency/object-names.ts'
 import { indexColumn } from '../index/indexes.ts'
 import { requireUnpublished } from '../publication/publication-dependents.ts'
 import { alterSequence } from '../sequences.ts'
+import { convertingValues } from '../table-hooks.ts'
 import { convertedText } from '../type/stored-values.ts'
 import { columnType, requireIdentityType, stripped } from './columns.ts'
 import { requireComparable, saved } from './constraints.ts'
@@ -74,23 +76,29 @@ export function* alterTypes(
     changes.set(number, retyping(session, table, cmd))
     forgetStatisticsOf(session, table, number)
   }
-  const retyped = retypeDependents(session, table, changes)
   const computed = [...changes.values()].filter((c) => c.value !== undefined)
+  const plans = new Map(computed.map((c) => [c.column.number, rowExpression(session, table, c.value!)]))
+  const convert = (values: Value[]): Value[] => {
+    const out = [...values]
+    for (const [number, plan] of plans) if (!table.columns[number - 1].virtual) out[number - 1] = plan(values)
+    return out
+  }
+  const columns = [...changes.values()].flatMap(({ column, valuesStay }) => {
+    const { type, typmod } = table.columns[column.number - 1]
+    return valuesStay && type === column.type && typmod === column.typmod ? [] : column
+  })
+  const { options } = yield* convertingValues(session, table, { kind: 'retyped', columns, convert })
+  const retyped = { ...retypeDependents(session, table, changes), options }
   const virtual = [...changes.values()].filter(({ column }) => column.virtual)
   for (const { column } of virtual) requireBuiltinsOnly(session, column, column.generated!)
   if (computed.length === 0) return void saved(session, retyped)
   requireNoHolders(session, table)
   // An empty table needs new storage too: an older snapshot would decode its deleted rows as the new types.
   if (table.storage === 0 || table.partitioning !== undefined) return void saved(session, retyped)
-  const plans = new Map(computed.map((c) => [c.column.number, rowExpression(session, table, c.value!)]))
   const layout = retyped.columns.filter((c) => !c.dropped).map((c) => c.number)
   const empties = computed.some(({ valuesStay }) => !valuesStay)
   const emptiedStorage = empties ? emptiedStorageOf(session, table) : table.emptiedStorage
-  yield* rewriteWith(session, table, { ...retyped, layouts: [layout], emptiedStorage }, (values) => {
-    const out = [...values]
-    for (const [number, plan] of plans) if (!table.columns[number - 1].virtual) out[number - 1] = plan(values)
-    return out
-  })
+  yield* rewriteWith(session, table, { ...retyped, layouts: [layout], emptiedStorage }, convert)
   const now = session.catalog.relationOf(table.oid)
   for (const c of now.constraints)
     if (c.check && c.validated && columnsOf(c.check).some((n) => plans.has(n))) yield* checkRows(session, now, c)

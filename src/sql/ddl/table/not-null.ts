@@ -15,10 +15,11 @@ import { notNullCheck, notNullParents, passesOnNotNull, rejectsNull } from '../.
 import { asOwner } from '../../session/restricted.ts'
 import { columnNamed, type DdlContext, lockRelation, objectName } from '../context.ts'
 import { sequencesOf } from '../drop.ts'
-import { containsNull, forEachRow } from '../index/indexes.ts'
+import { containsNull } from '../index/indexes.ts'
 import { interceptAlter } from '../table-hooks.ts'
 import { requireAlterable } from './alter-constraint.ts'
 import { replaceColumn, type WrittenConstraint } from './constraints.ts'
+import { checkEachRow } from './method-scan.ts'
 import { rowExpression } from './table-rewrite.ts'
 import { validateRows } from './validate-constraint.ts'
 
@@ -94,7 +95,7 @@ export function* requireNoNulls(session: DdlContext, table: RelationDescriptor, 
   if (columns.length === 0) return
   const computed = columns.map((c) => c.virtual && rowExpression(session, table, c.generated!))
   yield* asOwner(session, table.owner, () =>
-    forEachRow(session, session.tables.access(session.catalog, table), (_key, values) => {
+    checkEachRow(session, table, (values) => {
       for (let i = 0; i < columns.length; i++)
         if ((computed[i]?.(values) ?? values[columns[i].number - 1]) === null)
           throw containsNull(session.catalog, table, columns[i].name)

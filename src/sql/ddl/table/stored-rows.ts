@@ -13,6 +13,7 @@ import type { Column, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import { type DdlContext, lockRelation } from '../context.ts'
 import { describeRelation } from '../dependency/object-names.ts'
+import { columnsChanged, convertingValues, type ValueChange } from '../table-hooks.ts'
 import {
   type Conversion,
   convertDefinitions,
@@ -85,6 +86,22 @@ function varsOf(node: any, entry: number, up: number): any[] {
   return Object.values(node).flatMap((part) => varsOf(part, entry, isQuery(node) ? up + 1 : up))
 }
 
+/** Tells the holders' table methods, before the table's columns change. */
+export function* changingField(
+  session: DdlContext,
+  table: RelationDescriptor,
+  kind: ValueChange['kind'],
+  conversion?: Conversion,
+): Generator<Step, void, void> {
+  const holds = holding(session, table.rowType)
+  for (const holder of holdersOf(session, table))
+    yield* convertingValues(session, holder, {
+      kind,
+      columns: holder.columns.filter((c) => !c.dropped && holds(c.type)),
+      convert: conversion && ((values) => values.map((value, i) => conversion(holder.columns[i].type, value))),
+    })
+}
+
 /** Takes a column out of all values and expressions, before the table loses it. */
 export function* withoutField(
   session: DdlContext,
@@ -99,6 +116,7 @@ export function* withoutField(
     const { types, values, names } = value as SqlRecord
     return new SqlRecord(shorter(types), shorter(values), names && shorter(names))
   })
+  yield* changingField(session, table, 'field dropped', convert)
   changeTrees(session, table, column, at, convert, shorter)
   // An older snapshot's rows may need the `missing` values, which do not parse until the field is gone.
   const withMissing = new Map<number, Column[]>()
@@ -133,6 +151,7 @@ export function* holdersWithField(
     const { types, values } = value as SqlRecord
     return new SqlRecord([...types, session.types.types.type(column.type)], [...values, null])
   })
+  yield* changingField(session, table, 'field added', convert)
   const isAffected = (c: Column): boolean => !c.dropped && c.missing !== undefined && holds(c.type)
   const extended = (c: Column): Column =>
     isAffected(c) ? { ...c, missing: convertedText(session, convert, c.type, c.missing!) } : c
@@ -148,6 +167,7 @@ export function* renewHolders(session: DdlContext, table: number): Generator<Ste
   for (const { oid } of holdersOf(session, session.catalog.relationOf(table))) {
     yield* lockRelation(session, oid, shareUpdateExclusive)
     saved(session, { ...session.catalog.relationOf(oid) })
+    yield* columnsChanged(session, oid)
   }
 }
 

@@ -18,6 +18,7 @@ import { asOwner } from '../../session/restricted.ts'
 import type { Value } from '../../types/type.ts'
 import { contextOf, type DdlContext, tableFields } from '../context.ts'
 import { containsNull, forEachRow, relay, rewriteTable } from '../index/indexes.ts'
+import { checkEachRow } from './method-scan.ts'
 import { emptiedStorageOf } from './older-snapshots.ts'
 
 /** Rewrites all rows with a column's value computed for each. */
@@ -104,7 +105,7 @@ export function* checkRows(session: DdlContext, table: RelationDescriptor, c: Co
   if (c.type === 'c') {
     const test = rowExpression(session, table, c.check!)
     return yield* asOwner(session, table.owner, () =>
-      forEachRow(session, access, (_key, values) => {
+      checkEachRow(session, table, (values) => {
         if (test(values) === false) throw checkViolated(session.catalog, table, c)
         return undefined
       }),

@@ -15,7 +15,7 @@ import { type DdlContext, lockRelation } from '../context.ts'
 import { saved } from '../table/constraints.ts'
 import { forgetStatisticsOf } from '../table/statistics.ts'
 import { rewriteWith } from '../table/table-rewrite.ts'
-import { hooksOf } from '../table-hooks.ts'
+import { convertingValues, hooksOf } from '../table-hooks.ts'
 import { convertDefinitions, convertedText, converting, holding, typesHolding } from './stored-values.ts'
 
 function relabelled({ oid, order }: Pick<EnumLabel, 'oid' | 'order'>, label: string, value: string): EnumLabel {
@@ -62,6 +62,13 @@ export function* renameLabel(
   session.change('type', type.oid, { ...type, labels: [...labels, renamed] })
   const convert = converting(session, type.oid, (value) => (value === enumValue(old) ? enumValue(renamed) : value))
   const text = (oid: number, value: string) => (holds(oid) ? convertedText(session, convert, oid, value) : value)
+  for (const table of tables)
+    yield* convertingValues(session, table, {
+      kind: 'label renamed',
+      label: from,
+      columns: held(table),
+      convert: (values) => values.map((v, i) => convert(table.columns[i].type, v)),
+    })
   // A write that was planned with the old label stores the same value.
   const save = (d: Descriptor): void =>
     d.kind === 'relation' && !rewrites

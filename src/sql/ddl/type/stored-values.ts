@@ -15,7 +15,7 @@ import type { Value } from '../../types/type.ts'
 import type { DdlContext } from '../context.ts'
 
 /** The types that a user's type is made of. */
-function partsOf({ catalog }: DdlContext, oid: number): number[] {
+export function partsOf({ catalog }: Pick<DdlContext, 'catalog'>, oid: number): number[] {
   const type = catalog.type(oid)
   if (type?.relation !== undefined)
     return catalog.relation(type.relation)?.columns.flatMap((c) => (c.dropped ? [] : c.type)) ?? []

@@ -9,7 +9,6 @@ import { QueryScope } from '../../bind/scope.ts'
 import { findType, formatType, nameParts, resolveTypeName } from '../../bind/type-name.ts'
 import type { Column, RelationDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
 import { typeIn } from '../../catalog/names.ts'
-import { supports } from '../../catalog/table-traits.ts'
 import type { Node } from '../../parse/parser.ts'
 import type { Expr } from '../../query.ts'
 import { asOwner } from '../../session/restricted.ts'
@@ -27,10 +26,10 @@ import {
   tableFields,
   targetSchema,
 } from '../context.ts'
-import { forEachRow } from '../index/indexes.ts'
 import { columnType, stripped } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
 import { refuseTwice } from '../table/inheritance.ts'
+import { checkEachRow } from '../table/method-scan.ts'
 import { rowExpression } from '../table/table-rewrite.ts'
 import { nameNotNull, namesNotNull } from './domain-not-null.ts'
 import { newLabel, renameLabel } from './enum-labels.ts'
@@ -324,7 +323,7 @@ function* checkValues(
     if (held.length === 0) continue
     yield* lockRelation(session, oid, share)
     const table = session.catalog.relation(oid)
-    if (table === undefined || !supports(table, 'rewrite')) continue
+    if (table === undefined) continue
     const part = held.find((c) => !isDomain(c.type))
     if (part !== undefined)
       throw new DbError(
@@ -351,7 +350,7 @@ function* checkColumn(
       ...tableFields(session.catalog, table),
       column: column.name,
     })
-  yield* forEachRow(session, session.tables.access(session.catalog, table), (_key, values) => {
+  yield* checkEachRow(session, table, (values) => {
     if (values[column.number - 1] === null) {
       if (added === 'not null') throw refused('not_null_violation', 'null values')
     } else if (added === 'check') {

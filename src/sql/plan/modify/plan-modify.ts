@@ -120,7 +120,7 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
     belongs,
     isReplica,
   }
-  return tablePlanners.of(descriptor).writer(options, context.names.catalog)
+  return tablePlanners.of(descriptor).writer(options, context.names.catalog, scope.query)
 }
 
 function inputsOf(expr: Expr): number[] {

@@ -9,7 +9,8 @@ import { readFileSync } from 'node:fs'
 import { halfvecOid, isHalfvecObject, isLaterFunction, vectorOid } from '../src/sql/types/oids.ts'
 import { type Dump, dump, fileOf, idOf, ids, queries, run, write } from './catalog-files.ts'
 
-const names = /^\d+\t(any_value|pg_input_|array_(sort|reverse|shuffle|sample)|jsonb?_(object_)?agg_(strict|unique))/
+const names =
+  /^\d+\t(any_value|random\t.*\t(?:int[48]|numeric_)random$|uuid_extract_timestamp|pg_input_|array_(sort|reverse|shuffle|sample)|jsonb?_(object_)?agg_(strict|unique))/
 const files = ['pg_type', 'pg_proc', 'pg_operator', 'pg_cast', 'pg_opfamily', 'pg_opclass', 'pg_amop', 'pg_aggregate']
 const server = process.argv[2]
 const scratch = Object.assign(new URL(server), { pathname: 'later_facts' }).href

@@ -100,3 +100,5 @@ select from json_table('1', '$' as p passing 1 as a columns (nested '$' columns 
 create text search dictionary words (template = simple); alter text search dictionary words (accept = true)
 create text search configuration own (copy = simple); alter text search configuration own alter mapping for word with words
 alter text search configuration own alter mapping replace words with simple; alter text search configuration own drop mapping if exists for tag
+create cast (bytea as int) with function length(bytea);
+create cast (bytea as date) with inout as assignment;

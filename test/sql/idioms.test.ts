@@ -52,6 +52,18 @@ for (const [name, start] of Object.entries(servers))
       assert.deepEqual(await column(a, ready), [1, 2])
     })
 
+    test('an exported snapshot shows the same rows in another session', async () => {
+      await a.query('create table item as select 1 as n')
+      await a.query('begin isolation level repeatable read')
+      const [name] = await column(a, 'select pg_export_snapshot()')
+      await b.query('insert into item values (2)')
+      await b.query(`begin isolation level repeatable read; set transaction snapshot '${name}'`)
+      for (const client of [b, a]) {
+        assert.deepEqual(await column(client, 'table item'), [1])
+        await client.query('commit')
+      }
+    })
+
     test('binary COPY sends its header with the first row, or with the trailer', async () => {
       const sizes: number[] = []
       a.connection.on('copyData', ({ chunk }) => sizes.push(chunk.length))

@@ -56,12 +56,11 @@ test('a clause that would be ignored is rejected', async () => {
     "prepare transaction 'x'",
     "comment on operator + (int, int) is 'x'",
     "comment on large object 1 is 'x'",
-    'drop cast (int as text)',
     'drop operator class c using btree',
     'alter tablespace pg_default rename to x',
     'alter operator + (int, int) owner to member',
     'alter operator + (int, int) set schema public',
-    'create operator === (function = int4eq, leftarg = int, rightarg = int)',
+    'alter operator = (int, int) set (restrict = none)',
   ]) {
     const outcome = await db.query(sql).then(
       () => 'accepted',

@@ -100,11 +100,12 @@ function restoredView(backup: Catalog, now: Catalog, view: RelationDescriptor): 
 
 /** Rows and bound expressions name other objects by OID, so those must still be the same objects. */
 function requireDependencies(backup: Catalog, now: Catalog, relation: RelationDescriptor, own: ReadonlySet<unknown>) {
-  const { relations, functions, types, searchObjects, collations } = usesOf(relation, undefined)
+  const { relations, functions, types, searchObjects, collations, operators } = usesOf(relation, undefined)
   const find = (catalog: Catalog, oid: number) =>
     catalog.relation(oid) ??
     catalog.type(oid) ??
     catalog.function(oid) ??
+    catalog.operator(oid) ??
     catalog.collation(oid) ??
     catalog.searchConfiguration(oid) ??
     catalog.searchDictionary(oid)
@@ -116,6 +117,7 @@ function requireDependencies(backup: Catalog, now: Catalog, relation: RelationDe
   for (const oid of [
     ...relations.keys(),
     ...functions,
+    ...operators,
     ...searchObjects,
     ...types,
     ...collations,

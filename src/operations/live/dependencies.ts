@@ -197,6 +197,7 @@ export class Dependencies {
     if (expr.kind === 'sqlvalue' && clockNames.test(expr.name)) this.#noteClock()
     if (aliasTypes.test(this.#builder.context.types.types.type(expr.type).name)) this.readsCatalog = true
     if ('func' in expr) this.#call(expr.func)
+    if (expr.kind === 'sublink') for (const func of expr.funcs ?? []) this.#call(func)
     forEachChild(expr, (child) => this.#expr(child))
   }
 
@@ -225,10 +226,18 @@ export class Dependencies {
       this.#routines++
       for (const statement of sqlBody.statements) this.#query(statement)
       this.#routines--
-    } else if (language !== 'sql' || !this.#isSelfContained(parse(body))) {
+    } else if (language !== 'sql' || this.#hasImplicitCalls || !this.#isSelfContained(parse(body))) {
       this.#noteClock()
       this.readsAnyTable = this.readsCatalog = true
     }
+  }
+
+  /** Whether an operator or a cast may call a function that reads tables. A parse tree does not show such calls. */
+  get #hasImplicitCalls(): boolean {
+    const { catalog } = this.#builder.context.names
+    return [...catalog.all('operator'), ...catalog.all('cast')].some(
+      ({ func }) => (catalog.function(func)?.volatility ?? 'i') !== 'i',
+    )
   }
 
   /** Whether a parse tree names no table, and no function but the built-in ones that ignore the clock. */

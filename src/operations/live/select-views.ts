@@ -3,7 +3,7 @@
  * tables. A filter evaluates each changed row itself. A join runs again for the changed key only.
  */
 import { knobs, type Timestamp, YIELD } from '../../base/index.ts'
-import { operatorCall } from '../../sql/bind/calls.ts'
+import { operatorCall, withBuiltinOperators } from '../../sql/bind/calls.ts'
 import { conjuncts, rowKey } from '../../sql/bind/scope.ts'
 import { conjunction } from '../../sql/bind/view-target.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
@@ -134,7 +134,7 @@ export class JoinView extends SelectView {
       const oids = link.columns.map((column) => link.table.columns[column - 1].type)
       const tests = link.exprs.map((expr, i) => {
         const value: Expr = { kind: 'param', number: bound.values.length + i + 1, type: oids[i], typmod: -1 }
-        return operatorCall(context, ['='], expr, value)
+        return operatorCall(withBuiltinOperators(context), ['='], expr, value)
       })
       const query = { ...this.core, where: conjunction([...tests, ...conjuncts(this.core.where)]), orderBy: [] }
       return {

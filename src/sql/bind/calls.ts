@@ -5,10 +5,12 @@
  *
  * Not here: what functions do (functions/), aggregates' and windows' clauses (function-call.ts).
  */
+
 import { DbError } from '../../base/index.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import { factSpaces } from '../catalog/extensions.ts'
 import { effectivePath, informationSchema, pgCatalog, searchedSchema } from '../catalog/names.ts'
+import { operatorsIn } from '../catalog/operators.ts'
 import type { FunctionRow } from '../functions/function.ts'
 import {
   functionByOid,
@@ -105,11 +107,26 @@ export function operatorsNamed(context: BindContext, parts: readonly string[]): 
   const symbol = parts[parts.length - 1]
   const own = operatorsByName(symbol)
   const { catalog } = context.names
+  if (seesUserOperators(context))
+    return schemasOf(context, parts).flatMap((schema) => operatorsIn(catalog, { schema, name: symbol }))
   if (parts.length < 2 && catalog.extensions()[Symbol.iterator]().next().done) return own
   const spaces = schemasOf(context, parts).flatMap((schema) => factSpaces(catalog, schema))
   return spaces.length === 1 && spaces[0] === pgCatalog
     ? own
     : spaces.flatMap((space) => operatorsByName(symbol, space))
+}
+
+function seesUserOperators(context: BindContext): boolean {
+  return context.names.catalog.count('operator') > 0 && !context.ignoresUserOperators
+}
+
+/** Whether its bare name and operand types find the operator. */
+export function isOperatorVisible(context: BindContext, { oid: id, name, left, right }: OperatorRow): boolean {
+  return operatorsNamed(context, [name]).find((o) => o.left === left && o.right === right)?.oid === id
+}
+
+export function withBuiltinOperators(context: BindContext): BindContext {
+  return { ...context, ignoresUserOperators: true }
 }
 
 function elementOf(context: BindContext, array: number): number {
@@ -528,7 +545,7 @@ export function chooseOperator(
 ): { row: OperatorRow; args: readonly number[] } {
   // Most often there is just the one; statements of many thousand terms feel what the rest costs.
   const exact =
-    left === oid.unknownOid || right === oid.unknownOid || name.length > 1
+    left === oid.unknownOid || right === oid.unknownOid || name.length > 1 || seesUserOperators(context)
       ? undefined
       : operatorsByName(name[0]).find((o) => o.left === left && o.right === right)
   if (exact !== undefined && left !== undefined) return { row: exact, args: [left, right] }
@@ -602,7 +619,7 @@ function ambiguousOperator(
 
 /** The default btree or hash equality operator between two types, for DISTINCT, GROUP BY, IN, NULLIF. */
 export function equalityOperator(context: BindContext, left: number, right: number): OperatorRow {
-  return chooseOperator(context, ['='], left, right).row
+  return chooseOperator(withBuiltinOperators(context), ['='], left, right).row
 }
 
 export { operatorByOid }

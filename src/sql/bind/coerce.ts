@@ -4,10 +4,12 @@
  *
  * Not here: the casts themselves (functions/registry.ts has pg_cast), choosing functions (calls.ts).
  */
+
 import { DbError } from '../../base/index.ts'
 import { inheritsFrom } from '../catalog/inheritance.ts'
+import { userCast } from '../catalog/operators.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
-import { castBetween } from '../functions/registry.ts'
+import { castBetween, functionByOid } from '../functions/registry.ts'
 import type { ArrayCoerce, Const, Expr } from '../query.ts'
 import { isTrueArray } from '../types/container/array.ts'
 import { RangeType } from '../types/container/range.ts'
@@ -21,7 +23,7 @@ export type CastContext = 'implicit' | 'assignment' | 'explicit'
 
 type Path =
   | { readonly kind: 'none' | 'relabel' | 'text' | 'record' | 'heir' }
-  | { readonly kind: 'func'; readonly func: number }
+  | { readonly kind: 'func' | 'user'; readonly func: number }
   | { readonly kind: 'array'; readonly element: Path }
 
 const polymorphic = new Set([
@@ -64,6 +66,9 @@ function pathway(context: BindContext, source: number, target: number, cast: Cas
     return { kind: row.method === 'b' ? 'relabel' : 'text' }
   }
   if (row !== undefined) return undefined
+  const own = userCast(context.names.catalog, source, target)
+  if (own !== undefined && castRank[own.context] > rank[cast]) return undefined
+  if (own !== undefined) return own.method === 'f' ? { kind: 'user', func: own.func } : { kind: 'text' }
   const from = typeOf(context, source)
   const to = typeOf(context, target)
   // Nothing turns into oidvector or int2vector by its elements: they would capture what is meant for real arrays.
@@ -252,6 +257,23 @@ function applyPath(
         cast,
         context,
       )
+    case 'user': {
+      const { func } = path
+      const own = context.names.catalog.function(func)
+      const inputs = own?.args.filter(({ mode }) => mode !== 'o').map(({ type }) => type) ?? functionByOid(func)!.args
+      const all: Expr[] = [
+        coerce(context, expr, inputs[0], -1, 'implicit'),
+        { kind: 'const', text: String(typmod), type: oid.int4Oid, typmod: -1 },
+        { kind: 'const', text: cast === 'explicit' ? 't' : 'f', type: oid.boolOid, typmod: -1 },
+      ]
+      const args = all.slice(0, inputs.length)
+      return applyTypmod(
+        { kind: 'func', func, args, type: target, typmod: args.length > 1 ? typmod : -1, form },
+        typmod,
+        cast,
+        context,
+      )
+    }
     case 'array': {
       const element = typeOf(context, baseType(context, target)).element
       const source = typeOf(context, baseType(context, expr.type)).element

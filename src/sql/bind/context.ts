@@ -95,6 +95,8 @@ export interface BindContext {
   readonly isMoved?: boolean | undefined
   /** A rule or a function body will store the statement, and stored-statement.ts completes it. */
   readonly isStored?: boolean
+  /** For comparisons that the system derives, such as those of an index: users' operators must not replace them. */
+  readonly ignoresUserOperators?: boolean
   readonly names: NameScope
   readonly types: TypeContext
   readonly text: string

@@ -260,7 +260,7 @@ function bindOperator(scope: QueryScope, node: A_Expr): Expr {
       return bindDistinct(scope, node, at)
     case 'AEXPR_NULLIF': {
       const call = operatorCall(scope.context, name, bindExpr(scope, node.lexpr!), bindExpr(scope, node.rexpr!), at)
-      if (call.kind !== 'func' || call.operator === undefined)
+      if (call.kind !== 'func' || call.operator === undefined || call.type !== oid.boolOid)
         throw new DbError('datatype_mismatch', 'NULLIF requires = operator to yield boolean')
       const [left, right] = call.args
       return {
@@ -344,6 +344,7 @@ export function compareRows(
   if (calls.length === 1) return calls[0]
   if (test === '=') return { kind: 'and', args: calls, ...booleanType }
   if (test === '<>') return { kind: 'or', args: calls, ...booleanType }
+  requireRowOrder(scope, calls, test, at)
   return {
     kind: 'rowcompare',
     test: test as RowCompare['test'],
@@ -353,6 +354,18 @@ export function compareRows(
     right: calls.map((c: any) => c.args[1]),
     ...booleanType,
   }
+}
+
+/** Rows are compared by B-tree operators, which users cannot define. */
+function requireRowOrder({ context }: QueryScope, calls: readonly Expr[], test: string, at?: number): void {
+  if (!calls.some((call) => call.kind === 'func' && call.operator! >= oid.firstUserOid)) return
+  const message = `could not determine interpretation of row comparison operator ${test}`
+  const hint = 'Row comparison operators must be associated with btree operator families.'
+  throw errorAt(context, at, new DbError('feature_not_supported', message, { hint }))
+}
+
+function requireBoolean({ context }: QueryScope, call: Expr, message: string, at: number): void {
+  if (call.type !== oid.boolOid) throw errorAt(context, at, new DbError('datatype_mismatch', message))
 }
 
 /** A row with its untyped literals left untyped, or any other expression. */
@@ -387,6 +400,7 @@ function bindDistinct(scope: QueryScope, node: A_Expr, at: number): Expr {
 
 function distinctOf(scope: QueryScope, left: Expr, right: Expr, negated: boolean, at: number): Expr {
   const call = operatorCall(scope.context, ['='], left, right, at) as any
+  requireBoolean(scope, call, 'IS DISTINCT FROM requires = operator to yield boolean', at)
   return {
     kind: 'distinct',
     func: call.func,
@@ -666,6 +680,8 @@ function bindSubLink(scope: QueryScope, node: RawSubLink): Expr {
     const column: Expr = { kind: 'casevalue', type: visible[i].expr.type, typmod: visible[i].expr.typmod }
     return operatorCall(scope.context, name, l, column, at) as any
   })
+  for (const call of calls) requireBoolean(scope, call, 'row comparison operator must yield type boolean', at)
+  if (calls.length > 1) requireRowOrder(scope, calls, name.at(-1)!, at)
   // The sub-query's columns are converted to what the operators take.
   const converted = convertTargets(
     scope,

@@ -22,7 +22,7 @@ import { attributesOf, columnsOf } from './scope.ts'
 type PartKind = 'constraint' | 'default' | 'query' | 'rule' | 'policy' | 'statisticsObject' | 'publishedTable'
 
 export interface ObjectAddress {
-  readonly kind: Kind | PartKind | 'operator' | 'operatorClass' | 'searchTemplate'
+  readonly kind: Kind | PartKind | 'operatorClass' | 'searchTemplate'
   readonly oid: number
   /** Of a column or its default. */
   readonly column?: number | undefined
@@ -61,6 +61,11 @@ class DependencyList {
     if (d.kind === 'relation') this.#relation(d)
     if (d.kind === 'type') this.#type(d)
     if (d.kind === 'function') this.#function(d)
+    if (d.kind === 'cast' || d.kind === 'operator') {
+      const types = d.kind === 'cast' ? [d.sourceType, d.targetType] : [d.leftType, d.rightType, d.result]
+      for (const type of new Set(types)) this.#add(d, 'type', type)
+      this.#add(d, 'function', d.func)
+    }
     if (d.kind === 'trigger') {
       this.#add(d, 'relation', d.table, 'a')
       this.#add(d, 'relation', d.deferral?.from, 'a')

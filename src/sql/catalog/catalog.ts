@@ -170,6 +170,8 @@ export class Catalog {
     return (
       this.#tables.function === functions &&
       this.#tables.extension === extension &&
+      this.#tables.cast === other.#tables.cast &&
+      this.#tables.operator === other.#tables.operator &&
       this.#tables.collation === other.#tables.collation &&
       this.#tables.searchConfiguration === other.#tables.searchConfiguration &&
       this.#tables.searchDictionary === other.#tables.searchDictionary &&
@@ -282,6 +284,9 @@ export class Catalog {
   }
   collation(oid: number): CollationDescriptor | undefined {
     return this.#tables.collation.get(oid) as CollationDescriptor | undefined
+  }
+  operator(oid: number): DescriptorOf<'operator'> | undefined {
+    return this.#tables.operator.get(oid) as DescriptorOf<'operator'> | undefined
   }
   /** Configurations precede dictionaries, which they may use. */
   searchObjects(): SearchDescriptor[] {

@@ -27,6 +27,8 @@ export const kinds = [
   'collation',
   'searchConfiguration',
   'searchDictionary',
+  'cast',
+  'operator',
 ] as const
 export type Kind = (typeof kinds)[number]
 
@@ -518,6 +520,40 @@ export interface CollationDescriptor extends Named {
   readonly nondeterministic?: true
 }
 
+/** The letters are those of pg_cast. */
+export interface CastDescriptor {
+  readonly kind: 'cast'
+  readonly oid: number
+  readonly sourceType: number
+  readonly targetType: number
+  /** 0 unless the method is 'f'. */
+  readonly func: number
+  readonly context: 'i' | 'a' | 'e'
+  readonly method: 'f' | 'i' | 'b'
+}
+
+export interface OperatorDescriptor extends Named {
+  readonly kind: 'operator'
+  readonly schema: number
+  /** 0 for a prefix operator. */
+  readonly leftType: number
+  readonly rightType: number
+  readonly result: number
+  readonly func: number
+  /** The remaining fields are planner hints, which only pg_operator reads. These two may name operators that do not exist yet. */
+  readonly commutator?: OperatorName | undefined
+  readonly negator?: OperatorName | undefined
+  readonly restrictEstimator: number
+  readonly joinEstimator: number
+  readonly hashes: boolean
+  readonly merges: boolean
+}
+
+export interface OperatorName {
+  readonly schema: number
+  readonly name: string
+}
+
 export interface SearchConfigurationDescriptor extends Named, SearchConfiguration {
   readonly kind: 'searchConfiguration'
   readonly schema: number
@@ -625,6 +661,8 @@ export type Descriptor =
   | StatisticsDescriptor
   | PublicationDescriptor
   | CollationDescriptor
+  | CastDescriptor
+  | OperatorDescriptor
   | SearchDescriptor
 
 /** Returns the storage ids that a relation owns, apart from those of its indexes. */

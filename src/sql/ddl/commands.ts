@@ -15,7 +15,9 @@ import { dropCommands } from './drop.ts'
 import { indexCommands } from './index/indexes.ts'
 import { publicationCommands } from './publication/publications.ts'
 import { renameCommands } from './rename.ts'
+import { castCommands } from './routine/casts.ts'
 import { functionCommands } from './routine/functions.ts'
+import { operatorCommands } from './routine/operators.ts'
 import { ruleCommands } from './routine/rules.ts'
 import { triggerCommands } from './routine/triggers.ts'
 import { sequenceCommands } from './sequences.ts'
@@ -45,6 +47,8 @@ export const ddlCommands: CommandTable = {
   ...alterSystemCommands,
   ...extensionCommands,
   ...functionCommands,
+  ...castCommands,
+  ...operatorCommands,
   ...triggerCommands,
   ...policyCommands,
   ...ruleCommands,

@@ -166,6 +166,8 @@ class Claims {
 
 /** What no two objects of a kind have in common. Names of triggers are their table's matter. */
 function uniqueName(d: Descriptor): string | undefined {
+  if (d.kind === 'cast') return `${d.sourceType} ${d.targetType}`
+  if (d.kind === 'operator') return `${nameOf(d)}(${d.leftType},${d.rightType})`
   if (!('name' in d) || d.kind === 'trigger') return undefined
   return d.kind === 'function' ? `${nameOf(d)}(${inputsOf(d).map((a) => a.type)})` : nameOf(d)
 }
@@ -188,6 +190,7 @@ function lockOf(catalog: Catalog, oid: number): string | undefined {
     catalog.role(oid) ??
     catalog.extension(oid) ??
     catalog.collation(oid) ??
+    catalog.operator(oid) ??
     catalog.searchConfiguration(oid) ??
     catalog.searchDictionary(oid)
   return object && String(oid)

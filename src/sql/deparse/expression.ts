@@ -8,16 +8,15 @@
  * Not here: whole queries (query.ts), DDL (definitions.ts), when parentheses can go (parentheses.ts).
  */
 
-import { functionRow, isLateBuiltin } from '../bind/calls.ts'
+import { functionRow, isLateBuiltin, isOperatorVisible } from '../bind/calls.ts'
 import type { BindContext } from '../bind/context.ts'
 import { rowCtid } from '../bind/scope.ts'
 import { formatType, quoteIdentifier } from '../bind/type-name.ts'
 import { collationName } from '../catalog/collations.ts'
 import { fieldsOfType } from '../catalog/derived-parts.ts'
 import { inputsOf } from '../catalog/descriptors.ts'
-import { schemaOfFact } from '../catalog/extensions.ts'
 import { effectivePath, pgCatalog, schemaName, schemaOfFunction } from '../catalog/names.ts'
-import { operatorByOid } from '../functions/registry.ts'
+import { operatorRow, schemaOfOperator } from '../catalog/operators.ts'
 import type { Const, Expr, Frame, Query, Relabel, SortItem, Window } from '../query.ts'
 import * as oid from '../types/oids.ts'
 import { jsonText } from './json.ts'
@@ -243,10 +242,11 @@ function cast(d: Deparser, arg: Expr, type: number, typmod: number, parent: Expr
 }
 
 /** With its schema where the search path does not find it. */
-function operatorName({ context: { names } }: Deparser, operator: number): string {
-  const name = operatorByOid(operator)?.name ?? '?'
-  const schema = schemaOfFact(names.catalog, operator)
-  if (schema === undefined || schema === pgCatalog || effectivePath(names).includes(schema)) return name
+function operatorName({ context }: Deparser, operator: number): string {
+  const { names } = context
+  const row = operatorRow(names.catalog, operator)
+  const [name, schema] = [row?.name ?? '?', schemaOfOperator(names.catalog, operator)]
+  if (row === undefined || isOperatorVisible(context as BindContext, row)) return name
   return `OPERATOR(${quoteIdentifier(schemaName(names, schema))}.${name})`
 }
 

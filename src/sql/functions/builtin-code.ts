@@ -47,6 +47,7 @@ import { formulaCode } from './number/formulas.ts'
 import { integerCode } from './number/integer.ts'
 import { moneyCode } from './number/money.ts'
 import { numericCode } from './number/numeric.ts'
+import { randomRangeCode } from './number/random-range.ts'
 import { rangeCode, rangeMakers } from './ranges.ts'
 import { setMakers } from './sets.ts'
 import { pointBoxCode } from './spatial/point-box.ts'
@@ -58,11 +59,14 @@ import { regexpCode, regexpMakers, regexpSetMakers } from './string/regexp.ts'
 import { textCode } from './string/text.ts'
 import { formatMakers } from './string/text-format.ts'
 import { textSearchCode, textSearchMakers, textSearchSetMakers } from './string/text-search.ts'
+import { uuidTimestamp } from './uuid-time.ts'
 
 /** Code that is the same at every call site. */
 export const builtinCode: Record<string, FunctionCode> = {
   ...arrayCode,
   ...arrayOrderCode,
+  ...randomRangeCode,
+  uuid_extract_timestamp: uuidTimestamp,
   ...byteaCode,
   ...castCode,
   ...citextCode,

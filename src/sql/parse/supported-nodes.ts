@@ -64,6 +64,7 @@ export const readFields: Readonly<Record<string, string>> = {
     without_overlaps fk_with_period pk_with_period`,
   ConstraintsSetStmt: 'constraints deferred',
   CopyStmt: 'relation:RangeVar query attlist is_from is_program filename options whereClause',
+  CreateCastStmt: 'sourcetype:TypeName targettype:TypeName func:ObjectWithArgs context:CoercionContext inout',
   CreateDomainStmt: 'domainname typeName:TypeName collClause:CollateClause constraints',
   CreateEnumStmt: 'typeName vals',
   CreateExtensionStmt: 'extname if_not_exists options',
@@ -281,6 +282,7 @@ export const enumValues: Readonly<Record<string, string>> = {
   BoolTestType: 'IS_TRUE IS_NOT_TRUE IS_FALSE IS_NOT_FALSE IS_UNKNOWN IS_NOT_UNKNOWN',
   CTEMaterialize: 'CTEMaterializeDefault CTEMaterializeAlways CTEMaterializeNever',
   CmdType: 'CMD_SELECT CMD_UPDATE CMD_INSERT CMD_DELETE CMD_NOTHING',
+  CoercionContext: 'COERCION_IMPLICIT COERCION_ASSIGNMENT COERCION_EXPLICIT',
   CoercionForm: 'COERCE_EXPLICIT_CALL COERCE_IMPLICIT_CAST COERCE_SQL_SYNTAX',
   ConstrType: `
     CONSTR_NULL CONSTR_NOTNULL CONSTR_DEFAULT CONSTR_IDENTITY CONSTR_GENERATED CONSTR_CHECK CONSTR_PRIMARY

@@ -315,11 +315,13 @@ export class PlanScope {
   /** Whether evaluating it twice may give different values, or has effects. */
   isVolatile(expr: Expr): boolean {
     if (expr.kind === 'nextval') return true
-    if (
-      (expr.kind === 'func' || expr.kind === 'srf') &&
-      functionRow(this.builder.context, expr.func)?.volatility === 'v'
-    )
-      return true
+    const func =
+      expr.kind === 'sublink'
+        ? expr.funcs?.[0]
+        : 'operator' in expr || expr.kind === 'func' || expr.kind === 'srf'
+          ? expr.func
+          : undefined
+    if (func !== undefined && functionRow(this.builder.context, func)?.volatility === 'v') return true
     let found = false
     forEachChild(expr, (e) => {
       if (!found && this.isVolatile(e)) found = true

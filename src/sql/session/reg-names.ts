@@ -1,22 +1,14 @@
 /** What reg* types ask: names to oids and back, by this session's search path. */
 
 import { DbError } from '../../base/index.ts'
-import { candidatesNamed, functionRow, operatorsNamed } from '../bind/calls.ts'
+import { candidatesNamed, functionRow, isOperatorVisible, operatorsNamed } from '../bind/calls.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { findType, formatType, quoteIdentifier, resolveTypeName } from '../bind/type-name.ts'
 import { collationName, collationNamed } from '../catalog/collations.ts'
-import { schemaOfFact } from '../catalog/extensions.ts'
-import {
-  findRelation,
-  pgCatalog,
-  relationVisible,
-  schemaName,
-  schemaNamed,
-  schemaOfFunction,
-} from '../catalog/names.ts'
+import { findRelation, relationVisible, schemaName, schemaNamed, schemaOfFunction } from '../catalog/names.ts'
+import { operatorRow, schemaOfOperator } from '../catalog/operators.ts'
 import { isSearchObjectVisible, searchObject, searchObjectNamed } from '../catalog/search-objects.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
-import { operatorByOid, operatorsByName } from '../functions/registry.ts'
 import { parse } from '../parse/parser.ts'
 import { truncateName } from '../types/string/text.ts'
 import type { CatalogNames, RegKind, SearchObjects } from '../types/type.ts'
@@ -134,13 +126,12 @@ export class RegNames implements CatalogNames {
       }
       case 'regoper':
       case 'regoperator': {
-        const row = operatorByOid(oid)
+        const row = operatorRow(names.catalog, oid)
         if (row === undefined) return String(oid)
-        if (kind === 'regoper') return operatorsByName(row.name).length === 1 ? row.name : `pg_catalog.${row.name}`
-        const plain = operatorsNamed(context, [row.name]).includes(row)
-        const schema = plain
-          ? ''
-          : `${quoteIdentifier(schemaName(names, schemaOfFact(names.catalog, oid) ?? pgCatalog))}.`
+        const plain =
+          isOperatorVisible(context, row) && (kind !== 'regoper' || operatorsNamed(context, [row.name]).length === 1)
+        const schema = plain ? '' : `${quoteIdentifier(schemaName(names, schemaOfOperator(names.catalog, oid)))}.`
+        if (kind === 'regoper') return schema + row.name
         return `${schema}${row.name}(${row.left === 0 ? 'NONE' : formatType(context, row.left, -2)},${formatType(context, row.right, -2)})`
       }
       case 'regcollation':

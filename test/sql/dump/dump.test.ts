@@ -20,6 +20,7 @@ const roles = 'create role ann; create role anon'
 const behaviour = [
   [`insert into orders values ('ann', 1)`, ''],
   [`select id from sites where addons.st_dwithin(place, 'POINT(-180 -17)', 6e4) and url = repeat('u', 9000)`, '1\n'],
+  [`insert into graded values ('high'::varchar); table top_grades`, '4\n'],
   ['table spent', 'ann|9007199254740995.10\n'],
   ['update shop.todo set votes = votes + 1 returning *', '1|a|4|{x}\n'],
   [`update shop.hits set n = n + 1 where site = 'a' and day = 1 returning at, n, extra`, '2|2|4\n1|7|4\n'],

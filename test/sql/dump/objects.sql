@@ -103,3 +103,19 @@ create table sites (id int primary key, spot point, area box, shape addons.geome
 create index on sites using gist (spot); create index on sites using gist (place); create index on sites using hash (url);
 create index on sites using gist (addons.st_centroid(shape));
 insert into sites values (1, '1,2', '0,0,1,2', 'POLYGON((0 0,1 0,0.1 1,0 0))', repeat('u', 9000), 'POINT(179.5 -17)');
+
+reset role;
+create type public.grade as enum ('low', 'high');
+create function public.points(public.grade) returns int language sql immutable return length($1::text);
+create function public.is_worth(public.grade, int) returns bool language sql immutable return public.points($1) = $2;
+create function public.is_worth(int, public.grade) returns bool language sql immutable return public.points($2) = $1;
+create cast (public.grade as int) with function public.points;
+create cast (varchar as public.grade) with inout as implicit;
+comment on cast (varchar as public.grade) is 'for drivers';
+create operator public.== (leftarg = public.grade, rightarg = int, function = public.is_worth, commutator = ==, restrict = eqsel, hashes);
+create operator public.== (leftarg = int, rightarg = public.grade, function = public.is_worth);
+create operator public.# (rightarg = public.grade, function = public.points);
+alter operator public.# (none, public.grade) owner to ann;
+comment on operator public.# (none, public.grade) is 'points';
+create table public.graded (g public.grade check (g == any (array[3, 4])), n int generated always as (g::int) stored);
+create view public.top_grades as select # g as points from public.graded where 4 == g;

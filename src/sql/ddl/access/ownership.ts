@@ -46,7 +46,12 @@ function* reassign(session: DdlContext, node: any): Command {
   for (const d of [...catalog.databases()])
     if (roles.has(d.owner)) session.change('database', d.oid, ownedBy(session, d, owner))
   for (const e of [...catalog.eventDatabases()]) if (roles.has(e.owner)) session.change(e.kind, e.oid, { ...e, owner })
-  for (const p of [...catalog.publications(), ...catalog.collations(), ...catalog.searchObjects()])
+  for (const p of [
+    ...catalog.publications(),
+    ...catalog.collations(),
+    ...catalog.searchObjects(),
+    ...catalog.all('operator'),
+  ])
     if (roles.has(p.owner)) session.change(p.kind, p.oid, { ...p, owner })
   return { tag: 'REASSIGN OWNED' }
 }
@@ -86,6 +91,7 @@ function* dropOwned(session: DdlContext, node: any): Command {
     ...catalog.all('function').filter((f) => !isConstructor(f)),
     ...catalog.searchObjects(),
     ...catalog.collations(),
+    ...catalog.all('operator'),
     ...catalog.schemas(),
   ]
   yield* dropObjects(
@@ -122,7 +128,7 @@ export function refuseDependents(session: DdlContext, role: RoleDescriptor): voi
   for (const { oid, acl } of catalog.builtinAcls() ?? [])
     note({ oid, owner: 0, acl }, `function ${session.types.names.display('regprocedure', oid)}`)
   for (const p of [...catalog.publications(), ...catalog.collations()]) note(p, `${p.kind} ${p.name}`)
-  for (const o of catalog.searchObjects()) note(o, describeObject(session, o))
+  for (const o of [...catalog.searchObjects(), ...catalog.all('operator')]) note(o, describeObject(session, o))
   for (const d of catalog.databases()) note(d, `database ${d.name}`)
   for (const r of catalog.roles())
     if (r.defaultAcls?.some((d) => d.database === session.databaseOid && granted(d.acl)) && r.oid !== role.oid)
@@ -136,8 +142,9 @@ export function refuseDependents(session: DdlContext, role: RoleDescriptor): voi
       relations.filter((r) => r.owner === role.oid || granted(r.acl) || onColumns(r)).length +
       [...other.functions(), ...other.schemas()].filter((o) => o.owner === role.oid || granted(o.acl)).length +
       [...other.types(), ...(d.builtinAcls ?? [])].filter(({ acl }) => granted(acl)).length +
-      [...other.publications(), ...other.collations(), ...other.searchObjects()].filter((p) => p.owner === role.oid)
-        .length
+      [...other.publications(), ...other.collations(), ...other.searchObjects(), ...other.all('operator')].filter(
+        (p) => p.owner === role.oid,
+      ).length
     if (count > 0) detail.push(`${count} object${count === 1 ? '' : 's'} in database ${d.name}`)
   }
   if (detail.length === 0) return

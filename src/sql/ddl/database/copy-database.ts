@@ -26,6 +26,7 @@ import { hooksOf } from '../table-hooks.ts'
 const naming = new Set(
   (
     'oid schema type relation rowType ofType array base element table index indexes partOf constraint triggers parts parent parents heirs ' +
+    'operator operators leftType rightType sourceType targetType ' +
     'members dictionaries collation collations ownedTable identitySequence sequence func funcs procedure result step state final view subtype multirange range'
   ).split(' '),
 )
@@ -55,6 +56,8 @@ export function* objectsOf(catalog: Catalog, spared: ReadonlySet<number>): Itera
   yield* of('extension', catalog.extensions())
   yield* of('collation', catalog.collations())
   for (const object of catalog.searchObjects()) yield* of(object.kind, [object])
+  yield* of('cast', catalog.all('cast'))
+  yield* of('operator', catalog.all('operator'))
   yield* of('publication', catalog.publications())
   for (const comment of catalog.comments())
     yield { kind: 'comment', oid: comment.oid, sub: comment.sub, descriptor: comment }

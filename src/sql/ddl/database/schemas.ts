@@ -31,6 +31,8 @@ import {
   objectTitle,
 } from '../context.ts'
 import { ownPublication } from '../publication/publications.ts'
+import { ownCast } from '../routine/casts.ts'
+import { ownOperator } from '../routine/operators.ts'
 import { ownRoutine } from '../routine/routines.ts'
 import { ruleOf } from '../routine/rules.ts'
 import { triggerOf } from '../routine/triggers.ts'
@@ -142,6 +144,8 @@ function owned(session: DdlContext, relation: RelationDescriptor): RelationDescr
 }
 
 function commentTarget(session: DdlContext, node: any): { oid: number; sub: number; classOid: number } {
+  if (node.objtype === 'OBJECT_CAST') return { oid: ownCast(session, node.object).oid, sub: 0, classOid: 2605 }
+  if (node.objtype === 'OBJECT_OPERATOR') return { oid: ownOperator(session, node.object).oid, sub: 0, classOid: 2617 }
   const context = contextOf(session)
   const parts = node.object?.List
     ? nameParts(node.object.List.items)

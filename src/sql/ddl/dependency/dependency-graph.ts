@@ -34,6 +34,8 @@ export const catalogObject = (holder: Descriptor, column?: number): CatalogObjec
 
 const dependentKinds = [
   ...definitionKinds,
+  'cast',
+  'operator',
   'searchConfiguration',
   'searchDictionary',
   'extension',

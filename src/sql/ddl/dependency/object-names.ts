@@ -1,6 +1,11 @@
 /** The descriptions of objects in messages, such as "column a of table t". */
 
-import type { PublicationDescriptor, RelationDescriptor, TriggerDescriptor } from '../../catalog/descriptors.ts'
+import type {
+  CastDescriptor,
+  PublicationDescriptor,
+  RelationDescriptor,
+  TriggerDescriptor,
+} from '../../catalog/descriptors.ts'
 import { extensionOf } from '../../catalog/extensions.ts'
 import { factsOf } from '../../catalog/facts.ts'
 import { findRelation, schemaName } from '../../catalog/names.ts'
@@ -45,6 +50,10 @@ export function describeObject(session: DdlContext, { kind, oid, column, holder 
       return `type ${names.display('regtype', oid)}`
     case 'function':
       return `function ${names.display('regprocedure', oid)}`
+    case 'cast': {
+      const { sourceType, targetType } = holder as CastDescriptor
+      return `cast from ${names.display('regtype', sourceType)} to ${names.display('regtype', targetType)}`
+    }
     case 'operator':
       return `operator ${names.display('regoperator', oid)}`
     case 'operatorClass': {

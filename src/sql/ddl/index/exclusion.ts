@@ -91,6 +91,11 @@ function excludedBy(session: DdlContext, name: readonly string[], column: IndexC
   const { row } = chooseOperator(context, name, type, type)
   const shown = `operator ${row.name}(${formatType(context, row.left, -1)},${formatType(context, row.right, -1)})`
   const refused = (message: string, detail: string) => new DbError('wrong_object_type', message, { detail })
+  if (session.catalog.operator(row.oid) !== undefined)
+    throw refused(
+      `${shown} is not a member of an operator family`,
+      'An exclusion constraint needs a built-in operator.',
+    )
   if (row.commutator !== row.oid)
     throw refused(`${shown} is not commutative`, 'Only commutative operators can be used in exclusion constraints.')
   const related =

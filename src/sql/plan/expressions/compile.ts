@@ -8,7 +8,7 @@
  */
 
 import { DbError, knobs, WAIT } from '../../../base/index.ts'
-import { functionRow, operatorCall } from '../../bind/calls.ts'
+import { functionRow, operatorCall, withBuiltinOperators } from '../../bind/calls.ts'
 import { errorAt } from '../../bind/context.ts'
 import { inputSuspends } from '../../bind/domain-calls.ts'
 import { spend } from '../../bind/effort.ts'
@@ -24,11 +24,11 @@ import { checkedInput } from '../../execute/user-calls.ts'
 import type { CallSite, FunctionCode } from '../../functions/function.ts'
 import { meterInput } from '../../functions/metering.ts'
 import { castBetween, codeOf, mayWait, operatorByOid, slowCode } from '../../functions/registry.ts'
-import type { Const, CurrentRow, Expr, Func } from '../../query.ts'
+import type { Const, CurrentRow, Distinct, Expr, Func, NullIf } from '../../query.ts'
 import type { SqlArray } from '../../types/container/array.ts'
 import { CompositeType } from '../../types/container/record.ts'
 import { isRelativeTime } from '../../types/datetime/datetime-types.ts'
-import { recordOid } from '../../types/oids.ts'
+import { firstUserOid, recordOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import { readsPerRow, volatileCall } from '../cluster-planning.ts'
@@ -49,6 +49,7 @@ import { noteSettingChanges } from './setting-changes.ts'
 import { isSteady, oncePerExecution } from './steady.ts'
 import { compileSublink } from './sublink.ts'
 import { versionColumn, wholeKeyCtid } from './system-columns.ts'
+import { type PairTest, quantify, userOperatorSublink, userOperatorTest } from './user-operator.ts'
 
 export interface Compiled {
   readonly eval: Eval
@@ -201,30 +202,26 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
       return { eval: (x) => (a(x) === wanted) !== negated }
     }
     case 'distinct': {
-      const equal = callable(scope, expr.func, [expr.left.type, expr.right.type], 16, -1, {
-        args: [expr.left, expr.right],
-      })
+      const equal = equalityTest(scope, expr, c)
       const [l, r] = [sub(expr.left).eval, sub(expr.right).eval]
       const negated = expr.negated
       return {
         eval: (x) => {
           const a = l(x)
           const b = r(x)
-          const distinct = a === null || b === null ? a !== b : !equal(a, b, x.types)
-          return distinct !== negated
+          const isEqual = a === null || b === null ? a === b : equal(a, b, x)
+          return isEqual === null ? null : isEqual === negated
         },
       }
     }
     case 'nullif': {
-      const equal = callable(scope, expr.func, [expr.left.type, expr.right.type], 16, -1, {
-        args: [expr.left, expr.right],
-      })
+      const equal = equalityTest(scope, expr, c)
       const [l, r] = [sub(expr.left).eval, sub(expr.right).eval]
       return {
         eval: (x) => {
           const a = l(x)
           const b = r(x)
-          return a !== null && b !== null && equal(a, b, x.types) ? null : a
+          return a !== null && b !== null && equal(a, b, x) ? null : a
         },
       }
     }
@@ -281,10 +278,11 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
     case 'domain':
       return buildDomain(scope, expr, c, sub)
     case 'anyall':
-      return buildAnyAll(scope, expr, sub)
+      return buildAnyAll(scope, expr, sub, c)
     case 'sublink':
       c.suspends = true
       c.volatile = true
+      if ((expr.operators?.[0] ?? 0) >= firstUserOid) return userOperatorSublink(scope, expr, sub, c)
       return c.once(compileSublink(scope, expr, sub, c.uses))
     case 'sqlvalue':
       return buildSqlValue(scope, expr)
@@ -437,7 +435,15 @@ export function callable(
   return code
 }
 
-function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector): Node {
+function equalityTest(scope: PlanScope, expr: Distinct | NullIf, c: Collector): PairTest {
+  const args = [expr.left, expr.right] as const
+  const own = userOperatorTest(scope, expr, args, c)
+  if (own !== undefined) return own
+  const code = callable(scope, expr.func, [expr.left.type, expr.right.type], 16, -1, { args })
+  return (a, b, x) => code(a, b, x.types)
+}
+
+export function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector): Node {
   const { context } = scope.builder
   const row = functionRow(context, expr.func)
   if (row === undefined) throw new DbError('undefined_function', `function with OID ${expr.func} does not exist`)
@@ -592,10 +598,15 @@ function buildDomain(scope: PlanScope, expr: Expr & { kind: 'domain' }, c: Colle
   }
 }
 
-function buildAnyAll(scope: PlanScope, expr: Expr & { kind: 'anyall' }, sub: Build): Node {
+function buildAnyAll(scope: PlanScope, expr: Expr & { kind: 'anyall' }, sub: Build, c: Collector): Node {
   const left = sub(expr.left)
   const right = sub(expr.right)
   const element = typeOf(scope, expr.right.type).element
+  const own = userOperatorTest(scope, expr, [expr.left, { kind: 'casevalue', type: element, typmod: -1 }], c)
+  if (own !== undefined) {
+    c.journal?.repeats()
+    return { eval: mapped(right, ({ items }, x) => quantify(expr.any, left.eval(x), items, own, x)).eval }
+  }
   const code = callable(scope, expr.func, [expr.left.type, element], 16, -1, { args: [expr.left, expr.right] })
   const decisive = expr.any
   const l = left.eval
@@ -688,7 +699,7 @@ function equalityBetween(scope: PlanScope, first: Expr, second: Expr): FunctionC
   const type = equalityType(scope, first, second)
   if (left === right || type.fold !== undefined) return (a: Value, b: Value) => type.compare(a, b) === 0
   const [a, b] = [left, right].map((type): Expr => ({ kind: 'casevalue', type, typmod: -1 }))
-  const { func } = operatorCall(scope.builder.context, ['='], a, b, undefined) as Func
+  const { func } = operatorCall(withBuiltinOperators(scope.builder.context), ['='], a, b, undefined) as Func
   return callable(scope, func, [left, right], 16)
 }
 

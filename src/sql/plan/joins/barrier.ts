@@ -6,10 +6,12 @@
  *
  * Not here: what policies ask (row-security.ts).
  */
+
 import { spend } from '../../bind/effort.ts'
 import { forEachChild } from '../../bind/scope.ts'
 import { familiesOf } from '../../functions/registry.ts'
 import type { Expr } from '../../query.ts'
+import { firstUserOid } from '../../types/oids.ts'
 import { selectivity } from '../cost/estimate.ts'
 import { filtered } from '../cost/plan-estimates.ts'
 import { built } from '../paths/access-path.ts'
@@ -55,10 +57,11 @@ export function isDiscreet(scope: PlanScope, e: Expr, hidden: ReadonlySet<Rel>):
   return discreet
 }
 
-const quiet = new Set(['and', 'or', 'not', 'isnull', 'booltest', 'distinct'])
+const quiet = new Set(['and', 'or', 'not', 'isnull', 'booltest'])
 
 function isQuiet(e: Expr): boolean {
   if (e.kind === 'func' || e.kind === 'anyall') return familiesOf(e.operator ?? 0).some((f) => f.method === 403)
+  if (e.kind === 'distinct') return e.operator < firstUserOid
   if (e.kind === 'relabel') return e.coerce === undefined || e.typmod < 0
   return e.kind === 'array' ? !e.nested : quiet.has(e.kind)
 }

@@ -4,7 +4,7 @@
  * Not here: looking for rows in the way (execute/constraints/exclusion.ts).
  */
 
-import { chooseOperator } from '../../bind/calls.ts'
+import { chooseOperator, withBuiltinOperators } from '../../bind/calls.ts'
 import { baseType } from '../../bind/coerce.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { CompiledExclusion } from '../../execute/constraints/exclusion.ts'
@@ -20,7 +20,7 @@ export function compileExclusion(scope: PlanScope, table: RelationDescriptor, in
   const operators = info.exclusion!
   const types = info.columns.map((c) => baseType(context, c.type))
   const holds = operators.map((name, i) => {
-    const { row } = chooseOperator(context, [name], types[i], types[i])
+    const { row } = chooseOperator(withBuiltinOperators(context), [name], types[i], types[i])
     const typed = { type: types[i], typmod: -1 }
     const { collation } = info.columns[i]
     const operand: Expr = { ...typed, kind: 'collate', collation, arg: { ...typed, kind: 'casevalue' } }

@@ -310,6 +310,6 @@ function followsFromBound(rel: Rel, p: Expr, c: Condition): boolean {
 /** What a condition cannot be true without: none of these is NULL. */
 export function strictOperands(scope: PlanScope, e: Expr): readonly Expr[] {
   if (e.kind === 'func') return functionRow(scope.builder.context, e.func)?.strict ? e.args : []
-  if (e.kind === 'anyall') return e.any ? [e.left] : []
+  if (e.kind === 'anyall') return e.any && functionRow(scope.builder.context, e.func)?.strict ? [e.left] : []
   return e.kind === 'isnull' && e.negated ? [e.arg] : e.kind === 'var' ? [e] : []
 }

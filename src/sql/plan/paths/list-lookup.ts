@@ -48,7 +48,7 @@ export function keyList(link: SubLink): { left: Expr; operator: number; query: Q
   if (joining?.kind !== 'func' || joining.operator === undefined || joining.args.length !== 2) return undefined
   const outer = joining.args.findIndex((e) => !usesLevel(e, 0))
   if (outer < 0) return undefined
-  const operator = outer === 0 ? joining.operator : operatorByOid(joining.operator)!.commutator
+  const operator = outer === 0 ? joining.operator : (operatorByOid(joining.operator)?.commutator ?? 0)
   const targets = [{ expr: joining.args[1 - outer], name: 'key', junk: false }]
   const where = conjunction(parts.filter((e) => e !== joining))
   const left = raise(joining.args[outer], -1)

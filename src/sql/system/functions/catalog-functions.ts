@@ -5,7 +5,7 @@
  */
 
 import { DbError } from '../../../base/index.ts'
-import { candidatesNamed, functionRow } from '../../bind/calls.ts'
+import { candidatesNamed, functionRow, isOperatorVisible } from '../../bind/calls.ts'
 import { ParameterTypes } from '../../bind/context.ts'
 import { formatType, quoteIdentifier } from '../../bind/type-name.ts'
 import { collationName } from '../../catalog/collations.ts'
@@ -22,6 +22,7 @@ import {
   schemaOfType,
   typeVisible,
 } from '../../catalog/names.ts'
+import { operatorRow } from '../../catalog/operators.ts'
 import { predefinedRoles } from '../../catalog/privileges.ts'
 import { isPublishable, replicaIdentityIndex } from '../../catalog/publications.ts'
 import { isSearchObjectVisible, searchObject } from '../../catalog/search-objects.ts'
@@ -47,7 +48,7 @@ import { deparse } from '../../deparse/expression.ts'
 import { partitionConstraint, partitionKey } from '../../deparse/partitions.ts'
 import { suspendOn } from '../../execute/awaited.ts'
 import { storageSpan } from '../../execute/tables.ts'
-import { aggregateRow, functionByOid, operatorByOid, registerCode } from '../../functions/registry.ts'
+import { aggregateRow, functionByOid, registerCode } from '../../functions/registry.ts'
 import type { CatalogAccess, DdlContext, NodeAccess } from '../../session/contexts.ts'
 import { splitName } from '../../session/reg-names.ts'
 import { sessionOf } from '../../session/session-lookup.ts'
@@ -347,9 +348,10 @@ function visibility(): void {
     const alike = candidatesNamed(context, [row.name]).find((o) => String(o.args) === String(row.args))
     return alike?.oid === oid
   })
-  sessionFunction('pg_operator_is_visible', (s, oid: number) =>
-    operatorByOid(oid) === undefined ? null : inPath(s, oid),
-  )
+  sessionFunction('pg_operator_is_visible', (s, oid: number) => {
+    const row = operatorRow(s.catalog, oid)
+    return row === undefined ? null : isOperatorVisible(contextOf(s), row)
+  })
   sessionFunction('pg_statistics_obj_is_visible', (s, oid: number) => {
     const found = [...s.catalog.statisticsObjects()].find(({ object }) => object.oid === oid)
     return found === undefined ? null : statisticsVisible(s, found.object)
@@ -596,7 +598,11 @@ function identify(s: DdlContext, classOid: number, oid: number, sub: number): Id
       return { type: 'operator', schema: null, name: null, identity: signature, description: `operator ${signature}` }
     }
     case catalogs.cast: {
-      const fact = factsOf('pg_cast').find((f) => f.oid === String(oid))
+      const own = s.catalog.descriptor('cast', oid, 0)
+      const fact =
+        own?.kind === 'cast'
+          ? { castsource: own.sourceType, casttarget: own.targetType }
+          : factsOf('pg_cast').find((f) => f.oid === String(oid))
       const [from, to] = [fact?.castsource, fact?.casttarget].map((type) => formatType(contextOf(s), Number(type), -2))
       const description = `cast from ${from} to ${to}`
       return fact && { type: 'cast', schema: null, name: null, identity: `(${from} AS ${to})`, description }

@@ -1,4 +1,5 @@
 /** The functions on transaction ids and snapshots, and the service behind them. */
+
 import { DbError, since, WAIT } from '../../../base/index.ts'
 import { type OpenId, OpenIds } from '../../../transaction/open-ids.ts'
 import { requireFinalRun } from '../../execute/speculation.ts'
@@ -8,6 +9,7 @@ import type { WorkerContext } from '../../session/contexts.ts'
 import type { Database } from '../../session/database/database.ts'
 import type { DatabaseService } from '../../session/modules.ts'
 import { canonical } from '../../types/base-type.ts'
+import { lsnAfter } from '../../types/commit-lsn.ts'
 import { parseSnapshot } from '../../types/snapshot.ts'
 import { sessionFunction } from './session-functions.ts'
 
@@ -34,19 +36,24 @@ function hasId(session: WorkerContext): boolean {
   return transactionIdOf(session).isAssigned || block.open().hasWritten || participants.some((p) => p.savepoint() !== 0)
 }
 
-function currentSnapshot(session: WorkerContext): string {
+/** Returns the statement's snapshot timestamp. May suspend the expression. */
+function fixedSnapshot(session: WorkerContext): number {
   const [x, tx] = [session.running!, session.block.open()]
+  requireFinalRun(tx)
+  if (tx.fixSnapshot(true) !== WAIT) return tx.snapshot
+  x.blocker = tx.blocker
+  return x.suspend(WAIT)
+}
+
+function currentSnapshot(session: WorkerContext): string {
+  const tx = session.transaction()
   if (tx.store.standby)
     throw new DbError('feature_not_supported', 'snapshot functions are not supported on a standby', {
       hint: 'Ask the primary, which knows its open transactions.',
     })
   tx.store.versionGate.check('pg_current_snapshot()', since.transactionIds)
-  requireFinalRun(tx)
-  if (tx.fixSnapshot(true) === WAIT) {
-    x.blocker = tx.blocker
-    x.suspend(WAIT)
-  }
-  return transactionIdOf(session).snapshot(x)
+  fixedSnapshot(session)
+  return transactionIdOf(session).snapshot(session.running!)
 }
 
 function isVisible(id: number | bigint, snapshot: string): boolean {
@@ -66,6 +73,7 @@ export function registerTransactionFunctions(): void {
   sessionFunction('pg_current_xact_id', currentId)
   sessionFunction('pg_current_xact_id_if_assigned', (session) => (hasId(session) ? currentId(session) : null))
   sessionFunction('pg_current_snapshot', currentSnapshot)
+  sessionFunction('pg_export_snapshot', (session) => lsnAfter(fixedSnapshot(session)))
   registerCode('pg_snapshot_xmin', () => (snapshot: string) => canonical(parseSnapshot(snapshot).xmin))
   registerCode('pg_snapshot_xmax', () => (snapshot: string) => canonical(parseSnapshot(snapshot).xmax))
   registerSetCode('pg_snapshot_xip', () => (snapshot: string) => parseSnapshot(snapshot).open.map(canonical))

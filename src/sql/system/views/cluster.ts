@@ -9,6 +9,7 @@ import type { RoleDescriptor } from '../../catalog/descriptors.ts'
 import { systemSettingsOid } from '../../catalog/descriptors.ts'
 import { extensions, schemaOfFact } from '../../catalog/extensions.ts'
 import { extensionOfFact, factsOf } from '../../catalog/facts.ts'
+import { linkedOperator } from '../../catalog/operators.ts'
 import {
   databaseOwner,
   formatAcl,
@@ -175,6 +176,35 @@ export function defineCluster(): void {
       ...(provider === 'i'
         ? { collencoding: -1, colliculocale: locale }
         : { collencoding: 6, collcollate: locale, collctype: locale }),
+    })),
+  )
+  define('pg_cast', ({ catalog }) =>
+    catalog.all('cast').map((c) => ({
+      oid: c.oid,
+      castsource: c.sourceType,
+      casttarget: c.targetType,
+      castfunc: c.func,
+      castcontext: c.context,
+      castmethod: c.method,
+    })),
+  )
+  define('pg_operator', ({ catalog }) =>
+    catalog.all('operator').map((o) => ({
+      oid: o.oid,
+      oprname: o.name,
+      oprnamespace: o.schema,
+      oprowner: o.owner,
+      oprkind: o.leftType === 0 ? 'l' : 'b',
+      oprcanmerge: o.merges,
+      oprcanhash: o.hashes,
+      oprleft: o.leftType,
+      oprright: o.rightType,
+      oprresult: o.result,
+      oprcom: linkedOperator(catalog, o, 'commutator'),
+      oprnegate: linkedOperator(catalog, o, 'negator'),
+      oprcode: o.func,
+      oprrest: o.restrictEstimator,
+      oprjoin: o.joinEstimator,
     })),
   )
   define('pg_database', function* (s) {

@@ -4,7 +4,7 @@
  * Not here: their definitions as text (deparse/definitions.ts).
  */
 
-import { chooseOperator, equalityOperator } from '../../bind/calls.ts'
+import { chooseOperator, equalityOperator, withBuiltinOperators } from '../../bind/calls.ts'
 import { ParameterTypes } from '../../bind/context.ts'
 import { attributesOf } from '../../bind/scope.ts'
 import type { Column, Constraint, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
@@ -35,7 +35,9 @@ function equalities(s: Planning, left: readonly number[], right: readonly number
 /** What the index of an exclusion constraint says of it: 0 stands for expressions. */
 function exclusionCells(s: Planning, { columns, exclusion }: IndexInfo): Cells {
   const context = s.bindContext('', new ParameterTypes([], false))
-  const operators = columns.map((c, i) => chooseOperator(context, [exclusion![i]], c.type, c.type).row.oid)
+  const operators = columns.map(
+    (c, i) => chooseOperator(withBuiltinOperators(context), [exclusion![i]], c.type, c.type).row.oid,
+  )
   const conkey = columns.map((c) => c.column)
   return { conkey: arrayOf(21, conkey), conexclop: arrayOf(26, operators) }
 }

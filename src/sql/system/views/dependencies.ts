@@ -13,6 +13,7 @@ const classes: Partial<Record<ObjectAddress['kind'], number>> = {
   type: 1247,
   schema: 2615,
   function: 1255,
+  cast: 2605,
   operator: 2617,
   operatorClass: 2616,
   collation: 3456,
@@ -80,6 +81,7 @@ export function defineDependencies(): void {
     for (const kind of ['relation', 'type', 'function', 'trigger'] as const) yield* rowsOf(s, from.of(kind))
     if (!from.builtins) return
     yield* rowsOf(s, [...s.catalog.searchObjects(), ...s.catalog.collations(), ...s.catalog.extensions()])
+    yield* rowsOf(s, [...s.catalog.all('cast'), ...s.catalog.all('operator')])
     yield* ofExtensions(s)
   })
 }

@@ -51,6 +51,14 @@ export const idiomPlants: readonly Plant[] = [
     guards: /variable-conflicts/,
   },
   {
+    name: 'operator-passes-policy',
+    breaks: "A user's operator sees rows that a policy hides.",
+    edits: [{ file: 'sql/plan/joins/barrier.ts', find: 'return e.operator < firstUserOid', replace: 'return true' }],
+    wishes: {},
+    test: 'test/sql/scripts/scripts.test.ts',
+    guards: /user-operators/,
+  },
+  {
     name: 'downgrade-releases-lock',
     breaks: 'ROLLBACK TO releases a lock that was taken before the savepoint.',
     edits: [

@@ -67,15 +67,8 @@ export const queries: Record<string, string> = {
     array_to_string(enumvals, ',') as enumvals, boot_val from pg_settings order by name`,
   pg_keywords: `select word, catcode, barelabel from pg_get_keywords() order by word`,
   pg_timezone_abbrevs: `select abbrev, extract(epoch from utc_offset)::int as seconds, is_dst from pg_timezone_abbrevs order by 1`,
-  // What each zone has last called each of its offsets: "3600=CET 7200=CEST".
-  pg_timezone_names: `select name, (
-    select string_agg(label, ' ' order by label) from (
-      select distinct on (split_part(label, '=', 1)) label
-      from generate_series(timestamptz '1900-01-15Z', '2026-01-15Z', '1000 hours') as t, lateral (
-        select case when set_config('timezone', name, true) <> '' then extract(timezone from t) || to_char(t, '=TZ') end
-      ) as shown (label)
-      order by split_part(label, '=', 1), t desc) as latest
-    where label ~ '=[A-Z]' and label !~ 'LMT') as letters
+  // zone-labels.ts fills in the letters.
+  pg_timezone_names: `select name, null as letters
     from pg_timezone_names where name !~ '^(posix|right/|localtime|Factory)' order by name collate "C"`,
 }
 

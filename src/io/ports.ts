@@ -207,6 +207,8 @@ export interface Listener {
 export interface Socket {
   /** HOST:PORT, or '[local]' over a Unix domain socket. */
   readonly remoteAddress: string
+  /** This end of a TCP connection, as host:port. */
+  readonly ownAddress?: string | undefined
   /** False if the system has refused the last write, or would refuse the next. */
   readonly isWritable?: boolean
   /** Returns false when the peer reads too slowly: stop producing until `onDrain`. The bytes are not copied. */

@@ -42,6 +42,8 @@ export interface ConnectOptions {
   readonly parameters: ReadonlyMap<string, string>
   /** Peer address for pg_stat_activity, empty when embedded. */
   readonly client: string
+  /** The address that the client has connected to by TCP, as host:port. */
+  readonly server?: string | undefined
   /** Set on a TLS connection. */
   readonly tls?: TlsParameters | undefined
   /** The session also accepts logical replication commands. */

@@ -1,4 +1,4 @@
-/** Idioms of PostgreSQL applications that need several sessions or the protocol. PGURL runs them on PostgreSQL. */
+/** Idioms of PostgreSQL applications that need several sessions or the protocol, and those that are refused. */
 import assert from 'node:assert/strict'
 import { after, describe, test } from 'node:test'
 import pg from 'pg'
@@ -62,6 +62,77 @@ for (const [name, start] of Object.entries(servers))
         assert.deepEqual(await column(client, 'table item'), [1])
         await client.query('commit')
       }
+    })
+
+    test('WHERE CURRENT OF fails if the row has moved to another key', async () => {
+      await a.query('create table seat (id int primary key, n int); insert into seat values (1, 0), (2, 0)')
+      const open = 'begin; declare c cursor for select * from seat order by id; fetch c'
+      await a.query(`${open}; update seat set n = 1 where current of c; update seat set id = 9 where current of c`)
+      assert.equal(await send(a, 'delete from seat where current of c').ended, '0A000')
+      await a.query(`rollback; ${open}`)
+      await b.query('update seat set id = id - 1')
+      assert.equal(await send(a, 'delete from seat where current of c').ended, '40001')
+      await a.query('rollback')
+    })
+
+    test("a statement's filter sees the setting that its trigger has changed", async () => {
+      await a.query(`create table task (id int primary key, n int); insert into task select generate_series(1, 50);
+        create function stop() returns trigger language plpgsql as $$ begin
+          perform set_config('app.stop', (new.id >= 5)::text, true); return new; end $$;
+        create trigger t before update on task for each row execute function stop(); set app.stop = false`)
+      const { rowCount } = await a.query("update task set n = 1 where id < 0 or not current_setting('app.stop')::bool")
+      assert.equal(rowCount, 5)
+    })
+
+    test('a setting or a pattern that would be ignored is refused', async () => {
+      await a.query(String.raw`create function in_sql() returns text language sql as $$ select 'a\n' $$;
+        create function in_plpgsql() returns text language plpgsql as $$ begin return 'a\n'; end $$`)
+      for (const [setting, query] of [
+        ["lc_monetary = 'de_DE'", "select '1.234'::money"],
+        ["lc_monetary = 'de_DE'", "select to_char(1, '9L')"],
+        ["lc_numeric = 'de_DE'", "select to_number('1,5', '99D9')"],
+        ["lc_time = 'de_DE'", "select to_char(now(), 'TMMonth')"],
+        ['standard_conforming_strings = off', 'select in_sql()'],
+        ['standard_conforming_strings = off', 'select in_plpgsql()'],
+      ]) {
+        await a.query(query)
+        await a.query(`set ${setting}; select to_char(1, '9.9'), to_char(now(), 'Month')`)
+        assert.equal(await send(a, query).ended, '0A000', query)
+        await a.query('reset all')
+      }
+      await a.query(
+        "set array_nulls = true; set timezone_abbreviations = 'Default'; set lc_monetary = 'en_US.UTF-8'; select 1::money",
+      )
+      for (const sql of [
+        'set array_nulls = off',
+        'set transform_null_equals = on',
+        "set timezone_abbreviations = 'India'",
+        String.raw`select 'b' ~ '(a*)?b\1'`,
+      ])
+        assert.equal(await send(a, sql).ended, '0A000', sql)
+    })
+
+    test("the server's address and another database's size are real", async () => {
+      await a.query('create table filler as select generate_series(1, 1000)')
+      const other = new pg.Client(server.url.replace(/\w+$/, 'postgres'))
+      await other.connect()
+      const sql = `select host(inet_server_addr()), inet_server_port() as port, pg_database_size('${server.database}') > 4000 as sized`
+      const { rows } = await other.query(sql).finally(() => other.end())
+      assert.deepEqual(rows, [{ host: server.host, port: server.port, sized: true }])
+    })
+
+    test("a cached plan follows the database's owner and a table that was created again", async () => {
+      const owner = (role: string) => a.query(`alter database ${server.database} owner to ${role}`)
+      const listed = "select count(*)::int from pg_class where oid = any ('{ledger}'::regclass[])"
+      await a.query('create role ann; create table ledger (n int); grant select on ledger to pg_database_owner')
+      await owner('ann')
+      await b.query('set role ann')
+      for (let i = 0; i < 3; i++) for (const sql of ['table ledger', listed]) await b.query(sql)
+      await owner(server.user)
+      assert.equal(await send(b, 'table ledger').ended, '42501')
+      await a.query('drop table ledger; create table ledger (n int)')
+      assert.deepEqual(await column(b, listed), [1])
+      await b.query('reset role')
     })
 
     test('binary COPY sends its header with the first row, or with the trailer', async () => {

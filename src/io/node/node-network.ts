@@ -157,6 +157,11 @@ export class TcpSocket implements Socket {
     return this.#socket.writable
   }
 
+  get ownAddress(): string | undefined {
+    const { localAddress: host, localPort } = this.#socket
+    return localPort === undefined ? undefined : `${host}:${localPort}`
+  }
+
   get remoteAddress(): string {
     if (this.#local) return '[local]'
     return `${this.#socket.remoteAddress ?? ''}:${this.#socket.remotePort ?? 0}`

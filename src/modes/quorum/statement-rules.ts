@@ -12,7 +12,10 @@ export function unsupported(message: string, hint: string): DbError {
 
 const useConsensus = 'Use a consensus table for conditional writes.'
 
-export function checkQuorumModify(descriptor: RelationDescriptor, { modify, command, where, targets }: Query): void {
+export function checkQuorumModify(
+  descriptor: RelationDescriptor,
+  { modify, command, where, targets, entries }: Query,
+): void {
   const { key, counters } = quorumTable(descriptor)
   const { target, columns, conflict } = modify!
   const table = `quorum table "${descriptor.name}"`
@@ -24,6 +27,9 @@ export function checkQuorumModify(descriptor: RelationDescriptor, { modify, comm
       `ON CONFLICT is not supported on ${table}`,
       `A plain INSERT replaces the row with the same key. ${useConsensus}`,
     )
+  const old = entries.findIndex((entry) => entry.kind === 'returned' && entry.holds === 'old')
+  if (command === 'insert' && old >= 0 && modify!.returning!.some(({ expr }) => columnsRead(expr, old).length > 0))
+    throw unsupported(`INSERT into ${table} cannot return OLD`, `It replaces a row without reading it. ${useConsensus}`)
   if (command === 'insert') return
   const tested = valueRead(where)
   if (tested !== undefined)

@@ -145,6 +145,8 @@ export interface PlanSettings {
   readonly replica: boolean
   /** False: what a policy would hide rows of is refused. */
   readonly rowSecurity: boolean
+  /** standard_conforming_strings is off. */
+  readonly hasEscapes?: boolean
   /** lattice.consistency is `one`: other peers serve the rows that a stream table lacks. */
   readonly peerFallback: boolean
 }

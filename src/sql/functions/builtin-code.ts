@@ -27,6 +27,7 @@ import { ltreeCode } from './extensions/ltree.ts'
 import { pgcryptoCode } from './extensions/pgcrypto.ts'
 import { trigramCode, trigramMakers } from './extensions/trigrams.ts'
 import { uuidCode } from './extensions/uuid-ossp.ts'
+import { checkingLocale, numberPatterns, timePatterns } from './formatting/locale-patterns.ts'
 import { toCharCode } from './formatting/to-char.ts'
 import { toCharNumberCode } from './formatting/to-char-number.ts'
 import { toNumberCode } from './formatting/to-number.ts'
@@ -101,10 +102,10 @@ export const builtinCode: Record<string, FunctionCode> = {
   ...textCode,
   ...textSearchCode,
   ...timeBucketCode,
-  ...toCharCode,
-  ...toCharNumberCode,
-  ...toNumberCode,
-  ...toTimestampCode,
+  ...checkingLocale(timePatterns, toCharCode),
+  ...checkingLocale(numberPatterns, toCharNumberCode),
+  ...checkingLocale(numberPatterns, toNumberCode),
+  ...checkingLocale(timePatterns, toTimestampCode),
   ...trigramCode,
   ...uuidCode,
 }

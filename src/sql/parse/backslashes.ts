@@ -1,9 +1,8 @@
 /**
  * Texts of sessions with standard_conforming_strings = off: there 'a\nb' is what E'a\nb' is to the grammar, which is
  * given that instead.
- *
- * Not here: bodies of functions, which are texts within texts; they are read as the standard says.
  */
+import { DbError } from '../../base/index.ts'
 
 /** What is skipped as a whole: comments, names, strings of other kinds, and words, which a string's mark may be part of. */
 const skipped =
@@ -34,6 +33,17 @@ export function withEscapes(text: string, found: (escaped: string) => void): str
     }
   }
   return out + text.slice(from)
+}
+
+/** Call with the setting off. A routine's body is parsed once for all sessions, with the setting on. */
+export function requireNoEscapes(body: string): void {
+  withEscapes(body, () => {
+    throw new DbError(
+      'feature_not_supported',
+      "a backslash in a routine's string is not supported with standard_conforming_strings = off",
+      { hint: "Write the string as E'…', or turn the setting on." },
+    )
+  })
 }
 
 function readString(text: string, from: number): { end: number; escaped: string | undefined } {

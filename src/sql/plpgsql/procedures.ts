@@ -14,6 +14,7 @@ import type { TriggerCall } from '../execute/constraints/triggers.ts'
 import { Execution } from '../execute/execution.ts'
 import { type Call, type Terms, termsOf } from '../execute/session.ts'
 import { UserCalls } from '../execute/user-calls.ts'
+import { requireNoEscapes } from '../parse/backslashes.ts'
 import { parse } from '../parse/parser.ts'
 import { parseBlock } from '../parse/plpgsql/parser.ts'
 import { requireExecute } from '../plan/query-privileges.ts'
@@ -139,6 +140,7 @@ export class Procedures {
 
   /** DO. It may end the transaction when that is its own. */
   *block(source: string): Running {
+    if (this.#session.settings.planning.hasEscapes) requireNoEscapes(source)
     const code = new Code(parseBlock(source, { kind: 'void', set: false }))
     const frame = new Frame(this.#session, code, ['found'], [boolOid], [false])
     const level = new Level(() => 'inline_code_block', !this.#alone)
@@ -222,6 +224,7 @@ export class Procedures {
     const queries = new Queries(this.#session, frame, new Places('use_column'), level)
     let last: Answer | undefined
     level.step = 0
+    if (f.sqlBody === undefined && this.#session.settings.planning.hasEscapes) requireNoEscapes(f.body)
     const statements = parse(f.body)
     for (const { node } of statements)
       if ('TransactionStmt' in node)

@@ -18,6 +18,7 @@ import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import type { Execution } from '../execute/execution.ts'
 import { noteCommand, requireFinalRun } from '../execute/speculation.ts'
 import { quoteIdentifier } from '../functions/string/quote.ts'
+import { withEscapes } from '../parse/backslashes.ts'
 import { type Node, parse } from '../parse/parser.ts'
 import { describe } from '../parse/statement-names.ts'
 import { type Compiled, compile } from '../plan/expressions/compile.ts'
@@ -231,17 +232,21 @@ export class Queries {
 
   /** EXECUTE: the text is made as the routine runs, and sees no variables. */
   *dynamic(text: string, using: Using): Running<Answer> {
-    const place = read(text)
+    const place = this.#readDynamic(text)
     let answer = yield* this.#run(place, undefined, using)
     for (const node of place.further)
       answer = yield* this.#run({ ...place, node, plans: new PlanCache() }, undefined, using)
     return answer
   }
 
+  #readDynamic(text: string): Place {
+    return read(this.#session.settings.planning.hasEscapes ? withEscapes(text, () => {}) : text)
+  }
+
   /** OPEN: rows are read as they are fetched. */
   *cursor(text: string, scroll: boolean | undefined, using?: Using): Running<Cursor> {
     this.#places.hasOpenedCursor = true
-    const written = using === undefined ? placeIn(this.#places.cursors, text) : read(text)
+    const written = using === undefined ? placeIn(this.#places.cursors, text) : this.#readDynamic(text)
     if (written.further.length > 0)
       throw new DbError('invalid_cursor_definition', 'cannot open multi-query plan as cursor')
     return yield* this.#open(text, scroll, ...(yield* this.#asQuery(written, using)))

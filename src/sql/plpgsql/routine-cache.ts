@@ -2,8 +2,10 @@
  * A session's parsed and planned routines. It borrows a routine from the thread's plan cache for each call, so a new session plans
  * nothing that another one has planned (docs/decisions/plan-cache.md). It keeps those that it calls often or that refer to it.
  */
+
 import { knobs, probe } from '../../base/index.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
+import { requireNoEscapes } from '../parse/backslashes.ts'
 import { parseBlock } from '../parse/plpgsql/parser.ts'
 import type { CommandContext } from '../session/contexts.ts'
 import { PlanContext } from '../session/statements/plan-context.ts'
@@ -54,6 +56,7 @@ export class RoutineCache {
    * @param key tells apart the uses whose names may mean different things
    */
   enter(f: FunctionDescriptor, table: number, key = table): RoutineUse {
+    if (this.#session.settings.planning.hasEscapes) requireNoEscapes(f.body)
     const routine = this.#useOf(f, table, key)
     routine.code ??= use(routine.own) ?? this.#borrow(routine)
     routine.depth++

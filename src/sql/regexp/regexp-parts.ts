@@ -145,3 +145,9 @@ class Parser {
     return { ...one, kind: 'char', source: text, backReference: /^\\[1-9]/.test(text) }
   }
 }
+
+export function mayBeEmpty(part: Part): boolean {
+  if ('source' in part) return part.kind === 'assertion' || part.backReference
+  if ('parts' in part) return part.kind === 'choice' ? part.parts.some(mayBeEmpty) : part.parts.every(mayBeEmpty)
+  return (part.kind === 'repeat' && part.least === 0) || mayBeEmpty(part.part)
+}

@@ -8,7 +8,9 @@
  *
  * Source: manual 9.7.3. Not here: running it, and SQL functions (regexp.ts).
  */
+
 import { DbError } from '../../base/index.ts'
+import { mayBeEmpty, parseRegexp } from './regexp-parts.ts'
 
 export interface Translated {
   readonly source: string
@@ -100,6 +102,10 @@ class Translator {
   /** What the last part read prefers: the shortest match, the longest, or neither. */
   #prefers: Preference
   #lazyDepth = 0
+  /** The groups that every match has captured by this point. */
+  readonly #captured: number[] = []
+  /** The source of each group, by its number. */
+  readonly #bodies: string[] = []
 
   constructor(text: string, options: RegexpOptions) {
     this.#text = text
@@ -125,13 +131,16 @@ class Translator {
   /** Alternatives up to a closing parenthesis (depth > 0) or the end. */
   #expression(depth: number): string {
     if (depth > maxDepth) throw regexpError('regular expression is too complex')
+    const captured = this.#captured.length
     let out = this.#branch(depth)
     let several = false
     while (this.#text[this.#at] === '|') {
       this.#at++
       this.#alternatives = true
       several = true
+      this.#captured.length = captured
       out += `|${this.#branch(depth)}`
+      this.#captured.length = captured
     }
     // Branches connected by | always prefer the longest match.
     if (several) this.#prefers = 'long'
@@ -181,13 +190,34 @@ class Translator {
     if (c === '{' && /^\{\d/.test(this.#text.slice(start))) throw regexpError('quantifier operand invalid')
     const shortGroup = c === '(' && this.#isShortGroup(start)
     if (shortGroup) this.#lazyDepth++
+    const captured = this.#captured.length
     const [atom, quantifiable] = this.#atom(depth)
     if (shortGroup) this.#lazyDepth--
     this.#skipExpanded()
     const quantifier = this.#quantifier()
+    if (/^([*?]|\{0+\b)/.test(quantifier)) this.#captured.length = captured
+    const group = c === '\\' && !/^\{0+(,0+)?\}/.test(quantifier) ? /^\(\?:\\(\d+)\)$/.exec(atom)?.[1] : undefined
+    if (group !== undefined) return this.#requireCaptured(Number(group)) + atom + quantifier
     if (quantifier === '') return atom
     if (!quantifiable) throw regexpError('quantifier operand invalid')
     return atom + quantifier
+  }
+
+  /**
+   * Returns an assertion that a group has matched. In JavaScript a back reference to any other matches the empty string, which is
+   * all that can match at the end of the text.
+   */
+  #requireCaptured(group: number): string {
+    if (this.#captured.includes(group)) return ''
+    if (this.#bodies[group] === undefined) throw regexpError('invalid backreference number')
+    if (!mayBeEmpty(parseRegexp(this.#bodies[group]))) return `(?![\\s\\S]*(?![\\s\\S])\\${group})`
+    throw new DbError(
+      'feature_not_supported',
+      'a back reference to an optional group that can match the empty string is not supported',
+      {
+        hint: 'Make the group mandatory, as in (a*), or let it match at least one character, as in (a+)?.',
+      },
+    )
   }
 
   /** Whether the group that opens here ends in {1,1}?: then all in it matches as little as possible. */
@@ -258,8 +288,10 @@ class Translator {
     const kind = opening[1]
     if (kind === '?') throw regexpError('quantifier operand invalid')
     this.#at += opening[0].length
-    if (kind === undefined) this.#groups++
+    const number = kind === undefined ? ++this.#groups : 0
     const body = this.#expression(depth + 1)
+    this.#bodies[number] = body
+    if (number > 0) this.#captured.push(number)
     if (this.#text[this.#at] !== ')') throw regexpError('parentheses () not balanced')
     this.#at++
     const plain = kind === undefined || kind === '?:'

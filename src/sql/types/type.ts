@@ -36,6 +36,8 @@ export type Value = any
 
 /** Session settings that input and output of types depend on. */
 export interface TypeContext {
+  /** The locale settings whose formats are unknown (format-locale.ts). */
+  otherLocales?: Readonly<Record<string, string | undefined>> | undefined
   /** The text of a row may lack the fields that its type has gained since. */
   readonly padsRows?: boolean
   /** As SET TimeZone: an IANA name or an offset such as '+02:00'. */
@@ -187,6 +189,7 @@ export function plainContext(types: TypeContext): TypeContext {
   return {
     ...types,
     checkDomain: undefined,
+    otherLocales: undefined,
     timeZone: 'UTC',
     dates: isoStyle,
     dateOrder: 'YMD',

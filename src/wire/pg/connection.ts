@@ -56,6 +56,7 @@ const clientHello = 0x16
 export class Connection {
   readonly #context: ConnectionContext
   readonly #address: string
+  readonly #serverAddress: string | undefined
   readonly #carrier: SessionCarrier | undefined
   #relay: SessionRelay | undefined
   #spreadRound = 0
@@ -90,6 +91,7 @@ export class Connection {
     this.#context = context
     this.#socket = socket
     this.#address = socket.remoteAddress
+    this.#serverAddress = socket.ownAddress
     this.#outbox = new Outbox(socket)
     this.#timer = context.io.tasks.after(context.authenticationTimeoutMs, () => {
       this.#fatal(new DbError('query_canceled', 'canceling authentication due to timeout'))
@@ -420,6 +422,7 @@ export class Connection {
       database,
       parameters,
       client: this.#address,
+      server: this.#serverAddress,
       tls: this.#secure,
       replication,
     })

@@ -145,4 +145,6 @@ test('system columns without a true value are refused, and ctid tells rows apart
         [20],
       )
   }
+  assert.equal(await send(client, 'insert into q values (1, 1) returning old.n').ended, '0A000')
+  assert.deepEqual(await column(client, 'insert into q values (1, 1) returning new.n'), [1])
 })

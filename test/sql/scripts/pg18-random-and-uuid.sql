@@ -17,3 +17,5 @@ select uuid_extract_timestamp(u::uuid) from unnest(array['c232ab00-9414-11ec-b3c
 '919108f7-52d1-4320-9bac-f847db4148a8', 'ffffffff-ffff-7fff-bfff-ffffffffffff', '00000019-0000-1000-8000-000000000000']) u
 
 create table event (id uuid default uuidv7(), at timestamptz generated always as (uuid_extract_timestamp(id)) stored); insert into event default values returning abs(extract(epoch from at - now())) < 600
+
+select to_timestamp('2012-01-01 12:00 MSK', 'YYYY-MM-DD HH24:MI TZ'), jsonb_path_query('"2012-01-01 12:00:00MSK"', '$.timestamp_tz()')

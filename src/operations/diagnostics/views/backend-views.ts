@@ -129,6 +129,10 @@ export function defineBackendViews(): void {
     'live',
   )
   sessionFunction('pg_blocking_pids', blockingPids)
+  for (const part of ['addr', 'port'] as const)
+    sessionFunction(`inet_server_${part}`, (session) =>
+      session.options.server === undefined ? null : clientOf(session, session.options.server)[`client_${part}`],
+    )
   sessionFunction('inet_client_addr', (session) => clientOf(session, session.options.client).client_addr)
   sessionFunction('inet_client_port', (session) =>
     session.options.client === '[local]' ? null : clientOf(session, session.options.client).client_port,

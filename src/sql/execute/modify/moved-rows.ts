@@ -12,7 +12,7 @@ import type { Writing } from './row-writer.ts'
 
 export type Move = 'key' | 'partition'
 
-function markerOf(key: Uint8Array, move: Move): Uint8Array {
+export function markerOf(key: Uint8Array, move: Move): Uint8Array {
   // A key of the maximum length is marked by its prefix, which is no row's key either.
   if (key.length === maxKeyBytes) return key.slice(0, move === 'key' ? -1 : -2)
   const marker = new Uint8Array(key.length + 1)

@@ -6,7 +6,7 @@
  * Not here: fields and truncation (datetime-part.ts), comparison across types (datetime-compare.ts), text (to-char*.ts).
  */
 import { DbError } from '../../../base/index.ts'
-import { zoneAbbreviation } from '../../types/datetime/abbreviations.ts'
+import { changingAbbreviation, zoneAbbreviation } from '../../types/datetime/abbreviations.ts'
 import {
   addMicros,
   checkTimestamp,
@@ -92,7 +92,7 @@ export function toLocal(value: Micros, zone: Zone): Micros {
 /** A zone by abbreviation or name, as AT TIME ZONE takes it. */
 export function zoneNamed(name: string): Zone {
   const seconds = name.includes('/') ? undefined : zoneAbbreviation(name)
-  return seconds === undefined ? zoneOf(name) : fixedZone(seconds)
+  return seconds === undefined ? zoneOf(name) : (changingAbbreviation(name) ?? fixedZone(seconds))
 }
 
 function fixedZone(seconds: number): Zone {

@@ -59,13 +59,15 @@ function fromArray({ dimensions, items }: SqlArray): Hstore {
   )
 }
 
-const fromRecord: FunctionMaker = (site, context) => (row: SqlRecord | null) =>
-  row === null
-    ? null
-    : hstoreOf(
-        columnsOf(row, context.types.type(site.argTypes[0])),
-        row.values.map((value, i) => (value === null ? null : row.types[i].format(value, context))),
-      )
+const fromRecord: FunctionMaker = (site, context) => (given: SqlRecord | null) => {
+  const type = context.types.type(site.argTypes[0])
+  const row = given ?? (type instanceof CompositeType ? type.row(type.fields.map(() => null)) : null)
+  if (row === null) return null
+  return hstoreOf(
+    columnsOf(row, type),
+    row.values.map((value, i) => (value === null ? null : row.types[i].format(value, context))),
+  )
+}
 
 /** Columns whose names are no keys stay as they are. */
 const populateRecord: FunctionMaker = (site, context) => {

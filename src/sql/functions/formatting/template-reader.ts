@@ -4,8 +4,10 @@
  * Numbers take as many digits as the pattern has, or all there are when no digit follows in the template.
  * Not here: templates (datetime-template.ts), the text between fields (template-gaps.ts).
  */
+
 import { DbError } from '../../../base/index.ts'
-import { monthNames, weekdayNames, zoneAbbreviation } from '../../types/datetime/abbreviations.ts'
+import { changingAbbreviation, monthNames, weekdayNames, zoneAbbreviation } from '../../types/datetime/abbreviations.ts'
+import type { Zone } from '../../types/datetime/time-zone.ts'
 import { type DatePattern, type PatternNode, romanMonths, type TemplateNode } from './datetime-template.ts'
 import { leadingBlanks, matchGap, segmentsOf } from './template-gaps.ts'
 
@@ -87,6 +89,8 @@ export class TemplateReader {
   bc = false
   twelveHours = false
   offset: number | undefined
+  /** Set if the offset depends on the date. */
+  zone: Zone | undefined
   zoneSign = 1
 
   constructor(text: string, nodes: readonly TemplateNode[]) {
@@ -361,6 +365,7 @@ export class TemplateReader {
     }
     this.#at += word!.length
     this.offset = seconds
+    this.zone = changingAbbreviation(word!)
   }
 
   #zoneHour(node: PatternNode, index: number): void {

@@ -3,6 +3,7 @@
  *
  * Not here: reading the fields (template-reader.ts), templates (datetime-template.ts), the other direction (to-char.ts).
  */
+
 import {
   checkTimestamp,
   daysInMonth,
@@ -15,7 +16,7 @@ import {
   microsOf,
 } from '../../types/datetime/calendar.ts'
 import { TimeTz } from '../../types/datetime/datetime-types.ts'
-import { zoneOf } from '../../types/datetime/time-zone.ts'
+import { unixSecondsOf, zoneOf } from '../../types/datetime/time-zone.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
 import { toUtc } from '../datetime/datetime.ts'
 import type { FunctionCode } from '../function.ts'
@@ -130,7 +131,7 @@ function assemble(text: string, template: string, isStandard = false): Assembled
   if (!isDate(day)) throw outOfRange(text)
   const zoneHour = reader.fields.get('zoneHour')
   const zoneMinute = reader.fields.get('zoneMinute')
-  let offset = reader.offset
+  let offset = reader.zone?.offsetOfLocal(unixSecondsOf(microsOf(day, time))) ?? reader.offset
   if (zoneHour !== undefined || zoneMinute !== undefined) {
     offset = reader.zoneSign * ((zoneHour ?? 0) * 3600 + (zoneMinute ?? 0) * 60)
   }

@@ -5,9 +5,10 @@
  * functions.
  * Not here: paths (jsonpath.ts), templates (to-timestamp.ts reads them).
  */
+
 import { DbError } from '../../../base/index.ts'
-import { zoneAbbreviation } from '../../types/datetime/abbreviations.ts'
-import { type Micros, midnight } from '../../types/datetime/calendar.ts'
+import { changingAbbreviation, zoneAbbreviation } from '../../types/datetime/abbreviations.ts'
+import { daysOf, type Micros, midnight, unixEpochSeconds } from '../../types/datetime/calendar.ts'
 import { formatTimestampTz } from '../../types/datetime/datetime-output.ts'
 import { TimeTz } from '../../types/datetime/datetime-types.ts'
 import { zoneOf } from '../../types/datetime/time-zone.ts'
@@ -64,7 +65,14 @@ const forms: readonly (readonly [DateTimeKind, RegExp])[] = [
 /** Replaces a zone abbreviation at the end of a text with its offset. */
 function withOffset(text: string): string {
   const [, word] = /\d([a-z]{1,10})$/i.exec(text) ?? []
-  const seconds = word === undefined ? undefined : zoneAbbreviation(word)
+  if (word === undefined) return text
+  const zone = changingAbbreviation(word)
+  const [year, month, day, hour, minute] =
+    /^(\d{1,4})-(\d\d?)-(\d\d?).(\d\d?):(\d\d?)/.exec(text)?.slice(1).map(Number) ?? []
+  const seconds =
+    zone === undefined || year === undefined
+      ? zoneAbbreviation(word)
+      : zone.offsetOfLocal(unixEpochSeconds + daysOf(year, month, day) * 86_400 + hour * 3600 + minute * 60)
   if (seconds === undefined) return text
   const size = Math.abs(seconds) / 60
   const offset = `${seconds < 0 ? '-' : '+'}${Math.floor(size / 60)}:${String(size % 60).padStart(2, '0')}`

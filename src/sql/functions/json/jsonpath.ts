@@ -59,6 +59,8 @@ export class PathRun {
   readonly #zoned: boolean
   /** What `last` means: the length of the array being subscripted. */
   #length = -1
+  /** For .keyvalue(). */
+  #objectIds: Map<Jsonb, number> | undefined
   readonly #isSqlJson: boolean
   readonly #effort = Effort.current()
 
@@ -349,8 +351,10 @@ export class PathRun {
     if (!(item instanceof JsonObject)) {
       throw pathError('sql_json_object_not_found', 'jsonpath item method .keyvalue() can only be applied to an object')
     }
+    const ids = (this.#objectIds ??= new Map([[this.#root, 0]]))
+    if (!ids.has(item)) ids.set(item, ids.size)
     for (let i = 0; i < item.keys.length; i++) {
-      yield objectOf(['id', 'key', 'value'], [fromInteger(0), item.keys[i], item.values[i]])
+      yield objectOf(['id', 'key', 'value'], [fromInteger(ids.get(item)!), item.keys[i], item.values[i]])
     }
   }
 

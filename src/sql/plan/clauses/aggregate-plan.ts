@@ -19,7 +19,7 @@ import { distinctCount } from '../cost/estimate.ts'
 import { combinedDistinct } from '../cost/multicolumn-estimate.ts'
 import { groupedInto } from '../cost/plan-estimates.ts'
 import { equalityType, minMaxType, orderedType } from '../expressions/collation.ts'
-import { compile, computeBelow, typeOf } from '../expressions/compile.ts'
+import { type Compiled, compile, computeBelow, typeOf } from '../expressions/compile.ts'
 import { exprText } from '../expressions/expr-text.ts'
 import { userAggregate } from '../expressions/routine.ts'
 import { registerTypes, sortKeys } from '../plan-query.ts'
@@ -234,8 +234,11 @@ export function planCall(scope: PlanScope, a: Aggregate, waiting: Computation[])
   const code = user === undefined ? aggregateCodeOf(row, context.types) : userAggregate(scope, user, a)
   if (code === undefined) throw new DbError('feature_not_supported', `aggregate function ${row.name} is not supported`)
   const uses = new Set<number>()
+  const computed = new Map<Expr, Compiled>()
   const evaluate = (e: Expr, filter?: Eval): Eval => {
-    const c = computeBelow(scope, e, waiting, filter)
+    // DISTINCT reads an argument as the value and as the sort key.
+    const c = computed.get(e) ?? computeBelow(scope, e, waiting, filter, a.distinct)
+    computed.set(e, c)
     for (const u of c.uses) uses.add(u)
     return c.eval
   }

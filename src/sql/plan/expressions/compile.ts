@@ -104,9 +104,15 @@ export function compile(scope: PlanScope, expr: Expr): Compiled {
  * For operators that take each row at one go: what may have to wait, as sub-queries do for what is not in memory, joins the
  * computations below them, which go on where they waited. With a filter, only for rows that pass it.
  */
-export function computeBelow(scope: PlanScope, expr: Expr, below: Computation[], filter?: Eval): Compiled {
+export function computeBelow(
+  scope: PlanScope,
+  expr: Expr,
+  below: Computation[],
+  filter?: Eval,
+  isReadTwice = false,
+): Compiled {
   const c = compile(scope, expr)
-  if (!c.suspends) return c
+  if (!c.suspends && !(isReadTwice && c.volatile)) return c
   const register = scope.builder.allocate(typeOf(scope, expr.type))
   const value: Eval = filter === undefined ? c.eval : (x) => (filter(x) === true ? c.eval(x) : null)
   below.push({ eval: value, register, uses: c.uses, suspends: true })
@@ -457,7 +463,8 @@ export function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector
   const plain = callable(
     scope,
     expr.func,
-    expr.args.map((a) => a.type),
+    // A NULL row does not carry its type.
+    expr.args.map((a) => (row.source === 'hstore_from_record' && a.kind === 'relabel' ? a.arg.type : a.type)),
     expr.type,
     expr.typmod,
     site,

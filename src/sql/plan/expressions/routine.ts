@@ -24,6 +24,7 @@ import { Execution, type Operator, suspended } from '../../execute/execution.ts'
 import { termsOf } from '../../execute/session.ts'
 import { complete, type UserCalls } from '../../execute/user-calls.ts'
 import type { AggregateCode, FunctionCode } from '../../functions/function.ts'
+import { requireNoEscapes } from '../../parse/backslashes.ts'
 import { type Node, parse } from '../../parse/parser.ts'
 import type { Aggregate, EntryColumn, Expr, Func, Query, Target, WindowCall } from '../../query.ts'
 import { SqlRecord } from '../../types/container/record.ts'
@@ -141,6 +142,9 @@ class Body {
 
 function bodyContext(outer: BindContext, catalog: Catalog, f: FunctionDescriptor): BindContext {
   const inputs = inputsOf(f)
+  const strings = f.settings?.find((s) => s.startsWith('standard_conforming_strings='))
+  if (f.sqlBody === undefined && (strings ? /=(of|f|n|0)/i.test(strings) : outer.planning?.hasEscapes))
+    requireNoEscapes(f.body)
   const { rights, searchPath } = outer.names
   const path = f.settings?.find((s) => s.startsWith('search_path='))
   return {

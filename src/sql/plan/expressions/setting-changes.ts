@@ -6,7 +6,7 @@
 import { contains } from '../../bind/function-call.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { Func, SetReturning } from '../../query.ts'
-import type { PlanScope } from '../scope.ts'
+import type { PlanBuilder, PlanScope } from '../scope.ts'
 
 const setConfigOid = 2078
 const setsInText = /\bset_config\b|\bset\s+(local|session|role|time\s*zone|search_path|\w+\.\w+)\b/i
@@ -27,8 +27,12 @@ function mayChangeSetting(catalog: Catalog, func: number): boolean {
 
 /** Call it for each volatile call of a plan. */
 export function noteSettingChanges({ builder }: PlanScope, call: Func | SetReturning): void {
-  if (!builder.clustered || !contains(call, 'var') || !mayChangeSetting(builder.context.names.catalog, call.func))
-    return
+  if (builder.clustered && contains(call, 'var')) noteRowFunction(builder, call.func)
+}
+
+/** Call it for a function that runs for each row. */
+export function noteRowFunction(builder: PlanBuilder, func: number): void {
+  if (!builder.clustered || !mayChangeSetting(builder.context.names.catalog, func)) return
   builder.resets.push((x) => {
     x.readsAhead = false
   })

@@ -1,4 +1,5 @@
 /** The triggers of a table, with their WHEN conditions compiled: OLD is entry 0 of those, NEW entry 1. */
+
 import { relationEntry } from '../../bind/from.ts'
 import { tableOidColumn } from '../../bind/scope.ts'
 import { emptyQuery } from '../../bind/select.ts'
@@ -8,6 +9,7 @@ import { TableTriggers } from '../../execute/constraints/triggers.ts'
 import type { Query } from '../../query.ts'
 import type { CompositeType } from '../../types/container/record.ts'
 import { compile } from '../expressions/compile.ts'
+import { noteRowFunction } from '../expressions/setting-changes.ts'
 import { type PlanBuilder, PlanScope } from '../scope.ts'
 
 /** Undefined where there are none that fire. */
@@ -18,6 +20,7 @@ export function compileTriggers(builder: PlanBuilder, table: RelationDescriptor)
   const enabled = triggersFor(names.catalog, table).filter((t) => t.enabled === role || t.enabled === 'A')
   if (enabled.length === 0) return undefined
   if (enabled.some((t) => t.oldTable !== undefined || t.newTable !== undefined)) builder.keepsTransitions = true
+  for (const { perRow, timing, func } of enabled) if (perRow && timing !== 'after') noteRowFunction(builder, func)
   const query: Query = { ...emptyQuery(), entries: [relationEntry(table, 'old'), relationEntry(table, 'new')] }
   const scope = new PlanScope(builder, query, undefined)
   const conditional = enabled.some((t) => t.when !== undefined)

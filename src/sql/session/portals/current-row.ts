@@ -4,14 +4,20 @@
  * The queries of cursors give the keys of their rows besides their columns, where a row of theirs is one of a table: that is
  * so for tables whose rows they lock, and for the only table that a query without groups reads.
  */
+
 import { DbError, requireOrderingThread } from '../../../base/index.ts'
 import { rowKey } from '../../bind/scope.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { supports } from '../../catalog/table-traits.ts'
+import { suspendOn } from '../../execute/awaited.ts'
+import type { Execution } from '../../execute/execution.ts'
+import { markerOf, movedAt } from '../../execute/modify/moved-rows.ts'
+import { concurrent } from '../../execute/modify/row-locks.ts'
+import { requireRealRun } from '../../execute/speculation.ts'
 import type { Query, Target } from '../../query.ts'
 import { byteaOid, firstUserOid } from '../../types/oids.ts'
 import type { CallContext, PreparedStatements } from '../contexts.ts'
-import { cursorNamed } from './cursor.ts'
+import { type Cursor, cursorNamed } from './cursor.ts'
 
 function isTable(catalog: Catalog, oid: number): boolean {
   const relation = oid < firstUserOid ? undefined : catalog.relation(oid)
@@ -59,5 +65,23 @@ export function currentRow(
     )
   if (places.length !== 1) throw wrong(`is not a simply updatable scan of table "${shown}"`)
   if (cursor.at === 0 || cursor.at > cursor.rows.count) throw wrong('is not positioned on a row')
-  return cursor.row(cursor.at)?.[cursor.fields!.length + places[0]]
+  const key: Uint8Array | undefined = cursor.row(cursor.at)?.[cursor.fields!.length + places[0]]
+  if (key && session.running!.shared.get(cursor) !== key) {
+    requireSameKey(session.running!, cursor, key)
+    session.running!.shared.set(cursor, key)
+  }
+  return key
+}
+
+/** Once the row has another key, the cursor's key finds no row, or a different one. May suspend the expression. */
+function requireSameKey(x: Execution, { origin, locks }: Cursor, key: Uint8Array): void {
+  if (x.tx.overlay.writtenBy(markerOf(key, 'key')) > origin.statement)
+    throw new DbError(
+      'feature_not_supported',
+      'WHERE CURRENT OF a row whose primary key has changed is not supported',
+      { hint: 'Find the row by its new key.' },
+    )
+  if (locks || origin.snapshot === 0) return
+  requireRealRun(x)
+  if (suspendOn(x, origin, () => movedAt(x, key, 'key')) > origin.snapshot) throw concurrent('update')
 }

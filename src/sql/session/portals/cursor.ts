@@ -80,6 +80,8 @@ export class Cursor extends PlainPortal {
   readonly keyed: readonly number[]
   /** It locks the rows of these tables. */
   readonly locks: boolean
+  /** The number and the snapshot of the statement that opened it. */
+  readonly origin: { readonly statement: number; readonly snapshot: number }
   readonly #tx: OwnedTransaction
   readonly #session: RoutineContext
   readonly #run: PlanRun
@@ -104,6 +106,7 @@ export class Cursor extends PlainPortal {
     this.text = options.text
     this.declaredMicros = session.types.statementMicros
     this.#tx = session.block.open()
+    this.origin = { statement: this.#tx.statement, snapshot: this.#tx.snapshot }
     this.locks = plan.query.marks.length > 0
     this.keyed = plan.query.keyed ?? []
     const fields = plan.fields ?? []

@@ -2,6 +2,7 @@
 
 import type { CallContext } from '../contexts.ts'
 import { maySettleAs, requireSettable } from './roles.ts'
+import { requireImplemented, settingFacts } from './settings.ts'
 import { startupOptions } from './startup-options.ts'
 import { SystemSettings } from './system-settings.ts'
 
@@ -22,12 +23,16 @@ export function initializeSettings(session: CallContext): void {
   ]) {
     for (const text of session.catalog.setting(of, where)?.values ?? []) {
       const [, name, value] = /^(.*?)=(.*)$/s.exec(text)!
+      // Earlier releases stored any text for this setting.
+      if (name === 'plpgsql.variable_conflict' && !settingFacts.get(name)!.values.includes(value.toLowerCase()))
+        continue
       if (maySettleAs(session, name, value)) session.settings.initialize(name, value)
     }
   }
   for (const [name, value] of options.parameters) {
     for (const [n, v] of name === 'options' ? startupOptions(value) : [[name, value]]) {
       requireSettable(session, n, v)
+      requireImplemented(n, v)
       session.settings.initialize(n, v)
     }
   }

@@ -386,6 +386,7 @@ export class Settings {
       workMemory: this.number('work_mem') * 1024,
       disabled: new Set(planWays.filter((way) => !this.on(`enable_${way}`))),
       replica: this.get('session_replication_role') === 'replica',
+      hasEscapes: !this.on('standard_conforming_strings'),
       rowSecurity: this.on('row_security'),
       peerFallback: this.get('lattice.consistency') === 'one',
     }
@@ -568,7 +569,19 @@ function checkChangeable(name: string): void {
 /** The value as SHOW has it. Raises what SET raises. */
 export function checkSetting(name: string, value: string, current?: string): string {
   checkChangeable(name)
+  requireImplemented(name, value)
   return validate(name, value, current)
+}
+
+/** Settings whose other values would change results in PostgreSQL. */
+const fixedAtDefault = new Set(['array_nulls', 'transform_null_equals', 'timezone_abbreviations', 'exit_on_error'])
+
+export function requireImplemented(name: string, value: string): void {
+  const key = name.toLowerCase()
+  if (!fixedAtDefault.has(key) || ['Default', facts.get(key)!.boot].includes(validate(name, value))) return
+  throw new DbError('feature_not_supported', `${key} = ${value} is not supported`, {
+    hint: 'Leave the setting at its default.',
+  })
 }
 
 /** @param current what DateStyle is now */

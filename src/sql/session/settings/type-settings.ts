@@ -1,6 +1,8 @@
 /** What settings say to types and functions of the system, which know no session: their context follows SET. */
+
 import { usualThresholds } from '../../functions/extensions/trigrams.ts'
 import { dateStyleOf } from '../../types/datetime/date-styles.ts'
+import { isKnownLocale } from '../../types/format-locale.ts'
 import type { TypeContext } from '../../types/type.ts'
 
 export function settleTypes(context: TypeContext, name: string, value: string): void {
@@ -18,6 +20,11 @@ export function settleTypes(context: TypeContext, name: string, value: string): 
       break
     case 'extra_float_digits':
       context.extraFloatDigits = Number(value)
+      break
+    case 'lc_monetary':
+    case 'lc_numeric':
+    case 'lc_time':
+      context.otherLocales = { ...context.otherLocales, [name]: isKnownLocale(value) ? undefined : value }
       break
     case 'bytea_output':
       context.byteaOutput = value as TypeContext['byteaOutput']

@@ -23,6 +23,8 @@ const planSettings = new Set([
   'pg_trgm.word_similarity_threshold',
   'pg_trgm.strict_word_similarity_threshold',
   'row_security',
+  'standard_conforming_strings',
+  'lc_monetary',
   'plpgsql.variable_conflict',
   'session_replication_role',
   ...planWays.map((way) => `enable_${way}`),

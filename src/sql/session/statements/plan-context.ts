@@ -14,6 +14,7 @@ const settings = [
   'intervalStyle',
   'extraFloatDigits',
   'byteaOutput',
+  'otherLocales',
   'textSearchConfig',
   'trigramThresholds',
   'transactionMicros',

@@ -5,11 +5,12 @@
  */
 
 import { DbError } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
 import { candidatesNamed, functionRow, isOperatorVisible } from '../../bind/calls.ts'
 import { ParameterTypes } from '../../bind/context.ts'
 import { formatType, quoteIdentifier } from '../../bind/type-name.ts'
 import { collationName } from '../../catalog/collations.ts'
-import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { DatabaseDescriptor, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { schemaOfFact } from '../../catalog/extensions.ts'
 import { type Fact, factsOf } from '../../catalog/facts.ts'
 import {
@@ -303,7 +304,9 @@ function names(): void {
   sessionFunction('pg_client_encoding', (s) => s.settings.get('client_encoding'))
   sessionFunction('getdatabaseencoding', () => 'UTF8')
   sessionFunction('pg_encoding_max_length_sql', (_s, encoding: number) =>
-    encodings[encoding] === 'UTF8' ? 4 : encodings[encoding] === undefined ? null : 1,
+    encodings[encoding] === undefined
+      ? null
+      : 2 + multibyteEncodings.findIndex((names) => names.test(encodings[encoding])),
   )
   sessionFunction('text_regclass', (s, text: string) => s.types.names.lookup('regclass', text))
   for (const kind of [
@@ -320,6 +323,9 @@ function names(): void {
     sessionFunction(`to_${kind}`, lookup(kind))
   }
 }
+
+/** Those of up to two, three and four bytes. */
+const multibyteEncodings = [/^(SJIS|SHIFT_JIS|BIG5|GBK|UHC)/, /^(EUC_(J|KR|CN)|JOHAB)/, /^(UTF8|EUC_TW|MULE|GB18030)/]
 
 /** Whether an object of the data files is there: those of extensions come and go. */
 function isThere(s: CatalogAccess, oid: number): boolean {
@@ -369,7 +375,9 @@ function visibility(): void {
     })
   // Of these kinds there are built-in ones only, and those of extensions.
   for (const kind of ['opclass', 'opfamily', 'conversion', 'ts_parser', 'ts_template']) {
-    sessionFunction(`pg_${kind}_is_visible`, inPath)
+    sessionFunction(`pg_${kind}_is_visible`, (s, oid: number) =>
+      isThere(s, oid) && factsOf(`pg_${kind}`).some((f) => f.oid === String(oid)) ? inPath(s, oid) : null,
+    )
   }
   sessionFunction(
     'pg_is_other_temp_schema',
@@ -393,12 +401,14 @@ function comments(): void {
 }
 
 /** Bytes of a relation by the engine's estimate. */
-function bytesOf(s: CatalogAccess & NodeAccess, r: RelationDescriptor | undefined): number {
+function bytesOf(s: CatalogAccess & NodeAccess, r: RelationDescriptor | undefined, catalog = s.catalog): number {
   if (r === undefined || r.storage === 0 || r.relkind === 'v' || r.relkind === 'c') return 0
   // A table that is stored in the order of its primary key shares the key's storage.
-  if (r.index !== undefined && s.catalog.relation(r.index.table)?.storage === r.storage) return 0
-  return s.database.store.engine.estimate(storageSpan(r.storage)).bytes
+  if (r.index !== undefined && catalog.relation(r.index.table)?.storage === r.storage) return 0
+  return (s.database.cluster ?? s.database.store.engine).estimate(storageSpan(r.storage)).bytes
 }
+
+const readAllStats = 3375
 
 function sizes(): void {
   const indexBytes = (s: DdlContext, r: RelationDescriptor | undefined) =>
@@ -414,28 +424,43 @@ function sizes(): void {
   sessionFunction('pg_table_size', (s, oid: number) => known(s, oid, (r) => bytesOf(s, r)))
   sessionFunction('pg_indexes_size', (s, oid: number) => known(s, oid, (r) => indexBytes(s, r)))
   sessionFunction('pg_total_relation_size', (s, oid: number) => known(s, oid, (r) => bytesOf(s, r) + indexBytes(s, r)))
-  const database = (s: DdlContext): number => {
-    let n = 0
-    for (const r of s.catalog.relations()) n += bytesOf(s, r)
-    return n
+  const database = (s: DdlContext, oid: number): number => {
+    const catalog = oid === s.databaseOid ? s.catalog : s.database.knows(oid) ? s.database.catalog(oid) : undefined
+    return catalog?.all('relation').reduce((sum, r) => sum + bytesOf(s, r, catalog), 0) ?? 0
   }
-  sessionFunction('pg_database_size_oid', (s, oid: number) =>
-    oid === s.databaseOid ? database(s) : s.catalog.database(oid) === undefined ? null : 0,
-  )
+  const permitted = (s: DdlContext, { oid, name, owner, acl }: DatabaseDescriptor): number => {
+    if (s.rights.may({ kind: 'database', owner, acl }, 'c') || s.rights.roles.has(readAllStats)) return database(s, oid)
+    throw new DbError('insufficient_privilege', `permission denied for database ${name}`)
+  }
+  sessionFunction('pg_database_size_oid', (s, oid: number) => {
+    const d = s.catalog.database(oid)
+    return d === undefined ? null : permitted(s, d)
+  })
   sessionFunction('pg_database_size_name', (s, name: string) => {
     const d = s.catalog.databaseNamed(name)
     if (d === undefined) throw new DbError('invalid_catalog_name', `database "${name}" does not exist`)
-    return d.oid === s.databaseOid ? database(s) : 0
+    return permitted(s, d)
   })
-  sessionFunction('pg_tablespace_size_oid', (s) => database(s))
-  sessionFunction('pg_tablespace_size_name', (s) => database(s))
+  for (const source of ['pg_tablespace_size_oid', 'pg_tablespace_size_name'])
+    sessionFunction(source, (s, space: number | string) => {
+      if (space === 1663 || space === 'pg_default')
+        return s.catalog.all('database').reduce((sum, { oid }) => sum + database(s, oid), 0)
+      if (space === 1664 || space === 'pg_global') return 0
+      if (typeof space === 'number') return null
+      throw new DbError('undefined_object', `tablespace "${space}" does not exist`)
+    })
   sessionFunction('pg_tablespace_location', () => '')
   sessionFunction('pg_relation_filenode', (s, oid: number) => s.catalog.relation(oid)?.storage || null)
   sessionFunction('pg_relation_filepath', () => null)
   registerCode('pg_column_size', (site, context) => {
     const type = context.types.type(site.argTypes[0])
-    return (value: Value) =>
-      value === null ? null : type.length > 0 ? type.length : Buffer.byteLength(type.format(value, context)) + 1
+    return (value: Value) => {
+      if (type.length > 0) return type.length
+      const out = new ByteWriter(64)
+      type.store(value, out)
+      // Each variable-width column has a four-byte end offset.
+      return out.length + 4
+    }
   })
 }
 
@@ -469,6 +494,8 @@ function sequences(): void {
     const r = s.catalog.relation(oid)
     if (r === undefined) throw new DbError('undefined_table', `could not open relation with OID ${oid}`)
     if (r.sequence === undefined) throw new DbError('wrong_object_type', `"${r.name}" is not a sequence`)
+    if (!s.rights.mayWith(r, 'Ur'))
+      throw new DbError('insufficient_privilege', `permission denied for sequence ${r.name}`)
     const { last, called } = s.sequences.current(r)
     return called ? last : null
   })
@@ -488,6 +515,7 @@ const catalogs = {
   attrdef: 2604,
   rewrite: 2618,
   trigger: 2620,
+  policy: 3256,
   role: 1260,
   database: 1262,
   extension: 3079,
@@ -629,6 +657,26 @@ function identify(s: DdlContext, classOid: number, oid: number, sub: number): Id
           description: `constraint ${quoteIdentifier(c.name)} on table ${on}`,
         }
       }
+      for (const t of s.catalog.mentioning('type', oid))
+        for (const { name } of t.checks?.filter((c) => c.oid === oid) ?? [])
+          return {
+            type: 'domain constraint',
+            schema: schemaName(s.names, t.schema),
+            name: null,
+            identity: `${quoteIdentifier(name)} on ${qualified(t.schema, t.name)}`,
+            description: `constraint ${name}`,
+          }
+      return undefined
+    case catalogs.policy:
+      for (const r of s.catalog.mentioning('relation', oid))
+        for (const { name } of r.policies?.filter((p) => p.oid === oid) ?? [])
+          return {
+            type: 'policy',
+            schema: null,
+            name: null,
+            identity: `${quoteIdentifier(name)} on ${qualified(r.schema, r.name)}`,
+            description: `policy ${name} on ${identify(s, catalogs.relation, r.oid, 0)!.description}`,
+          }
       return undefined
     case catalogs.attrdef:
     case catalogs.rewrite:
@@ -643,6 +691,15 @@ function identify(s: DdlContext, classOid: number, oid: number, sub: number): Id
             description: `rule _RETURN on view ${quoteIdentifier(r.name)}`,
           }
         }
+        const rule = r.rules?.find((one) => one.oid === oid)?.name
+        if (rule !== undefined)
+          return {
+            type: 'rule',
+            schema: null,
+            name: null,
+            identity: `${quoteIdentifier(rule)} on ${on}`,
+            description: `rule ${rule} on ${identify(s, catalogs.relation, r.oid, 0)!.description}`,
+          }
         const c = classOid === catalogs.attrdef ? r.columns.find((x) => derivedOid(r.oid, x.number) === oid) : undefined
         if (c !== undefined)
           return {
@@ -669,7 +726,12 @@ function identify(s: DdlContext, classOid: number, oid: number, sub: number): Id
         [catalogs.extension]: 'extension',
         [catalogs.trigger]: 'trigger',
       }[classOid]
-      return named === undefined || type === undefined
+      if (type === undefined)
+        throw new DbError(
+          'feature_not_supported',
+          `describing objects of ${s.types.names.display('regclass', classOid)} is not supported`,
+        )
+      return named === undefined
         ? undefined
         : {
             type,

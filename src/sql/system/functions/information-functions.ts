@@ -54,6 +54,13 @@ const defaults: Record<string, readonly [owner: string, everybody: string]> = {
   T: ['U', 'U'],
 }
 
+/** Whether an ACL item has the other's grantee, grantor and privileges. */
+function grantsAll(held: string, wanted: string): boolean {
+  const [a, b] = [held, wanted].map((item) => /^(.*)=([a-z*]*)\/(.*)$/is.exec(item))
+  if (a === null || b === null) return held === wanted
+  return a[1] === b[1] && a[3] === b[3] && (b[2].match(/\w\*?/g) ?? []).every((privilege) => a[2].includes(privilege))
+}
+
 function privileges(): void {
   sessionFunction('acldefault_sql', (s, kind: string, owner: number) => {
     const found = defaults[kind]
@@ -92,7 +99,7 @@ function privileges(): void {
   })
   const same = (a: string, b: string) => a === b
   registerCode('aclitem_eq', () => same)
-  registerCode('aclcontains', () => (list: SqlArray, item: string) => list.items.includes(item))
+  registerCode('aclcontains', () => (list: SqlArray, item: string) => list.items.some((held) => grantsAll(held, item)))
 }
 
 const units = ['bytes', 'kB', 'MB', 'GB', 'TB', 'PB']
@@ -184,31 +191,37 @@ function statements(): void {
   })
 }
 
-const methodProperties: Record<string, boolean> = {
-  can_order: true,
-  can_unique: true,
-  can_multi_col: true,
-  can_exclude: true,
-  can_include: true,
+const methodProperties = ['can_order', 'can_unique', 'can_multi_col', 'can_exclude', 'can_include']
+const indexProperties = ['clusterable', 'index_scan', 'bitmap_scan', 'backward_scan']
+const columnProperties =
+  'asc desc nulls_first nulls_last orderable distance_orderable returnable search_array search_nulls'.split(' ')
+/** The properties that hold for the access methods other than btree, as PostgreSQL and pgvector declare them. */
+const otherMethods: Readonly<Record<string, string>> = {
+  hash: 'can_exclude index_scan bitmap_scan backward_scan',
+  gin: 'can_multi_col bitmap_scan',
+  gist: 'can_multi_col can_exclude can_include clusterable index_scan bitmap_scan returnable search_nulls',
+  spgist: 'can_exclude can_include index_scan bitmap_scan returnable search_nulls',
+  brin: 'can_multi_col bitmap_scan search_nulls',
+  hnsw: 'index_scan distance_orderable',
+  ivfflat: 'index_scan distance_orderable',
 }
-const indexProperties: Record<string, boolean> = {
-  clusterable: true,
-  index_scan: true,
-  bitmap_scan: true,
-  backward_scan: true,
+
+function hasProperty(method: string | null | undefined, among: readonly string[], name: string): boolean | null {
+  if (!among.includes(name.toLowerCase())) return null
+  return method === 'btree' || (otherMethods[method ?? '']?.split(' ').includes(name.toLowerCase()) ?? null)
 }
 
 function properties(): void {
-  const known = (table: Record<string, boolean>, name: string): Value => table[name.toLowerCase()] ?? null
   sessionFunction('pg_indexam_has_property', (_s, method: number, name: string) =>
-    method === 403 ? known(methodProperties, name) : name.toLowerCase() in methodProperties ? false : null,
+    hasProperty(factsOf('pg_am').find(({ oid }) => oid === String(method))?.amname, methodProperties, name),
   )
   sessionFunction('pg_index_has_property', (s, oid: number, name: string) =>
-    s.catalog.relation(oid)?.index === undefined ? null : known(indexProperties, name),
+    hasProperty(s.catalog.relation(oid)?.index?.method, indexProperties, name),
   )
   sessionFunction('pg_index_column_has_property', (s, oid: number, column: number, name: string) => {
     const index = s.catalog.relation(oid)?.index
     if (index === undefined || column < 1 || column > index.columns.length + index.include.length) return null
+    if (index.method !== 'btree') return hasProperty(index.method, columnProperties, name)
     const key = index.columns[column - 1]
     const property = name.toLowerCase()
     switch (property) {
@@ -262,9 +275,6 @@ function properties(): void {
   sessionFunction('pg_column_compression', () => null)
   sessionFunction('pg_collation_actual_version', () => null)
   sessionFunction('pg_database_collation_actual_version', () => null)
-  sessionFunction('pg_settings_get_flags', (s, name: string) =>
-    s.settings.find(name) === undefined ? null : arrayOf(25, []),
-  )
 }
 
 /** A position that replication slots reach without further writes. In a cluster it is this node's clock. */

@@ -5,8 +5,10 @@
  *
  * Not here: what a list of rights means (catalog/privileges.ts).
  */
+
 import { DbError } from '../../../base/index.ts'
 import type { RelationDescriptor, RoleDescriptor } from '../../catalog/descriptors.ts'
+import { factsOf } from '../../catalog/facts.ts'
 import { findRelation, schemaName } from '../../catalog/names.ts'
 import {
   builtinSubject,
@@ -21,6 +23,7 @@ import {
 import { systemRelation } from '../../catalog/system-schema.ts'
 import type { CatalogAccess } from '../../session/contexts.ts'
 import { splitName } from '../../session/reg-names.ts'
+import { plpgsqlOid } from '../views/types.ts'
 import { sessionFunction } from './session-functions.ts'
 
 const letters: Record<string, string> = {
@@ -116,6 +119,19 @@ function databaseTest(s: CatalogAccess, object: Named): Test {
   return d && on({ kind: 'database', owner: d.owner, acl: d.acl })
 }
 
+/** For kinds of objects that users cannot create. @param existing returns their OIDs and names */
+function builtinOnly(
+  kind: string,
+  privileges: string,
+  existing: () => Named[],
+): (s: CatalogAccess, object: Named) => Test {
+  return (_, object) => {
+    if (existing().includes(object)) return fixed(privileges)
+    if (typeof object === 'string') throw new DbError('undefined_object', `${kind} "${object}" does not exist`)
+    return undefined
+  }
+}
+
 const tests: Record<string, (s: CatalogAccess, object: Named) => Test> = {
   table: relationTest,
   sequence: relationTest,
@@ -131,10 +147,14 @@ const tests: Record<string, (s: CatalogAccess, object: Named) => Test> = {
     const type = s.catalog.type(typeof object === 'number' ? object : s.types.names.lookup('regtype', object))
     return type === undefined ? fixed('U') : on({ kind: 'type', owner: type.owner, acl: type.acl })
   },
-  language: () => fixed('U'),
-  tablespace: () => fixed(''),
-  server: () => fixed(''),
-  foreign_data_wrapper: () => fixed(''),
+  language: builtinOnly('language', 'U', () => [
+    ...factsOf('pg_language').flatMap(({ oid, lanname }) => [Number(oid), lanname!]),
+    plpgsqlOid,
+    'plpgsql',
+  ]),
+  tablespace: builtinOnly('tablespace', '', () => [1663, 1664, 'pg_default', 'pg_global']),
+  server: builtinOnly('server', '', () => []),
+  foreign_data_wrapper: builtinOnly('foreign-data wrapper', '', () => []),
 }
 
 /** Whether the role has one of the privileges listed. Raises invalid_parameter_value for a name that is none. */

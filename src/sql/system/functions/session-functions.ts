@@ -53,8 +53,6 @@ function identity(): void {
   sessionFunction('pg_postmaster_start_time', (s) => s.database.startedMicros - 946_684_800_000_000)
   sessionFunction('pg_conf_load_time', (s) => s.database.startedMicros - 946_684_800_000_000)
   sessionFunction('current_query', (s) => s.latestStatement.text)
-  sessionFunction('inet_server_addr', () => null)
-  sessionFunction('inet_server_port', () => null)
   sessionFunction('pg_my_temp_schema', (s) => s.temporarySchema)
   registerCode('pg_sleep', () => {
     const site = {}

@@ -61,7 +61,7 @@ function typeRow(s: DdlContext, t: TypeDescriptor): Cells {
   }
 }
 
-const plpgsqlOid = 13563
+export const plpgsqlOid = 13563
 
 /** The catalog's ids of languages; procedural ones come after the built-in three. */
 export function languageOid(language: string): number {

@@ -4,8 +4,10 @@
  * Source: PostgreSQL's default set of zone abbreviations (pg_timezone_abbrevs).
  * Not here: units of intervals (interval-input.ts), named zones (time-zone.ts).
  */
+
 import abbreviationFile from '../../catalog/data/pg_timezone_abbrevs.json' with { type: 'json' }
 import { catalogCells } from '../catalog-table.ts'
+import { AbbreviatedZone, type Zone } from './time-zone.ts'
 
 export const monthNames = [
   'January',
@@ -73,7 +75,28 @@ for (const row of abbreviationFile.rows) {
   zones.set(name!.toLowerCase(), { kind: 'zone', value: Number(seconds) })
 }
 
-/** Seconds east of UTC that a zone abbreviation means, or undefined. */
+/** The abbreviations whose offset depends on the date, by the zone that they follow. */
+const changing = `
+  America/Argentina/Buenos_Aires=ART,ARST America/Asuncion=PYT America/Caracas=VET America/Guyana=GYT
+  America/Santiago=CLT Antarctica/Davis=DAVT Antarctica/Mawson=MAWT Asia/Anadyr=ANAST,ANAT Asia/Ashgabat=TMT
+  Asia/Baku=AZST,AZT Asia/Bishkek=KGT Asia/Colombo=LKT Asia/Irkutsk=IRKST,IRKT Asia/Kamchatka=PETST,PETT
+  Asia/Krasnoyarsk=KRAST,KRAT Asia/Magadan=MAGST,MAGT Asia/Novosibirsk=NOVST,NOVT Asia/Omsk=OMSST,OMST
+  Asia/Singapore=SGT Asia/Tbilisi=GEST,GET Asia/Ulaanbaatar=ULAT Asia/Vladivostok=VLAST,VLAT Asia/Yakutsk=YAKST,YAKT
+  Asia/Yekaterinburg=YEKT Asia/Yerevan=AMST Atlantic/Stanley=FKST,FKT Australia/Lord_Howe=LHDT Europe/Moscow=MSK
+  Europe/Volgograd=VOLT Indian/Chagos=IOT Pacific/Easter=EASST,EAST Pacific/Fakaofo=TKT Pacific/Kiritimati=LINT
+  Pacific/Kosrae=KOST Pacific/Niue=NUT Pacific/Rarotonga=CKT`
+
+const followedZones = new Map(
+  [...changing.matchAll(/(\S+)=(\S+)/g)].flatMap(([, zone, names]) => names.split(',').map((name) => [name, zone])),
+)
+
+/** Returns undefined unless the word is such an abbreviation. */
+export function changingAbbreviation(word: string): Zone | undefined {
+  const name = word.toUpperCase()
+  return followedZones.has(name) ? new AbbreviatedZone(name, followedZones.get(name)!) : undefined
+}
+
+/** Seconds east of UTC that a zone abbreviation means today, or undefined. */
 export function zoneAbbreviation(word: string): number | undefined {
   const found = zones.get(word.toLowerCase())
   return found?.kind === 'zone' ? found.value : undefined

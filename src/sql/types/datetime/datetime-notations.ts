@@ -10,7 +10,7 @@
  */
 import { DbError } from '../../../base/index.ts'
 import type { TypeContext } from '../type.ts'
-import { type DateWord, dateWord } from './abbreviations.ts'
+import { changingAbbreviation, type DateWord, dateWord } from './abbreviations.ts'
 import { type Civil, civilOf, dayMicros, daysInMonth, daysOf, isLeap, julianEpoch } from './calendar.ts'
 import { type DatePart, WrittenDate } from './date-layouts.ts'
 import { type FieldKind, readOffset, readTime, refuse, splitDateTime } from './datetime-input.ts'
@@ -233,6 +233,7 @@ const keywords: Record<DateWord['kind'], ((draft: Draft, value: number) => void)
 function word(draft: Draft, text: string): void {
   const found = dateWord(text)
   if (found === undefined) setZone(draft, findZone(text) ?? refuse('format'))
+  else if (found.kind === 'zone') setZone(draft, changingAbbreviation(text) ?? found.value)
   else keywords[found.kind]?.(draft, 'value' in found ? found.value : 0)
 }
 

@@ -31,7 +31,7 @@ import { formatOffset, formatTime, localTime, writeTime } from './datetime-outpu
 import { compareIntervals, Interval, intervalSpan } from './interval.ts'
 import { fieldBits, parseInterval } from './interval-input.ts'
 import { formatInterval } from './interval-output.ts'
-import { unixSecondsOf, zoneOf } from './time-zone.ts'
+import { AbbreviatedZone, unixSecondsOf, zoneOf } from './time-zone.ts'
 
 /** Rounds microseconds to `precision` decimals of a second, halves away from zero; infinities pass. */
 export function roundMicros(value: Micros, precision: number): Micros {
@@ -57,7 +57,7 @@ function offsetFor(parsed: ParsedDateTime, local: Micros, context: TypeContext):
 
 /** Whether a time lacks the date that its zone needs to determine an offset. */
 function needsDate({ zone, day }: ParsedDateTime): boolean {
-  return typeof zone === 'object' && !zone.isFixed && day === undefined
+  return typeof zone === 'object' && !zone.isFixed && !(zone instanceof AbbreviatedZone) && day === undefined
 }
 
 /** Today's day number and time in the session's zone, at the start of the transaction. */

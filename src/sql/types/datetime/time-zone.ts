@@ -124,7 +124,7 @@ class NamedZone extends ChangingZone implements Zone {
   #starts: number[] | undefined
   #offsets: number[] = []
   #asked = 0
-  /** "3600=CET": the runtime has letters for American zones only. */
+  /** As tools/zone-labels.ts writes them: the runtime has letters for American zones only. */
   #letters: string[] | undefined
 
   constructor(name: string) {
@@ -172,8 +172,10 @@ class NamedZone extends ChangingZone implements Zone {
   abbreviation(unixSeconds: number): string {
     const offset = this.offsetAt(unixSeconds)
     this.#letters ??= zoneFile.rows.find((row) => row.startsWith(`${this.name}\t`))?.split(/\s/) ?? []
-    const known = this.#letters.find((pair) => pair.startsWith(`${offset}=`))
-    return known?.split('=')[1] ?? (offset % 300 === 0 ? offsetLabel(offset) : 'LMT')
+    const known = this.#letters.find(
+      (entry) => entry.startsWith(`${offset}=`) && !(Number(entry.split('=')[2]) > unixSeconds),
+    )
+    return (known?.split('=')[1] ?? (offset % 300 === 0 ? '' : 'LMT')) || offsetLabel(offset)
   }
 
   /** The runtime does not say: it is when the clocks were behind some months ago, and will be again. */
@@ -181,6 +183,33 @@ class NamedZone extends ChangingZone implements Zone {
     const offset = this.offsetAt(unixSeconds)
     const isBehind = (days: number) => this.offsetAt(unixSeconds + days * 86400) < offset
     return [-100, -200, -300].some(isBehind) && [100, 200, 300].some(isBehind)
+  }
+}
+
+/** The meaning of an abbreviation whose offset has changed. It follows a zone, but never that zone's summer time under another name. */
+export class AbbreviatedZone extends ChangingZone implements Zone {
+  readonly name: string
+  readonly isFixed = false
+  readonly #zone: Zone
+
+  constructor(name: string, zone: string) {
+    super()
+    this.name = name
+    this.#zone = zoneOf(zone)
+  }
+
+  offsetAt(unixSeconds: number): number {
+    // The IANA database has dropped all of these abbreviations but MSK, which meant UTC+3 before and after each other label.
+    const isOtherLabel = this.name === 'MSK' && this.#zone.abbreviation(unixSeconds) !== 'MSK'
+    return isOtherLabel ? 3 * 3600 : this.#zone.offsetAt(unixSeconds)
+  }
+
+  abbreviation(): string {
+    return this.name
+  }
+
+  isDst(): boolean {
+    return false
   }
 }
 

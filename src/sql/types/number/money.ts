@@ -3,6 +3,7 @@
 import { DbError, since } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
 import { canonical, invalidSyntax } from '../base-type.ts'
+import { requireKnownLocale } from '../format-locale.ts'
 import type { StorageKind, TypeContext } from '../type.ts'
 import { Int8Type } from './integers.ts'
 
@@ -10,6 +11,7 @@ const moneyText = /^\s*(?:\$\s*)?(?:([-(+])\s*)?(?:\$\s*)?([\d,]*)(?:\.(\d*))?([
 
 /** Earlier releases allow columns of the type, but cannot read a value. Call it wherever one originates. */
 export function requireMoney(context: TypeContext | undefined): void {
+  requireKnownLocale(context, 'lc_monetary')
   context?.requireFinalized?.('a value of type money', since.postgres18Definitions)
 }
 
@@ -34,12 +36,13 @@ export class MoneyType extends Int8Type {
     throw new DbError('numeric_value_out_of_range', `value "${text}" is out of range for type money`)
   }
 
-  override format(cents: number | bigint): string {
+  override format(cents: number | bigint, context?: TypeContext): string {
+    requireKnownLocale(context, 'lc_monetary')
     const digits = String(cents < 0 ? -cents : cents).padStart(3, '0')
     return `${cents < 0 ? '-' : ''}$${digits.slice(0, -2).replace(/\B(?=(\d{3})+$)/g, ',')}.${digits.slice(-2)}`
   }
 
-  override writeText(cents: number | bigint, out: ByteWriter): void {
-    out.utf8(this.format(cents))
+  override writeText(cents: number | bigint, out: ByteWriter, context?: TypeContext): void {
+    out.utf8(this.format(cents, context))
   }
 }

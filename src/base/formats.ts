@@ -123,8 +123,8 @@ export const formats = {
   /** Version 2 adds the scan for backups. */
   quorumRpc: { title: 'quorum RPC', current: 2, oldest: 1, media: ['peer'] },
 
-  /** The row versions, outbox, log and progress records of stream tables. */
-  streamState: { title: 'stream table state', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** The row versions, outbox, log and progress records of stream tables. Version 2 adds column forms and cell annotations, which version 1 passes on. */
+  streamState: { title: 'stream table state', current: 2, oldest: 1, media: ['disk', 'peer'] },
   /** The frames and messages that peers exchange through a broker. A peer's log stores them too. */
   streamMessage: { title: 'stream message', current: 1, oldest: 1, media: ['disk', 'sync'] },
 
@@ -135,8 +135,8 @@ export const formats = {
   eventRegister: { title: 'event database register', current: 2, oldest: 1, media: ['disk', 'peer'] },
   eventViews: { title: 'event view', current: 1, oldest: 1, media: ['disk', 'browser'] },
   mergedRow: { title: 'merged row', current: 1, oldest: 1, media: ['disk', 'browser'] },
-  /** The JSON events of local and bridged tables. */
-  rowEvent: { title: 'row event', current: 1, oldest: 1, media: ['disk', 'peer', 'sync'] },
+  /** The JSON events of local and bridged tables. Version 2 adds exact values, and the names of columns that were added again. */
+  rowEvent: { title: 'row event', current: 2, oldest: 1, media: ['disk', 'peer', 'sync'] },
   eventSync: { title: 'event sync', current: 2, oldest: 2, media: ['peer', 'sync'] },
   /** The WebSocket subprotocols of live sync. Version 2 adds hex-encoded tokens. */
   syncHandshake: { title: 'live sync handshake', current: 2, oldest: 1, media: ['sync'] },

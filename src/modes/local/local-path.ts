@@ -11,6 +11,7 @@ import { conditionFolding, isColumn } from '../../sql/plan/paths/key-bounds.ts'
 import type { Expr } from '../../sql/query.ts'
 import type { SqlArray } from '../../sql/types/container/array.ts'
 import type { Value } from '../../sql/types/type.ts'
+import { hasSpellings } from './key-spellings.ts'
 import { LocalScan } from './local-scan.ts'
 import { isLocalTable, keyColumn, storeName } from './local-table.ts'
 
@@ -32,7 +33,10 @@ export function localPaths(rel: Rel, conditions: readonly Condition[], available
   const total = relationRows(scope, entry.relation)
   const usable = conditions.filter((c) => subset(c.rels, new Set([...available, rel])))
   const column = isLocalTable(table) ? keyColumn(table) : undefined
-  const lookup = column && lookupOf(rel, column.number, usable)
+  const lookup =
+    column && !hasSpellings(column, scope.builder.context.types.types)
+      ? lookupOf(rel, column.number, usable)
+      : undefined
   const filtered = usable.reduce((n, c) => n * selectivity(c), total)
   const found = lookup?.list ? 10 : 1
   return [

@@ -21,6 +21,7 @@ import {
 } from '../../sql/execute/modify/row-writer.ts'
 import type { SqlArray } from '../../sql/types/container/array.ts'
 import { plainContext, type Type, type Value } from '../../sql/types/type.ts'
+import { hasSpellings, keySpellings } from './key-spellings.ts'
 import { requireLocal } from './local-session.ts'
 import { isMerging, keyColumn, memberName, mergeKind, registerGroups } from './local-table.ts'
 import { RowJson } from './row-json.ts'
@@ -37,6 +38,7 @@ export class LocalRowWriter extends RowWriter {
   readonly #keyType: Type
   readonly #groups: readonly { readonly cell: string; readonly columns: readonly Column[] }[]
   readonly #counted: readonly { readonly cell: string; readonly column: Column; readonly kind: 'counter' | 'set' }[]
+  #spelled: boolean | undefined
   #json: RowJson | undefined
   /** Identifies the session that `#json` serves. */
   #jsonTypes: Execution['types'] | undefined
@@ -97,11 +99,11 @@ export class LocalRowWriter extends RowWriter {
 
   override *findConflict(
     x: Execution,
-    _values: readonly Value[],
+    values: readonly Value[],
     key: Uint8Array,
     _only: ReadonlySet<number> | undefined,
   ): Writing<ConflictingRow | undefined> {
-    const taken = yield* this.#taken(x, [decoder.decode(key)])
+    const taken = yield* this.#taken(x, [decoder.decode(key), ...(yield* this.#equalKeys(x, values))])
     return taken.length === 0 ? undefined : { key, index: this.options.access.primary }
   }
 
@@ -112,6 +114,8 @@ export class LocalRowWriter extends RowWriter {
     if (own !== undefined && own.values !== undefined) throw this.#duplicate(text)
     // Events outlast their tables: a restore on the same cluster finds its rows in place.
     if (this.#restoring && tables.countOf(this.#store) !== 0 && (yield* this.#taken(x, [text])).length > 0) return
+    if (this.#hasSpellings(x) && (yield* this.#taken(x, yield* this.#equalKeys(x, values, text))).length > 0)
+      throw this.#duplicate(text)
     if (own === undefined && tables.newestKey !== text) this.#lookUp(x, text, values)
     this.put(x, values, key)
   }
@@ -183,6 +187,23 @@ export class LocalRowWriter extends RowWriter {
       const taken = yield* writer.#inStore(y, keys)
       if (taken.length > 0) throw writer.#duplicate(taken[0])
     })
+  }
+
+  /** A dump may hold equal keys that stores inserted concurrently. */
+  #hasSpellings({ types }: Execution): boolean {
+    this.#spelled ??= hasSpellings(this.#key, types.types)
+    return this.#spelled && this.#merging && !this.#restoring
+  }
+
+  /** Returns the text of a stored key that equals the row's. `inserted` takes its place. */
+  *#equalKeys(x: Execution, values: readonly Value[], inserted?: string): Writing<string[]> {
+    if (!this.#hasSpellings(x)) return []
+    const type = this.#keyType
+    const texts = yield* keySpellings(x, this.#store, type, this.#key)
+    const id = type.key(values[this.#key.number - 1])
+    const text = texts.get(id)
+    if (inserted !== undefined) texts.set(id, inserted)
+    return text === undefined ? [] : [text]
   }
 
   *#taken(x: Execution, keys: readonly string[]): Writing<string[]> {

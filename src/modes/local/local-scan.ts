@@ -5,11 +5,11 @@
  *
  * Not here: where pages come from (row-source.ts).
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import type { Column, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../../sql/execute/execution.ts'
 import type { Condition } from '../../sql/execute/operators/basic.ts'
-import { plainContext, type Type, type Value } from '../../sql/types/type.ts'
+import { plainContext, type Type, type TypeContext, type Value } from '../../sql/types/type.ts'
 import type { LocalSession } from './local-session.ts'
 import { requireLocal } from './local-session.ts'
 import { isContinuousView, isMerging } from './local-table.ts'
@@ -44,6 +44,21 @@ export interface LocalScanOptions {
 }
 
 const encoder = new TextEncoder()
+
+/** Returns a value's text at the key's scale or length, unless no key can equal it. */
+function storedText(
+  { column, type }: NonNullable<LocalScanOptions['key']>,
+  value: Value,
+  plain: TypeContext,
+): string[] {
+  try {
+    const text = type.format(value, plain)
+    return [column.typmod < 0 ? text : type.format(type.parse(text, column.typmod, plain), plain)]
+  } catch (error) {
+    if (error instanceof DbError && error.sqlstate.startsWith('22')) return []
+    throw error
+  }
+}
 
 export class LocalScan extends Operator {
   readonly options: LocalScanOptions
@@ -95,7 +110,7 @@ export class LocalScan extends Operator {
     this.#json ??= new RowJson(table, x.types, key?.column)
     const plain = plainContext(x.types)
     const wanted = keys?.values(x).filter((v) => v !== null)
-    const texts = wanted && [...new Set(wanted.map((v) => key!.type.format(v, plain)))]
+    const texts = wanted && [...new Set(wanted.flatMap((v) => storedText(key!, v, plain)))]
     this.#started = true
     this.#own.clear()
     if (texts === undefined) for (const w of local.writes.rows(store, x.tx.statement)) this.#own.set(w.key, w.values)

@@ -85,7 +85,8 @@ export class RowJson {
       }
       const text = m.form.text(value)
       parts.push(`${m.quoted}:${text}`)
-      if (m.form.scalar || this.#readsBack(text, value, m.type)) continue
+      if (m.form.scalar || (m.type.name === 'jsonb' && text !== 'null') || this.#readsBack(text, value, m.type))
+        continue
       this.#context.requireFinalized?.(`this value of "${m.column.name}" in an event`, since.localMigrations)
       parts.push(`${quoteJson(m.exactName)}:${JSON.stringify(toExactJson(value, m.type, this.#context))}`)
     }
@@ -108,7 +109,6 @@ export class RowJson {
   }
 
   #readsBack(text: string, value: Value, type: Type): boolean {
-    if (type.name === 'jsonb') return text !== 'null'
     const read = orNull(() => this.#fromJson(text, type, -1))
     return read !== null && type.format(read, this.#context) === type.format(value, this.#context)
   }

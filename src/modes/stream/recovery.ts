@@ -42,6 +42,8 @@ interface Attempt {
   readonly descriptor: unknown
   /** The earliest time of the table's next attempt, unless its descriptor changes. */
   nextMicros: number
+  /** The time spent on rows that the table rejected, which sets the backoff. Waiting for a silent peer does not count. */
+  failedMicros?: number
   /** The holes that were replayed. */
   replayed?: string
 }
@@ -170,10 +172,10 @@ export class Recovery {
   }
 
   async #attempt(name: string, attempt: Attempt, aside: boolean): Promise<void> {
-    const started = this.#now
+    attempt.failedMicros = 0
     const failure = await this.#syncTable(name, attempt, aside)
     const done = this.#holes(name).length + this.#unpulled(name).length === 0
-    const restMicros = failure ? (aside ? 1 : 10) * (this.#now - started) : 0
+    const restMicros = (aside ? 1 : 10) * attempt.failedMicros
     attempt.nextMicros = done ? 0 : this.#now + Math.max(knobs.streamRecoveryRetryMs * 1000, restMicros)
     if (done) this.recoveredAt = this.#replica.database.io.clock.wallMicros()
     else if (failure !== undefined) await this.#pause(name, failure)
@@ -181,11 +183,12 @@ export class Recovery {
 
   async #syncTable(name: string, attempt: Attempt, aside: boolean): Promise<TableFailure | undefined> {
     let failure: TableFailure | undefined
-    const guarded = <T>(work: () => Promise<T>): Promise<T | undefined> =>
+    const guarded = <T>(work: () => Promise<T>, started = this.#now): Promise<T | undefined> =>
       this.#during('checkpoint sync', work, this.#replica.progress.table(name).problem !== undefined).catch(
         (error: unknown) => {
           if (!(error instanceof TableFailure)) throw error
           failure = error
+          attempt.failedMicros! += this.#now - started
           return undefined
         },
       )

@@ -23,8 +23,10 @@ export interface Cell {
   /** With `form`: how often a column of this name had been dropped before that column was added. */
   readonly drops?: number | undefined
   readonly source?: (typeof sources)[number]
-  /** For `unset` and `stale`: no version from this timestamp on has written the cell. */
+  /** For `unset` and `stale`: no version from this timestamp on has written the cell. 0 if its writer had dropped the column. */
   readonly since?: Timestamp | undefined
+  /** Where `since` is 0: the timestamp of the newest known version that had the value. */
+  readonly from?: Timestamp | undefined
 }
 
 export type Cells = Map<string, Cell>
@@ -54,9 +56,9 @@ export function rowOfCells(cells: Cells): Row {
   const texts: (string | null)[] = []
   const annotations: [string, Cell][] = []
   for (const name of [...cells.keys()].sort()) {
-    const { text, form, drops, source, since } = cells.get(name)!
+    const { text, form, drops, source, since, from } = cells.get(name)!
     if (text !== undefined) texts[columns.push(name) - 1] = text
-    if ((form ?? source) !== undefined) annotations.push([name, { form, drops, source, since }])
+    if ((form ?? source) !== undefined) annotations.push([name, { form, drops, source, since, from }])
   }
   if (annotations.length > 0) texts[columns.push(annotationColumn) - 1] = JSON.stringify(annotations)
   return { columns, texts }
@@ -93,8 +95,12 @@ export function mergeCells(merged: RowState, inputs: readonly Version[]): RowSta
       const isSuperseded = !merged.siblings.some((sibling) => sameVersion(sibling, other))
       for (const [name, cell] of cellsOf(other.row)) {
         const own = cells.get(name)
-        const inherits = own?.since === 0 || (isSuperseded && own?.since !== undefined && other.timestamp >= own.since)
-        if ((isCopy || inherits) && outranks(cell, own)) cells.set(name, cell)
+        const inherits = isSuperseded && own?.since !== undefined && other.timestamp >= own.since
+        if (own?.since === 0) {
+          const from = cell.since === 0 ? (cell.from ?? 0) : other.timestamp
+          if (from > (own.from ?? 0) && cell.text !== undefined)
+            cells.set(name, { ...cell, source: 'stale', since: 0, from })
+        } else if ((isCopy || inherits) && outranks(cell, own)) cells.set(name, cell)
         // The table goes on showing a backfilled value until the writer's own backfill arrives.
         else if (own !== undefined && own.text === undefined && cell.source !== undefined && cell.form === undefined)
           cells.set(name, { ...own, text: cell.text })

@@ -162,8 +162,6 @@ export function sameForm(a: string, b: string): boolean {
 }
 
 export function formMismatch(column: string, ours: string, theirs: string): string {
-  const remedy = / revision /.test(ours + theirs)
-    ? ': run the same migrations on both, or copy the option column_history'
-    : ''
+  const remedy = / revision /.test(ours + theirs) ? ': run the same migrations on both' : ''
   return `column "${column}" has type ${ours} here and ${theirs} at a peer${remedy}`
 }

@@ -2,7 +2,7 @@
 
 import type { DefElem } from '@pgsql/types'
 import { DbError, type Step } from '../../base/index.ts'
-import { waitAtMost } from '../../io/index.ts'
+import { sleep, waitAtMost } from '../../io/index.ts'
 import { diskFull } from '../../storage/index.ts'
 import { accessExclusive, share, shareUpdateExclusive } from '../../transaction/index.ts'
 import { lookUpRelation } from '../bind/from.ts'
@@ -33,8 +33,10 @@ export const maintenanceCommands: CommandTable = {
 
 /** pg_checkpoint. */
 const checkpointRole = 4544
-/** How often CHECKPOINT looks whether the disk has run full. */
+/** How often CHECKPOINT looks whether the disk has run full, and VACUUM FULL whether a table is free. */
 const lookMs = 100
+/** Deadline: VACUUM FULL looks this long for a moment when no transaction uses a table. It never queues for the lock. */
+const rewriteWaitMs = 2_000
 
 export function hasStatistics(r: RelationDescriptor): boolean {
   return 'rm'.includes(r.relkind) && r.oid >= 16384 && supports(r, 'statistics')
@@ -71,14 +73,11 @@ function* vacuum(session: WorkerContext, node: any): Command {
       if (named.includes(table))
         session.notice(`skipping ${verb} of "${table.name}" --- ${reason}`, 'WARNING', { code })
     }
-    const rewrites = isFull && mayPurgeColumns(session, table)
-    if (
-      !(yield* lockForMaintenance(session, table.oid, rewrites ? accessExclusive : shareUpdateExclusive, skipsLocked))
-    ) {
+    if (!(yield* lockForMaintenance(session, table.oid, shareUpdateExclusive, skipsLocked))) {
       warn('lock not available', 'lock_not_available')
       continue
     }
-    if (rewrites) yield* withClaims(session, () => purgeColumns(session, table.oid))
+    if (isFull) yield* purgeDroppedColumns(session, table.oid)
     // It may have been changed or dropped meanwhile.
     const now = table.oid < 16384 ? table : session.catalog.relation(table.oid)
     if (now === undefined) warn('relation no longer exists', 'undefined_table')
@@ -93,22 +92,28 @@ function* vacuum(session: WorkerContext, node: any): Command {
   return { tag: isVacuum ? 'VACUUM' : 'ANALYZE' }
 }
 
-/** Whether the table has dropped columns, whose values a rewrite can remove. Warns if it cannot. */
-function mayPurgeColumns(session: DdlContext, table: RelationDescriptor): boolean {
-  if (table.relkind !== 'r' || table.partitioning !== undefined || !table.columns.some(({ dropped }) => dropped))
-    return false
-  const isBridged = hooksOf(table).some((hooks) => hooks.replicatesAsText?.(table))
-  if (supports(table, 'rewrite') && !isBridged && !session.transaction().readOnly) return true
-  session.notice(`"${table.name}" cannot be rewritten, so it keeps the values of its dropped columns`, 'WARNING', {
-    hint: 'A rewrite needs a read-write transaction, and a consensus or stream table without a bridge.',
-  })
-  return false
-}
-
-function* purgeColumns(session: DdlContext, oid: number): Command {
+/** Rewrites a table that has dropped columns, or warns that their values stay. */
+function* purgeDroppedColumns(session: WorkerContext, oid: number): Generator<Step, void, void> {
   const table = session.catalog.relation(oid)
-  if (table !== undefined) yield* rewriteWith(session, table, table, (values) => values)
-  return { tag: 'VACUUM' }
+  if (table?.relkind !== 'r' || table.partitioning !== undefined || !table.columns.some(({ dropped }) => dropped))
+    return
+  const warn = (hint: string): void =>
+    session.notice(`"${table.name}" is not rewritten, so it keeps the values of its dropped columns`, 'WARNING', {
+      hint,
+    })
+  const isBridged = hooksOf(table).some((hooks) => hooks.replicatesAsText?.(table))
+  if (!supports(table, 'rewrite') || isBridged || session.transaction().readOnly)
+    return warn('A rewrite needs a read-write transaction, and a consensus or stream table without a bridge.')
+  for (let waited = 0; !(yield* lockForMaintenance(session, oid, accessExclusive, true)); waited += lookMs) {
+    if (waited >= rewriteWaitMs)
+      return warn('Other transactions use the table. Repeat the command when they have ended.')
+    yield* awaited(session, sleep(session.database.io.tasks, lookMs))
+  }
+  yield* withClaims(session, function* () {
+    const locked = session.catalog.relationOf(oid)
+    yield* rewriteWith(session, locked, locked, (values) => values)
+    return { tag: 'VACUUM' }
+  })
 }
 
 /** Returns false if it skips the table instead of waiting. */

@@ -62,3 +62,31 @@ test(
     assert.deepEqual(await anyNode('select lattice_stream_check()::int'), ['0'])
   }),
 )
+
+test(
+  "the table's owner migrates a cluster through any node, after another peer",
+  sim({ nodes: 3, seeds: 1, broker: true, peerName: 'office' }, async (office) => {
+    await using shop = await simCluster({ nodes: 1, broker: true, peerName: 'shop', beside: office })
+    const [till, gateway] = [shop.connect(1), office.connect(3)]
+    for (const db of [till, gateway]) await db.script(`create role app; ${schema}; alter table stock owner to app`)
+    await office.splitAt('stock', 150)
+    office.broker.stop()
+    await till.query('insert into stock select i, 1 from generate_series(1, 300) i')
+    await gateway.query('insert into stock values (7, 1), (400, 1)')
+    office.broker.start()
+    const shows = (sql: string, rows: string) =>
+      office.until(async () => `${await rowsOf(till)(sql)} ${await rowsOf(gateway)(sql)}` === `${rows} ${rows}`)
+    await shows('select count(*)::int from stock', '301')
+    const backfill =
+      "alter table stock add status text; create index on stock (status); update stock set status = 'open'"
+    for (const db of [till, gateway]) await db.script('grant create on schema public to app; set role app')
+    await till.script(backfill)
+    await till.query("update stock set status = 'paid', count = 2 where id % 7 = 0")
+    await shows('select sum(count)::int from stock', '343')
+    await gateway.script(backfill)
+    for (const db of [gateway, till]) await db.query('alter table stock alter count type int using count * 100')
+    await office.advance('10s')
+    await shows("select sum(count)::int from stock where status = 'paid'", '8400')
+    await shows("select sum(count)::int from stock where status = 'open'", '25900')
+  }),
+)

@@ -21,6 +21,7 @@ import { laterSqlPlants } from './later-sql.ts'
 import { leasePlants } from './leases.ts'
 import { livePlants } from './live.ts'
 import { longTransactionPlants } from './long-transactions.ts'
+import { modeMigrationPlants } from './mode-migrations.ts'
 import { operationPlants } from './operations.ts'
 import { parallelCommitPlants } from './parallel-commits.ts'
 import { partitionPlants } from './partitions.ts'
@@ -80,6 +81,7 @@ export const plants: readonly Plant[] = [
   ...threadPlants,
   ...scalePlants,
   ...swarmPlants,
+  ...modeMigrationPlants,
   ...handoverPlants,
   ...longTransactionPlants,
   ...ddlLockPlants,

@@ -1,0 +1,37 @@
+/** Events name a row by the text of its key, but equal keys can have different texts, as 1.0 and 1.00 do. */
+import type { Column } from '../../sql/catalog/descriptors.ts'
+import { awaited } from '../../sql/execute/awaited.ts'
+import type { Execution } from '../../sql/execute/execution.ts'
+import type { Writing } from '../../sql/execute/modify/row-writer.ts'
+import { CompositeType } from '../../sql/types/container/record.ts'
+import type { Type, TypeLookup } from '../../sql/types/type.ts'
+import { withoutDomains } from './exact-json.ts'
+import { requireLocal } from './local-session.ts'
+import { mergedPages } from './row-source.ts'
+
+/** Whether a table can hold equal keys with different texts. A scale or a length fixes the text. */
+export function hasSpellings({ type: oid, typmod }: Pick<Column, 'type' | 'typmod'>, types: TypeLookup): boolean {
+  const type = withoutDomains(types.type(oid))
+  if (type instanceof CompositeType)
+    return type.fields.some((f) => hasSpellings({ type: f.type.oid, typmod: -1 }, types))
+  if (type.category === 'A') return hasSpellings({ type: type.element, typmod: -1 }, types)
+  if (type.name === 'numeric' || type.name === 'bpchar') return typmod < 0
+  return type.category === 'R' || /^(citext|interval|jsonb|float[48])$/.test(type.name)
+}
+
+/** Returns the texts of a merging table's keys by their values. A statement reads them once, and adds its own. */
+export function* keySpellings(x: Execution, store: string, type: Type, owner: object): Writing<Map<unknown, string>> {
+  if (x.shared.has(owner)) return x.shared.get(owner) as Map<unknown, string>
+  const { tables, writes } = requireLocal(x)
+  const texts = new Map<unknown, string>()
+  const add = (text: string): void => {
+    x.grow(96 + 4 * text.length)
+    texts.set(type.key(type.parse(text, -1, x.types)), text)
+  }
+  const pages = mergedPages(yield* awaited(x, tables.open(store, true)), undefined)
+  for (let page = yield* awaited(x, pages()); page !== undefined; page = yield* awaited(x, pages()))
+    for (const { key } of page) add(key)
+  for (const { key, values } of writes.rows(store, Number.POSITIVE_INFINITY)) if (values !== undefined) add(key)
+  x.shared.set(owner, texts)
+  return texts
+}

@@ -1,0 +1,29 @@
+/** Carried cells, exact values and the stores of local tables are read back. Release 0.2.0 shared a store between databases. */
+import { test } from 'node:test'
+import { Peer } from '../sim/stream/peer.ts'
+import { scenario } from '../sql/stream/peers.ts'
+import { fixtureNames, loadFixture, writeSimDisk } from './archive.ts'
+
+for (const name of fixtureNames('mode-migrations'))
+  test(
+    `${name}: stream and local tables in the middle of migrations`,
+    scenario(async (world) => {
+      await world.sleep(60_000)
+      const peer = new Peer(world, 'b', {})
+      writeSimDisk(peer.disk, loadFixture(name, 'mode-migrations'))
+      await peer.start()
+      await peer.rows("alter table stock add status text; update stock set status = 'late'")
+      await world.expect(peer, 'select * from stock order by 1', ['jam 2 open', 'tea 3 paid'])
+      const isShared = name === '0.2.0'
+      await world.expect(peer, "select concat_ws(' ', id, n, price, tags, note) from todo order by id", [
+        '1 9223372036854775807 1.10 "a"=>"1" new',
+        ...(isShared ? ['2'] : []),
+      ])
+      await world.expect(peer, "select id from todo where doc = 'null'", isShared ? [] : ['1'])
+      await world.expect(
+        peer,
+        "select cause from lattice_problems where subject = 'event database todo'",
+        isShared ? ['the local tables lattice.public.todo and staging.public.todo share their rows'] : [],
+      )
+    }),
+  )

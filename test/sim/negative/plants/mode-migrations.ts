@@ -1,0 +1,85 @@
+/** Planted bugs in the migrations of stream, quorum and local tables. The generated histories find most without an example. */
+import type { Plant } from '../plant.ts'
+
+type Guard = Pick<Plant, 'test' | 'guards'>
+
+const histories = (guards: RegExp): Guard => ({ test: 'test/sql/modes/histories.test.ts', guards })
+const kinds = (guards: RegExp): Guard => ({ test: 'test/sql/modes/table-kinds.test.ts', guards })
+const sites = histories(/three stream sites/)
+
+function bug(name: string, breaks: string, guard: Guard, ...edits: (readonly [string, string, string])[]): Plant {
+  return { name, breaks, wishes: {}, ...guard, edits: edits.map(([file, find, replace]) => ({ file, find, replace })) }
+}
+
+export const modeMigrationPlants: readonly Plant[] = [
+  bug('backfill-is-a-write', "A peer's backfill undoes other peers' writes.", sites, [
+    'modes/stream/local-writes.ts',
+    'changed.every(isFill)',
+    'changed.length === 0',
+  ]),
+  bug('conflicts-unconverted', 'A row with a conflict ignores USING.', sites, [
+    'modes/stream/migration.ts',
+    'if (isAffected)',
+    'if (false)',
+  ]),
+  bug('forms-without-revisions', 'Peers mix the values from before and after a conversion within one type.', sites, [
+    'modes/stream/column-history.ts',
+    'repeats.length === 0',
+    'true',
+  ]),
+  bug('writes-beside-rewrite-unpublished', 'A transaction that rewrites a stream table publishes nothing.', sites, [
+    'modes/stream/definition.ts',
+    'if (!session.block.outlastsCommand) converted',
+    'converted',
+  ]),
+  bug('early-drop-clears-peers', 'An update at a peer that has dropped a column clears it elsewhere.', sites, [
+    'replication/stream/cells.ts',
+    'from > (own.from ?? 0)',
+    'false',
+  ]),
+  bug('identity-added-to-stream-key', 'Peers generate the same keys.', sites, [
+    'modes/stream/definition.ts',
+    'if (setsDefault &&',
+    'if (false &&',
+  ]),
+  bug(
+    'rewrite-assumes-consensus',
+    'DROP ATTRIBUTE empties a quorum table.',
+    histories(/a quorum table/),
+    ['sql/ddl/index/indexes.ts', "requireCapability(before, 'rewrite',", 'void ('],
+    ['sql/ddl/index/indexes.ts', "requireCapability(access.descriptor, 'rewrite',", 'void ('],
+  ),
+  bug(
+    'validation-assumes-consensus',
+    'New constraints are not checked on quorum and local rows.',
+    histories(/a (quorum|local) table/),
+    ['sql/ddl/table/method-scan.ts', 'step !== END;', 'false;'],
+  ),
+  bug('local-numbers-rounded', "A merging table's numbers pass through JSON.parse.", histories(/a local table/), [
+    'modes/local/row-json.ts',
+    'row.cells === undefined',
+    'true',
+  ]),
+  bug('local-values-inexact', 'Events hold only the to_json form of a value.', histories(/a local table/), [
+    'modes/local/row-json.ts',
+    'this.#readsBack(text, value, m.type)',
+    'true',
+  ]),
+  bug(
+    'local-column-returns',
+    'A column that is dropped and added again shows its old values.',
+    histories(/a local table/),
+    ['modes/local/local-table.ts', 'drops === undefined', 'true'],
+  ),
+  bug(
+    'local-store-shared',
+    'Local tables of one name share their rows across databases.',
+    kinds(/belongs to its database/),
+    ['modes/local/store-choice.ts', '!isFree(name);', 'false;'],
+  ),
+  bug('vacuum-keeps-dropped-values', 'VACUUM FULL does not rewrite.', kinds(/VACUUM FULL/), [
+    'sql/commands/maintenance-commands.ts',
+    'if (isFull) yield*',
+    'if (false) yield*',
+  ]),
+]

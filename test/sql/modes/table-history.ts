@@ -14,7 +14,7 @@ export const tableKinds = {
   'grow-only': ['key text primary key default ulid()', 'replication = local'],
   'time-series': [
     'at timestamptz generated always as (to_timestamp(id * 86400)) stored, primary key (id, at)',
-    "time_column = at, chunk_interval = '2 days'",
+    "time_column = at, chunk_interval = '1 day'",
   ],
   bridge: ['primary key (id)', `"publish.to" = changes`],
   'lone stream': ['primary key (id)', 'replication = stream'],
@@ -31,7 +31,7 @@ function drawModeStep(draw: Draw, kind: TableKind, seed: number, rows: number): 
     return `select from lattice_drop_chunks('t', ${cutoff})\ndelete from t where at < ${cutoff}`
   const group = kind === 'time-series' ? "time_bucket('4 days', at)" : 'id % 3'
   const query = `select ${group} id, count(*) n, count(c${draw.below(3)}) from t group by 1`
-  return `create materialized view m with (continuous) as ${query}\ncreate view m as ${query}`
+  return `drop materialized view if exists m; create materialized view m with (continuous) as ${query}\ndrop view if exists m; create view m as ${query}`
 }
 
 const stepCount = 60

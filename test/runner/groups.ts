@@ -6,6 +6,7 @@ import { scaled } from '../scale.ts'
 
 /** Files that are too long for `npm test`. */
 const extended = [
+  'test/sql/migrations/migrations.test.ts',
   'test/sql/effort/effort.test.ts',
   'test/sql/differential/differential.test.ts',
   'test/sim/swarm.test.ts',

@@ -1,0 +1,20 @@
+/**
+ * All that may differ from PostgreSQL in a migration history. COMPAT.md describes each entry.
+ * Besides, a statement with several mistakes may report another of them, and sequences may skip values.
+ */
+
+/** PostgreSQL's errors for statements that earlier releases accepted, and whose results are right. The step is skipped. */
+export const acceptedHere: readonly RegExp[] = [
+  /^cannot alter (table|type) .* because column .* uses (it|its row type)$/,
+  /^cannot use a deferrable .* for referenced table|^ON CONFLICT does not support deferrable|^permission denied: "(PK|Unique)_ConstraintTrigger/,
+  /is not a foreign key or check constraint$|^cannot mark index clustered in partitioned table|^cannot cluster on/,
+  /has no default operator class for access method|^cannot recursively add identity column/,
+  /^unrecognized parameter "fillfactor"|^sequence must (be in same schema|have same owner)/,
+  /^INSERT with ON CONFLICT clause cannot be used with table that has/,
+]
+
+/** Refusals with 0A000. The step is rolled back on PostgreSQL, and the comparison then shows that it changed nothing. */
+export const refusedHere: readonly RegExp[] = [
+  /^cannot reorder columns/,
+  /has rules, and cannot be changed through another view/,
+]

@@ -25,6 +25,7 @@ import { LiveQueries, registerLiveQueries } from '../operations/live/live-querie
 import { registerPlacement, tablePlacement } from '../operations/placement/index.ts'
 import { Scrub } from '../operations/placement/scrub.ts'
 import { AutoAnalyze } from '../sql/background/auto-analyze.ts'
+import { DefinitionRepair } from '../sql/background/definition-repair.ts'
 import { tableCompression } from '../sql/background/table-compression.ts'
 import { utilityFields, utilityPortal } from '../sql/commands/dispatch.ts'
 import { endTemporaryTables } from '../sql/commands/on-commit.ts'
@@ -75,6 +76,7 @@ export async function openDatabase(
       (opened) => new SystemSettings(opened),
       (opened) => new CommitRecords(opened),
       (opened) => new AutoAnalyze(opened),
+      (opened) => new DefinitionRepair(opened),
       (opened) => new Reclaimer(opened),
       (opened) => new TimeSeriesService(opened),
       tableCompression,

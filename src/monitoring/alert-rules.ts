@@ -29,6 +29,7 @@ const builtinRules = `
   outbox_stuck: outbox_problems > 0 for 1m critical;
   standby_stalled: standby_problems > 0 for 1m critical;
   storage_failing: storage_problems > 0 for 1m critical;
+  definition_broken: catalog_problems > 0 for 5m;
   stream_stopped: stream_problems > 0 for 5m`
 
 const maxRules = 100

@@ -27,6 +27,7 @@ export const metricDescriptions = {
   partitions_under_replicated: 'Partitions with too few live replicas. Only that node reports it.',
   archive_problems: 'Archives that are failing or stuck.',
   backup_problems: 'Backups that failed, are being retried or are stuck.',
+  catalog_problems: 'Stored definitions of earlier releases that could not be repaired.',
   job_problems: 'Jobs and background tasks that are failing or stuck.',
   outbox_problems: 'Outboxes that cannot deliver committed writes.',
   standby_problems: '1 if a standby cannot follow its archive.',

@@ -80,7 +80,7 @@ export interface Func extends Typed {
   readonly args: readonly Expr[]
   /** The last argument collects VARIADIC arguments written separately. */
   readonly variadic?: boolean
-  /** Set if a user's function has defaults: the positions in `args` that the call left to them. */
+  /** Of a user's function: the positions in `args` that the call left to their defaults. */
   readonly omitted?: readonly number[]
   /** The columns that FROM declares for a function that returns a record. */
   readonly columns?: readonly EntryColumn[]
@@ -444,6 +444,8 @@ export interface EntryColumn {
   readonly collation?: number
   /** A dropped column of a relation: keeps its place, is never named. */
   readonly dropped?: boolean
+  /** As that of the relation's column. */
+  readonly position?: number
   /** Has a name, and is no part of `*`. */
   readonly hidden?: boolean
 }

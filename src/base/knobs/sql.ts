@@ -46,6 +46,8 @@ export const sqlKnobs = {
   oidBlock: threshold(200, 2),
   /** Delay that lets dropped storages be reclaimed together. */
   reclaimDelayMs: threshold(5_000, 200),
+  /** Interval between attempts to repair the stored definitions of earlier releases, while any is left. */
+  definitionRepairMs: threshold(5_000, 200),
   /** Wait for one background task before the next starts. */
   backgroundTurnMs: threshold(5_000, 100),
   /** Interval between renewals of the catalog lease. */

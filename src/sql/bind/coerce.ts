@@ -6,6 +6,7 @@
  */
 
 import { DbError } from '../../base/index.ts'
+import { liveColumns } from '../catalog/column-order.ts'
 import { inheritsFrom } from '../catalog/inheritance.ts'
 import { userCast } from '../catalog/operators.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
@@ -188,7 +189,8 @@ export function tryCoerce(
     return inner === undefined ? undefined : { kind: 'domain', arg: inner, type: target, typmod: -1, form }
   }
   const element = isTrueArray(to) ? typeOf(context, to.element) : undefined
-  if (element?.kind === 'd') return coerceElements(context, expr, to, element, cast)
+  // There is no array of a domain's base type if that is an array itself. The input function checks such a domain.
+  if (element?.kind === 'd' && element.category !== 'A') return coerceElements(context, expr, to, element, cast)
   const text = checkedLater ? tryCoerce(context, expr, oid.textOid, -1, cast) : undefined
   if (text !== undefined) return { kind: 'viatext', arg: text, type: target, typmod, form }
   if (expr.kind === 'const' && expr.type === oid.unknownOid) {
@@ -300,7 +302,7 @@ function coerceRecord(context: BindContext, expr: Expr, target: number, cast: Ca
   if (expr.kind !== 'row') return { kind: 'relabel', arg: expr, type: target, typmod: -1, form: 'cast' }
   const { relation: oid } = typeOf(context, target)
   const relation = systemRelation(oid)?.descriptor ?? context.names.catalog.relationOf(oid)
-  const columns = relation.columns.filter((c) => !c.dropped)
+  const columns = liveColumns(relation.columns)
   if (columns.length !== expr.items.length) {
     throw new DbError('cannot_coerce', `cannot cast type record to ${formatType(context, target, -1)}`, {
       detail: expr.items.length < columns.length ? 'Input has too few columns.' : 'Input has too many columns.',

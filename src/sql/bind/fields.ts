@@ -1,5 +1,7 @@
 /** Fields of composite values. Those of a record are found where it is made, through any sub-queries and common tables. */
+
 import { DbError } from '../../base/index.ts'
+import { liveColumns } from '../catalog/column-order.ts'
 import type { Expr, Query, Var } from '../query.ts'
 import * as oid from '../types/oids.ts'
 import { baseType } from './coerce.ts'
@@ -56,7 +58,7 @@ export function compositeColumns(scope: QueryScope, arg: Expr): readonly FieldTy
   const c = scope.context
   if (arg.kind === 'var' && arg.column === 0) {
     const entry = scope.outer(arg.up).entries[arg.entry]
-    return entry.columns.filter((x) => !x.dropped)
+    return liveColumns(entry.columns)
   }
   if (arg.kind === 'var' && arg.type === oid.recordOid) return columnsAtSource(scope.outer(arg.up), arg)
   if (arg.kind === 'param' && arg.type === oid.recordOid) return c.parameters.fields?.(arg.number)
@@ -77,7 +79,7 @@ export function rowTypeColumns({ context }: QueryScope, of: number): readonly Fi
   if (relation === undefined) return systemRowColumns(of)
   // Without its schema, which the user need not have a right to: what is not found counts as changed.
   context.dependencies.push({ schema: undefined, name: relation.name, oid: of })
-  return relation.columns.filter((x) => !x.dropped)
+  return liveColumns(relation.columns)
 }
 
 /** A record out of a sub-query has the columns of the expression that makes it there. */

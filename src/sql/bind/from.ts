@@ -5,6 +5,7 @@
 
 import type { JoinExpr, JsonTable, Node, RangeFunction, RangeSubselect, RangeVar } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
+import { liveNumbers } from '../catalog/column-order.ts'
 import { entryColumn } from '../catalog/derived-parts.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { findRelation, refuseForeignTemporary } from '../catalog/names.ts'
@@ -95,15 +96,17 @@ function single(scope: QueryScope, entry: Entry): Item {
 
 /** Renames the first columns as the alias says. Raises invalid_column_reference when there are too many. */
 function aliased(alias: string, columns: readonly EntryColumn[], names: readonly string[]): EntryColumn[] {
-  const visible = columns.filter((c) => !c.dropped).length
+  const live = liveNumbers(columns)
+  const visible = live.length
   if (names.length > visible) {
     throw new DbError(
       'invalid_column_reference',
       `table "${alias}" has ${visible} columns available but ${names.length} columns specified`,
     )
   }
-  let i = 0
-  return columns.map((c) => (c.dropped || i >= names.length ? c : { ...c, name: names[i++] }))
+  const renamed = [...columns]
+  for (const [i, name] of names.entries()) renamed[live[i] - 1] = { ...columns[live[i] - 1], name }
+  return renamed
 }
 
 export function aliasNames(alias: any): string[] {
@@ -511,9 +514,9 @@ function visibleColumns(scope: QueryScope, items: readonly NamespaceItem[]): Vis
   const out: Visible[] = []
   for (const item of items) {
     if (!item.byColumn) continue
-    scope.entries[item.entry].columns.forEach((c, i) => {
-      if (!c.dropped && !c.hidden) out.push({ name: c.name, expr: columnVar(scope, item.entry, i + 1, 0) })
-    })
+    const { columns } = scope.entries[item.entry]
+    for (const n of liveNumbers(columns))
+      if (!columns[n - 1].hidden) out.push({ name: columns[n - 1].name, expr: columnVar(scope, item.entry, n, 0) })
   }
   return out
 }

@@ -225,11 +225,11 @@ function plainCall(scope: QueryScope, chosen: Resolution, args: readonly Expr[],
     throw errorAt(c, placeOf(args.at(-1)), new DbError('datatype_mismatch', 'VARIADIC argument must be an array'))
   const defaults = omittedArguments(c, row, args.length).map((a) => a.default!)
   const all = [...args, ...defaults]
-  const declared = c.names.catalog.function(row.oid)?.args.flatMap((a) => a.default ?? []) ?? []
+  const declared = c.names.catalog.function(row.oid)?.args.flatMap((a) => a.default ?? [])
   const common = {
     func: row.oid,
     args: takenArguments(scope, chosen, all, at),
-    omitted: declared.length === 0 ? undefined : all.flatMap((arg, i) => (declared.includes(arg) ? i : [])),
+    omitted: declared && all.flatMap((arg, i) => (declared.includes(arg) ? i : [])),
     type: chosen.result,
     typmod: -1,
     variadic: collects(chosen) || undefined,

@@ -14,6 +14,7 @@ import type {
   UpdateStmt,
 } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
+import { liveColumns } from '../catalog/column-order.ts'
 import { nullOf } from '../catalog/derived-parts.ts'
 import type { Column, RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
 import { refuseForeignTemporary } from '../catalog/names.ts'
@@ -291,7 +292,7 @@ export function insertColumns(
   nodes: readonly Node[] | undefined,
   parts = false,
 ): Column[] {
-  const live = relation.columns.filter((c) => !c.dropped)
+  const live = liveColumns(relation.columns)
   if (nodes === undefined || nodes.length === 0) return live
   const out: Column[] = []
   for (const node of nodes as any[]) {
@@ -567,7 +568,9 @@ export function matchingIndexes(
       'invalid_column_reference',
       'there is no unique or exclusion constraint matching the ON CONFLICT specification',
     )
-  if (out.some((id) => catalog.relationOf(id).index!.deferrable)) throw deferrableArbiter()
+  // Earlier releases accepted a deferrable primary key.
+  if (out.map((id) => catalog.relationOf(id).index!).some(({ deferrable, primary }) => deferrable && !primary))
+    throw deferrableArbiter()
   return out
 }
 

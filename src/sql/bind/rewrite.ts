@@ -14,15 +14,16 @@
  */
 
 import { DbError } from '../../base/index.ts'
+import { liveColumns } from '../catalog/column-order.ts'
 import type { Column, RelationDescriptor, Rule } from '../catalog/descriptors.ts'
 import type { Entry, Expr, FromNode, Modify, Query, Rewritten, Target } from '../query.ts'
-import { boolOid } from '../types/oids.ts'
+import { boolOid, int8Oid } from '../types/oids.ts'
 import { coerce } from './coerce.ts'
 import type { BindContext } from './context.ts'
 import { spend } from './effort.ts'
 import { relationColumns } from './from.ts'
 import { defaultOf } from './modify.ts'
-import { ifPresent, isQuery, isTargetVersion, raise } from './scope.ts'
+import { conjuncts, ifPresent, isQuery, isTargetVersion, raise } from './scope.ts'
 import { emptyQuery } from './select.ts'
 import { completeStatement } from './stored-statement.ts'
 import { conjunction, substitute } from './view-target.ts'
@@ -202,7 +203,7 @@ class Row {
       if (Array.isArray(node)) return node.map((item) => visit(item, level))
       if (node.kind === 'var' && node.up === level && node.entry <= newRow) {
         if (node.column !== 0) return column(node.entry, node.column, level)
-        const live = this.#relation.columns.filter((c) => !c.dropped)
+        const live = liveColumns(this.#relation.columns)
         const items = live.map((c) => column(node.entry, c.number, level))
         return { kind: 'row', items, names: live.map((c) => c.name), type: node.type, typmod: -1 } satisfies Expr
       }
@@ -249,10 +250,31 @@ class Row {
       const { type, typmod } = wanted[place].target.expr
       return { kind: 'var', up: level - depth, entry: at, column: place + 1, type, typmod }
     })
-    const conditions = [...(where === undefined ? [] : [where]), ...(condition ? [this.place(condition)] : [])]
+    let conditions = [...conjuncts(where), ...(condition ? [this.place(condition)] : [])]
+    const { barriers = [] } = this.#query.modify
+    // CASE and OFFSET keep other expressions from the rows that a security barrier hides.
+    for (const end of barriers.toReversed()) {
+      const [when, then] = [conjunction(conditions.slice(0, end)), conjunction(conditions.slice(end))]
+      if (when && then)
+        conditions = [
+          ...conditions.slice(0, end),
+          { kind: 'case', arg: undefined, whens: [{ when, then }], otherwise: undefined, type: boolOid, typmod: -1 },
+        ]
+    }
+    const offset: Expr | undefined =
+      barriers.length === 0 ? undefined : { kind: 'const', text: '0', type: int8Oid, typmod: -1 }
     const targets = wanted.map((w) => w.target)
     const { hasSrf } = this.#query
-    const rows: Query = { ...emptyQuery(), ctes, entries, from, where: conjunction(conditions), targets, hasSrf }
+    const rows: Query = {
+      ...emptyQuery(),
+      ctes,
+      entries,
+      from,
+      where: conjunction(conditions),
+      targets,
+      hasSrf,
+      offset,
+    }
     const entry: Entry = {
       kind: 'subquery',
       query: rows,
@@ -273,15 +295,14 @@ class Row {
     const given = modify.returning
     if (asked === undefined || given === undefined || !mayReturn)
       return { ...action, modify: { ...modify, returning: undefined } }
-    const live = this.#relation.columns.filter((c) => !c.dropped)
+    const live = liveColumns(this.#relation.columns)
     if (live.length !== given.length || live.some((c, i) => c.type !== given[i].expr.type))
       throw new DbError(
         'invalid_object_definition',
         `the RETURNING list of a rule no longer matches the columns of "${this.#relation.name}"`,
         { hint: 'Use CREATE OR REPLACE RULE.' },
       )
-    let at = 0
-    const columns = this.#relation.columns.map((c) => (c.dropped ? this.#default(c) : given[at++].expr))
+    const columns = this.#relation.columns.map((c) => (c.dropped ? this.#default(c) : given[live.indexOf(c)].expr))
     const written = this.#context.names.catalog.relationOf(modify.relation)
     const entries = [...action.entries]
     // The statement's entries get numbers that the action does not use, so that no substitution meets another's result.

@@ -1,6 +1,8 @@
 /** Target lists: expressions with their output names, and the expansion of *. */
+
 import type { Node, ResTarget } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
+import { liveNumbers } from '../catalog/column-order.ts'
 import type { Expr, Target } from '../query.ts'
 import { variableFields } from './column-ref.ts'
 import { errorAt } from './context.ts'
@@ -75,12 +77,10 @@ function expandStar(scope: QueryScope, qualifier: readonly string[], at: number 
 }
 
 function entryTargets(scope: QueryScope, entry: number, owner: QueryScope, up: number): Target[] {
-  const out: Target[] = []
-  owner.entries[entry].columns.forEach((c, i) => {
-    if (c.dropped || c.hidden) return
-    out.push(target(scope, columnVar(owner, entry, i + 1, up), c.name))
-  })
-  return out
+  const { columns } = owner.entries[entry]
+  return liveNumbers(columns).flatMap((n) =>
+    columns[n - 1].hidden ? [] : target(scope, columnVar(owner, entry, n, up), columns[n - 1].name),
+  )
 }
 
 function expandComposite(scope: QueryScope, node: any): Target[] {

@@ -9,8 +9,10 @@
  *
  * Not here: INSTEAD OF triggers (plan/modify/plan-instead-of.ts).
  */
+
 import { DbError } from '../../base/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
+import { liveColumns } from '../catalog/column-order.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Entry, Expr, FromNode } from '../query.ts'
 import { boolOid } from '../types/oids.ts'
@@ -72,6 +74,17 @@ export function notUpdatable(view: RelationDescriptor, event: ViewEvent, detail:
 
 /** Why a view cannot be written through, as PostgreSQL says it; undefined when it can. DELETE needs no columns. */
 export function obstacle(catalog: Catalog, view: RelationDescriptor, event: ViewEvent = 'insert'): string | undefined {
+  const own = ownObstacle(catalog, view, event)
+  const below = own === undefined ? viewedRelation(catalog, view) : undefined
+  return below?.relkind === 'v' && !hasInstead(catalog, below, event) ? obstacle(catalog, below, event) : own
+}
+
+/** The same, without the views below it. */
+export function ownObstacle(
+  catalog: Catalog,
+  view: RelationDescriptor,
+  event: ViewEvent = 'insert',
+): string | undefined {
   const q = view.view!
   const containing = (what: string) => `Views containing ${what} are not automatically updatable.`
   if (q.distinct !== undefined) return containing('DISTINCT')
@@ -91,7 +104,7 @@ export function obstacle(catalog: Catalog, view: RelationDescriptor, event: View
     return 'Views that do not select from a single table or view are not automatically updatable.'
   if (event !== 'delete' && !q.targets.some((t) => !t.junk && t.expr.kind === 'var' && t.expr.column > 0))
     return 'Views that have no updatable columns are not automatically updatable.'
-  return below.relkind === 'v' && !hasInstead(catalog, below, event) ? obstacle(catalog, below, event) : undefined
+  return undefined
 }
 
 /** What pg_relation_is_updatable answers: a bit for each command that a relation takes. */
@@ -231,7 +244,7 @@ export function substitute<T>(tree: T, entry: number, columns: readonly Expr[], 
     if (node.kind === 'var' && node.up === level && node.entry === entry) {
       if (node.column > 0) return raise(repeated(columns[node.column - 1]), level)
       if (node.column < 0) return node
-      const live = of.columns.filter((c) => !c.dropped)
+      const live = liveColumns(of.columns)
       const items = live.map((c) => raise(repeated(columns[c.number - 1]), level))
       return { kind: 'row', items, names: live.map((c) => c.name), type: node.type, typmod: -1 } satisfies Expr
     }

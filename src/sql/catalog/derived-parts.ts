@@ -8,6 +8,7 @@ import type { Entry, EntryColumn, Expr, Func, Query, RowExpr, SetReturning } fro
 import { firstUserOid } from '../types/oids.ts'
 import type { Catalog } from './catalog.ts'
 import { defaultCollation } from './collations.ts'
+import { liveColumns } from './column-order.ts'
 import { type Column, type Descriptor, inputsOf, type RelationDescriptor } from './descriptors.ts'
 import { isQueryTree, mapEntryVars, mapTree } from './tree.ts'
 
@@ -17,13 +18,14 @@ export const definitionKinds = ['relation', 'type', 'function', 'trigger', 'publ
 const sameData = (a: unknown, b: unknown): boolean => a === b || JSON.stringify(a) === JSON.stringify(b)
 export const nullOf = (type: number): Expr => ({ kind: 'const', text: undefined, type, typmod: -1 })
 
-export function entryColumn({ name, type, typmod, collation, dropped }: Column): EntryColumn {
+export function entryColumn({ name, type, typmod, collation, dropped, position }: Column): EntryColumn {
   return {
     name,
     type,
     typmod,
     collation: collation > defaultCollation ? collation : undefined,
     dropped: dropped || undefined,
+    position,
   }
 }
 
@@ -34,7 +36,8 @@ export function relationOfType(catalog: Catalog, oid: number): RelationDescripto
 }
 
 export function fieldsOfType(catalog: Catalog, oid: number): Column[] | undefined {
-  return relationOfType(catalog, oid)?.columns.filter((c) => !c.dropped)
+  const relation = relationOfType(catalog, oid)
+  return relation && liveColumns(relation.columns)
 }
 
 /** Returns a relation's row type, and the domains over it. */

@@ -115,6 +115,8 @@ export interface NotNullConstraint {
 export interface Column {
   /** Attribute number, from 1; never reused. */
   readonly number: number
+  /** Its place among the table's columns, where that is not `number` (column-order.ts). */
+  readonly position?: number
   readonly name: string
   readonly type: number
   readonly typmod: number
@@ -395,7 +397,6 @@ export interface TypeDescriptor extends Named {
   readonly kind: 'type'
   readonly schema: number
   readonly form: 'enum' | 'domain' | 'composite' | 'array' | 'range' | 'multirange'
-  /** Always includes PUBLIC, so it decides only who may grant. */
   readonly acl?: readonly string[]
   readonly array: number
   readonly labels?: readonly {

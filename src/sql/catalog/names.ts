@@ -73,13 +73,20 @@ export function requireSchema(scope: NameScope, name: string): number {
   return oid
 }
 
-/** Where a new object without a schema goes: the first schema of the path that is there. */
+/** Returns the first name in the search path that objects can be created in, which may be pg_temp. */
+export function creationSchemaName(scope: NameScope): string | undefined {
+  return scope.searchPath
+    .map((name) => (name === '$user' ? scope.rights.role.name : name))
+    .find((name) => {
+      const schema = scope.catalog.schemaNamed(name)
+      return name === 'pg_temp' || (schema !== undefined && mayUse(scope, schema.oid))
+    })
+}
+
 export function creationSchema(scope: NameScope): SchemaDescriptor {
-  for (const name of scope.searchPath) {
-    const schema = scope.catalog.schemaNamed(name === '$user' ? scope.rights.role.name : name)
-    if (schema !== undefined && mayUse(scope, schema.oid)) return schema
-  }
-  throw new DbError('invalid_schema_name', 'no schema has been selected to create in')
+  const schema = scope.catalog.schemaNamed(creationSchemaName(scope) ?? '')
+  if (schema === undefined) throw new DbError('invalid_schema_name', 'no schema has been selected to create in')
+  return schema
 }
 
 export function findRelation(

@@ -16,6 +16,7 @@ import type { Type, TypeLookup } from '../types/type.ts'
 import type { Catalog } from './catalog.ts'
 import { withFolding } from './collation-folding.ts'
 import { isNondeterministic, localeOf } from './collations.ts'
+import { liveColumns } from './column-order.ts'
 import type { TypeDescriptor } from './descriptors.ts'
 
 const made = new WeakMap<TypeDescriptor, { readonly type: Type; readonly innermost: TypeDescriptor }>()
@@ -76,10 +77,11 @@ export class CatalogTypes implements TypeLookup {
         return compositeType(
           { ...facts, relation: d.relation! },
           () =>
-            this.#catalog()
-              .relationOf(d.relation!)
-              .columns.filter((c) => !c.dropped)
-              .map((c) => ({ name: c.name, type: this.type(c.type, c.collation), typmod: c.typmod })) as never,
+            liveColumns(this.#catalog().relationOf(d.relation!).columns).map((c) => ({
+              name: c.name,
+              type: this.type(c.type, c.collation),
+              typmod: c.typmod,
+            })) as never,
         )
     }
   }

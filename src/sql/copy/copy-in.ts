@@ -463,7 +463,7 @@ export class CopyIn implements Portal {
     const columns = this.#columns
     const values: Value[] = new Array(this.#relation.columns.length)
     for (let i = 0; i < values.length; i++) values[i] = null
-    if (reader.cells !== columns.length) {
+    if (reader.cells !== columns.length && (columns.length > 0 || this.#reader!.record() !== '')) {
       throw this.#locate(
         new DbError(
           'bad_copy_file_format',
@@ -581,7 +581,7 @@ export class CopyIn implements Portal {
 
   #parse(cells: readonly (string | null)[], values: Value[]): void {
     const columns = this.#columns
-    if (cells.length > columns.length)
+    if (cells.length > columns.length && (columns.length > 0 || this.#reader!.record() !== ''))
       throw this.#locate(new DbError('bad_copy_file_format', 'extra data after last expected column'), this.#record())
     if (cells.length < columns.length)
       throw this.#locate(

@@ -1,4 +1,5 @@
 /** What DDL commands share: names, locks, new objects' ids, and expressions bound over a table's columns. */
+
 import { DbError, type Step } from '../../base/index.ts'
 import { accessExclusive } from '../../transaction/index.ts'
 import { functionRow } from '../bind/calls.ts'
@@ -10,7 +11,7 @@ import { isMutableJson } from '../bind/json-queries.ts'
 import { type Clause, forEachChild, QueryScope, systemColumnName, tableOidColumn } from '../bind/scope.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor, SchemaDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
-import { creationSchema, findRelation, requireSchema, typeIn } from '../catalog/names.ts'
+import { creationSchema, creationSchemaName, findRelation, requireSchema, typeIn } from '../catalog/names.ts'
 import type { Node } from '../parse/parser.ts'
 import type { Expr } from '../query.ts'
 import type { DdlContext, Planning, TransactionAccess } from '../session/contexts.ts'
@@ -100,8 +101,8 @@ export function refuseInBlock(session: TransactionAccess, command: string): void
 }
 
 /** Whether a relation that is created by this RangeVar goes with the session. */
-export function isTemporary({ relpersistence, schemaname }: any): boolean {
-  return relpersistence === 't' || schemaname === 'pg_temp'
+export function isTemporary({ names }: DdlContext, { relpersistence, schemaname }: RangeVar): boolean {
+  return relpersistence === 't' || (schemaname ?? creationSchemaName(names)) === 'pg_temp'
 }
 
 export function requireUser(relation: RelationDescriptor): void {
@@ -113,7 +114,7 @@ export function requireUser(relation: RelationDescriptor): void {
 export function targetSchema(session: DdlContext, name: string | undefined, temporary: boolean): SchemaDescriptor {
   if (temporary && name !== undefined && !name.startsWith('pg_temp'))
     throw new DbError('invalid_table_definition', 'cannot create temporary relation in non-temporary schema')
-  if (temporary || name === 'pg_temp') return temporarySchema(session)
+  if (temporary || (name ?? creationSchemaName(session.names)) === 'pg_temp') return temporarySchema(session)
   const schema = schemaNamed(session, name)
   requireCreate(session, schema)
   return schema

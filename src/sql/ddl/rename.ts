@@ -52,7 +52,7 @@ import { changingField, renewHolders } from './table/stored-rows.ts'
 import { tablesChangedWith } from './table/typed-tables.ts'
 import { adapted, requireRenamable } from './table-hooks.ts'
 import { nameNotNull, namesNotNull } from './type/domain-not-null.ts'
-import { requireFreeType } from './type/types.ts'
+import { domainCheckName, requireFreeType } from './type/types.ts'
 
 export const renameCommands: CommandTable = {
   RenameStmt: { transactional: 'inside', writes: true, run: rename },
@@ -165,7 +165,7 @@ function* rename(session: DdlContext, node: any): Command {
       else
         session.change('type', type.oid, {
           ...type,
-          checks: type.checks?.map((c) => (c.name === node.subname ? { ...c, name: to } : c)),
+          checks: type.checks?.map((c) => (c.name === node.subname ? { ...c, name: domainCheckName(type, to) } : c)),
         })
       return { tag: 'ALTER DOMAIN' }
     }

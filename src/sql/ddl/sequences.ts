@@ -167,7 +167,7 @@ export function createSequence(
 
 function* create(session: DdlContext, node: any): Command {
   const { sequence } = node
-  const temporary = isTemporary(sequence)
+  const temporary = isTemporary(session, sequence)
   const schema = targetSchema(session, sequence.schemaname, temporary)
   if (node.if_not_exists && session.catalog.relationNamed(schema.oid, sequence.relname) !== undefined) {
     session.notice(`relation "${sequence.relname}" already exists, skipping`, 'NOTICE', { code: 'duplicate_table' })

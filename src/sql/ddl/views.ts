@@ -9,7 +9,7 @@ import { usesOf } from '../bind/dependencies.ts'
 import { bindSelectNode } from '../bind/select.ts'
 import { formatType } from '../bind/type-name.ts'
 import { checkVariableConflicts } from '../bind/variable-conflicts.ts'
-import { checkOption, obstacle } from '../bind/view-target.ts'
+import { checkOption, ownObstacle } from '../bind/view-target.ts'
 import { collationName, defaultCollation, sameOrder } from '../catalog/collations.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { runChecks } from '../execute/constraints/checks.ts'
@@ -126,8 +126,8 @@ function* createView(session: DdlContext, node: any, text: string): Command {
   const tag = 'CREATE VIEW'
   const name: string = node.view.relname
   const query = bindQuery(session, sent(node.query, text))
-  const temporary = isTemporary(node.view) || readsTemporary(session, query)
-  if (temporary && !isTemporary(node.view)) session.notice(`view "${name}" will be a temporary view`)
+  const temporary = isTemporary(session, node.view) || readsTemporary(session, query)
+  if (temporary && !isTemporary(session, node.view)) session.notice(`view "${name}" will be a temporary view`)
   const schema = targetSchema(session, node.view.schemaname, temporary)
   const option = { LOCAL_CHECK_OPTION: 'local', CASCADED_CHECK_OPTION: 'cascaded' }[node.withCheckOption as string]
   const options = [...optionsOf(node), ...(option === undefined ? [] : [`check_option=${option}`])]
@@ -172,7 +172,7 @@ function* createView(session: DdlContext, node: any, text: string): Command {
 }
 
 function saveView(session: DdlContext, view: RelationDescriptor): void {
-  const reason = checkOption(view) === 'NONE' ? undefined : obstacle(session.catalog, view)
+  const reason = checkOption(view) === 'NONE' ? undefined : ownObstacle(session.catalog, view)
   if (reason !== undefined)
     throw new DbError('feature_not_supported', 'WITH CHECK OPTION is supported only on automatically updatable views', {
       hint: reason,
@@ -220,7 +220,7 @@ function* createTableAs(session: DdlContext, node: any, text: string, bound?: Va
   const { into } = node
   const materialized = node.objtype === 'OBJECT_MATVIEW'
   const what = materialized ? 'CREATE MATERIALIZED VIEW' : 'CREATE TABLE AS'
-  const temporary = isTemporary(into.rel)
+  const temporary = isTemporary(session, into.rel)
   const schema = targetSchema(session, into.rel.schemaname, temporary)
   const name: string = into.rel.relname
   if (session.catalog.relationNamed(schema.oid, name) !== undefined) {

@@ -17,6 +17,7 @@ import { conjuncts, forEachChild, isTargetVersion, rowCtid, rowPresence, systemC
 import { conflictTarget } from '../bind/stored-statement.ts'
 import { quoteIdentifier } from '../bind/type-name.ts'
 import { collationName } from '../catalog/collations.ts'
+import { liveNumbers } from '../catalog/column-order.ts'
 import type { Rule } from '../catalog/descriptors.ts'
 import { relationVisible, schemaName } from '../catalog/names.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
@@ -409,7 +410,7 @@ class QueryWriter {
   #entry(entry: Entry, unique: string): string {
     const alias = quoteIdentifier(unique)
     const table = entry.kind === 'relation' ? this.#context.names.catalog.relation(entry.relation) : undefined
-    const live = entry.columns.flatMap((c, i) => (c.dropped || c.hidden ? [] : [i + 1]))
+    const live = liveNumbers(entry.columns).filter((n) => !entry.columns[n - 1].hidden)
     const columns = `(${live.map((n) => quoteIdentifier(this.#columnName(entry, n))).join(', ')})`
     const apart = new Set(live.map((n) => entry.columns[n - 1].name)).size === live.length
     const aliases = entry.columnAliases === undefined && apart ? '' : columns

@@ -130,7 +130,7 @@ export class TableAccess {
     })
     this.positions = this.positionsOf[this.positionsOf.length - 1]
     this.missing = descriptor.columns.map((c, i) =>
-      c.missing === undefined ? null : context.parse(this.types[i], c.missing),
+      c.missing === undefined || c.dropped ? null : context.parse(this.types[i], c.missing),
     )
     const all = descriptor.indexes.map((oid) => indexAccess(catalog.relationOf(oid), lookup))
     this.exclusions = all.filter((i) => i.info.exclusion !== undefined)

@@ -8,6 +8,7 @@ import { bounded, isBounded } from '../bind/effort.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
 import { checkVariableConflicts } from '../bind/variable-conflicts.ts'
 import type { Catalog } from '../catalog/catalog.ts'
+import { attnumOf } from '../catalog/column-order.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { withHeirs } from '../catalog/inheritance.ts'
 import { withParts } from '../catalog/partitions.ts'
@@ -142,7 +143,7 @@ export function fieldsOf(context: BindContext, query: Query, outputs: readonly n
     type: context.types.types.type(t.expr.type),
     typmod: t.expr.typmod,
     tableOid: t.table ?? 0,
-    columnNumber: t.column ?? 0,
+    columnNumber: attnumOf(context.names.catalog.relation(t.table ?? 0), t.column ?? 0),
   }))
 }
 

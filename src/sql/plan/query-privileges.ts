@@ -222,7 +222,7 @@ function isGranted({ relation, rights, letters, inserted, updated, read, reads }
     if (rights.mayWith(relation, letter)) return true
     const may = (column: number) => rights.mayWithColumn(relation, column, letter)
     if (columns.length === 0) return all.some(may)
-    return columns.every((c) => (c === 0 ? all.every(may) : c > 0 && may(c)))
+    return columns.every((c) => (c === 0 ? all.length > 0 && all.every(may) : c > 0 && may(c)))
   }
   if ((reads ?? read.size > 0) && !granted('r', [...read])) return false
   return [...letters].every((l) =>

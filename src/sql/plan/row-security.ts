@@ -12,6 +12,7 @@
 
 import { DbError } from '../../base/index.ts'
 import { functionRow } from '../bind/calls.ts'
+import { contains } from '../bind/function-call.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
 import { isInvoker, openView, substitute, type ViewEvent } from '../bind/view-target.ts'
 import type { Policy, RelationDescriptor } from '../catalog/descriptors.ts'
@@ -55,7 +56,7 @@ function rulesFor(rights: Rights, table: RelationDescriptor, command: Command, w
   const never: Expr = { kind: 'const', text: 'f', type: boolOid, typmod: -1 }
   const test: Expr = any.length > 1 ? { kind: 'or', args: any, type: boolOid, typmod: -1 } : (any[0] ?? never)
   const all = applying.flatMap((p): Rule[] => {
-    const own = p.permissive ? undefined : testOf(p)
+    const own = p.permissive || any.length === 0 ? undefined : testOf(p)
     return own === undefined ? [] : [{ test: own, policy: p.name }]
   })
   return [...all, { test, policy: undefined }]
@@ -84,33 +85,36 @@ function over(table: RelationDescriptor, entry: number, test: Expr): Expr {
   return substitute(test, 0, columns, table)
 }
 
-/** Checks that the role may read what the tests read, and that they do not end up at the table again. */
-function checkTests(rights: Rights, table: RelationDescriptor, tests: readonly Expr[]): void {
+/** Checks that the role may read what the tests read, and that they do not end up at the table again, also through views. */
+function checkTests(scope: PlanScope, rights: Rights, table: RelationDescriptor, tests: readonly Expr[]): void {
   const seen = new Set([table.oid])
-  const visitQuery = (query: Query): void => {
+  const visitQuery = (query: Query, reader: Rights): void => {
     for (const e of query.entries) {
       const inner = e.kind === 'relation' ? rights.catalog.relation(e.relation) : undefined
-      if (inner === undefined || !isSecured(rights, inner)) continue
+      if (inner?.relkind === 'v' && inner.view !== undefined) visitQuery(inner.view, viewReader(scope, inner))
+      if (inner === undefined || !isSecured(reader, inner)) continue
+      const subqueries = rulesFor(reader, inner, 'r', false).filter((r) => contains(r.test, 'sublink'))
+      if (subqueries.length === 0) continue
       if (seen.has(inner.oid))
         throw new DbError(
           'invalid_object_definition',
           `infinite recursion detected in policy for relation "${inner.name}"`,
         )
       seen.add(inner.oid)
-      for (const r of rulesFor(rights, inner, 'r', false)) visit(r.test)
+      for (const r of subqueries) visit(r.test, reader, true)
       seen.delete(inner.oid)
     }
-    forEachQueryExpr(query, visit)
-    forEachSubquery(query, visitQuery)
+    forEachQueryExpr(query, (e) => visit(e, reader, false))
+    forEachSubquery(query, (inner) => visitQuery(inner, reader))
   }
-  const visit = (e: Expr): void => {
+  const visit = (e: Expr, reader: Rights, isPolicy: boolean): void => {
     if (e.kind === 'sublink') {
-      checkRights(rights, e.query)
-      visitQuery(e.query)
+      if (isPolicy) checkRights(reader, e.query)
+      visitQuery(e.query, reader)
     }
-    forEachChild(e, visit)
+    forEachChild(e, (child) => visit(child, reader, isPolicy))
   }
-  tests.forEach(visit)
+  for (const test of tests) visit(test, rights, true)
 }
 
 /** Whether a test has a subquery, or calls a user's function that may have one. */
@@ -159,7 +163,8 @@ export function noteViewFilter({ builder }: PlanScope, view: RelationDescriptor,
 export function rowConditions(scope: PlanScope, entry: number, table: RelationDescriptor): Expr[] {
   const { modify, command, marks } = scope.query
   const isTarget = modify?.target === entry
-  const rights = isTarget ? writer(scope) : scope.reader
+  // The rows of a rule come from a copy of the statement, whose target is entry 0.
+  const rights = isTarget || entry === 0 ? writer(scope) : scope.reader
   if (!isSecured(rights, table) || table.oid === scope.builder.context.replicated) return []
   requireFilter(scope, rights, table)
   const commands: Command[] = []
@@ -168,7 +173,7 @@ export function rowConditions(scope: PlanScope, entry: number, table: RelationDe
   else if (marks.some((m) => m.entries.includes(entry))) commands.push('w')
   if (!isTarget || command === 'merge' || readsTarget(scope.query)) commands.push('r')
   const tests = commands.flatMap((c) => rulesFor(rights, table, c, false).map((r) => r.test))
-  checkTests(rights, table, tests)
+  checkTests(scope, rights, table, tests)
   if (tests.some((test) => mayReadRows(rights, test)))
     scope.builder.policyReadsRows = `row-level security policy of "${table.name}"`
   return tests.map((test) => withVirtualValues(rights.catalog, over(table, entry, test), scope.query))
@@ -223,6 +228,7 @@ export function rowRules(
   // What the statement shows must be visible to it.
   if (state !== 'merge' && readsTarget(scope.query)) rules.push(...rulesFor(rights, table, 'r', false))
   checkTests(
+    scope,
     rights,
     table,
     rules.map((r) => r.test),

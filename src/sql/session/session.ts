@@ -22,6 +22,7 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { Deferrable, Descriptor, Kind, RelationDescriptor, RoleDescriptor } from '../catalog/descriptors.ts'
 import { explicitPath, type NameScope, schemaName, splitPath } from '../catalog/names.ts'
 import { Rights } from '../catalog/privileges.ts'
+import { storedContext } from '../catalog/stored-constants.ts'
 import { Currvals } from '../execute/currvals.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
 import type { RowWriter, Writing } from '../execute/modify/row-writer.ts'
@@ -164,7 +165,7 @@ export class Session implements SqlSession, CommandContext {
     this.types = typeContextOf(this)
     this.tables = new Tables(
       () => this.types.types,
-      (type: Type, text: string) => type.parse(text, -1, this.types),
+      (type: Type, text: string) => type.parse(text, -1, storedContext(this.types)),
     )
     this.statementCache = new StatementCache(this)
     this.spill = new DiskSpill(database.io, database.temporaryDirectory, database.encryptsSpill)

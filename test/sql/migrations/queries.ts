@@ -31,8 +31,9 @@ export function query(w: Writer): string {
       return `select ${w.value(type)} as a, to_jsonb(${w.value(type)}) as n`
     },
     () => {
+      // In the whole row of a function, PostgreSQL shows a newer column as NULL until the next restore.
       const { name, detail } = w.of(w.schema.functions('s'))
-      return `select ${w.either('*', 'to_jsonb(x) as n', () => `${w.integer(detail, 'x')} as a`)} from ${name}() x`
+      return `select ${w.either('*', () => `${w.integer(detail, 'x')} as a`)} from ${name}() x`
     },
     () => {
       const type = w.object('c r')

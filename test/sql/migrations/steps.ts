@@ -102,7 +102,7 @@ const inSchemas = 'r p v m S c enum range domain function'
 
 /** Returns an object as ALTER and DROP name it, and a new name of the same letter and parity. */
 function target(w: Writer, kinds: string): { words: string; renamed: string } {
-  const { kind, name, parent } = w.of(w.schema.all(kinds).filter((o) => !/^(public$|audit\.)/.test(o.name)))
+  const { kind, name, parent } = w.of(w.schema.all(kinds).filter((o) => !/^public$/.test(o.name)))
   const words = `${keywords[kind] ?? kind} ${name}${parent === '' || kind === 'index' ? '' : ` on ${parent}`}`
   return { words, renamed: `${w.name(kind === 'index' ? 'i' : bare(name)[0])}0${/\d$/.exec(name) ?? 0}` }
 }
@@ -135,7 +135,13 @@ const objectForms: readonly Form[] = [
       ),
   ],
   [0.3, (w) => `drop owned by app_team${w.maybe(' cascade')}`],
-  [2, (w) => `alter ${target(w, inSchemas).words} set schema ${w.object('schema')}`],
+  [
+    2,
+    (w) => {
+      const { words } = target(w, inSchemas)
+      return `alter ${words} set schema ${w.of(w.schema.all('schema').filter(({ name }) => !words.includes(name))).name}`
+    },
+  ],
   [0.5, (w) => `comment on ${target(w, `${inSchemas} index policy rule trigger`).words} is 'note'`],
   [
     6,
@@ -154,7 +160,7 @@ const objectForms: readonly Form[] = [
   [
     1,
     (w) => {
-      const t = w.of(w.schema.all('column')).parent
+      const t = w.column(w.relation()).parent
       const columns = w.schema.all('column', t).map(({ name }) => name)
       return w.either(
         `revoke select on ${t} from app_user; grant select (${columns}) on ${t} to app_user`,

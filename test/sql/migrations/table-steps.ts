@@ -43,7 +43,7 @@ function retype(w: Writer, t: string): string {
     () => w.of(/^reg|\./.test(type) ? [type] : related),
     () => `integer using ${w.integer(t)}`,
     () => `${other} using ${w.value(other)}`,
-  )}`
+  )}${w.maybe(`, alter ${name} drop default`, /^(integer|text|time)/.test(type) ? 0.2 : 1)}`
 }
 
 const addColumn = (w: Writer, t: string): string => `add ${w.columnDefinition(w.columnName(t))}`

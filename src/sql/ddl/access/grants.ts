@@ -5,6 +5,7 @@
  *
  * Not here: membership in roles (roles.ts). PUBLIC keeps its privilege on types and languages.
  */
+import type { GrantStmt } from '@pgsql/types'
 import { DbError, since } from '../../../base/index.ts'
 import { lookUpRelation } from '../../bind/from.ts'
 import { findType, nameParts } from '../../bind/type-name.ts'
@@ -260,11 +261,11 @@ function* grant(session: DdlContext, node: any): Command {
     }
     case 'OBJECT_TYPE':
     case 'OBJECT_DOMAIN':
-      refuseRevoke(node, 'types and languages')
-      for (const { List: name } of objects) grantOnType(session, nameParts(name.items), change, node.objtype)
+      checkTypeRevoke(session, node)
+      for (const { List: name } of objects) grantOnType(session, nameParts(name.items), change, node)
       return { tag }
     case 'OBJECT_LANGUAGE':
-      refuseRevoke(node, 'types and languages')
+      refuseRevoke(node, 'languages')
       return { tag }
     default:
       throw new DbError(
@@ -290,11 +291,13 @@ function grantOnRelation(session: DdlContext, relation: RelationDescriptor, chan
 const recordsTypePrivileges = ({ database }: DdlContext): boolean =>
   database.store.versionGate.allows(since.postgres18Definitions)
 
-function grantOnType(session: DdlContext, parts: readonly string[], change: Change, objectType: string): void {
+function grantOnType(session: DdlContext, parts: readonly string[], change: Change, node: GrantStmt): void {
+  const { objtype: objectType } = node
   const oid = findType(contextOf(session), parts)
   if (oid === undefined) throw new DbError('undefined_object', `type "${parts.join('.')}" does not exist`)
   const rights = change.rights('type', objectType === 'OBJECT_DOMAIN' ? 'domain' : 'type')!
   const type = session.catalog.type(oid)
+  if (type === undefined) refuseRevoke(node, 'built-in types')
   if (type === undefined || !recordsTypePrivileges(session)) return
   if (type.form === 'array')
     throw new DbError('invalid_grant_operation', 'cannot set privileges of array types', {
@@ -320,11 +323,19 @@ export function setBuiltinAcls(session: DdlContext, acls: NonNullable<DatabaseDe
   session.change('database', database.oid, { ...database, builtinAcls: acls.length === 0 ? undefined : acls })
 }
 
+function revokesFromPublic({ is_grant, grantees }: GrantStmt): boolean {
+  return !is_grant && grantees!.some((g) => 'RoleSpec' in g && g.RoleSpec.roletype === 'ROLESPEC_PUBLIC')
+}
+
 /** No statement checks these privileges, so PUBLIC must keep them. */
-function refuseRevoke(node: any, what: string): void {
-  const fromEverybody = (node.grantees as any[]).some((g) => g.RoleSpec.roletype === 'ROLESPEC_PUBLIC')
-  if (!node.is_grant && fromEverybody)
+function refuseRevoke(node: GrantStmt, what: string): void {
+  if (revokesFromPublic(node))
     throw new DbError('feature_not_supported', `privileges on ${what} cannot be revoked from PUBLIC`)
+}
+
+/** Nodes of earlier releases do not check USAGE on types. */
+function checkTypeRevoke({ database }: DdlContext, node: GrantStmt): void {
+  if (revokesFromPublic(node)) database.store.versionGate.check('revoking a type from PUBLIC', since.latestDefinitions)
 }
 
 // ---- what is granted on objects to come
@@ -344,7 +355,8 @@ function* alterDefaults(session: DdlContext, node: any): Command {
   const schemas = option('schemas')?.map((s) => schemaOf(session, s.String.sval).oid) ?? [0]
   const tag = 'ALTER DEFAULT PRIVILEGES'
   const kind = defaultKinds[node.action.objtype]
-  if (kind === undefined || kind === 'type') refuseRevoke(node.action, 'types')
+  if (kind === undefined) refuseRevoke(node.action, 'large objects')
+  if (kind === 'type') checkTypeRevoke(session, node.action)
   if (kind === undefined || (kind === 'type' && !recordsTypePrivileges(session))) return { tag }
   if (kind === 'schema' && schemas[0] !== 0)
     throw new DbError('invalid_grant_operation', 'cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS')

@@ -84,3 +84,10 @@ export function requireMember(session: DdlContext, role: number): void {
   const need = membershipsOf(catalog, rights.role).has(role) ? 'able to SET ROLE' : 'member of role'
   throw new DbError('insufficient_privilege', `must be ${need} "${roleName(catalog, role)}"`)
 }
+
+/** A definition may use a type only with USAGE on it, or on an array's element type. Returns the type. */
+export function requireTypeUsage(session: DdlContext, oid: number): number {
+  const type = session.catalog.type(session.catalog.type(oid)?.element ?? oid)
+  if (type === undefined || session.rights.may({ kind: 'type', owner: type.owner, acl: type.acl }, 'U')) return oid
+  throw new DbError('insufficient_privilege', `permission denied for type ${typeWords(session, type)}`)
+}

@@ -1,19 +1,19 @@
 /**
  * Other numbers for a table's columns: a partition has those of the table above it. Its rows are written anew, and all that
  * names its columns by their numbers is told: indexes, constraints, triggers, policies, rules, views, bodies of functions,
- * foreign keys to it, comments.
+ * foreign keys to it, comments. The columns keep their order (catalog/column-order.ts).
  *
  * Not here: when that is to be done (partitions.ts).
  */
 
-import { DbError, type Step } from '../../../base/index.ts'
+import type { Step } from '../../../base/index.ts'
 import { usesOf } from '../../bind/dependencies.ts'
 import { isTargetVersion } from '../../bind/scope.ts'
+import { liveColumns } from '../../catalog/column-order.ts'
 import type { Column, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { renumbered, renumberedIndex } from '../../catalog/inheritance.ts'
 import type { EntryColumn } from '../../query.ts'
 import type { DdlContext } from '../context.ts'
-import { describeRelation } from '../dependency/object-names.ts'
 import { requireUnpublished } from '../publication/publication-dependents.ts'
 import { saved } from '../table/constraints.ts'
 import { requireNoHolders } from '../table/stored-rows.ts'
@@ -38,11 +38,13 @@ export function* renumberLike(
   requireUnpublished(session, 'reorder columns', table)
   const numbers = new Map(own.flatMap((c, i) => (c === undefined ? [] : [[c.number, i + 1] as const])))
   const to = (n: number) => numbers.get(n) ?? n
+  const [order, places] = [liveColumns(table.columns), [...numbers.values()]]
   const columns = model.columns.map((m, i): Column => {
     const c = own[i]
-    if (c === undefined) return m
+    if (c === undefined) return { ...m, position: undefined }
+    const place = places[order.indexOf(c)]
     const generated = c.generated === undefined ? undefined : renumbered(c.generated, to)
-    return { ...c, number: i + 1, generated, missing: undefined }
+    return { ...c, number: i + 1, position: place === i + 1 ? undefined : place, generated, missing: undefined }
   })
   tellOthers(session, table, columns, to)
   for (const index of table.indexes.map((i) => session.catalog.relationOf(i)))
@@ -85,28 +87,20 @@ function tellOthers(
 ): void {
   const { catalog } = session
   const { oid } = table
-  const array = catalog.type(table.rowType)?.array
-  const tree = <T>(value: T, own: readonly boolean[], user: string): T => {
-    const uses = usesOf(value, own.length > 0 ? oid : undefined)
-    if (!uses.relations.has(oid)) return value
-    if (uses.types.has(table.rowType) || uses.types.has(array ?? 0))
-      throw new DbError('feature_not_supported', `cannot reorder columns of table "${table.name}"`, {
-        detail: `${user} uses its row type.`,
-        hint: 'Create the table with the columns in the order of the partitioned one, or attach it before.',
-      })
-    return withNumbers(value, { table: oid, columns, to }, own)
-  }
+  const tree = <T>(value: T, own: readonly boolean[]): T =>
+    usesOf(value, own.length > 0 ? oid : undefined).relations.has(oid)
+      ? withNumbers(value, { table: oid, columns, to }, own)
+      : value
   for (const r of [...catalog.relations()]) {
-    const name = describeRelation(session, r)
     const next = { ...r }
-    if (r.view !== undefined) next.view = tree(r.view, [], name)
-    if (r.rules !== undefined) next.rules = r.rules.map((x) => ({ ...x, query: tree(x.query, [], `rule ${x.name}`) }))
+    if (r.view !== undefined) next.view = tree(r.view, [])
+    if (r.rules !== undefined) next.rules = r.rules.map((x) => ({ ...x, query: tree(x.query, []) }))
     if (r.policies !== undefined) {
       const own = [r.oid === oid]
       next.policies = r.policies.map((p) => ({
         ...p,
-        using: tree(p.using, own, `policy ${p.name}`),
-        check: tree(p.check, own, `policy ${p.name}`),
+        using: tree(p.using, own),
+        check: tree(p.check, own),
       }))
     }
     if (r.constraints.some((c) => c.foreign?.table === oid))
@@ -118,7 +112,7 @@ function tellOthers(
     if (JSON.stringify(next) !== JSON.stringify(r)) session.change('relation', r.oid, next)
   }
   for (const f of [...catalog.functions()]) {
-    const statements = f.sqlBody && tree(f.sqlBody.statements, [], `function ${f.name}`)
+    const statements = f.sqlBody && tree(f.sqlBody.statements, [])
     if (f.sqlBody?.statements !== statements)
       session.change('function', f.oid, { ...f, sqlBody: { ...f.sqlBody!, statements: statements! } })
   }

@@ -3,6 +3,7 @@
  *
  * Not here: the check of rows (execute/constraints/exclusion.ts).
  */
+
 import { DbError, type Step } from '../../../base/index.ts'
 import { chooseOperator } from '../../bind/calls.ts'
 import { baseType } from '../../bind/coerce.ts'
@@ -13,7 +14,7 @@ import type { Constraint, IndexColumn, IndexInfo, RelationDescriptor } from '../
 import { factsOf } from '../../catalog/facts.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import { familiesOf, operatorClassByOid } from '../../functions/registry.ts'
-import { bindCondition, columnNamed, contextOf, type DdlContext } from '../context.ts'
+import { bindCondition, columnNamed, contextOf, type DdlContext, requireImmutable } from '../context.ts'
 import { stripped } from '../table/columns.ts'
 import { type ConstraintNames, saved } from '../table/constraints.ts'
 import { accessMethod } from './index-definer.ts'
@@ -55,6 +56,7 @@ export function* addExclusion(
     predicate: where && stripped(session, bindCondition(context, relation, where, 'index predicate', 'WHERE')),
     method,
   }
+  if (info.predicate) requireImmutable(context, info.predicate, 'functions in index predicate must be marked IMMUTABLE')
   const name = names.take(node.conname, [relation.name, ...columnNames(relation, info)], 'excl', true)
   const flags = { deferrable: node.deferrable === true, deferred: node.initdeferred === true }
   return yield* createExclusion(session, relation, name, info, flags)

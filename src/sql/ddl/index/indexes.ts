@@ -16,7 +16,7 @@ import { schemaOfFact } from '../../catalog/extensions.ts'
 import { withLayouts } from '../../catalog/index-layout.ts'
 import { replicationOf, requireCapability } from '../../catalog/table-traits.ts'
 import { classInput } from '../../catalog/type-lookup.ts'
-import { runChecks } from '../../execute/constraints/checks.ts'
+import { immediateChecks, runChecks } from '../../execute/constraints/checks.ts'
 import {
   type CompiledExclusion,
   excludedValues,
@@ -210,7 +210,7 @@ export function* createIndex(
   // Another transaction may have committed an index meanwhile.
   const present = session.catalog.relation(table.oid)
   if (present !== undefined && onlyAddsIndexes(table, present)) table = present
-  const clustered = info.primary && table.relkind === 'r' && table.partitioning === undefined
+  const clustered = info.primary && info.unique && table.relkind === 'r' && table.partitioning === undefined
   // The table's keys change form: with rows, they move to new storage.
   const storage = clustered ? (empty ? table.storage : session.newOid()) : session.newOid()
   // The definition may be a copy from another table.
@@ -469,22 +469,24 @@ export function* duplicateKeyError(
 /** Copies all rows to the new form of the table, with its own keys and indexes. Old storages are dropped at commit. */
 export function rewriteTable(
   session: DdlContext,
-  before: RelationDescriptor,
+  source: RelationDescriptor | TableAccess,
   after: RelationDescriptor,
   convert: (values: Value[], x: Execution) => Value[],
 ): Generator<Step, void, void> {
+  const before = 'descriptor' in source ? source.descriptor : source
   requireCapability(before, 'rewrite', 'a command that rewrites the rows')
   tableDefiners.of(before).rewriting?.(session, before)
-  return asOwner(session, after.owner, () => copyRows(session, before, after, convert))
+  return asOwner(session, after.owner, () => copyRows(session, source, after, convert))
 }
 
 function* copyRows(
   session: DdlContext,
-  before: RelationDescriptor,
+  source: RelationDescriptor | TableAccess,
   after: RelationDescriptor,
   convert: (values: Value[], x: Execution) => Value[],
 ): Generator<Step, void, void> {
-  const old = session.tables.access(session.catalog, before)
+  const old = 'descriptor' in source ? source : session.tables.access(session.catalog, source)
+  const before = old.descriptor
   const next = saved(session, { ...after, replacedStorages: replacedStoragesOf(session, before, after) })
   yield* storageReplaced(session, [next])
   const { writer, x } = writerFor(session, next)
@@ -501,6 +503,7 @@ function* copyRows(
       yield WAIT
     }
   }
+  x.shared.set(immediateChecks, true)
   writer.onRepeatedRow = (_x, { values }) => duplicatedIn(writer, x, values, primary)
   const write = (values: Value[]) => {
     for (const c of required) if (values[c.number - 1] === null) throw containsNull(session.catalog, next, c.name)
@@ -573,7 +576,7 @@ function* create(session: DdlContext, node: any): Command {
   const { table, name, info, options } = definition
   const { index } = yield* createIndex(session, table, name, info)
   if (options.length > 0) saved(session, { ...session.catalog.relationOf(index), options })
-  if (node.relation.inh) yield* alignParts(session, table.oid, share)
+  if (node.relation.inh) yield* alignParts(session, table, share)
   return { tag: 'CREATE INDEX' }
 }
 

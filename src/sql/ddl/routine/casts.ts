@@ -1,4 +1,5 @@
 /** CREATE and DROP CAST. A cast has no owner: it belongs to the owners of its two types. */
+
 import type { CreateCastStmt, DropStmt, Node, TypeName } from '@pgsql/types'
 import { DbError } from '../../../base/index.ts'
 import { userFunctionRow } from '../../bind/calls.ts'
@@ -10,6 +11,7 @@ import { userCast } from '../../catalog/operators.ts'
 import type { FunctionRow } from '../../functions/function.ts'
 import { castBetween } from '../../functions/registry.ts'
 import { boolOid, int4Oid, jsonOid, textOid, varcharOid } from '../../types/oids.ts'
+import { requireTypeUsage } from '../access/privileges.ts'
 import { type Command, type CommandTable, contextOf, type DdlContext } from '../context.ts'
 import { catalogObject } from '../dependency/dependency-graph.ts'
 import { dropObjects } from '../dependency/drop-objects.ts'
@@ -96,6 +98,7 @@ function* create(session: DdlContext, node: CreateCastStmt): Command {
   if (pseudo >= 0)
     throw new DbError('wrong_object_type', `${sides[pseudo]} data ${namesOf(session, types)[pseudo]} is a pseudo-type`)
   requireEitherOwner(session, types)
+  for (const type of types) requireTypeUsage(session, type)
   if (kinds.includes('d'))
     session.notice(`cast will be ignored because the ${sides[kinds.indexOf('d')]} data type is a domain`, 'WARNING')
   const row =

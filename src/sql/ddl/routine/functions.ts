@@ -1,4 +1,5 @@
 /** CREATE FUNCTION in SQL and PL/pgSQL, CREATE AGGREGATE, CREATE LANGUAGE (a formality), ALTER FUNCTION, DO. */
+
 import { DbError } from '../../../base/index.ts'
 import { candidatesNamed, settlePolymorphic, signature } from '../../bind/calls.ts'
 import { baseType, coerce, isPolymorphic } from '../../bind/coerce.ts'
@@ -18,7 +19,7 @@ import type { CommandContext } from '../../session/contexts.ts'
 import { runBlock } from '../../session/portals/moved-block.ts'
 import { eventTriggerOid, recordOid, triggerOid, voidOid } from '../../types/oids.ts'
 import { initialAcl } from '../access/grants.ts'
-import { requireOwner } from '../access/privileges.ts'
+import { requireOwner, requireTypeUsage } from '../access/privileges.ts'
 import { type Command, type CommandTable, contextOf, type DdlContext, objectTitle } from '../context.ts'
 import { settingsWith } from '../database/default-settings.ts'
 import { optionText } from '../storage-parameters.ts'
@@ -51,7 +52,7 @@ function* create(session: DdlContext, node: any, text: string): Command {
   const { schema, name } = placeOf(session, nameParts(node.funcname))
   const args = ((node.parameters ?? []) as any[]).map((p) => {
     const param = p.FunctionParameter
-    const { type } = resolveTypeName(context, param.argType)
+    const type = requireTypeUsage(session, resolveTypeName(context, param.argType).type)
     const scope = new QueryScope(context, undefined)
     scope.clause = 'default'
     const value =
@@ -83,7 +84,7 @@ function* create(session: DdlContext, node: any, text: string): Command {
         : outs.length === 1 && !node.is_procedure
           ? outs[0].type
           : 2249
-      : resolveTypeName(context, node.returnType).type
+      : requireTypeUsage(session, resolveTypeName(context, node.returnType).type)
   const isTable = args.some((a) => a.mode === 't')
   const inputs = args.filter((a) => a.mode !== 'o' && a.mode !== 't')
   const inputTypes = inputs.map((a) => a.type)
@@ -246,7 +247,7 @@ function* define(session: DdlContext, node: any): Command {
   const params = (node.args?.[0]?.List?.items ?? []) as any[]
   const args = params.map((p) => ({
     name: p.FunctionParameter.name ?? '',
-    type: resolveTypeName(context, p.FunctionParameter.argType).type,
+    type: requireTypeUsage(session, resolveTypeName(context, p.FunctionParameter.argType).type),
     mode: 'i' as const,
   }))
   const options = new Map(
@@ -258,7 +259,8 @@ function* define(session: DdlContext, node: any): Command {
   // A name may be written as a text.
   const nameOption = (key: string) =>
     options.get(key)?.TypeName ?? { names: [{ String: { sval: optionText(options.get(key)) } }] }
-  const typeOption = (key: string) => (options.has(key) ? resolveTypeName(context, nameOption(key)).type : undefined)
+  const typeOption = (key: string) =>
+    options.has(key) ? requireTypeUsage(session, resolveTypeName(context, nameOption(key)).type) : undefined
   const state = typeOption('stype')
   if (state === undefined || !options.has('sfunc'))
     throw new DbError('invalid_function_definition', 'aggregate sfunc and stype must be specified')

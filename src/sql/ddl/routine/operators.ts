@@ -1,4 +1,5 @@
 /** CREATE, ALTER and DROP OPERATOR. */
+
 import type {
   AlterObjectSchemaStmt,
   AlterOwnerStmt,
@@ -17,7 +18,7 @@ import type { FunctionRow } from '../../functions/function.ts'
 import type { OperatorRow } from '../../functions/registry.ts'
 import { requireBuiltinExecute, requireExecute } from '../../plan/query-privileges.ts'
 import { boolOid, int2Oid, int4Oid, oidOid } from '../../types/oids.ts'
-import { requireDroppable, requireNewOwner, requireOwner } from '../access/privileges.ts'
+import { requireDroppable, requireNewOwner, requireOwner, requireTypeUsage } from '../access/privileges.ts'
 import { roleOf } from '../access/roles.ts'
 import { type Command, type CommandTable, contextOf, type DdlContext, targetSchema } from '../context.ts'
 import { catalogObject } from '../dependency/dependency-graph.ts'
@@ -59,7 +60,7 @@ function operandIn(session: DdlContext, option: DefElem | undefined): number {
   const { arg } = option
   const name = arg && 'TypeName' in arg ? arg.TypeName : { names: nameIn(option).map((sval) => ({ String: { sval } })) }
   if (name.setof) throw invalid('SETOF type not allowed for operator argument')
-  return resolveTypeName(contextOf(session), name).type
+  return requireTypeUsage(session, resolveTypeName(contextOf(session), name).type)
 }
 
 function functionIn(session: DdlContext, option: DefElem, types: readonly number[]): FunctionRow {

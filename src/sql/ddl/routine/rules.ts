@@ -11,6 +11,7 @@ import { bindChange } from '../../bind/modify.ts'
 import { isQuery, QueryScope } from '../../bind/scope.ts'
 import { bindWhere, emptyQuery } from '../../bind/select.ts'
 import { formatType, nameParts } from '../../bind/type-name.ts'
+import { liveColumns } from '../../catalog/column-order.ts'
 import type { RelationDescriptor, Rule } from '../../catalog/descriptors.ts'
 import { findRelation } from '../../catalog/names.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
@@ -126,7 +127,7 @@ function checkReturning(session: DdlContext, relation: RelationDescriptor, query
   if (lists.length > 1) throw unsupported('cannot have multiple RETURNING lists in a rule')
   if (query.where !== undefined) throw unsupported('RETURNING lists are not supported in conditional rules')
   if (!instead) throw unsupported('RETURNING lists are not supported in non-INSTEAD rules')
-  const columns = relation.columns.filter((c) => !c.dropped)
+  const columns = liveColumns(relation.columns)
   const refused = (message: string, detail?: string) => new DbError('invalid_object_definition', message, { detail })
   const text = (type: number, typmod: number) => formatType(contextOf(session), type, typmod)
   lists[0].forEach(({ expr }, i) => {

@@ -10,7 +10,9 @@ import { isPolymorphic, tryCoerce } from '../../bind/coerce.ts'
 import { type BindContext, ParameterTypes } from '../../bind/context.ts'
 import { bindModifyNode } from '../../bind/modify.ts'
 import { bindSelectNode } from '../../bind/select.ts'
+import { bodyStatement } from '../../bind/stored-statement.ts'
 import { formatType } from '../../bind/type-name.ts'
+import { liveColumns } from '../../catalog/column-order.ts'
 import { type FunctionDescriptor, inputsOf, type SqlBody } from '../../catalog/descriptors.ts'
 import type { Node } from '../../parse/parser.ts'
 import { describe } from '../../parse/statement-names.ts'
@@ -56,6 +58,12 @@ function bindStatement(session: DdlContext, context: BindContext, node: Node): Q
   }
   const query =
     kind === 'SelectStmt' ? bindSelectNode(context, undefined, node, true) : bindModifyNode(context, undefined, node)
+  try {
+    if (session.settings.on('check_function_bodies')) bodyStatement({ ...context, isStored: false }, query)
+  } catch (error) {
+    // The index of an upsert may be created later.
+    if (!(error instanceof DbError) || error.code !== 'invalid_column_reference') throw error
+  }
   return stripped(session, query)
 }
 
@@ -98,5 +106,5 @@ function columnsOf({ names, types }: BindContext, f: FunctionDescriptor): number
   const type = types.types.type(f.result)
   if (type.kind !== 'c') return undefined
   const { columns } = names.catalog.relationOf(type.relation)
-  return columns.filter((c) => !c.dropped).map((c) => c.type)
+  return liveColumns(columns).map((c) => c.type)
 }

@@ -55,6 +55,7 @@ import {
   saved,
   type WrittenConstraint,
 } from './constraints.ts'
+import { adaptPrimaryKey } from './deferrable-keys.ts'
 import { dropExpression, recheckColumn, setExpression } from './generated-columns.ts'
 import { chooseIndex } from './index-marks.ts'
 import { addParent, changeHeirs, dropParent, refuseInherited } from './inheritance.ts'
@@ -80,7 +81,14 @@ import {
   sparesParts,
 } from './partitions.ts'
 import { withoutStatisticsOf } from './statistics.ts'
-import { holdersWithField, refuseSelfHolding, renewHolders, requireNoHolders, withoutField } from './stored-rows.ts'
+import {
+  addingField,
+  refitRows,
+  refuseSelfHolding,
+  renewHolders,
+  requireNoHolders,
+  withoutField,
+} from './stored-rows.ts'
 import { checkRows, recompute } from './table-rewrite.ts'
 import { mergeAttributes } from './tables.ts'
 import { addType, refuseTyped, removeType, tablesChangedWith } from './typed-tables.ts'
@@ -166,11 +174,7 @@ export function* actionWithOthers(
 function* changeParts(session: DdlContext, before: RelationDescriptor, cmd: any): Generator<Step, void, void> {
   const { columns, partitioning } = session.catalog.relationOf(before.oid)
   if (cmd.subtype === 'AT_AddConstraint' || cmd.subtype === 'AT_AddIndexConstraint')
-    return yield* alignParts(
-      session,
-      before.oid,
-      cmd.def.Constraint.contype === 'CONSTR_UNIQUE' ? share : lockLevelOf(cmd),
-    )
+    return yield* alignParts(session, before, cmd.def.Constraint.contype === 'CONSTR_UNIQUE' ? share : lockLevelOf(cmd))
   if (isTriggerSwitch(cmd.subtype)) return yield* lockAndRenew(session, before.oid)
   for (const oid of partitioning!.parts) {
     const part = session.catalog.relationOf(oid)
@@ -182,7 +186,7 @@ function* changeParts(session: DdlContext, before: RelationDescriptor, cmd: any)
     } else yield* action(session, oid, own)
     if (part.partitioning !== undefined) yield* changeParts(session, part, own)
   }
-  if (cmd.subtype === 'AT_AddColumn') yield* alignParts(session, before.oid)
+  if (cmd.subtype === 'AT_AddColumn') yield* alignParts(session, before)
 }
 
 /** What of ALTER TABLE is for tables alone, by the names that errors give it. */
@@ -227,6 +231,7 @@ function* action(session: DdlContext, oid: number, cmd: any, recurses = false): 
       return yield* dropColumn(session, table, cmd.name, cascade, recurses)
     case 'AT_AlterColumnType':
       yield* alterTypes(session, table, cmd.together)
+      refitRows(session, oid)
       return yield* columnsChanged(session, oid)
     case 'AT_ColumnDefault':
       return setDefault(session, table, cmd)
@@ -343,8 +348,14 @@ function* action(session: DdlContext, oid: number, cmd: any, recurses = false): 
       return yield* dropParent(session, table, cmd.def.RangeVar)
     case 'AT_AttachPartition':
       return yield* attachPartition(session, table, cmd.def.PartitionCmd)
-    case 'AT_DetachPartition':
     case 'AT_DetachPartitionFinalize':
+      // DETACH CONCURRENTLY commits once, so it is never left pending.
+      throw new DbError(
+        'object_not_in_prerequisite_state',
+        `cannot complete detaching partition "${cmd.def.PartitionCmd.name.relname}"`,
+        { detail: "There's no pending concurrent detach." },
+      )
+    case 'AT_DetachPartition':
       return yield* detachPartition(session, table, cmd.def.PartitionCmd)
     case 'AT_EnableTrig':
     case 'AT_EnableAlwaysTrig':
@@ -446,7 +457,7 @@ function* addColumn(
   let next: RelationDescriptor = { ...table, columns, layouts }
   refuseNestedGeneration(next)
   if (column.virtual && table.partitioning === undefined) requireNoHolders(session, table)
-  const holders = yield* holdersWithField(session, table, column)
+  yield* addingField(session, table, column)
   // An older snapshot may have rows in an empty table.
   if (column.virtual) {
     saved(session, next)
@@ -469,7 +480,7 @@ function* addColumn(
       )
     else yield* recompute(session, table, next, column.number, value)
   } else saved(session, next)
-  for (const holder of holders) saved(session, { ...session.catalog.relationOf(holder.oid), columns: holder.columns })
+  refitRows(session, table.oid)
   yield* columnsChanged(session, table.oid, column.name)
   declareNotNulls(session, table.oid, written)
   const names = new ConstraintNames(session, session.catalog.relationOf(table.oid))
@@ -529,7 +540,14 @@ export function* removeColumn(
   for (const c of session.catalog.relationOf(table.oid).constraints)
     if (c.type === 'p' && plainColumnsOf(session.catalog.relationOf(c.index!).index!).includes(column.number))
       yield* dropPrimary(session, session.catalog.relationOf(table.oid), c)
-  yield* withoutField(session, session.catalog.relationOf(table.oid), column)
+  yield* withoutField(session, session.catalog.relationOf(table.oid), column, () =>
+    saved(session, { ...withoutColumn(session, table, column), ...(options && { options }) }),
+  )
+  yield* columnsChanged(session, table.oid)
+  yield* renewHolders(session, table.oid)
+}
+
+function withoutColumn(session: DdlContext, table: RelationDescriptor, column: Column): RelationDescriptor {
   const now = withoutStatisticsOf(session, session.catalog.relationOf(table.oid), column.number)
   const columns = now.columns.map(
     (c): Column =>
@@ -541,6 +559,7 @@ export function* removeColumn(
             name: `........pg.dropped.${c.number}........`,
             notNull: false,
             default: undefined,
+            missing: undefined,
             notNullConstraint: undefined,
             virtual: undefined,
             generated: undefined,
@@ -551,9 +570,7 @@ export function* removeColumn(
   )
   const layouts =
     now.relkind === 'c' ? now.layouts : [...now.layouts, columns.filter((c) => !c.dropped).map((c) => c.number)]
-  saved(session, { ...now, columns, layouts, options: options ?? now.options })
-  yield* columnsChanged(session, now.oid)
-  yield* renewHolders(session, now.oid)
+  return { ...now, columns, layouts }
 }
 
 /** A type of the system that is stored alike: rows keep the column longer than a user's type may be there. */
@@ -632,6 +649,7 @@ function dropIdentity(session: DdlContext, table: RelationDescriptor, cmd: any):
 
 function* setOptions(session: DdlContext, table: RelationDescriptor, cmd: any): Generator<Step, void, void> {
   const next = saved(session, { ...table, options: changedOptions(table.options, cmd, kindOf(table)) })
+  yield* adaptPrimaryKey(session, next)
   const event = cmd.subtype === 'AT_SetRelOptions' ? 'optionsSet' : 'optionsReset'
   for (const hooks of hooksOf(next)) if (hooks[event]) yield* hooks[event](session, next, table)
 }

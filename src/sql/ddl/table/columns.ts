@@ -14,6 +14,7 @@ import type { Node } from '../../parse/parser.ts'
 import type { Expr, Query } from '../../query.ts'
 import * as oid from '../../types/oids.ts'
 import type { Type } from '../../types/type.ts'
+import { requireTypeUsage } from '../access/privileges.ts'
 import {
   bindOver,
   contextOf,
@@ -25,6 +26,7 @@ import {
 } from '../context.ts'
 import { createSequence, sequenceOptions } from '../sequences.ts'
 import { requireBuiltinsOnly } from './generated-columns.ts'
+import { withOwnName } from './table-references.ts'
 
 const serials: Record<string, number> = {
   serial: oid.int4Oid,
@@ -45,7 +47,7 @@ export interface Place {
 
 /** The type of a column that tables and views may have. Raises invalid_table_definition. */
 export function columnType(session: DdlContext, name: string, oid: number): Type {
-  const type = session.types.types.type(oid)
+  const type = session.types.types.type(requireTypeUsage(session, oid))
   if (type.kind !== 'p') return type
   const shown = formatType(contextOf(session), oid, -1)
   throw new DbError('invalid_table_definition', `column "${name}" has pseudo-type ${shown}`)
@@ -77,7 +79,7 @@ export function defineColumn(session: DdlContext, place: Place, def: any, number
   for (const c of constraints) {
     switch (c.contype) {
       case 'CONSTR_DEFAULT':
-        column = { ...column, default: bindDefault(session, column, c.raw_expr) }
+        column = { ...column, default: withOwnName(session, place, () => bindDefault(session, column, c.raw_expr)) }
         break
       case 'CONSTR_IDENTITY':
         column = identityColumn(session, place, column, c)
@@ -182,22 +184,13 @@ function readsWholeRow(expr: Expr): boolean {
   return found
 }
 
-/**
- * Binds a generation expression, once all columns are known.
- * @param allowsWholeRow earlier releases accepted a whole-row reference in a new stored column
- */
-export function bindGenerated(
-  session: DdlContext,
-  relation: RelationDescriptor,
-  column: Column,
-  node: Node,
-  allowsWholeRow = !column.virtual,
-): Expr {
+/** Binds a generation expression, once all columns are known. */
+export function bindGenerated(session: DdlContext, relation: RelationDescriptor, column: Column, node: Node): Expr {
   const context = contextOf(session, session.latestStatement.text)
   const raw = bindOver(context, relation, node, 'generated')
   refuseSubqueries(raw, 'GENERATED')
   refuseSystemColumns(raw, 'GENERATED')
-  if (readsWholeRow(raw) && !allowsWholeRow)
+  if (readsWholeRow(raw))
     throw new DbError('invalid_object_definition', 'cannot use whole-row variable in column generation expression', {
       detail: 'This would cause the generated column to depend on its own value.',
     })

@@ -11,6 +11,7 @@ import type { Column, Constraint, ForeignAction, RelationDescriptor } from '../.
 import { declaredType } from '../../catalog/index-traits.ts'
 import { isValidIndex } from '../../catalog/partitions.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
+import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
 import { operatorsByName } from '../../functions/registry.ts'
 import { denied } from '../../plan/query-privileges.ts'
 import {
@@ -27,6 +28,7 @@ import { addExclusion, createExclusion } from '../index/exclusion.ts'
 import { createIndex, indexColumn } from '../index/indexes.ts'
 import { checkDescriptor, hooksOf } from '../table-hooks.ts'
 import { stripped } from './columns.ts'
+import { makeImmediate, mayDefer, rebuildKey } from './deferrable-keys.ts'
 import { mergeCheck } from './inheritance.ts'
 import { lockAndRenew } from './lock-levels.ts'
 import { requireKeyColumns } from './partitions.ts'
@@ -166,7 +168,7 @@ function* addKey(
       new DbError('invalid_table_definition', message),
     )
   }
-  if (node.indexname) return adoptIndex(session, relation, node, names, primary)
+  if (node.indexname) return yield* adoptIndex(session, relation, node, names, primary)
   const columnNames: string[] =
     node.keys === undefined ? [written.column!.name] : node.keys.map((k: any) => k.String.sval)
   const columns = columnNames.map((n) => columnNamed(relation, n))
@@ -208,12 +210,13 @@ function* addKey(
     deferred: node.initdeferred === true,
     validated: true,
   }
+  const deferrable = constraint.deferrable && (!primary || mayDefer(session, table, name))
   const info = {
     table: relation.oid,
     columns: columns.map((c) => indexColumn(session, relation, { column: c.number })),
     include,
-    unique: primary || node.deferrable !== true,
-    deferrable: !primary && node.deferrable === true,
+    unique: !deferrable,
+    deferrable,
     nullsNotDistinct: node.nulls_not_distinct === true,
     primary,
     method: 'btree',
@@ -268,13 +271,13 @@ export function adoptable(session: DdlContext, relation: RelationDescriptor, nod
 }
 
 /** ADD CONSTRAINT … USING INDEX: the index takes the constraint's name. The caller has looked for NULLs. */
-function adoptIndex(
+function* adoptIndex(
   session: DdlContext,
   relation: RelationDescriptor,
   node: any,
   names: ConstraintNames,
   primary: boolean,
-): RelationDescriptor {
+): Generator<Step, RelationDescriptor, void> {
   const index = adoptable(session, relation, node)
   const info = index.index!
   const name = node.conname ?? node.indexname
@@ -285,6 +288,9 @@ function adoptIndex(
   const oid = session.newOid()
   const columns = info.columns.map((c) => c.column)
   session.change('relation', index.oid, { ...index, name, index: { ...info, primary, constraint: oid } })
+  const isReferenced = referencesTo(session.catalog, relation.oid).some((key) => key.constraint.index === index.oid)
+  if (node.deferrable && !isReferenced && !relation.partitioning && mayDefer(session, relation, name))
+    yield* rebuildKey(session, index.oid, true)
   const constraint: Constraint = {
     oid,
     name,
@@ -368,6 +374,8 @@ function* addForeignKey(
   }
   requireComparable(session, relation, parent, constraint)
   if (node.fk_matchtype === 'p') throw new DbError('feature_not_supported', 'MATCH PARTIAL not yet implemented')
+  const key = session.catalog.relationOf(index)
+  if (key.index!.deferrable) yield* makeImmediate(session, key, 'A foreign key references it. PostgreSQL rejects that.')
   // The parent's schema fence rejects deletes that were planned without this key.
   if (parent !== relation) yield* lockAndRenew(session, parent.oid)
   return saved(session, { ...relation, constraints: [...relation.constraints, constraint] })
@@ -426,10 +434,11 @@ function referencedKey(
   })
   if (new Set(referenced).size < referenced.length)
     throw new DbError('invalid_foreign_key', 'foreign key referenced-columns list must not contain duplicates')
-  for (const oid of parent.indexes) {
+  const isDeferrable = (oid: number): number => Number(session.catalog.relation(oid)?.index?.deferrable === true)
+  for (const oid of parent.indexes.toSorted((a, b) => isDeferrable(a) - isDeferrable(b))) {
     const index = session.catalog.relation(oid)?.index
     if (index === undefined || index.predicate !== undefined) continue
-    if (index.withoutOverlaps === undefined && (!index.unique || node.pk_with_period)) continue
+    if (index.withoutOverlaps === undefined && (!(index.unique || index.primary) || node.pk_with_period)) continue
     if (node.pk_with_period && index.columns.at(-1)!.column !== referenced.at(-1)) continue
     if (!isValidIndex(session.catalog, oid)) continue
     const columns = index.columns.map((c) => c.column)

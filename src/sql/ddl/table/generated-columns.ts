@@ -87,7 +87,7 @@ export function* setExpression(session: DdlContext, table: RelationDescriptor, {
       `ALTER TABLE / SET EXPRESSION is not supported for virtual generated columns in tables ${obstacle}`,
       { detail: `Column "${name}" of relation "${table.name}" is a virtual generated column.` },
     )
-  const generated = bindGenerated(session, table, column, def!, false)
+  const generated = bindGenerated(session, table, column, def!)
   const next = { ...table, columns: table.columns.with(column.number - 1, { ...column, generated }) }
   refuseNestedGeneration(next)
   if (column.virtual || table.partitioning !== undefined) saved(session, next)

@@ -13,6 +13,7 @@ import { accessShare, shareUpdateExclusive } from '../../../transaction/index.ts
 import { exprKey } from '../../bind/scope.ts'
 import { formatType } from '../../bind/type-name.ts'
 import { collationName, defaultCollation, sameOrder } from '../../catalog/collations.ts'
+import { liveColumns } from '../../catalog/column-order.ts'
 import type { Column, Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import {
   columnParents,
@@ -137,7 +138,7 @@ export class NewColumns {
 
   #inherit(parent: RelationDescriptor): void {
     const numbers = new Map<number, number>()
-    const live = parent.columns.filter((c) => !c.dropped)
+    const live = liveColumns(parent.columns)
     for (const c of live) {
       const known = this.list.find((x) => x.name === c.name)
       numbers.set(c.number, known?.number ?? this.list.length + 1)

@@ -2,13 +2,15 @@
  * CREATE TABLE (LIKE …): another table's columns, and as INCLUDING says their defaults, and its constraints, indexes and
  * comments.
  */
+
 import type { Step } from '../../../base/index.ts'
 import { lookUpRelation } from '../../bind/from.ts'
 import { mapVars } from '../../bind/scope.ts'
+import { liveColumns } from '../../catalog/column-order.ts'
 import type { Column, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { declaredType } from '../../catalog/index-traits.ts'
 import type { Expr } from '../../query.ts'
-import { requireRight } from '../access/privileges.ts'
+import { requireRight, requireTypeUsage } from '../access/privileges.ts'
 import { contextOf, type DdlContext, freeName } from '../context.ts'
 import { createExclusion } from '../index/exclusion.ts'
 import { columnNames, createIndex } from '../index/indexes.ts'
@@ -48,14 +50,14 @@ export function likeColumns(session: DdlContext, place: Place, clause: any, colu
   requireRight(session, source, 'r')
   const options: number = clause.options ?? 0
   const has = (bit: number) => (options & bit) !== 0
-  const live = source.columns.filter((c) => !c.dropped)
+  const live = liveColumns(source.columns)
   const numbers = new Map(live.map((c) => [c.number, columns.declare(c.name)]))
   const like = { source, options, numbers }
   for (const c of live) {
     const column: Column = {
       number: numbers.get(c.number)!,
       name: c.name,
-      type: c.type,
+      type: requireTypeUsage(session, c.type),
       typmod: c.typmod,
       ...copiedNotNull(session, c, source),
       virtual: has(including.generated) ? c.virtual : undefined,

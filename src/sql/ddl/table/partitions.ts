@@ -450,18 +450,27 @@ export function leavePartitioning(session: DdlContext, parent: RelationDescripto
 
 // ---- what partitions have of the table above them
 
-/** Sees to it that all partitions have the constraints and indexes of the table. */
-export function* alignParts(session: DdlContext, oid: number, mode?: number): Running {
-  for (const part of session.catalog.relationOf(oid).partitioning?.parts ?? []) {
+/** Gives all partitions the constraints and indexes that a table has gained since `before`. Older ones may be ON ONLY. */
+export function* alignParts(session: DdlContext, before: RelationDescriptor, mode?: number): Running {
+  for (const part of session.catalog.relationOf(before.oid).partitioning?.parts ?? []) {
     yield* lockRelation(session, part, mode)
-    yield* align(session, session.catalog.relationOf(oid), part, mode)
+    yield* align(session, session.catalog.relationOf(before.oid), part, mode, before)
   }
 }
 
-function* align(session: DdlContext, parent: RelationDescriptor, oid: number, mode?: number): Running {
-  for (const c of parent.constraints) yield* alignConstraint(session, parent, c, oid)
-  for (const index of parent.indexes) yield* alignIndex(session, session.catalog.relationOf(index), oid)
-  yield* alignParts(session, oid, mode)
+function* align(
+  session: DdlContext,
+  parent: RelationDescriptor,
+  oid: number,
+  mode?: number,
+  before?: RelationDescriptor,
+): Running {
+  const part = session.catalog.relationOf(oid)
+  for (const c of parent.constraints)
+    if (!before?.constraints.some((old) => old.oid === c.oid)) yield* alignConstraint(session, parent, c, oid)
+  for (const index of parent.indexes)
+    if (!before?.indexes.includes(index)) yield* alignIndex(session, session.catalog.relationOf(index), oid)
+  yield* alignParts(session, part, mode)
 }
 
 function* alignConstraint(session: DdlContext, parent: RelationDescriptor, c: Constraint, oid: number): Running {

@@ -9,20 +9,24 @@
 
 import { DbError, type Step } from '../../../base/index.ts'
 import { shareUpdateExclusive } from '../../../transaction/index.ts'
+import { assign } from '../../bind/modify.ts'
+import { liveColumns } from '../../catalog/column-order.ts'
+import { nullOf, relationOfType } from '../../catalog/derived-parts.ts'
 import type { Column, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { storedContext } from '../../catalog/stored-constants.ts'
+import { isQueryTree, mapEntryVars } from '../../catalog/tree.ts'
+import { CatalogTypes } from '../../catalog/type-lookup.ts'
+import { TableAccess } from '../../execute/tables.ts'
+import type { Expr, Query } from '../../query.ts'
 import { SqlRecord } from '../../types/container/record.ts'
-import { type DdlContext, lockRelation } from '../context.ts'
-import { describeRelation } from '../dependency/object-names.ts'
+import { textOid } from '../../types/oids.ts'
+import type { Type, Value } from '../../types/type.ts'
+import { contextOf, type DdlContext, lockRelation } from '../context.ts'
 import { columnsChanged, convertingValues, type ValueChange } from '../table-hooks.ts'
-import {
-  type Conversion,
-  convertDefinitions,
-  convertedText,
-  converting,
-  holding,
-  typesHolding,
-} from '../type/stored-values.ts'
+import { type Conversion, convertDefinitions, converting, holding, typesHolding } from '../type/stored-values.ts'
+import { stripped } from './columns.ts'
 import { saved } from './constraints.ts'
+import { forgetStatisticsOf } from './statistics.ts'
 import { rewriteWith } from './table-rewrite.ts'
 
 /** Tables with columns whose values have rows of a table in them. */
@@ -57,34 +61,7 @@ export function refuseSelfHolding(session: DdlContext, table: RelationDescriptor
 }
 
 const placeOf = (table: RelationDescriptor, column: Column): number =>
-  table.columns.filter((c) => !c.dropped).findIndex((c) => c.number === column.number)
-
-/** Where functions in a query's FROM return such rows: which column of the entry the field is, and all that reads the entry. */
-function spreadFields(
-  query: any,
-  rowType: number,
-  field: number,
-): { entry: any; func: any; column: number; vars: any[] }[] {
-  const found = []
-  for (const [i, entry] of (isQuery(query) ? query.entries : []).entries()) {
-    let column = field + 1
-    for (const func of entry.functions ?? []) {
-      // The last first: taking it out leaves the numbers of the others.
-      if (func.call.type === rowType && field < func.columns.length)
-        found.unshift({ entry, func, column, vars: varsOf(query, i, -1) })
-      column += func.columns.length
-    }
-  }
-  return found
-}
-
-const isQuery = (node: any): boolean => Array.isArray(node?.entries)
-
-function varsOf(node: any, entry: number, up: number): any[] {
-  if (node === null || typeof node !== 'object') return []
-  if (node.kind === 'var') return node.entry === entry && node.up === up ? [node] : []
-  return Object.values(node).flatMap((part) => varsOf(part, entry, isQuery(node) ? up + 1 : up))
-}
+  liveColumns(table.columns).findIndex((c) => c.number === column.number)
 
 /** Tells the holders' table methods, before the table's columns change. */
 export function* changingField(
@@ -102,64 +79,95 @@ export function* changingField(
     })
 }
 
-/** Takes a column out of all values and expressions, before the table loses it. */
+/** Takes a column out of all values and expressions. `removeColumn` saves the table without it. */
 export function* withoutField(
   session: DdlContext,
   table: RelationDescriptor,
   column: Column,
+  removeColumn: () => void,
 ): Generator<Step, void, void> {
-  if (table.rowType === 0) return
   const at = placeOf(table, column)
-  const holds = holding(session, table.rowType)
   const shorter = <T>(list: readonly T[]): T[] => list.filter((_, i) => i !== at)
   const convert = converting(session, table.rowType, (value) => {
     const { types, values, names } = value as SqlRecord
     return new SqlRecord(shorter(types), shorter(values), names && shorter(names))
   })
   yield* changingField(session, table, 'field dropped', convert)
-  changeTrees(session, table, column, at, convert, shorter)
-  // An older snapshot's rows may need the `missing` values, which do not parse until the field is gone.
-  const withMissing = new Map<number, Column[]>()
-  const shortened = (c: Column): Column =>
-    c.dropped || c.missing === undefined || !holds(c.type)
-      ? c
-      : { ...c, missing: convertedText(session, convert, c.type, c.missing) }
-  for (const { oid } of holdersOf(session, table)) {
-    yield* lockRelation(session, oid)
-    const holder = session.catalog.relationOf(oid)
-    if (holder.partitioning !== undefined) continue
-    withMissing.set(oid, holder.columns.map(shortened))
-    const columns = holder.columns.map((c) => (!c.dropped && holds(c.type) ? { ...c, missing: undefined } : c))
-    yield* rewriteWith(session, holder, { ...holder, columns }, (values) =>
-      values.map((v, i) => convert(columns[i].type, v)),
-    )
+  for (const { oid } of holdersOf(session, table)) yield* lockRelation(session, oid)
+  const { catalog } = session
+  const types = new CatalogTypes(() => catalog)
+  const parse = (type: Type, text: string): Value => type.parse(text, -1, storedContext(session.types))
+  const sources = holdersOf(session, table).map((holder) => new TableAccess(catalog, holder, types, { parse }))
+  const isRow = (type: number): boolean => relationOfType(catalog, type)?.oid === table.oid
+  convertDefinitions(session, table.rowType, convert, (node) => {
+    if (isQueryTree(node))
+      return node.entries.reduce((query, _, entry) => withoutResultField(query, entry, isRow, at), node)
+    const e = node as Expr
+    if (e.kind === 'field' && isRow(e.arg.type) && e.field >= at)
+      return e.field === at ? nullOf(e.type) : { ...e, field: e.field - 1 }
+    return e.kind === 'row' && isRow(e.type) ? { ...e, items: shorter(e.items), names: e.names && shorter(e.names) } : e
+  })
+  removeColumn()
+  for (const source of sources) {
+    const holder = session.catalog.relationOf(source.descriptor.oid)
+    for (const c of holder.columns)
+      if (holding(session, table.rowType)(c.type)) forgetStatisticsOf(session, holder, c.number)
+    if (holder.partitioning === undefined)
+      yield* rewriteWith(session, source, holder, (values) => values.map((v, i) => convert(holder.columns[i].type, v)))
   }
-  for (const [oid, columns] of withMissing) saved(session, { ...session.catalog.relationOf(oid), columns })
 }
 
-/**
- * Returns the holders whose `missing` values contain rows of the table, with a null field appended. Call it before the table
- * gains the column, and save the result afterwards: the text of a row parses only with the right number of fields.
- */
-export function* holdersWithField(
+/** Takes a field out of the columns of the functions in FROM that return such rows. */
+function withoutResultField(query: Query, at: number, isRow: (type: number) => boolean, field: number): Query {
+  const entry = query.entries[at]
+  if (entry.kind !== 'function') return query
+  const gone: number[] = []
+  let start = 1
+  const functions = entry.functions.map((f) => {
+    if (isRow(f.call.type)) gone.push(start + field)
+    start += f.columns.length
+    return isRow(f.call.type) ? { ...f, columns: f.columns.toSpliced(field, 1) } : f
+  })
+  if (gone.length === 0) return query
+  const columns = entry.columns.filter((_, i) => !gone.includes(i + 1))
+  return mapEntryVars({ ...query, entries: query.entries.with(at, { ...entry, functions, columns }) }, (v) => {
+    if (v.entry !== at) return v
+    return gone.includes(v.column)
+      ? nullOf(textOid)
+      : { ...v, column: v.column - gone.filter((n) => n < v.column).length }
+  })
+}
+
+export function addingField(
   session: DdlContext,
   table: RelationDescriptor,
   column: Column,
-): Generator<Step, RelationDescriptor[], void> {
-  const holds = holding(session, table.rowType)
+): Generator<Step, void, void> {
   const convert = converting(session, table.rowType, (value) => {
     const { types, values } = value as SqlRecord
     return new SqlRecord([...types, session.types.types.type(column.type)], [...values, null])
   })
-  yield* changingField(session, table, 'field added', convert)
-  const isAffected = (c: Column): boolean => !c.dropped && c.missing !== undefined && holds(c.type)
-  const extended = (c: Column): Column =>
-    isAffected(c) ? { ...c, missing: convertedText(session, convert, c.type, c.missing!) } : c
-  const affected = holdersOf(session, table).filter(({ columns }) => columns.some(isAffected))
-  for (const { oid } of affected) yield* lockRelation(session, oid, shareUpdateExclusive)
-  return affected
-    .map(({ oid }) => session.catalog.relationOf(oid))
-    .map((r) => ({ ...r, columns: r.columns.map(extended) }))
+  return changingField(session, table, 'field added', convert)
+}
+
+/** Fits the rows in stored definitions to the fields that a relation has gained or retyped. Throws if one does not convert. */
+export function refitRows(session: DdlContext, oid: number): void {
+  const { rowType, columns } = session.catalog.relationOf(oid)
+  const fields = liveColumns(columns)
+  convertDefinitions(
+    session,
+    rowType,
+    (_, value) => value,
+    (node) => {
+      const e = node as Expr
+      if (e.kind !== 'row' || e.type !== rowType || e.items.every((item, i) => item.type === fields[i].type)) return e
+      const fitted = (item: Expr, i: number): Expr =>
+        item.kind === 'const' && item.text === undefined
+          ? nullOf(fields[i].type)
+          : assign(contextOf(session), fields[i], item)
+      return stripped(session, { ...e, items: e.items.map(fitted) })
+    },
+  )
 }
 
 /** Whoever has read such values by the table's old definition reads them by the new one. */
@@ -169,38 +177,4 @@ export function* renewHolders(session: DdlContext, table: number): Generator<Ste
     saved(session, { ...session.catalog.relationOf(oid) })
     yield* columnsChanged(session, oid)
   }
-}
-
-function changeTrees(
-  session: DdlContext,
-  table: RelationDescriptor,
-  column: Column,
-  at: number,
-  convert: Conversion,
-  shorter: <T>(list: readonly T[]) => T[],
-): void {
-  const { rowType } = table
-  convertDefinitions(session, rowType, convert, (value, d) => {
-    const needed = () =>
-      new DbError(
-        'dependent_objects_still_exist',
-        `cannot drop column ${column.name} of ${describeRelation(session, table)} because other objects depend on it`,
-        { detail: `An expression of "${d.name}" reads it as a field.` },
-      )
-    // The nodes are copies, and ours to change.
-    for (const { entry, func, column: gone, vars } of spreadFields(value, rowType, at)) {
-      if (vars.some((v) => v.column === gone)) throw needed()
-      for (const v of vars) if (v.column > gone) v.column--
-      func.columns = shorter(func.columns)
-      for (const list of [entry.columns, entry.columnAliases]) list?.splice(gone - 1, 1)
-    }
-    if (value?.kind === 'field' && value.arg.type === rowType && value.field >= at) {
-      if (value.field === at) throw needed()
-      return { ...value, field: value.field - 1 }
-    }
-    if (value?.kind === 'row' && value.type === rowType) {
-      return { ...value, items: shorter(value.items), names: value.names && shorter(value.names) }
-    }
-    return value
-  })
 }

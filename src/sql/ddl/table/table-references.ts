@@ -1,29 +1,22 @@
 /** The `regclass` constants by which a new table's expressions name the table itself. */
 
-import type { Node, RangeVar } from '@pgsql/types'
-import { nameParts } from '../../bind/type-name.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
-import { schemaName } from '../../catalog/names.ts'
-import { splitName } from '../../session/reg-names.ts'
-import type { DdlContext } from '../context.ts'
+import type { DdlContext } from '../../session/contexts.ts'
+import type { Place } from './columns.ts'
 
-/**
- * Replaces `'name'::regclass` by the OID if it names the table that is being created, which is not in the catalog yet.
- * @param written the table's name in CREATE TABLE
- */
-export function withSelfReferences(
-  session: DdlContext,
-  table: RelationDescriptor,
-  written: RangeVar,
-  node: Node,
-): Node {
-  const schema = schemaName(session.names, table.schema)
-  return JSON.parse(JSON.stringify(node), (key, value) => {
-    const text = key === 'TypeCast' ? value.arg.A_Const?.sval?.sval : undefined
-    if (text === undefined || nameParts(value.typeName.names).at(-1) !== 'regclass' || value.typeName.arrayBounds)
-      return value
-    const [name, qualifier] = splitName(text).reverse()
-    const isSelf = name === table.name && (qualifier === schema || qualifier === written.schemaname)
-    return isSelf ? { ...value, arg: { A_Const: { sval: { sval: String(table.oid) } } } } : value
-  })
+/** Binds with a catalog that has the table's name, even if the table is still being created. */
+export function withOwnName<T>(session: DdlContext, { table: oid, tableName: name, schema }: Place, bind: () => T): T {
+  if (session.catalog.relation(oid) !== undefined) return bind()
+  const empty = { columns: [], layouts: [], constraints: [], indexes: [], storage: 0, rowType: 0 }
+  const descriptor: RelationDescriptor = {
+    ...empty,
+    kind: 'relation',
+    relkind: 'r',
+    persistence: 'p',
+    oid,
+    name,
+    schema,
+    owner: session.role,
+  }
+  return session.withCatalog(session.catalog.with([{ kind: 'relation', oid, sub: 0, descriptor }]), bind)
 }

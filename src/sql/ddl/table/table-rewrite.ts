@@ -11,6 +11,7 @@ import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.t
 import { checkParent } from '../../execute/constraints/foreign-keys.ts'
 import { type Eval, Execution } from '../../execute/execution.ts'
 import { forEachPrefetched } from '../../execute/prefetch.ts'
+import type { TableAccess } from '../../execute/tables.ts'
 import { compile } from '../../plan/expressions/compile.ts'
 import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
@@ -40,10 +41,11 @@ export function* recompute(
 /** Rows with new contents: a new storage for the table and its indexes. */
 export function* rewriteWith(
   session: DdlContext,
-  before: RelationDescriptor,
+  source: RelationDescriptor | TableAccess,
   after: RelationDescriptor,
   convert: (values: Value[]) => Value[],
 ): Generator<Step, void, void> {
+  const before = 'descriptor' in source ? source.descriptor : source
   const storage = session.newOid()
   const indexes = after.indexes.map((oid) => session.catalog.relationOf(oid))
   for (const index of indexes) {
@@ -52,7 +54,7 @@ export function* rewriteWith(
     session.change('relation', index.oid, { ...index, storage: own ? storage : session.newOid() })
   }
   // The old rows are read by the old form of the table, whose descriptor still has its own storage.
-  yield* rewriteTable(session, before, { ...after, storage }, (values) => convert(values))
+  yield* rewriteTable(session, source, { ...after, storage }, (values) => convert(values))
 }
 
 /** Returns a function of a row's values. Call it inside `asOwner`: the first call compiles the expression with the current role. */

@@ -35,7 +35,7 @@ import { type Like, likeChecks, likeColumns, likeIndexes } from './like.ts'
 import { declareNotNulls } from './not-null.ts'
 import { emptiedStorageOf } from './older-snapshots.ts'
 import { createPartition, partitioningOf } from './partitions.ts'
-import { withSelfReferences } from './table-references.ts'
+import { withOwnName } from './table-references.ts'
 import { typedDefinition } from './typed-tables.ts'
 
 export const tableCommands: CommandTable = {
@@ -47,7 +47,7 @@ const maxColumns = 1600
 
 function* create(session: DdlContext, node: any, text: string): Command {
   const { relation } = node
-  const temporary = isTemporary(relation)
+  const temporary = isTemporary(session, relation)
   let schema: SchemaDescriptor
   try {
     schema = targetSchema(session, relation.schemaname, temporary)
@@ -133,7 +133,7 @@ function* createTable(
   if (method.define) table = yield* method.define(session, table)
   if (parents.length > 0) table = { ...table, parents: parents.map((p) => p.oid), constraints: columns.checks }
   for (const g of generated) {
-    const expr = bindGenerated(session, table, g.column, withSelfReferences(session, table, node.relation, g.node))
+    const expr = withOwnName(session, place, () => bindGenerated(session, table, g.column, g.node))
     table = {
       ...table,
       columns: table.columns.map((c) => (c.number === g.column.number ? { ...c, generated: expr } : c)),

@@ -6,19 +6,21 @@
 import { DbError } from '../../../base/index.ts'
 import { formatType, resolveTypeName } from '../../bind/type-name.ts'
 import { collationName } from '../../catalog/collations.ts'
+import { liveColumns } from '../../catalog/column-order.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import { requireTypeUsage } from '../access/privileges.ts'
 import { contextOf, type DdlContext } from '../context.ts'
 import { saved } from './constraints.ts'
 
 const wrong = (message: string) => new DbError('wrong_object_type', message)
 const mismatch = (message: string) => new DbError('datatype_mismatch', message)
 
-const live = (r: RelationDescriptor) => r.columns.filter((c) => !c.dropped)
+const live = (r: RelationDescriptor) => liveColumns(r.columns)
 
 /** The relation that stands for a type that was made as a composite one. */
 function compositeNamed(session: DdlContext, node: any): RelationDescriptor {
   const context = contextOf(session, session.latestStatement.text)
-  const { type } = resolveTypeName(context, node)
+  const type = requireTypeUsage(session, resolveTypeName(context, node).type)
   const relation = session.catalog.relation(session.catalog.type(type)?.relation ?? 0)
   if (relation?.relkind !== 'c') throw wrong(`type ${formatType(context, type, -1)} is not a composite type`)
   return relation

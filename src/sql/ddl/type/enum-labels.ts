@@ -7,8 +7,7 @@
 
 import { DbError, knobs, type Step, since } from '../../../base/index.ts'
 import { accessExclusive } from '../../../transaction/index.ts'
-import type { Descriptor, PartitionBound, RelationDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
-import { partitionKeyOf } from '../../catalog/partitions.ts'
+import type { Descriptor, RelationDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import { type EnumLabel, enumValue } from '../../types/user-types.ts'
 import { type DdlContext, lockRelation } from '../context.ts'
@@ -16,7 +15,7 @@ import { saved } from '../table/constraints.ts'
 import { forgetStatisticsOf } from '../table/statistics.ts'
 import { rewriteWith } from '../table/table-rewrite.ts'
 import { convertingValues, hooksOf } from '../table-hooks.ts'
-import { convertDefinitions, convertedText, converting, holding, typesHolding } from './stored-values.ts'
+import { convertDefinitions, converting, holding, typesHolding } from './stored-values.ts'
 
 function relabelled({ oid, order }: Pick<EnumLabel, 'oid' | 'order'>, label: string, value: string): EnumLabel {
   return value === label ? { oid, label, order } : { oid, label, order, stored: value }
@@ -61,7 +60,6 @@ export function* renameLabel(
   // While the definitions are converted, both labels can be read and the new one is written.
   session.change('type', type.oid, { ...type, labels: [...labels, renamed] })
   const convert = converting(session, type.oid, (value) => (value === enumValue(old) ? enumValue(renamed) : value))
-  const text = (oid: number, value: string) => (holds(oid) ? convertedText(session, convert, oid, value) : value)
   for (const table of tables)
     yield* convertingValues(session, table, {
       kind: 'label renamed',
@@ -74,16 +72,7 @@ export function* renameLabel(
     d.kind === 'relation' && !rewrites
       ? session.catalogWriter.changeUnfenced(d.oid, d)
       : session.change(d.kind, d.oid, d)
-  convertDefinitions(
-    session,
-    type.oid,
-    convert,
-    (node) => (typeof node?.missing === 'string' ? { ...node, missing: text(node.type, node.missing) } : node),
-    save,
-  )
-  for (const r of session.catalog.mentioning('relation', typesHolding(session, type.oid)))
-    if (r.partitioning !== undefined && partitionKeyOf(r).some((k) => holds(k.expr.type)))
-      withConvertedBounds(session, r, text).forEach(save)
+  convertDefinitions(session, type.oid, convert, undefined, save)
   for (const { oid } of tables) {
     if (rewrites) {
       const table = saved(session, { ...session.catalog.relationOf(oid) })
@@ -94,20 +83,4 @@ export function* renameLabel(
     for (const c of held(table)) forgetStatisticsOf(session, table, c.number)
   }
   session.change('type', type.oid, { ...type, labels: labels.map((l) => (l === old ? renamed : l)) })
-}
-
-function withConvertedBounds(
-  session: DdlContext,
-  parent: RelationDescriptor,
-  text: (type: number, value: string) => string,
-): RelationDescriptor[] {
-  const key = partitionKeyOf(parent)
-  const one = <T>(value: T | string, i: number) => (typeof value === 'string' ? text(key[i].expr.type, value) : value)
-  const converted = (b: PartitionBound): PartitionBound => {
-    if (b.kind === 'list') return { ...b, values: b.values.map((v) => one(v, 0)) }
-    return b.kind === 'range' ? { ...b, from: b.from.map(one), to: b.to.map(one) } : b
-  }
-  return parent
-    .partitioning!.parts.map((oid) => session.catalog.relationOf(oid))
-    .map((part) => ({ ...part, partitionOf: { parent: parent.oid, bound: converted(part.partitionOf!.bound) } }))
 }

@@ -5,8 +5,10 @@
  * Not here: the changes (stored-rows.ts, enum-labels.ts).
  */
 
+import { definitionKinds, fieldsOfType } from '../../catalog/derived-parts.ts'
 import type { Descriptor } from '../../catalog/descriptors.ts'
-import { storedContext } from '../../catalog/stored-constants.ts'
+import { mapConstants, storedContext } from '../../catalog/stored-constants.ts'
+import { mapTree } from '../../catalog/tree.ts'
 import { SqlArray } from '../../types/container/array.ts'
 import { SqlMultirange } from '../../types/container/multirange.ts'
 import { type Bound, SqlRange } from '../../types/container/range.ts'
@@ -17,8 +19,7 @@ import type { DdlContext } from '../context.ts'
 /** The types that a user's type is made of. */
 export function partsOf({ catalog }: Pick<DdlContext, 'catalog'>, oid: number): number[] {
   const type = catalog.type(oid)
-  if (type?.relation !== undefined)
-    return catalog.relation(type.relation)?.columns.flatMap((c) => (c.dropped ? [] : c.type)) ?? []
+  if (type?.relation !== undefined) return fieldsOfType(catalog, oid)?.map((c) => c.type) ?? []
   const inner = type?.element ?? type?.base ?? type?.subtype ?? type?.range
   return inner === undefined ? [] : [inner]
 }
@@ -81,31 +82,26 @@ export function convertedText(session: DdlContext, convert: Conversion, oid: num
 }
 
 /**
- * Converts the constants of all stored expressions.
- *
- * @param other what becomes of the other nodes of descriptors that mention the type
+ * Converts the constants, missing values and partition bounds that hold values of a type.
+ * @param other maps the nodes of the descriptors that mention the type
  */
 export function convertDefinitions(
   session: DdlContext,
   held: number,
   convert: Conversion,
-  other: (node: any, of: { readonly name: string }) => unknown,
+  other = (node: object): object => node,
   save = (next: Descriptor): void => session.change(next.kind, next.oid, next),
 ): void {
   const { catalog } = session
   const holds = holding(session, held)
   const types = typesHolding(session, held)
-  const mention = new RegExp(`"type":(${types.join('|')})\\b`)
-  for (const d of (['relation', 'function', 'trigger', 'type'] as const).flatMap((kind) =>
-    catalog.mentioning(kind, types),
-  )) {
-    const text = JSON.stringify(d)
-    if (!mention.test(text)) continue
-    const next = JSON.parse(text, (_key, node) =>
-      node?.kind === 'const' && typeof node.text === 'string' && holds(node.type)
-        ? { ...node, text: convertedText(session, convert, node.type, node.text) }
-        : other(node, d),
+  const users = new Set<Descriptor>(definitionKinds.flatMap((kind) => catalog.mentioning(kind, types)))
+  for (const user of users) {
+    if (user.kind === 'relation') for (const part of user.partitioning?.parts ?? []) users.add(catalog.relationOf(part))
+    const next = mapTree(
+      mapConstants(catalog, user, (type, text) => (holds(type) ? convertedText(session, convert, type, text) : text)),
+      other,
     )
-    if (JSON.stringify(next) !== text) save(next)
+    if (next !== user) save(next)
   }
 }

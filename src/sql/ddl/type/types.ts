@@ -13,7 +13,7 @@ import type { Node } from '../../parse/parser.ts'
 import type { Expr } from '../../query.ts'
 import { asOwner } from '../../session/restricted.ts'
 import { initialAcl } from '../access/grants.ts'
-import { requireTypeOwner } from '../access/privileges.ts'
+import { requireTypeOwner, requireTypeUsage } from '../access/privileges.ts'
 import {
   arrayType,
   type Command,
@@ -22,6 +22,7 @@ import {
   createRowType,
   type DdlContext,
   lockRelation,
+  objectName,
   requireFree,
   tableFields,
   targetSchema,
@@ -185,6 +186,7 @@ function* createDomain(session: DdlContext, node: any): Command {
   requireFreeType(session, schema, name)
   const context = contextOf(session)
   const base = resolveTypeName(context, node.typeName)
+  requireTypeUsage(session, base.type)
   let notNull = false
   let notNullName: string | undefined
   let defaultExpr: Expr | undefined
@@ -192,7 +194,7 @@ function* createDomain(session: DdlContext, node: any): Command {
   for (const c of ((node.constraints ?? []) as any[]).map((n) => n.Constraint)) {
     if (c.contype === 'CONSTR_NOTNULL') [notNull, notNullName] = [true, c.conname]
     else if (c.contype === 'CONSTR_DEFAULT') defaultExpr = domainDefault(session, c.raw_expr, base)
-    else if (c.contype === 'CONSTR_CHECK') checks.push(domainCheck(session, c, base, name, checks.length))
+    else if (c.contype === 'CONSTR_CHECK') checks.push(domainCheck(session, c, base, { name, checks }))
   }
   addType(session, (oid, array) => ({
     kind: 'type',
@@ -230,13 +232,25 @@ function domainDefault(session: DdlContext, node: Node, base: { type: number; ty
   return stripped(session, expr)
 }
 
+/** Returns the given name, or else a free one. Throws duplicate_object. */
+export function domainCheckName(
+  domain: Pick<TypeDescriptor, 'name' | 'checks' | 'notNullConstraint'>,
+  given?: string,
+): string {
+  for (let n = 0; ; n++) {
+    const name = given ?? objectName([domain.name], `check${n || ''}`)
+    if (![...(domain.checks ?? []), domain.notNullConstraint].some((c) => c?.name === name)) return name
+    if (given !== undefined)
+      throw new DbError('duplicate_object', `constraint "${given}" for domain "${domain.name}" already exists`)
+  }
+}
+
 /** VALUE stands for the value tested. */
 function domainCheck(
   session: DdlContext,
   c: any,
   base: { type: number; typmod: number },
-  domain: string,
-  n: number,
+  domain: Pick<TypeDescriptor, 'name' | 'checks' | 'notNullConstraint'>,
 ): NonNullable<TypeDescriptor['checks']>[number] {
   const context = contextOf(session)
   const scope = new QueryScope(context, undefined)
@@ -256,7 +270,7 @@ function domainCheck(
   )
   return {
     oid: session.newOid(),
-    name: c.conname ?? `${domain}_check${n === 0 ? '' : n}`,
+    name: domainCheckName(domain, c.conname),
     check,
     validated: c.skip_validation !== true,
   }
@@ -288,7 +302,7 @@ function* alterDomain(session: DdlContext, node: any): Command {
       break
     case 'C':
       change({
-        checks: [...(type.checks ?? []), domainCheck(session, added, base, type.name, type.checks?.length ?? 0)],
+        checks: [...(type.checks ?? []), domainCheck(session, added, base, type)],
       })
       if (!added.skip_validation) yield* checkValues(session, type, 'check')
       break

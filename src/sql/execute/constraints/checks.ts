@@ -42,9 +42,13 @@ export interface RowCheck {
   shape(): { readonly name: string; readonly types: readonly Type[] }
 }
 
+/** A key of `Execution.shared`: the execution copies a table's rows for DDL, which defers no check. */
+export const immediateChecks = {}
+
 /** Queues a check for the end of the statement, which passes it on to the transaction if its constraint is deferred then. */
 export function queueCheck(x: Execution, row: RowCheck): void {
   if (isDry(x)) return
+  if (row.constraint?.deferrable && x.shared.has(immediateChecks)) row = { ...row, constraint: undefined }
   const deferrable = row.constraint?.deferrable ? row.constraint : undefined
   // A deferred check cannot move to another thread, and the statement can move only until it has returned rows.
   if (deferrable && x.session.deferred.isDeferred(deferrable)) requireOrderingThread()

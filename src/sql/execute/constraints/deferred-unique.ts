@@ -1,19 +1,19 @@
 /**
- * DEFERRABLE UNIQUE: the index has an entry for each row, equal ones too. When the statement ends, or the transaction where
+ * Deferrable unique and primary keys: the index has an entry for each row, equal ones too. When the statement ends, or the transaction where
  * the constraint is deferred, no two rows may be left with what the statement has written.
  *
  * Not here: other unique keys, which are looked up before a row is written (row-writer.ts).
  */
 
-import { END, ROW, WAIT } from '../../../base/index.ts'
+import { END, ROW, sameBytes, WAIT } from '../../../base/index.ts'
 import { prefixEnd } from '../../../storage/index.ts'
-import { forUpdate } from '../../../transaction/index.ts'
+import { forNoKeyUpdate, forUpdate } from '../../../transaction/index.ts'
 import { byteaOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import { lock } from '../modify/row-locks.ts'
-import type { CompiledIndex, RowWriter, Writing } from '../modify/row-writer.ts'
+import type { CompiledIndex, ConflictingRow, RowWriter, Writing } from '../modify/row-writer.ts'
 import { queueCheck } from './checks.ts'
 
 /** @param alone what begins the index keys of all rows that are equal to the one written. */
@@ -30,7 +30,7 @@ export function checkLater(
     values: [alone, ...values],
     prefetches: true,
     *run(y, [prefix, ...row]) {
-      if ((yield* count(y, new Uint8Array(prefix))) > 1) throw writer.duplicate(y, row, access)
+      if ((yield* rowsWith(y, writer, new Uint8Array(prefix))).length > 1) throw writer.duplicate(y, row, access)
     },
     shape: () => ({
       name: `unique ${access.descriptor.oid}`,
@@ -39,23 +39,49 @@ export function checkLater(
   })
 }
 
-/** How many rows there are now, up to two. Others who write an equal one wait for the lock. */
-function* count(x: Execution, alone: Uint8Array): Writing<number> {
+/** Returns the keys of the rows that have the value now, up to two. Others who write an equal one wait for the lock. */
+function* rowsWith(x: Execution, writer: RowWriter, alone: Uint8Array): Writing<Uint8Array[]> {
   yield* lock(x, alone, forUpdate)
   // Nothing is stored under the prefix, but the tombstone fails the commit of a rival that has lost this lock.
   x.tx.delete(alone)
   const cursor = x.tx.cursor({ start: alone, end: prefixEnd(alone) }, { latest: true })
-  let found = 0
+  const found: Uint8Array[] = []
   try {
     for (;;) {
       const step = cursor.next()
       if (step === WAIT) {
         x.blocker = cursor
         yield WAIT
-      } else if (step === ROW) found += cursor.batch.count
-      if (step === END || found > 1) return found
+      } else if (step === ROW) {
+        const { count, slabs, slab, valueStart, valueEnd } = cursor.batch
+        for (let i = 0; i < Math.min(count, 2); i++)
+          found.push(writer.rowKey(slabs[slab[i]].bytes, valueStart[i], valueEnd[i]))
+      }
+      if (step === END || found.length > 1) return found
     }
   } finally {
     cursor.close()
   }
 }
+
+/** For ON CONFLICT: locks and returns the row that has the new row's deferrable primary key, if that is an arbiter. */
+export function* findDeferrableConflict(
+  x: Execution,
+  writer: RowWriter,
+  index: CompiledIndex,
+  values: readonly Value[],
+  key: Uint8Array,
+  arbiters: ReadonlySet<number> | undefined,
+): Writing<ConflictingRow | undefined> {
+  if (arbiters?.has(index.access.descriptor.oid) === false) return undefined
+  const { alone } = writer.indexEntry(x, index, values, key)!
+  for (let locked: Uint8Array | undefined; ; ) {
+    const [row] = yield* rowsWith(x, writer, alone!)
+    if (row === undefined) return undefined
+    if (locked !== undefined && sameBytes(locked, row)) return { key: row, index: index.access }
+    // The holder of the lock may delete the row, or change its key.
+    yield* lock(x, (locked = row), forNoKeyUpdate)
+  }
+}
+
+export const isDeferrablePrimary = ({ access: { info } }: CompiledIndex): boolean => info.primary && !info.unique

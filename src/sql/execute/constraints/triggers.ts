@@ -9,6 +9,7 @@
 
 import type { Step } from '../../../base/index.ts'
 import { columnsOf } from '../../bind/scope.ts'
+import { liveNumbers } from '../../catalog/column-order.ts'
 import type { Deferrable, RelationDescriptor, TriggerDescriptor } from '../../catalog/descriptors.ts'
 import type { CompositeType, SqlRecord } from '../../types/container/record.ts'
 import type { Value } from '../../types/type.ts'
@@ -72,7 +73,7 @@ export function keeperFromBelow(keeper: RowKeeper, positions: readonly number[])
 
 export class TableTriggers implements RowKeeper {
   readonly #options: TableTriggersOptions
-  /** Positions of columns that are not dropped; undefined when none is. */
+  /** For each field of the row type, its index in a row. Undefined if they are the same. */
   readonly #live: readonly number[] | undefined
   /** Whether any asks for transition tables. */
   readonly keeps: boolean
@@ -81,7 +82,7 @@ export class TableTriggers implements RowKeeper {
     this.#options = options
     this.keeps = options.triggers.some(({ trigger: t }) => t.oldTable !== undefined || t.newTable !== undefined)
     const { columns } = options.table
-    if (columns.some((c) => c.dropped)) this.#live = columns.flatMap((c, i) => (c.dropped ? [] : [i]))
+    if (columns.some((c) => c.dropped || c.position)) this.#live = liveNumbers(columns).map((n) => n - 1)
   }
 
   get hasAfter(): boolean {

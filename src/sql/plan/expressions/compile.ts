@@ -14,6 +14,8 @@ import { inputSuspends } from '../../bind/domain-calls.ts'
 import { spend } from '../../bind/effort.ts'
 import { exprKey, raise, rowPresence, tableOidColumn } from '../../bind/scope.ts'
 import { formatType } from '../../bind/type-name.ts'
+import { liveColumns, liveNumbers } from '../../catalog/column-order.ts'
+import { relationOfType } from '../../catalog/derived-parts.ts'
 import { missingHint } from '../../catalog/extensions.ts'
 import { hasPart, isObjectName } from '../../catalog/stored-constants.ts'
 import type { Eval, Execution } from '../../execute/execution.ts'
@@ -24,7 +26,8 @@ import { checkedInput } from '../../execute/user-calls.ts'
 import type { CallSite, FunctionCode } from '../../functions/function.ts'
 import { meterInput } from '../../functions/metering.ts'
 import { castBetween, codeOf, mayWait, operatorByOid, slowCode } from '../../functions/registry.ts'
-import type { Const, CurrentRow, Distinct, Expr, Func, NullIf } from '../../query.ts'
+import type { Const, CurrentRow, Distinct, EntryColumn, Expr, Func, NullIf, Var } from '../../query.ts'
+
 import type { SqlArray } from '../../types/container/array.ts'
 import { CompositeType } from '../../types/container/record.ts'
 import { isRelativeTime } from '../../types/datetime/datetime-types.ts'
@@ -346,11 +349,13 @@ export function sameCatalog({ builder }: PlanScope): void {
   if (builder.reuse === 'always') builder.reuse = 'same-catalog'
 }
 
-/** What the fields of an entry's whole row are called: a relation's as its row type says, whatever FROM calls its columns. */
-function fieldNames(scope: PlanScope, entry: number): string[] {
+/** Returns the columns of an entry's whole row: a relation's as its row type has them, whatever FROM calls them. */
+function rowColumns(scope: PlanScope, { entry, type }: Var): readonly EntryColumn[] {
+  const { catalog } = scope.builder.context.names
   const e = scope.entry(entry)
-  const own = e.kind === 'relation' ? scope.builder.context.names.catalog.relation(e.relation)?.columns : undefined
-  return (own ?? e.columns).filter((c) => !c.dropped).map((c) => c.name)
+  const own = e.kind === 'relation' ? catalog.relation(e.relation) : undefined
+  // A table partition evaluates its parent's checks and trigger conditions.
+  return ((own?.partitionOf && relationOfType(catalog, type)) ?? own ?? e).columns
 }
 
 function buildVar(scope: PlanScope, expr: Expr & { kind: 'var' }, c: Collector): Node {
@@ -363,7 +368,7 @@ function buildVar(scope: PlanScope, expr: Expr & { kind: 'var' }, c: Collector):
   if (source.kind === 'inlined') {
     if (expr.column === 0) {
       const items = source.exprs
-      const names = fieldNames(owner, expr.entry)
+      const names = liveColumns(rowColumns(owner, expr)).map(({ name }) => name)
       return compileRow(source.scope, { kind: 'row', items, names, type: 2249, typmod: -1 }, (e) =>
         build(source.scope, e, c),
       )
@@ -373,7 +378,10 @@ function buildVar(scope: PlanScope, expr: Expr & { kind: 'var' }, c: Collector):
   // A whole row is put together from its columns.
   if (expr.column === 0) {
     const entry = owner.entry(expr.entry)
-    const live = entry.columns.map((col, i) => ({ col, number: i + 1 })).filter((e) => !e.col.dropped)
+    const columns = rowColumns(owner, expr)
+    const live = liveNumbers(columns).flatMap((number) =>
+      number > entry.columns.length ? [] : { col: columns[number - 1], number },
+    )
     const items = live.map(
       ({ col, number }): Expr => ({
         kind: 'var',
@@ -386,7 +394,7 @@ function buildVar(scope: PlanScope, expr: Expr & { kind: 'var' }, c: Collector):
     )
     const row = compileRow(
       owner,
-      { kind: 'row', items, names: fieldNames(owner, expr.entry), type: expr.type, typmod: -1 },
+      { kind: 'row', items, names: live.map(({ col }) => col.name), type: expr.type, typmod: -1 },
       (e) => build(owner, e, c),
     )
     const presence = owner.register(expr.entry, rowPresence)

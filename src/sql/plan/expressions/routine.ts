@@ -16,6 +16,7 @@ import { bindSelectNode, convertOutputs } from '../../bind/select.ts'
 import { bodyStatement } from '../../bind/stored-statement.ts'
 import { formatType } from '../../bind/type-name.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
+import { liveColumns } from '../../catalog/column-order.ts'
 import { type FunctionDescriptor, inputsOf } from '../../catalog/descriptors.ts'
 import { splitPath } from '../../catalog/names.ts'
 import { Rights } from '../../catalog/privileges.ts'
@@ -258,7 +259,7 @@ function resultTypes(scope: PlanScope, f: FunctionDescriptor): OutputType[] {
   if (outs.length > 0) return outs.map(({ type }) => ({ type, typmod: -1 }))
   const type = scope.builder.context.types.types.type(f.result)
   if (type.kind === 'c') {
-    return scope.builder.context.names.catalog.relationOf(type.relation).columns.filter((c) => !c.dropped)
+    return liveColumns(scope.builder.context.names.catalog.relationOf(type.relation).columns)
   }
   return [{ type: f.result, typmod: -1 }]
 }

@@ -1,5 +1,7 @@
 /** Converts values that were stored under an earlier catalog: enum labels may be renamed, and attributes added or dropped. */
+
 import type { Catalog } from '../../catalog/catalog.ts'
+import { liveColumns } from '../../catalog/column-order.ts'
 import { SqlArray } from '../../types/container/array.ts'
 import { SqlMultirange } from '../../types/container/multirange.ts'
 import { type Bound, SqlRange } from '../../types/container/range.ts'
@@ -30,9 +32,7 @@ export function presentValues(
     return new SqlRange(empty, bound(lower), bound(upper))
   }
   const record = (relation: number, { values }: SqlRecord): SqlRecord => {
-    const [before, after] = [past, present].map((catalog) =>
-      catalog.relationOf(relation).columns.filter((c) => !c.dropped),
-    )
+    const [before, after] = [past, present].map((catalog) => liveColumns(catalog.relationOf(relation).columns))
     return new SqlRecord(
       after.map((c) => lookup.type(c.type, c.collation)),
       after.map((c) => convert(c.type, values[before.findIndex(({ number }) => number === c.number)] ?? null)),

@@ -10,6 +10,7 @@ import { candidatesNamed, functionRow, isOperatorVisible } from '../../bind/call
 import { ParameterTypes } from '../../bind/context.ts'
 import { formatType, quoteIdentifier } from '../../bind/type-name.ts'
 import { collationName } from '../../catalog/collations.ts'
+import { numberOfAttnum } from '../../catalog/column-order.ts'
 import type { DatabaseDescriptor, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { schemaOfFact } from '../../catalog/extensions.ts'
 import { type Fact, factsOf } from '../../catalog/facts.ts'
@@ -585,7 +586,7 @@ function identify(s: DdlContext, classOid: number, oid: number, sub: number): Id
       if (r === undefined) return undefined
       const kind = relationKinds[r.relkind]
       const shown = relationVisible(s.names, r) ? quoteIdentifier(r.name) : qualified(r.schema, r.name)
-      const column = sub === 0 ? undefined : r.columns[sub - 1]?.name
+      const column = sub === 0 ? undefined : r.columns[numberOfAttnum(r, sub) - 1]?.name
       return {
         type: column === undefined ? kind : `${kind} column`,
         schema: schemaName(s.names, r.schema),

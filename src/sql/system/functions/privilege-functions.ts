@@ -93,7 +93,7 @@ function columnTest(s: CatalogAccess, object: Named, column: Named | undefined):
   const r = relationOf(s, object)
   if (r === undefined) return undefined
   const found = r.columns.filter(
-    (c) => !c.dropped && (column === undefined || c.name === column || c.number === column),
+    (c) => !c.dropped && (column === undefined || c.name === column || (c.position ?? c.number) === column),
   )
   if (found.length === 0 && typeof column === 'string')
     throw new DbError('undefined_column', `column "${column}" of relation "${r.name}" does not exist`)
@@ -144,7 +144,8 @@ const tests: Record<string, (s: CatalogAccess, object: Named) => Test> = {
     return on(f === undefined ? builtinSubject(s.catalog, oid) : { kind: 'function', owner: f.owner, acl: f.acl })
   },
   type: (s, object) => {
-    const type = s.catalog.type(typeof object === 'number' ? object : s.types.names.lookup('regtype', object))
+    const oid = typeof object === 'number' ? object : s.types.names.lookup('regtype', object)
+    const type = s.catalog.type(s.catalog.type(oid)?.element ?? oid)
     return type === undefined ? fixed('U') : on({ kind: 'type', owner: type.owner, acl: type.acl })
   },
   language: builtinOnly('language', 'U', () => [

@@ -5,6 +5,7 @@
  * Not here: sessions and their activity (activity.ts).
  */
 
+import { attnumOf, numberOfAttnum } from '../../catalog/column-order.ts'
 import type { RoleDescriptor } from '../../catalog/descriptors.ts'
 import { systemSettingsOid } from '../../catalog/descriptors.ts'
 import { extensions, schemaOfFact } from '../../catalog/extensions.ts'
@@ -124,7 +125,10 @@ export function commentOn(
   oid: number,
   sub: number,
 ): { readonly classOid: number; readonly text: string } | undefined {
-  return s.catalog.comment(oid, sub) ?? (sub === 0 ? builtinComments.find((c) => c.oid === oid) : undefined)
+  return (
+    s.catalog.comment(oid, numberOfAttnum(s.catalog.relation(oid), sub)) ??
+    (sub === 0 ? builtinComments.find((c) => c.oid === oid) : undefined)
+  )
 }
 
 function* descriptions(s: CatalogAccess, shared: boolean, from = everything(s.catalog)): Iterable<Cells> {
@@ -134,7 +138,12 @@ function* descriptions(s: CatalogAccess, shared: boolean, from = everything(s.ca
   }
   for (const c of from.of('comment')) {
     if (sharedClasses.has(c.classOid) !== shared) continue
-    yield { objoid: c.oid, classoid: c.classOid, objsubid: c.sub, description: c.text }
+    yield {
+      objoid: c.oid,
+      classoid: c.classOid,
+      objsubid: attnumOf(s.catalog.relation(c.oid), c.sub),
+      description: c.text,
+    }
   }
 }
 

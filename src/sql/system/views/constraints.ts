@@ -7,6 +7,7 @@
 import { chooseOperator, equalityOperator, withBuiltinOperators } from '../../bind/calls.ts'
 import { ParameterTypes } from '../../bind/context.ts'
 import { attributesOf } from '../../bind/scope.ts'
+import { attnumOf } from '../../catalog/column-order.ts'
 import type { Column, Constraint, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { factsOf } from '../../catalog/facts.ts'
 import { declaredType } from '../../catalog/index-traits.ts'
@@ -33,12 +34,12 @@ function equalities(s: Planning, left: readonly number[], right: readonly number
 }
 
 /** What the index of an exclusion constraint says of it: 0 stands for expressions. */
-function exclusionCells(s: Planning, { columns, exclusion }: IndexInfo): Cells {
+function exclusionCells(s: Planning, { table, columns, exclusion }: IndexInfo): Cells {
   const context = s.bindContext('', new ParameterTypes([], false))
   const operators = columns.map(
     (c, i) => chooseOperator(withBuiltinOperators(context), [exclusion![i]], c.type, c.type).row.oid,
   )
-  const conkey = columns.map((c) => c.column)
+  const conkey = columns.map((key) => attnumOf(s.catalog.relation(table), key.column))
   return { conkey: arrayOf(21, conkey), conexclop: arrayOf(26, operators) }
 }
 
@@ -75,7 +76,10 @@ function constraintRow(s: DdlContext, r: RelationDescriptor, c: Constraint): Cel
     conislocal: !c.onlyInherited && c.partOf === undefined,
     coninhcount: c.partOf === undefined ? constraintParents(s.catalog, r, c) : 1,
     connoinherit: c.type !== 'c' || c.noInherit === true,
-    conkey: arrayOf(21, c.check === undefined ? c.columns : attributesOf(c.check)),
+    conkey: arrayOf(
+      21,
+      (c.check === undefined ? c.columns : attributesOf(c.check)).map((n) => attnumOf(r, n)),
+    ),
     conbin: c.check === undefined ? null : nodeTree(c.check),
   }
   if (c.type === 'x') return { ...base, ...exclusionCells(s, s.catalog.relationOf(c.index!).index!) }
@@ -89,11 +93,20 @@ function constraintRow(s: DdlContext, r: RelationDescriptor, c: Constraint): Cel
     confupdtype: foreign.onUpdate,
     confdeltype: foreign.onDelete,
     confmatchtype: foreign.match,
-    confkey: arrayOf(21, foreign.columns),
+    confkey: arrayOf(
+      21,
+      foreign.columns.map((n) => attnumOf(target, n)),
+    ),
     conpfeqop: arrayOf(26, equalities(s, others, own)),
     conppeqop: arrayOf(26, equalities(s, others, others)),
     conffeqop: arrayOf(26, equalities(s, own, own)),
-    confdelsetcols: foreign.setColumns === undefined ? null : arrayOf(21, foreign.setColumns),
+    confdelsetcols:
+      foreign.setColumns === undefined
+        ? null
+        : arrayOf(
+            21,
+            foreign.setColumns.map((n) => attnumOf(r, n)),
+          ),
   }
 }
 

@@ -1,6 +1,7 @@
 /** pg_depend: the dependency graph (bind/object-dependencies.ts), by which pg_dump orders a dump. */
 
 import { dependenciesOf, type ObjectAddress } from '../../bind/object-dependencies.ts'
+import { attnumOf } from '../../catalog/column-order.ts'
 import type { Descriptor } from '../../catalog/descriptors.ts'
 import { extensionOfFact, factsOf } from '../../catalog/facts.ts'
 import { searchClasses } from '../../catalog/search-objects.ts'
@@ -40,10 +41,10 @@ function* rowsOf({ catalog }: CatalogAccess, descriptors: Iterable<Descriptor>):
       yield {
         classid: classes[kind],
         objid: hasDerivedOid ? derivedOid(oid, column) : oid,
-        objsubid: hasDerivedOid ? 0 : column,
+        objsubid: hasDerivedOid ? 0 : attnumOf(catalog.relation(oid), column),
         refclassid: classes[on.kind],
         refobjid: on.oid,
-        refobjsubid: on.column ?? 0,
+        refobjsubid: attnumOf(catalog.relation(on.oid), on.column ?? 0),
         deptype: type,
       }
     }

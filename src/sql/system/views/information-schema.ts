@@ -9,6 +9,7 @@
 import { attributeName, attributesOf } from '../../bind/scope.ts'
 import { quoteIdentifier } from '../../bind/type-name.ts'
 import { changeBits, changesTo, checkOption, hasInstead, takesValues } from '../../bind/view-target.ts'
+import { liveColumns } from '../../catalog/column-order.ts'
 import type { Column, Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { schemaOfFact } from '../../catalog/extensions.ts'
 import { declaredType } from '../../catalog/index-traits.ts'
@@ -319,7 +320,7 @@ export function defineInformationSchema(): void {
   })
   defineIndexed('information_schema.columns', function* (s, from) {
     for (const r of visibleRelations(s, 'rv', from))
-      for (const c of r.columns) if (!c.dropped) yield columnRow(s, r, c, c.number)
+      for (const c of liveColumns(r.columns)) yield columnRow(s, r, c, c.position ?? c.number)
   })
   defineIndexed('information_schema.views', function* (s, from) {
     for (const r of visibleRelations(s, 'v', from)) {

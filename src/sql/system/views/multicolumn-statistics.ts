@@ -5,6 +5,7 @@
  * takes apart.
  */
 
+import { attnumOf } from '../../catalog/column-order.ts'
 import type { JointStatistics, RelationDescriptor, StatisticsObject } from '../../catalog/descriptors.ts'
 import { schemaName } from '../../catalog/names.ts'
 import { registerSetCode } from '../../functions/registry.ts'
@@ -80,7 +81,10 @@ export function defineJointStatistics(): void {
         stxnamespace: object.schema,
         stxowner: object.owner,
         stxstattarget: object.target ?? -1,
-        stxkeys: vector(21, object.columns),
+        stxkeys: vector(
+          21,
+          object.columns.map((n) => attnumOf(table, n)),
+        ),
         stxkind: arrayOf(18, object.kinds),
         stxexprs: null,
       }

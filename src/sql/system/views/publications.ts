@@ -1,4 +1,5 @@
 /** pg_publication and its related catalogs. */
+import { attnumOf } from '../../catalog/column-order.ts'
 import type { PublicationDescriptor } from '../../catalog/descriptors.ts'
 import { liveMembers, type PublishedLeaf, publishedLeaves } from '../../catalog/publications.ts'
 import { expressionText } from '../../deparse/definitions.ts'
@@ -34,7 +35,12 @@ export function definePublications(): void {
         prpubid: p.oid,
         prrelid: table,
         prqual: where && nodeTree(where),
-        prattrs: columns && vector(21, columns),
+        prattrs:
+          columns &&
+          vector(
+            21,
+            columns.map((n) => attnumOf(s.catalog.relation(table), n)),
+          ),
       })),
     ),
   )

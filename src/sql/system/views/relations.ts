@@ -9,6 +9,7 @@
 
 import { functionRow } from '../../bind/calls.ts'
 import { ParameterTypes } from '../../bind/context.ts'
+import { attnumOf } from '../../catalog/column-order.ts'
 import type { Column, IndexInfo, RelationDescriptor, TriggerDescriptor } from '../../catalog/descriptors.ts'
 import { schemaOfFact } from '../../catalog/extensions.ts'
 import { builtinLayout, factsOf, type TypeLayout } from '../../catalog/facts.ts'
@@ -226,7 +227,7 @@ function attribute(s: DdlContext, relation: number, c: Column, named: string): C
     atttypid: c.dropped ? 0 : c.type,
     attstattarget: c.dropped ? 0 : (c.statisticsTarget ?? -1),
     attlen: layout.length,
-    attnum: c.number,
+    attnum: c.position ?? c.number,
     attndims: isArray ? 1 : 0,
     attcacheoff: -1,
     atttypmod: c.typmod,
@@ -432,7 +433,12 @@ function* indexes(s: CatalogAccess, from: Selection): Iterable<Cells> {
       indisvalid: isValidIndex(s.catalog, r.oid),
       indisready: true,
       indislive: true,
-      indkey: vector(21, [...index.columns.map((c) => c.column), ...index.include]),
+      indkey: vector(
+        21,
+        [...index.columns.map((c) => c.column), ...index.include].map((n) =>
+          attnumOf(s.catalog.relation(index.table), n),
+        ),
+      ),
       indcollation: vector(
         26,
         index.columns.map((c) => c.collation),
@@ -457,7 +463,7 @@ function* defaults(_s: CatalogAccess, from: Selection): Iterable<Cells> {
     for (const c of r.columns) {
       const expr = c.dropped ? undefined : (c.generated ?? c.default)
       if (expr !== undefined)
-        yield { oid: derivedOid(r.oid, c.number), adrelid: r.oid, adnum: c.number, adbin: nodeTree(expr) }
+        yield { oid: derivedOid(r.oid, c.number), adrelid: r.oid, adnum: c.position ?? c.number, adbin: nodeTree(expr) }
     }
   }
 }
@@ -472,7 +478,7 @@ export function triggerType(t: TriggerDescriptor): number {
   )
 }
 
-function* triggers(_s: CatalogAccess, from: Selection): Iterable<Cells> {
+function* triggers(s: CatalogAccess, from: Selection): Iterable<Cells> {
   for (const t of from.of('trigger')) {
     yield {
       oid: t.oid,
@@ -482,7 +488,10 @@ function* triggers(_s: CatalogAccess, from: Selection): Iterable<Cells> {
       tgtype: triggerType(t),
       tgenabled: t.enabled,
       tgnargs: t.args.length,
-      tgattr: vector(21, t.columns),
+      tgattr: vector(
+        21,
+        t.columns.map((n) => attnumOf(s.catalog.relation(t.table), n)),
+      ),
       tgargs: Buffer.from(t.args.map((a) => `${a}\0`).join('')),
       tgoldtable: t.oldTable ?? null,
       tgnewtable: t.newTable ?? null,
@@ -560,7 +569,10 @@ export function defineRelations(): void {
         partstrat: strategy[0],
         partnatts: columns.length,
         partdefid: parts.find((p) => s.catalog.relation(p)?.partitionOf?.bound.kind === 'default') ?? 0,
-        partattrs: vector(21, columns),
+        partattrs: vector(
+          21,
+          columns.map((n) => attnumOf(r, n)),
+        ),
         partclass: vector(
           26,
           keys.map(

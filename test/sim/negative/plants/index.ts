@@ -7,6 +7,7 @@ import { accessPlants } from './access.ts'
 import { bulkPlants } from './bulk.ts'
 import { catalogPlants } from './catalog.ts'
 import { ddlLockPlants } from './ddl-locks.ts'
+import { definitionPlants } from './definitions.ts'
 import { embeddingPlants } from './embedding.ts'
 import { executionPlants } from './execution.ts'
 import { failoverPlants } from './failover.ts'
@@ -85,4 +86,5 @@ export const plants: readonly Plant[] = [
   ...handoverPlants,
   ...longTransactionPlants,
   ...ddlLockPlants,
+  ...definitionPlants,
 ]

@@ -1,0 +1,72 @@
+/** Stored definitions of each release follow later migrations, or are named as problems. */
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { formats, lastRelease } from '../../src/base/index.ts'
+import { open } from '../../src/client/index.ts'
+import { startOurs } from '../clients/server.ts'
+import { rowsAt } from '../recovery/postgres-source.ts'
+import { until } from '../wait.ts'
+import { fixtureNames, loadFixture, writeDirectory } from './archive.ts'
+
+const newRate = 'create or replace function taxed(net int, rate int default 20) returns int return net + rate'
+const problems = "select string_agg(subject, ', ' order by subject) from lattice_problems where kind = 'catalog'"
+
+for (const name of fixtureNames('definitions'))
+  test(`${name}: stored definitions`, async (t) => {
+    const directory = mkdtempSync(join(tmpdir(), 'lattice-definitions-'))
+    t.after(() => rmSync(directory, { recursive: true }))
+    writeDirectory(directory, loadFixture(name, 'definitions'))
+    {
+      await using db = await open(directory)
+      await db.script(`alter sequence keys rename to ids; alter table shop rename to store; ${newRate};
+        create unique index second on hit (page); drop index first`)
+    }
+    await using db = await open(directory)
+    const check = async (sql: string, expected: unknown): Promise<void> =>
+      assert.deepEqual(Object.values((await db.query(sql)).rows[0])[0], expected, sql)
+    await check('table people', { id: 1, name: 'Ada', age: 36 })
+    await check('insert into store default values returning id::int', 1)
+    await check('select source::text from log', 'store')
+    await check('insert into offer default values returning cost::text', '(0,EUR,)')
+    await check('select taxes::text from taxes', '(120,107)')
+    await check('select visit()', 2)
+    await check('insert into seat values (1), (3), (3) on conflict do nothing returning id', 3)
+    await check('insert into seat values (3) on conflict (id) do update set id = 4 returning id', 4)
+    if (name === '0.2.0') {
+      await check("select count(distinct conname)::int from pg_constraint where contypid = 'age'::regtype", 2)
+      await check(problems, 'function lattice.public.pick, relation lattice.public.by_day, type lattice.public.orphan')
+      await db.script("drop function pick; drop index by_day; alter domain orphan set default nextval('found')")
+    } else {
+      await check("insert into old values ('to', 'from') returning sender", 'from')
+      await check('select reprice()', '(5,EUR,)')
+      await check('update seat set id = id + 1 returning id', 2)
+    }
+    await check(problems, null)
+    await db.script('create table ticket (seat int references seat); insert into ticket values (2)')
+    await assert.rejects(db.query('insert into ticket values (9)'), { sqlstate: '23503' })
+    await assert.rejects(db.query('insert into seat values (2)'), { sqlstate: '23505' })
+  })
+
+test('definitions keep the released format until the upgrade is finalized, and are migrated then', async (t) => {
+  const { url, opened, close } = await startOurs(undefined)
+  t.after(close)
+  const { versionGate } = opened.database.store
+  versionGate.version = lastRelease.clusterVersion
+  await rowsAt(
+    url,
+    `
+    create function taxed(net int, rate int default 19) returns int return net + rate; create view taxes as select taxed(100);
+    create type pair as (a int, b int); create table t (id int primary key deferrable, n int default 1, p pair);
+    create procedure p() begin atomic insert into t values (1) on conflict (id) do update set n = default, p.a = 1; end; call p();
+    create table whole (a int, b int) partition by list (a); create table part (b int, a int)`,
+  )
+  const gated = ['alter table whole attach partition part default', 'revoke usage on type pair from public']
+  for (const sql of gated) await assert.rejects(rowsAt(url, sql), { code: '55000' })
+  versionGate.version = formats.cluster.current
+  for (const sql of gated) await rowsAt(url, sql)
+  await until('the repair', 60_000, async () => (await rowsAt(url, "select pg_get_viewdef('taxes') !~ '19'"))[0][0])
+  assert.deepEqual(await rowsAt(url, `${newRate}; table taxes`), [[120]])
+})

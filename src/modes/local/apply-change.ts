@@ -5,14 +5,12 @@ import { ByteWriter } from '../../encoding/index.ts'
 import { cellToleranceMicros } from '../../events/local-tables/row-event.ts'
 import type { StoredEvent } from '../../events/store/index.ts'
 import { sleep } from '../../io/index.ts'
-import { Applier, commit, drive, qualifiedName, type Values } from '../../operations/apply/applier.ts'
+import { Applier, commit, drive, type Values } from '../../operations/apply/applier.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { WorkerContext } from '../../sql/session/contexts.ts'
 import { asOwner } from '../../sql/session/restricted.ts'
 import { releaseSavepoint } from '../../sql/session/transaction/savepoints.ts'
-import { firstUserOid, textOid } from '../../sql/types/oids.ts'
-import { plainContext } from '../../sql/types/type.ts'
 import { originOf, primaryColumns, publishedName, put, type RowTime, rowTime, stampKey } from './bridge.ts'
 import { type Change, changeOf } from './change.ts'
 import { RowJson } from './row-json.ts'
@@ -136,25 +134,8 @@ export class TableChanges {
 
   /** Converts the members of the event's objects to the values of some columns, and checks their domains. */
   async #read(columns: readonly number[], objects: readonly string[], event: string): Promise<Values> {
-    const { types } = this.#session
     const values = this.#json.decodeChange(event, objects, columns)
-    const checked = columns.map((number) => this.#table.columns[number - 1]).filter(({ type }) => type >= firstUserOid)
-    if (checked.length === 0) return values
-    const plain = plainContext(types)
-    const texts = checked.map(({ number, type }) =>
-      values[number - 1] === null ? null : types.types.type(type).format(values[number - 1], plain),
-    )
-    const { catalog } = this.#session
-    const casts = (): string =>
-      `SELECT ${checked.map(({ type }, i) => `$${i + 1}::${qualifiedName(catalog, catalog.type(type)!)}`)}`
-    await this.#run(
-      this.#applier.query(
-        String(objects),
-        casts,
-        checked.map(() => textOid),
-        texts,
-      ),
-    )
+    await this.#run(this.#applier.checkDomains(this.#table, columns, [values]))
     return values
   }
 

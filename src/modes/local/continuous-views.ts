@@ -118,7 +118,13 @@ export class ContinuousViews {
     }
     const columns = relation.columns.map((c) => c.name)
     // Object ids are never used again: another view of the name has another version.
-    await opened.views.add(groupView(storeName(catalog, relation), relation.oid, scope, table, columns, run))
+    const view = groupView(storeName(catalog, relation), relation.oid, scope, table, columns, run)
+    await opened.views.add(view)
+    // A node that missed the removal of a dropped view would serve its groups until this one is built.
+    if ((opened.views.status(view.name).answering?.version ?? relation.oid) !== relation.oid) {
+      await opened.views.remove(view.name)
+      await opened.views.add(view)
+    }
     return opened
   }
 

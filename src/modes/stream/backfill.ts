@@ -1,4 +1,5 @@
 /** Recognizes the UPDATE that fills empty columns. Each peer may run it, so it must not supersede other peers' writes. */
+import type { Execution } from '../../sql/execute/execution.ts'
 import { RowWriter, type WriterOptions, type Writing } from '../../sql/execute/modify/row-writer.ts'
 import { operatorByOid } from '../../sql/functions/registry.ts'
 import type { Expr, Query } from '../../sql/query.ts'
@@ -24,22 +25,52 @@ function isBackfill({ command, modify, where }: Query, key: readonly number[]): 
   )
 }
 
-class BackfillWriter extends RowWriter {
-  readonly #columns: readonly number[]
+/** The columns that a transaction's statements have assigned in one table. Complete only for a table with triggers. */
+export interface Assignments {
+  readonly all: Set<number>
+  readonly backfilled: Set<number>
+}
 
-  constructor(options: WriterOptions, columns: readonly number[]) {
+class RecordingWriter extends RowWriter {
+  readonly #columns: readonly number[]
+  readonly #isBackfill: boolean
+
+  constructor(options: WriterOptions, columns: readonly number[], isBackfill: boolean) {
     super(options)
     this.#columns = columns
+    this.#isBackfill = isBackfill
   }
 
   override update(...args: Parameters<RowWriter['update']>): Writing {
-    streamSession(args[0].session).noteBackfill(this.options.access.descriptor.oid, this.#columns)
+    this.#record(args[0])
     return super.update(...args)
+  }
+
+  override delete(...args: Parameters<RowWriter['delete']>): Writing {
+    this.#record(args[0])
+    return super.delete(...args)
+  }
+
+  #record({ session }: Execution): void {
+    const { assignments } = streamSession(session)
+    const { oid } = this.options.access.descriptor
+    if (!assignments.has(oid)) assignments.set(oid, { all: new Set(), backfilled: new Set() })
+    const { all, backfilled } = assignments.get(oid)!
+    for (const column of this.#columns) {
+      all.add(column)
+      if (this.#isBackfill) backfilled.add(column)
+    }
   }
 }
 
 export function streamWriter(options: WriterOptions, query: Query | undefined): RowWriter {
-  return query !== undefined && isBackfill(query, options.access.keyColumns)
-    ? new BackfillWriter(options, query.modify!.columns)
-    : new RowWriter(options)
+  const { keyColumns, descriptor } = options.access
+  const fills = query !== undefined && isBackfill(query, keyColumns)
+  if (!fills && !descriptor.triggers?.length) return new RowWriter(options)
+  const keepsRows = query?.command === 'update' && !query.modify!.columns.some((number) => keyColumns.includes(number))
+  return new RecordingWriter(
+    options,
+    keepsRows ? query.modify!.columns : descriptor.columns.map(({ number }) => number),
+    fills,
+  )
 }

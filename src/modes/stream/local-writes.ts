@@ -41,6 +41,8 @@ export interface Migration {
   readonly added: readonly string[]
   /** The columns of an UPDATE that fills NULLs. */
   readonly backfilled: readonly string[]
+  /** The columns that only triggers can have changed, such as a time of the last update. */
+  readonly triggered: readonly string[]
   /** False if some peer needs backfills as ordinary writes. */
   readonly amends: boolean
 }
@@ -113,6 +115,7 @@ export class LocalWrites implements ChangeSink {
     const changed = row.columns.filter((name, i) => row.texts[i] !== old.texts[i] && !isCopied(name, i))
     const isFill = (name: string): boolean =>
       migration!.added.includes(name) ||
+      migration!.triggered.includes(name) ||
       (migration!.backfilled.includes(name) && old.texts[row.columns.indexOf(name)] === null)
     if (migration !== undefined && !resolves && changed.every(isFill) && (migration.amends || changed.length === 0))
       return this.#amend(key, state, row, changed)

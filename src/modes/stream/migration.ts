@@ -17,7 +17,7 @@ import { relay, writerFor } from '../../sql/ddl/index/indexes.ts'
 import { saved } from '../../sql/ddl/table/constraints.ts'
 import { untilDone } from '../../sql/ddl/table/method-scan.ts'
 import type { ValueChange } from '../../sql/ddl/table-hooks.ts'
-import type { Writing } from '../../sql/execute/modify/row-writer.ts'
+import { RowWriter, type Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { DdlContext } from '../../sql/session/contexts.ts'
 import { asOwner } from '../../sql/session/restricted.ts'
 import type { Value } from '../../sql/types/type.ts'
@@ -72,7 +72,9 @@ function rowFiller(
   session: DdlContext,
   table: StreamTable,
 ): (key: Uint8Array, state: RowState, names: readonly string[]) => Writing<boolean> {
-  const { writer, x } = writerFor(session, table.descriptor)
+  const { writer: planned, x } = writerFor(session, table.descriptor)
+  // These are no assignments by the transaction's statements.
+  const writer = new RowWriter(planned.options)
   return function* (key, state, names) {
     const all = cellsOf(table.visible(state)?.row)
     const cells = [...all].filter(([name, c]) => names.includes(name) && !c.form && canHold(table, name, c.text))

@@ -132,6 +132,9 @@ export class RowMerger {
     this.#keys.clear()
     const states = yield* this.#lockStates(rows.map(({ key }) => key))
     for (let i = 0; i < rows.length; i++) yield* this.#merge(rows[i], states[i])
+    const inserted = { columns: table.numbers, rows: this.#inserts.map(({ values }) => values) }
+    for (const group of [inserted, ...this.#upserts.values()])
+      yield* this.#applier.checkDomains(table.descriptor, group.columns, group.rows)
     yield* this.#applier.insertAbsent(table.descriptor, table.numbers, this.#inserts)
     for (const group of this.#upserts.values()) yield* this.#applier.upsert(table.descriptor, group.columns, group.rows)
     yield* this.#applier.delete(table.descriptor, this.#deletes)

@@ -11,6 +11,7 @@ import { findParticipant, type Participating, type TransactionParticipant } from
 import type { CallContext, DdlContext, Planning } from '../../sql/session/contexts.ts'
 import type { OwnedTransaction, Transaction } from '../../transaction/index.ts'
 import { Publisher, writtenTables } from '../replicate/publisher.ts'
+import type { Assignments } from './backfill.ts'
 import { LocalWrites, type Migration } from './local-writes.ts'
 import { keepPeerValues, repeatDeletions } from './migration.ts'
 import type { StreamService } from './stream-service.ts'
@@ -30,8 +31,7 @@ export class StreamSession implements TransactionParticipant {
   readonly altered = new Set<number>()
   /** Tables that its only command has rewritten. That changes no version. */
   readonly converted = new Set<number>()
-  /** By table: the columns of its backfills. */
-  readonly #backfills = new Map<number, Set<number>>()
+  readonly assignments = new Map<number, Assignments>()
   readonly #session: CallContext & Planning
   #entry: ByteWriter | undefined
   #written: readonly RelationDescriptor[] | undefined
@@ -150,7 +150,7 @@ export class StreamSession implements TransactionParticipant {
       if (this.converted.has(descriptor.oid)) continue
       const table = streamTable(session, descriptor)
       const before = committed.relation(descriptor.oid) ?? descriptor
-      const migrates = this.altered.has(descriptor.oid) || this.#backfills.has(descriptor.oid)
+      const migrates = this.altered.has(descriptor.oid) || this.assignments.get(descriptor.oid)?.backfilled.size
       const migration = migrates ? yield* this.#asPublisher(this.#migration(table, before)) : undefined
       const sink = new LocalWrites(
         table,
@@ -173,7 +173,10 @@ export class StreamSession implements TransactionParticipant {
     const nameOf = (number: number): string => columns[number - 1].name
     const altered = this.altered.has(oid)
     const added = table.numbers.filter((number) => number > before.columns.length).map(nameOf)
-    const backfilled = [...(this.#backfills.get(oid) ?? [])]
+    const assigned = this.assignments.get(oid)
+    const triggered =
+      before.triggers?.length && assigned ? table.numbers.filter((number) => !assigned.all.has(number)).map(nameOf) : []
+    const backfilled = [...(assigned?.backfilled ?? [])]
       .map(nameOf)
       .filter((name) => altered || table.history.some(([column, change]) => column === name && change === 'added'))
     if (storage !== before.storage) yield* repeatDeletions(session, table)
@@ -184,7 +187,7 @@ export class StreamSession implements TransactionParticipant {
       (this.service.options.broker === undefined ||
         !this.service.inUse ||
         (yield* awaited(session, this.cancellable(this.service.call('peersAmend', undefined)))))
-    return { altered, storage: before.storage, added, backfilled, amends }
+    return { altered, storage: before.storage, added, backfilled, triggered, amends }
   }
 
   /** Runs steps that set the session's blocker. */
@@ -199,11 +202,6 @@ export class StreamSession implements TransactionParticipant {
     } finally {
       steps.return(undefined as T)
     }
-  }
-
-  noteBackfill(table: number, columns: readonly number[]): void {
-    if (!this.#backfills.has(table)) this.#backfills.set(table, new Set())
-    for (const column of columns) this.#backfills.get(table)!.add(column)
   }
 
   commit(): Step {
@@ -238,8 +236,8 @@ export class StreamSession implements TransactionParticipant {
   end(): void {
     this.#closePublisher()
     this.#publishing?.return()
-    if (this.altered.size + this.#backfills.size > 0)
-      for (const set of [this.altered, this.converted, this.#backfills]) set.clear()
+    if (this.altered.size + this.assignments.size > 0)
+      for (const set of [this.altered, this.converted, this.assignments]) set.clear()
     if (this.restored.size > 0) this.restored.clear()
     if (this.#published.length > 0) this.#published = []
     if (this.#entry !== undefined && this.#entry.buffer.length > 16 * entryCapacity) this.#entry = undefined

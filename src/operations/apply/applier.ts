@@ -7,6 +7,7 @@ import { ParameterTypes } from '../../sql/bind/context.ts'
 import { quoteIdentifier } from '../../sql/bind/type-name.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { Column, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import { partsOf } from '../../sql/ddl/type/stored-values.ts'
 import { Execution } from '../../sql/execute/execution.ts'
 import { lock } from '../../sql/execute/modify/row-locks.ts'
 import type { RowWriter, Writing } from '../../sql/execute/modify/row-writer.ts'
@@ -20,7 +21,9 @@ import { ownSession } from '../../sql/session/database/internal-sessions.ts'
 import { lockedPlan } from '../../sql/session/portals/plan-locks.ts'
 import { runPlan } from '../../sql/session/portals/run-plan.ts'
 import type { PreparedStatement } from '../../sql/session/statements/prepared-statement.ts'
-import type { Value } from '../../sql/types/type.ts'
+import { SqlArray } from '../../sql/types/container/array.ts'
+import { textArrayOid, textOid } from '../../sql/types/oids.ts'
+import { plainContext, type Value } from '../../sql/types/type.ts'
 import { forUpdate } from '../../transaction/index.ts'
 
 /** A row's values by attribute number − 1. */
@@ -99,6 +102,24 @@ export class Applier {
       x.startSlice()
     }
     session.startStatement()
+  }
+
+  /** Checks the domains within values that were parsed without their constraints. */
+  *checkDomains(table: RelationDescriptor, columns: readonly number[], rows: readonly Values[]): Writing {
+    const { catalog, types } = this.session
+    const isConstrained = (oid: number): boolean =>
+      Boolean(catalog.type(oid)?.notNull || catalog.type(oid)?.checks?.length) ||
+      partsOf({ catalog }, oid).some(isConstrained)
+    for (const number of rows.length === 0 ? [] : columns) {
+      const { type } = table.columns[number - 1]
+      if (!isConstrained(type)) continue
+      const plain = plainContext(types)
+      const texts = rows.map((row) =>
+        row[number - 1] === null ? null : types.types.type(type).format(row[number - 1], plain),
+      )
+      const text = (): string => `SELECT count(v::${qualifiedName(catalog, catalog.type(type)!)}) FROM unnest($1) v`
+      yield* this.query(`domains ${type}`, text, [textArrayOid], [new SqlArray(textOid, [texts.length], [1], texts)])
+    }
   }
 
   /** Inserts or replaces rows with distinct keys. Columns that are not listed get their defaults. */

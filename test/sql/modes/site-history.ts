@@ -52,7 +52,7 @@ class SiteHistory extends PeerWorld {
   /** The oracle's writes, by the number of migrations before them. */
   readonly #writes: string[][] = [[]]
   readonly #rows = new Map<number, { readonly stamp: number; readonly level: number }>()
-  #keepsBoth = false
+  #deletesWin = true
   #stamp = 0
 
   async #site(name: string, schema: string, offline = false): Promise<Site> {
@@ -66,10 +66,12 @@ class SiteHistory extends PeerWorld {
 
   async play(seed: number, steps: readonly Step[]): Promise<string | undefined> {
     const draw = new Draw(seed)
-    this.#keepsBoth = draw.chance(0.25)
+    const policy = draw.of(['keep_both', 'latest', 'lww', 'lww'])
+    this.#deletesWin = policy === 'lww'
     const create = `create table t (id int primary key, note text, stamp int, n int, price numeric, g int generated always as (n * 2) stored,
       ${draw.times(2, 4, (i) => `c${i} ${sqlType(drawType(draw))}`).join(', ')})`
-    const schema = `${create} with (replication = stream, conflict = ${this.#keepsBoth ? 'keep_both' : 'lww'})`
+    const schema = `${create} with (replication = stream);
+      create function latest(a t, b t) returns t immutable language sql as 'select b'; alter table t set (conflict = ${policy})`
     this.log.push(schema)
     for (const name of 'abc') this.#sites.push(await this.#site(name, schema))
     await this.sleep(3000)
@@ -181,7 +183,7 @@ class SiteHistory extends PeerWorld {
     let sql = replaces
       ? `insert into t (id, ${names}) values (${id}, ${values}) on conflict (id) do update ${update}`
       : `update t ${update} where id = ${id}`
-    if (!replaces && !this.#keepsBoth && draw.chance(0.15)) sql = `delete from t where id = ${id}`
+    if (!replaces && this.#deletesWin && draw.chance(0.15)) sql = `delete from t where id = ${id}`
     const rewrite = 'alter table t alter g set expression as (n + n)'
     await this.#run(site, draw.chance(0.1) ? draw.of([`${rewrite}; ${sql}`, `${sql}; ${rewrite}`]) : sql)
     this.#writes[level].push(sql)

@@ -187,3 +187,19 @@ test("VACUUM FULL removes a dropped column's values, and skips a table that is i
   assert.deepEqual(await run('select id from t where v = 7'), [['7']])
   assert.equal((await older.query('table t')).rowCount, 10)
 })
+
+test('a node that crashes as a continuous view is replaced never shows the old one', async () => {
+  await using cluster = await simCluster({ nodes: 1, seed: 1 })
+  const run = runner(() => cluster.connect(1))
+  const create = (n: number): string =>
+    `create materialized view m with (continuous) as select id % 1 id, max(id + ${n}) from t group by 1`
+  await run('create table t (id int) with (replication = local); insert into t select generate_series(1, 2000)')
+  await run(create(0))
+  for (const n of [1, 2, 3]) {
+    await run('table m')
+    await run(`drop materialized view m; ${create(n)}`)
+    await cluster.crash(1)
+    await cluster.restart(1)
+    assert.deepEqual(await run('select max from m'), [[String(2000 + n)]])
+  }
+})

@@ -127,3 +127,36 @@ test(
     await a.rows(`${identity} (increment 10)`)
   }),
 )
+
+test(
+  "a trigger's changes are part of the backfill",
+  scenario(async (world) => {
+    const [a, b] = await world.peers(
+      'ab',
+      `${table('cents int, edits int')};
+      create function count_edit() returns trigger language plpgsql as $$ begin new.edits = old.edits + 1; return new; end $$;
+      create trigger edited before update on t for each row execute function count_edit()`,
+    )
+    await a.rows('insert into t values (1, 10, 0), (2, 20, 0)')
+    await world.expect(b, 'select count(*) from t', ['2'])
+    await world.apart(async () => {
+      await a.rows(`${add}; ${fill}`)
+      await a.rows("update t set status = 'paid' where id = 1")
+      await b.rows(`${add}; ${fill}`)
+    })
+    await world.sleep(10_000)
+    await world.expect([a, b], all, ['1 10 2 paid', '2 20 1 open'])
+  }),
+)
+
+test(
+  "a row that violates a domain's new constraint pauses the table",
+  scenario(async (world) => {
+    const [a, b] = await world.peers('ab', `create domain amount as int; ${table('v amount')}`)
+    await a.rows('alter domain amount add check (value > 0)')
+    await b.rows('insert into t values (1, -5)')
+    await world.expect(a, 'select state from lattice_stream_tables', ['paused'])
+    await b.rows('update t set v = 5')
+    await world.expect(a, all, ['1 5'])
+  }),
+)

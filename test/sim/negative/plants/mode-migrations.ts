@@ -12,6 +12,18 @@ function bug(name: string, breaks: string, guard: Guard, ...edits: (readonly [st
 }
 
 export const modeMigrationPlants: readonly Plant[] = [
+  bug(
+    'dropped-continuous-view-answers',
+    'A replaced continuous view shows its old groups after a crash.',
+    kinds(/continuous view/),
+    ['modes/local/continuous-views.ts', '!== relation.oid)', '=== 0)'],
+  ),
+  bug(
+    'applier-skips-domains',
+    "A peer's rows bypass the constraints of domains.",
+    { test: 'test/sql/stream/migrations.test.ts', guards: /domain/ },
+    ['operations/apply/applier.ts', '!isConstrained(type)', 'true'],
+  ),
   bug('backfill-is-a-write', "A peer's backfill undoes other peers' writes.", sites, [
     'modes/stream/local-writes.ts',
     'changed.every(isFill)',

@@ -51,6 +51,8 @@ export async function columnsOf(run: Run, relation: string): Promise<Column[]> {
 /** Returns an expression of the type as it is defined now. */
 export async function drawValue(draw: Draw, run: Run, type: string, mayBeNull = true): Promise<string> {
   if (mayBeNull && draw.chance(0.12)) return `null::${sqlType(type)}`
+  // ARRAY[] takes these types for arrays themselves.
+  if (/^_(int2|oid)vector$/.test(type)) return `'{"1 2",NULL}'::${sqlType(type)}`
   if (type.startsWith('_')) {
     const [a, b] = [await drawValue(draw, run, type.slice(1)), await drawValue(draw, run, type.slice(1))]
     return `${draw.of([`array[${a}, ${b}]`, `array[[${a}], [${b}]]`, `array_fill(${a}, '{2}', '{0}')`, "'{}'"])}::${sqlType(type)}`

@@ -16,6 +16,7 @@ const added = ({ draw, c, name, type, initial }: Parts): string =>
   `add ${name} ${draw.of([
     type,
     type,
+    `${type} not null`,
     `${type} default ${initial}`,
     `${type} not null default ${initial}`,
     `int default ${draw.below(3)} check (${name} > 0)`,

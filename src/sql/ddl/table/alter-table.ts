@@ -60,6 +60,7 @@ import { dropExpression, recheckColumn, setExpression } from './generated-column
 import { chooseIndex } from './index-marks.ts'
 import { addParent, changeHeirs, dropParent, refuseInherited } from './inheritance.ts'
 import { isTriggerSwitch, lockAndRenew, lockLevelOf } from './lock-levels.ts'
+import { assumingRows } from './method-scan.ts'
 import {
   alterNotNull,
   checkSpreadNotNull,
@@ -221,7 +222,7 @@ function* action(session: DdlContext, oid: number, cmd: any, recurses = false): 
   const cascade = cmd.behavior === 'DROP_CASCADE'
   switch (cmd.subtype) {
     case 'AT_AddColumn':
-      yield* addColumn(session, table, cmd)
+      yield* assumingRows(session, table, addColumn(session, table, cmd))
       return yield* renewHolders(session, oid)
     case 'AT_DropColumn':
       if (cmd.missing_ok && !table.columns.some((c) => !c.dropped && c.name === cmd.name)) {

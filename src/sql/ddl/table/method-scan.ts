@@ -1,5 +1,5 @@
 /** Reads a table through its method's access path, for DDL that validates rows outside the transactional store. */
-import { END, ROW } from '../../../base/index.ts'
+import { DbError, END, ROW } from '../../../base/index.ts'
 import { quoteIdentifier } from '../../bind/type-name.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { supports } from '../../catalog/table-traits.ts'
@@ -38,6 +38,28 @@ export function* checkEachRow(
     }
   } finally {
     run.close()
+  }
+}
+
+/** Runs a command that must assume rows in a table outside the transactional store. If it fails for rows that are not there, says why. */
+export function* assumingRows(session: DdlContext, table: RelationDescriptor, command: Writing): Writing {
+  try {
+    yield* command
+  } catch (error) {
+    if (supports(table, 'rewrite') || !(error instanceof DbError) || !/^2[23]/.test(error.sqlstate)) throw error
+    // An invalid literal fails on any table.
+    if (error.position !== undefined) throw error
+    yield* checkEachRow(session, table, () => {
+      throw error
+    })
+    throw new DbError(
+      'feature_not_supported',
+      `the new column must have a valid default, although "${table.name}" is empty`,
+      {
+        detail: `Other nodes may still write rows without it, which would fail: ${error.message}.`,
+        hint: 'Give the column a constant default that meets its constraints.',
+      },
+    )
   }
 }
 

@@ -12,7 +12,7 @@ import { drawStep } from '../sql/migrations/steps.ts'
 import { extensionTypeValues } from '../sql/migrations/type-values.ts'
 import { Writer } from '../sql/migrations/writer.ts'
 
-const objects = `schema public; r public.t1; p public.t2; v public.v3; m public.m4; S public.z5; c public.y6; enum public.y7;
+const objects = `schema s0; r public.t1; p public.t2; v public.v3; m public.m4; S public.z5; c public.y6; enum public.y7;
   domain public.y8  integer; label low public.y7; child public.t1 public.t2; column id public.t1 integer; column a public.t1 text;
   column b public.t1 integer s; column n public.t1 integer d; column id public.t2 integer; column id public.v3 integer;
   column id public.y6 integer; index public.i9 public.t1; constraint k10 public.t1 p; trigger g11 public.t1; rule u12 public.t1;

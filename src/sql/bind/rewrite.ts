@@ -15,11 +15,13 @@
 
 import { DbError } from '../../base/index.ts'
 import { liveColumns } from '../catalog/column-order.ts'
+import { nullOf } from '../catalog/derived-parts.ts'
 import type { Column, RelationDescriptor, Rule } from '../catalog/descriptors.ts'
 import type { Entry, Expr, FromNode, Modify, Query, Rewritten, Target } from '../query.ts'
 import { boolOid, int8Oid } from '../types/oids.ts'
 import { coerce } from './coerce.ts'
 import type { BindContext } from './context.ts'
+import { usesOf } from './dependencies.ts'
 import { spend } from './effort.ts'
 import { relationColumns } from './from.ts'
 import { defaultOf } from './modify.ts'
@@ -296,13 +298,15 @@ class Row {
     if (asked === undefined || given === undefined || !mayReturn)
       return { ...action, modify: { ...modify, returning: undefined } }
     const live = liveColumns(this.#relation.columns)
-    if (live.length !== given.length || live.some((c, i) => c.type !== given[i].expr.type))
+    const read = usesOf(asked, this.#relation.oid).relations.get(this.#relation.oid)
+    const readsNewer = live.slice(given.length).some((c) => read?.has(c.number) || read?.has(0))
+    if (readsNewer || given.some(({ expr }, i) => expr.type !== live[i]?.type))
       throw new DbError(
         'invalid_object_definition',
         `the RETURNING list of a rule no longer matches the columns of "${this.#relation.name}"`,
         { hint: 'Use CREATE OR REPLACE RULE.' },
       )
-    const columns = this.#relation.columns.map((c) => (c.dropped ? this.#default(c) : given[live.indexOf(c)].expr))
+    const columns = this.#relation.columns.map((c) => given[live.indexOf(c)]?.expr ?? nullOf(c.type))
     const written = this.#context.names.catalog.relationOf(modify.relation)
     const entries = [...action.entries]
     // The statement's entries get numbers that the action does not use, so that no substitution meets another's result.

@@ -9,17 +9,26 @@ export const isQueryTree = (node: object): node is Query => 'command' in node &&
  */
 export function mapTree<T>(tree: T, map: (node: object, depth: number) => object, depth = 0): T {
   if (typeof tree !== 'object' || tree === null) return tree
-  const inner = isQueryTree(tree) ? depth + 1 : depth
-  let copy: typeof tree | undefined
-  for (const key in tree) {
-    // A set operation has no expressions, and may be too deep for recursion.
-    if (typeof tree[key] !== 'object' || key === 'setOperation') continue
-    const part = mapTree(tree[key], map, inner)
-    if (part === tree[key]) continue
-    copy ??= (Array.isArray(tree) ? [...tree] : { ...tree }) as typeof tree
-    copy[key] = part
+  if (Array.isArray(tree)) {
+    let items: unknown[] = tree
+    for (let i = 0; i < tree.length; i++) {
+      const item = mapTree(tree[i], map, depth)
+      if (item === tree[i]) continue
+      if (items === tree) items = [...tree]
+      items[i] = item
+    }
+    return items as T
   }
-  return Array.isArray(tree) ? (copy ?? tree) : (map(copy ?? tree, depth) as T)
+  const inner = isQueryTree(tree) ? depth + 1 : depth
+  let node = tree
+  for (const key in tree) {
+    const part = tree[key]
+    // A set operation has no expressions, and may be too deep for recursion.
+    if (typeof part !== 'object' || key === 'setOperation') continue
+    const mapped = mapTree(part, map, inner)
+    if (mapped !== part) node = { ...node, [key]: mapped }
+  }
+  return map(node, depth) as T
 }
 
 /** Replaces the references to a query's own entries, also in its subqueries. */

@@ -49,6 +49,8 @@ export interface Deparser {
 }
 
 function fieldText(d: Deparser, e: Expr & { kind: 'field' }): string {
+  if (e.arg.kind === 'row' && e.arg.type === oid.recordOid && e.name !== `f${e.field + 1}`)
+    return deparse(d, e.arg.items[e.field])
   const arg = deparse(d, e.arg)
   return `${e.arg.kind === 'field' ? arg : `(${arg})`}${partText(d, e)}`
 }
@@ -113,6 +115,9 @@ export function deparse(d: Deparser, e: Expr, implicit = false): string {
       return `ARRAY[${list(d, e.items)}]${e.items.length === 0 ? `::${typeName(d, e.type, -1)}` : ''}`
     case 'row': {
       const items = e.items.map((item) => valueText(d, item))
+      // The whole row of a join has field names, which ROW would lose.
+      if (e.type === oid.recordOid && e.names?.some((name, i) => name !== `f${i + 1}`))
+        return `( SELECT joined.*::record FROM ( SELECT ${items.map((item, i) => `${item} AS ${quoteIdentifier(e.names![i])}`).join(', ')}) joined)`
       if (e.type === oid.recordOid) return `ROW(${items.join(', ')})`
       return `ROW(${items.join(', ')})::${typeName(d, e.type, -1)}`
     }

@@ -1,6 +1,6 @@
 /**
  * All that may differ from PostgreSQL in a migration history. COMPAT.md describes each entry.
- * Besides, a statement with several mistakes may report another of them, and sequences may skip values.
+ * Besides, a statement with several mistakes may report another of them, sequences may skip values, and default names may differ.
  */
 
 /** PostgreSQL's errors for statements that earlier releases accepted, and whose results are right. The step is skipped. */
@@ -15,6 +15,13 @@ export const acceptedHere: readonly RegExp[] = [
 
 /** Refusals with 0A000. The step is rolled back on PostgreSQL, and the comparison then shows that it changed nothing. */
 export const refusedHere: readonly RegExp[] = [
-  /^cannot reorder columns/,
+  /^cannot alter table .* uses its row type$/,
+  /^cannot execute MERGE on relation/,
   /has rules, and cannot be changed through another view/,
+]
+
+/** Steps whose meaning release 0.2.0 does not store (docs/operating/upgrading.md). They are drawn only after the upgrade. */
+export const lostByRelease: readonly RegExp[] = [
+  /(begin atomic|create rule) .*([ (,]default\b(?! values)| set \w+\.|(into|update|delete from) \w+\.v\d)/,
+  /^create or replace function|^(create|alter) .*\bf\d*[02468]\(.*(, |=> )\d\)|primary key( \(\w+\))? deferrable/,
 ]

@@ -1,9 +1,9 @@
 /** Runs a migration history on LatticeDB and on PostgreSQL, and compares them after each step and after a restore. */
 import { Draw } from '../differential/random.ts'
-import { acceptedHere, refusedHere } from './allowed-differences.ts'
+import { acceptedHere, lostByRelease, refusedHere } from './allowed-differences.ts'
 import { Connections, type Outcome, type Role } from './connections.ts'
 import { namesIn, Reach } from './reach.ts'
-import { Schema } from './schema.ts'
+import { hasDerivedName, Schema, type SchemaObject } from './schema.ts'
 import { shrink } from './shrink.ts'
 import { asUser, drawStep, forPostgres, restart } from './steps.ts'
 import type { Target } from './targets.ts'
@@ -34,7 +34,18 @@ function requireSame(phase: string, subject: string, ours: Outcome, theirs: Outc
   )
 }
 
-const listed = ({ objects }: Schema): Outcome => ({ text: objects.map((o) => Object.values(o).join(' ')).join('\n') })
+function listed({ objects }: Schema): Outcome {
+  const line = (o: SchemaObject): string => Object.values(hasDerivedName(o) ? { ...o, name: '' } : o).join(' ')
+  return {
+    text: [
+      ...objects.filter((o) => !hasDerivedName(o)).map(line),
+      ...objects.filter(hasDerivedName).map(line).sort(),
+    ].join('\n'),
+  }
+}
+
+const isRefusal = ({ error }: Outcome): boolean =>
+  error?.code === '0A000' && refusedHere.some((message) => message.test(error.message))
 const tableQueries = (schema: Schema, kinds: string): string[] =>
   ['audit.log', ...schema.all(kinds).map(({ name }) => name)].map((name) => `table ${name}`)
 const queriesOf = (schema: Schema): string[] => [
@@ -44,7 +55,15 @@ const queriesOf = (schema: Schema): string[] => [
 
 export class Histories implements AsyncDisposable {
   /** The steps that succeeded on both servers, failed on both, or met an allowed difference; and the restored dumps. */
-  readonly counts = { succeeded: 0, failed: 0, allowed: 0, restarts: 0, dumps: 0, dumpsFailingOnBoth: 0 }
+  readonly counts = {
+    succeeded: 0,
+    failed: 0,
+    allowed: 0,
+    restarts: 0,
+    dumps: 0,
+    dumpsFailingOnBoth: 0,
+    endedByReportedProblem: 0,
+  }
   readonly #target: Target
   readonly #postgres: { readonly port: number }
   readonly #ours: Connections
@@ -84,7 +103,7 @@ export class Histories implements AsyncDisposable {
       const { isReleased } = this.#target
       const upgrades = isReleased && steps.length >= length / 2
       const step = upgrades ? restart : drawStep(writer)
-      if (isReleased && step === restart && !upgrades) continue
+      if (isReleased && !upgrades && (step === restart || lostByRelease.some((form) => form.test(step)))) continue
       steps.push(step)
       yield step
     }
@@ -104,8 +123,9 @@ export class Histories implements AsyncDisposable {
       if (dumps) await this.#compareDumps()
       return undefined
     } catch (error) {
-      if (error instanceof Difference) return error
-      throw error
+      if (!(error instanceof Difference)) throw error
+      // The release has left a definition that needs an operator.
+      return error.kind === 'reported' ? void this.counts.endedByReportedProblem++ : error
     }
   }
 
@@ -114,8 +134,13 @@ export class Histories implements AsyncDisposable {
     const role = step.startsWith(asUser) ? 'app_user' : 'app_owner'
     if (step === restart) {
       await this.#ours.close()
+      const upgrades = this.#target.isReleased
       await this.#target.restart()
       this.counts.restarts++
+      const { rows } = await (await this.#ours.client('postgres')).query(
+        "select subject, cause from lattice_problems where kind = 'catalog'",
+      )
+      if (rows.length > 0) throw new Difference(upgrades ? 'reported' : 'schema problem', JSON.stringify(rows))
       return this.#compareReads()
     }
     if (this.#target.isReleased) return this.#applyToRelease(role, step)
@@ -125,9 +150,14 @@ export class Histories implements AsyncDisposable {
 
   /** @param reached the names of the objects to read, instead of all */
   async #compareReads(reached?: ReadonlySet<string>): Promise<void> {
-    const queries = queriesOf(this.#schema).filter((query) => reached?.has(namesIn(query)[0]) ?? true)
-    if (queries.length === 0) return
+    const all = queriesOf(this.#schema).filter((query) => reached?.has(namesIn(query)[0]) ?? true)
+    // Both roles read a table without policies alike, so the second does that only when it reads everything.
+    const open = this.#schema
+      .all('r p')
+      .flatMap(({ name }) => (reached && this.#schema.all('policy', name).length === 0 ? `table ${name}` : []))
     for (const reader of ['app_owner', 'app_user'] as const) {
+      const queries = reader === 'app_owner' ? all : all.filter((query) => !open.includes(query))
+      if (queries.length === 0) continue
       const [ours, theirs] = await Promise.all([this.#ours, this.#theirs].map((side) => side.runAll(reader, queries)))
       for (const [i, query] of queries.entries()) requireSame('read', `${query} as ${reader}`, ours[i], theirs[i])
     }
@@ -157,7 +187,7 @@ export class Histories implements AsyncDisposable {
     const theirs = await this.#begin(this.#theirs, role, forPostgres(step))
     const isSkipped = acceptedHere.some((message) => message.test(theirs.error?.message ?? ''))
     const ours = isSkipped ? theirs : await this.#ours.run(role, step)
-    const isRefused = ours.error?.code === '0A000' && refusedHere.some((message) => message.test(ours.error!.message))
+    const isRefused = isRefusal(ours)
     await this.#theirs.run(role, isRefused ? 'rollback' : 'commit')
     this.counts[isSkipped || isRefused ? 'allowed' : ours.error ? 'failed' : 'succeeded']++
     if (!isSkipped && !isRefused) requireSame('step', step, ours, theirs)
@@ -172,6 +202,8 @@ export class Histories implements AsyncDisposable {
    * leaves the same objects and stored rows. Views, policies and functions may be stale.
    */
   async #applyToRelease(role: Role, step: string): Promise<void> {
+    const reached = this.#reach.of(step)
+    let next: Schema | undefined
     const stateAfter = async (side: Connections, sql: string): Promise<string | undefined> => {
       const { error } = await this.#begin(
         side,
@@ -180,8 +212,11 @@ export class Histories implements AsyncDisposable {
       )
       if (error) return undefined
       await side.run('postgres', 'reset role; reset search_path')
-      const schema = await side.schema()
-      return [listed(schema), ...(await side.runAll('postgres', tableQueries(schema, 'r m')))]
+      const schema = /\b(drop|attach)\b/.test(step) ? await side.schema() : undefined
+      const tables = tableQueries((next ??= await side.schema()), 'r m').filter((query) =>
+        reached.has(namesIn(query)[0]),
+      )
+      return [...(schema ? [listed(schema)] : []), ...(await side.runAll('postgres', tables))]
         .map(({ text }) => text)
         .join()
     }
@@ -190,7 +225,7 @@ export class Histories implements AsyncDisposable {
     for (const side of [this.#ours, this.#theirs]) await side.run('postgres', isKept ? 'commit' : 'rollback')
     if (isKept) this.#reach.add(step)
     this.counts[isKept ? 'succeeded' : 'failed']++
-    this.#schema = await this.#theirs.schema()
+    if (isKept) this.#schema = next!
   }
 
   async #compareSchemas(): Promise<void> {
@@ -201,16 +236,16 @@ export class Histories implements AsyncDisposable {
   async #compareDumps(): Promise<void> {
     await using ours = new Connections(this.#target, 'restored')
     await using theirs = new Connections(this.#postgres, 'restored')
+    const skipped = new Set<string>()
     const contents = async (side: Connections): Promise<Outcome> => {
       const outcomes = [listed(await side.schema())]
       for (const role of ['app_owner', 'app_user'] as const)
         outcomes.push(...(await side.runAll(role, queriesOf(this.#schema))))
       for (const { name } of this.#schema.functions('w')) {
         const tables = tableQueries(this.#schema, 'r').filter((query) => this.#reach.of(name).has(namesIn(query)[0]))
-        outcomes.push(
-          await side.run('app_owner', `begin; select ${name}(4)`),
-          ...(await side.runAll('app_owner', tables)),
-        )
+        const called = await side.run('app_owner', `begin; select ${name}(4)`)
+        if (isRefusal(called)) skipped.add(name)
+        if (!skipped.has(name)) outcomes.push(called, ...(await side.runAll('app_owner', tables)))
         await side.run('app_owner', 'rollback')
       }
       return { text: outcomes.map(({ text }) => text).join('\n') }
@@ -218,7 +253,7 @@ export class Histories implements AsyncDisposable {
     const error = await ours.restore(this.#ours)
     this.counts[error === undefined ? 'dumps' : 'dumpsFailingOnBoth']++
     const restored = error === undefined ? await contents(ours) : undefined
-    if (restored !== undefined && restored.text === (await contents(this.#theirs)).text) return
+    if (restored !== undefined && restored.text === (await contents(this.#ours)).text) return
     if ((await theirs.restore(this.#theirs)) !== undefined) return
     if (restored === undefined) throw new Difference('dump fails', error!)
     requireSame('dump', 'the restored database', restored, await contents(theirs))

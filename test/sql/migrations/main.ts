@@ -27,6 +27,7 @@ let [ran, failures] = [0, 0]
 for (; ran < Number(values.count) && !isStopped; ran++) {
   const seed = Number(values.seed) + ran
   const failure = await histories.check(seed, Number(values.steps))
+  if (ran % 25 === 24) console.error(`${ran + 1} histories`)
   if (failure === undefined) continue
   failures++
   console.log(`-- seed ${seed}, step ${failure.steps.length}`)

@@ -58,8 +58,10 @@ export function insert(w: Writer, table: string, source?: string): string {
   const statement = `insert into ${table} as x ${isPositional ? '' : `(${columns.map(({ name }) => name)}) `}values ${rows}`
   if (w.draw.chance(0.7)) return statement
   const { name } = w.of(columns)
+  // In PostgreSQL, a stored DO UPDATE depends on every column, whether it reads it or not.
+  const all = w.schema.all('column', table).map((c) => `x.${c.name}`)
   const target = w.either('(id)', '(id)', `(${name})`, () => `on constraint ${w.object('constraint', table)}`)
-  return `${statement} on conflict ${w.either('do nothing', `${target} do nothing`, `${target} do update set ${name} = excluded.${name}`)}`
+  return `${statement} on conflict ${w.either('do nothing', `${target} do nothing`, `${target} do update set ${name} = excluded.${name} where num_nulls(${all}) < 9`)}`
 }
 
 function assignment(w: Writer, table: string): string {

@@ -15,8 +15,12 @@ export class Reach {
 
   of(step: string): Set<string> {
     const names = namesIn(step)
-    // A write or a view only reads the objects after its first.
-    const reached = new Set(/^(insert|update|delete|create view)/.test(step) ? names.slice(0, 1) : names)
+    // A write, a view or a function only reads the objects after its first.
+    const reached = new Set(
+      /^(\/\*.*?\*\/ )?(insert|update|delete|(create|alter) view|create (materialized|function \w+\.[^g]))/.test(step)
+        ? names.slice(0, 1)
+        : names,
+    )
     for (const name of reached) for (const user of this.#users.get(name) ?? []) reached.add(user)
     return reached
   }

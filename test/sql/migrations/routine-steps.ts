@@ -24,7 +24,7 @@ const body = (w: Writer, statement: string): string =>
 /** Stored values and index entries would not follow a new default, so only stable functions are replaced. */
 function scalarFunction(w: Writer, name: string, fallback: string): string {
   const volatility = isStable(name) ? 'stable' : 'immutable'
-  return `create or replace function ${name}(x int, y int default ${fallback}, z int default ${w.number()}) returns int ${volatility} ${returning(w, `(x % 9 + y + 2 * z) % ${isStable(name) ? 'greatest(9, length(current_catalog))' : 9}`)}`
+  return `create ${w.schema.named(name) ? 'or replace ' : ''}function ${name}(x int, y int default ${fallback}, z int default ${w.number()}) returns int ${volatility} ${returning(w, `(x % 9 + y + 2 * z) % ${isStable(name) ? 'greatest(9, length(current_catalog))' : 9}`)}`
 }
 
 const isStable = (name: string): boolean => /[02468]$/.test(name)

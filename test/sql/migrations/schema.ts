@@ -42,6 +42,9 @@ export const schemaQuery = `
 
 export const bare = (name: string): string => name.slice(name.indexOf('.') + 1)
 
+/** The default names of indexes and constraints may differ after a rename, so steps do not use them. */
+export const hasDerivedName = ({ name }: SchemaObject): boolean => /_(idx|key|fkey|excl|check)\d*$/.test(name)
+
 export class Schema {
   readonly objects: readonly SchemaObject[]
 

@@ -1,7 +1,7 @@
 /** Draws the next step of a migration history. */
 import { insert, merge, query, write } from './queries.ts'
 import { routineForms } from './routine-steps.ts'
-import { bare } from './schema.ts'
+import { bare, hasDerivedName } from './schema.ts'
 import { createTable, tableForms } from './table-steps.ts'
 import { type Form, unavailable, type Writer } from './writer.ts'
 
@@ -102,7 +102,7 @@ const inSchemas = 'r p v m S c enum range domain function'
 
 /** Returns an object as ALTER and DROP name it, and a new name of the same letter and parity. */
 function target(w: Writer, kinds: string): { words: string; renamed: string } {
-  const { kind, name, parent } = w.of(w.schema.all(kinds).filter((o) => !/^public$/.test(o.name)))
+  const { kind, name, parent } = w.of(w.schema.all(kinds).filter((o) => o.name !== 'public' && !hasDerivedName(o)))
   const words = `${keywords[kind] ?? kind} ${name}${parent === '' || kind === 'index' ? '' : ` on ${parent}`}`
   return { words, renamed: `${w.name(kind === 'index' ? 'i' : bare(name)[0])}0${/\d$/.exec(name) ?? 0}` }
 }

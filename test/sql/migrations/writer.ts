@@ -1,6 +1,6 @@
 /** Draws names, types, values and expressions that fit a schema. */
 import type { Draw } from '../differential/random.ts'
-import { bare, type Schema, type SchemaObject } from './schema.ts'
+import { bare, hasDerivedName, type Schema, type SchemaObject } from './schema.ts'
 import { extensionTypeValues, literal, typeName, typeValues } from './type-values.ts'
 
 /** Thrown when the schema has no object for a form. The caller draws another form. */
@@ -91,7 +91,7 @@ export class Writer {
   }
 
   object(kinds: string, parent?: string): string {
-    return this.of(this.schema.all(kinds, parent)).name
+    return this.of(this.schema.all(kinds, parent).filter((o) => !hasDerivedName(o))).name
   }
 
   table(): string {

@@ -147,3 +147,16 @@ create constraint trigger echo after insert on inner_row initially deferred for 
 insert into outer_row values (1), (2)
 
 drop owned by evolution_reader; drop role evolution_reader
+
+-- A view's definition keeps the field names of a join's whole row.
+create view pairs as select (j).id, to_jsonb(j) from (task join item using (id)) j;
+do $$ begin execute 'create view restored as ' || pg_get_viewdef('pairs'); end $$; table restored
+
+create rule added as on insert to tasks do instead insert into task values (new.id) returning id;
+create or replace view tasks as table task; insert into tasks values (2) returning id
+
+create domain list as int[] check (cardinality(value) = 1); select '{"{1}"}'::list[]
+
+create table own (source regclass default 'own', sources regclass[] default '{own}'); insert into own default values returning *
+
+alter table mail detach partition old_mail finalize

@@ -11,6 +11,10 @@ const schema = `
   create table child (id int references parent on delete cascade, t text, b regclass default 'parent'::regclass);
   create index on child (lower(t)) where t <> '';
   create table heap (a text);
+  create table named (a regtype, big text, key regclass unique, list regclass[]);
+  insert into named select 'mood', string_agg(md5(i::text), ''), 'pg_class', '{pg_type}' from generate_series(1, 20000) i;
+  alter table named add later regclass default 'heap';
+  insert into named (later) values ('child');
   create view seen as select parent.id, count(*) from parent join child using (id) group by parent.id;
   create function loud() returns trigger language plpgsql as $$ begin new.t := upper(new.t); return new; end $$;
   create trigger loud before insert on child for each row execute function loud();
@@ -32,8 +36,9 @@ const pictures = [
   `select attrelid::regclass, attname, format_type(atttypid, atttypmod) from pg_attribute where attrelid >= 16384 and attnum > 0 order by 1, attnum`,
   `select pg_get_viewdef('seen'::regclass), pg_get_triggerdef(oid) from pg_trigger where tgname = 'loud'`,
   `select description from pg_description where objoid = 'parent'::regclass`,
-  `select id, t, tableoid::regclass from child order by id`,
+  `select id, t, b, tableoid::regclass from child order by id`,
   `select * from seen order by id`,
+  `select a, md5(big), key, list, later from named order by a`,
   `select tableoid::regclass, * from split`,
 ]
 
@@ -84,4 +89,8 @@ for (const [kind, start] of [
     assert.deepEqual(await rows(original, 'select id, t from child order by id'), ['1|A', '2|B'])
     assert.deepEqual(await rows(original, 'select count(*) from heap union all select k from split'), ['2', '5'])
     await assert.rejects(admin.query('create database other template nothing'), { code: '3D000' })
+    for (const column of [`(key) values ('heap')`, `(list) values ('{heap}')`]) {
+      await original.query(`truncate named; insert into named ${column}`)
+      await assert.rejects(admin.query('create database other template original'), { code: '0A000' })
+    }
   })

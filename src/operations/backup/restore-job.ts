@@ -154,7 +154,7 @@ function* define(session: DdlContext, { record }: Job, source: RestoreSource, ba
       const defining = d.kind === 'relation' && tableRestorers.of(d).restore?.define?.(session, d, schemas)
       objects.push({ ...object, descriptor: defining ? yield* defining : d })
     }
-    return { objects, storages: renumberObjects(session, objects, target, new Map(fixed)) }
+    return { objects, storages: renumberObjects(session, objects, target, new Map(fixed)).storages }
   }
   if (tableName === undefined) {
     if (Buffer.byteLength(as) > 63) throw new DbError('name_too_long', `the name "${as}" is longer than 63 bytes`)

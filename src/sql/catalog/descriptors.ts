@@ -353,7 +353,12 @@ export interface RelationDescriptor extends Named {
   /** Its rows are those of its partitions: it has none itself. */
   readonly partitioning?: Partitioning
   /** Of a partition: it has the parent's columns, by the same numbers. */
-  readonly partitionOf?: { readonly parent: number; readonly bound: PartitionBound }
+  readonly partitionOf?: {
+    readonly parent: number
+    readonly bound: PartitionBound
+    /** The inherited row triggers that are enabled differently than in the parent. */
+    readonly triggerStates?: readonly TriggerState[]
+  }
   /** Tables that it inherits from, in their order, and those that inherit from it, by their ids; see inheritance.ts. */
   readonly parents?: readonly number[]
   readonly heirs?: readonly number[]
@@ -669,4 +674,11 @@ export type Descriptor =
 /** Returns the storage ids that a relation owns, apart from those of its indexes. */
 export function storagesOf({ storage, versionStorage }: RelationDescriptor): number[] {
   return versionStorage === undefined ? [storage] : [storage, versionStorage]
+}
+
+export interface TriggerState {
+  /** The OID of its `pg_trigger` row. */
+  readonly oid: number
+  readonly trigger: number
+  readonly enabled: TriggerDescriptor['enabled']
 }

@@ -16,7 +16,7 @@ import { plainContext, type TypeContext, type Value } from '../types/type.ts'
 import type { Catalog } from './catalog.ts'
 import { collatedOrder, withOrder } from './collated-type.ts'
 import { isIcu } from './collations.ts'
-import type { RangeEnd, RelationDescriptor, TriggerDescriptor } from './descriptors.ts'
+import type { RangeEnd, RelationDescriptor, TriggerDescriptor, TriggerState } from './descriptors.ts'
 
 /** Something that a table is partitioned by. */
 export interface KeyPart {
@@ -76,9 +76,33 @@ export function ancestorsOf(catalog: Catalog, table: RelationDescriptor): Relati
 
 /** The triggers of a table by name, as they fire: a partition has those of rows of the tables above it, too. */
 export function triggersFor(catalog: Catalog, table: RelationDescriptor): TriggerDescriptor[] {
-  const above = ancestorsOf(catalog, table).flatMap((t) => catalog.triggersOf(t.oid).filter((x) => x.perRow))
+  const above = parentTriggers(catalog, table).map((t) => {
+    const state = triggerState(table, t.oid)
+    return state === undefined ? t : { ...t, enabled: state.enabled }
+  })
   const own = catalog.triggersOf(table.oid)
   return above.length === 0 ? own : [...own, ...above].sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+/** The triggers that a partition inherits, enabled as they are in its parent. */
+export function parentTriggers(catalog: Catalog, { partitionOf }: RelationDescriptor): TriggerDescriptor[] {
+  return partitionOf ? triggersFor(catalog, catalog.relationOf(partitionOf.parent)).filter((t) => t.perRow) : []
+}
+
+function triggerState(table: RelationDescriptor, trigger: number): TriggerState | undefined {
+  return table.partitionOf?.triggerStates?.find((state) => state.trigger === trigger)
+}
+
+export type ShownTrigger = TriggerDescriptor & { readonly parent?: number }
+
+/** The inherited triggers with a state of their own, as `pg_trigger` shows them. */
+export function overriddenTriggers(catalog: Catalog, table: RelationDescriptor): ShownTrigger[] {
+  if (table.partitionOf?.triggerStates === undefined) return []
+  return parentTriggers(catalog, table).flatMap((t) => {
+    const state = triggerState(table, t.oid)
+    const [parent = t] = ancestorsOf(catalog, table).flatMap((above) => triggerState(above, t.oid) ?? [])
+    return state ? { ...t, oid: state.oid, enabled: state.enabled, table: table.oid, parent: parent.oid } : []
+  })
 }
 
 /** The partition's own part of an index of a table above it. */

@@ -65,9 +65,9 @@ create operator ### (leftarg = int, rightarg = int, function = int4pl, hashes)
 create operator ### (rightarg = int)
 
 begin; create role operator_user; grant create on schema public to operator_user; grant select on word to operator_user;
-alter table word enable row level security; create policy p on word using (id % 2 = 0); revoke execute on function unlike from public; set local role operator_user;
-create function peek(text, int) returns bool language plpgsql cost 0.001 as $$ begin raise notice 'saw %', $1; return true; end $$; create operator = (leftarg = text, rightarg = int, function = peek);
-select id from word where s = 1 and s is not distinct from 1 and s = any (array[1]); savepoint s
+alter table word enable row level security; create policy p on word using (exists (select from generate_series(0, 8, 2) n where n = id)); revoke execute on function unlike from public; set local role operator_user;
+create function peek(text, int) returns bool language plpgsql immutable cost 0.001 as $$ begin raise notice 'saw %', $1; return true; end $$; create operator = (leftarg = text, rightarg = int, function = peek);
+select id from word where s = 1 and s is not distinct from 1 and s = any (array[1]); select id from word where s is not distinct from 1; savepoint s
 
 select 'a' !== any (array['b'])
 

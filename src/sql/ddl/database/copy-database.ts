@@ -4,11 +4,10 @@
  *   oids      ─► one new one for each, wherever descriptors and bound trees name it
  *   storages  ─► rows are the same behind a storage's number, so that keys change in their first four bytes only
  *
- * Tables are locked against writers meanwhile; who reads, or is connected, is in nobody's way. Oids that rows hold as
- * values, in columns of type oid or regclass, stay as they are.
+ * Tables are locked against writers meanwhile; who reads, or is connected, is in nobody's way.
  */
 
-import { ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { largeValueMark, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { share } from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { Descriptor, Kind, RelationDescriptor } from '../../catalog/descriptors.ts'
@@ -21,12 +20,13 @@ import { firstUserOid, oidOid } from '../../types/oids.ts'
 import type { TypeContext } from '../../types/type.ts'
 import { type DdlContext, lockRelation, Outdated } from '../context.ts'
 import { hooksOf } from '../table-hooks.ts'
+import { type RowTranslator, rowTranslator } from './copied-references.ts'
 
 /** Where descriptors and bound trees name objects by their oids; other numbers may look the same. */
 const naming = new Set(
   (
     'oid schema type relation rowType ofType array base element table index indexes partOf constraint triggers parts parent parents heirs ' +
-    'operator operators leftType rightType sourceType targetType ' +
+    'trigger operator operators leftType rightType sourceType targetType ' +
     'members dictionaries collation collations ownedTable identitySequence sequence func funcs procedure result step state final view subtype multirange range'
   ).split(' '),
 )
@@ -82,24 +82,24 @@ export function* copyDatabase(session: DdlContext, source: number, target: numbe
   const locked = session.database.catalog(source)
   const temporary = [...locked.schemas()].filter((s) => s.name.startsWith('pg_temp_'))
   const objects = [...objectsOf(locked, new Set(temporary.map((s) => s.oid)))]
-  const storages = renumberObjects(session, objects, target)
+  const { oids, storages } = renumberObjects(session, objects, target)
   for (const { descriptor } of objects) {
     if (descriptor.kind !== 'relation' || !descriptor.storage) continue
     const to = storages.get(descriptor.storage)!
     yield* session.database.sequences.copy(session, descriptor, to)
     // An index of the table's own key has the table's storage.
     if (descriptor.relkind !== 'i' || !sharesStorage(catalog, descriptor))
-      yield* copyRows(session, descriptor.storage, to)
+      yield* copyRows(session, descriptor.storage, to, rowTranslator(session, locked, descriptor, oids))
   }
 }
 
-/** Writes the objects into a database under new OIDs, or the `fixed` ones. Returns the new id of each storage. */
+/** Writes the objects into a database under new OIDs, or the `fixed` ones. Returns the new OIDs and storage ids. */
 export function renumberObjects(
   session: DdlContext,
   objects: readonly Copied[],
   target: number,
   fixed: ReadonlyMap<number, number> = new Map(),
-): Map<number, number> {
+): { oids: Map<number, number>; storages: Map<number, number> } {
   const old = { oid: new Set<number>(), storage: new Set<number>() }
   for (const { descriptor } of objects)
     JSON.stringify(descriptor, (key, value) => {
@@ -137,7 +137,7 @@ export function renumberObjects(
       renamed(mapConstants(source, descriptor, translated), oids, storages),
       sub,
     )
-  return storages
+  return { oids, storages }
 }
 
 function sharesStorage(catalog: Catalog, { index, storage }: RelationDescriptor): boolean {
@@ -164,7 +164,12 @@ function renamed<D extends Descriptor>(
   return walk(descriptor, '') as D
 }
 
-function* copyRows(session: DdlContext, from: number, to: number): Generator<Step, void, void> {
+function* copyRows(
+  session: DdlContext,
+  from: number,
+  to: number,
+  translate?: RowTranslator,
+): Generator<Step, void, void> {
   const tx = session.transaction()
   const cursor = tx.cursor(storageSpan(from))
   let key = Buffer.alloc(64)
@@ -186,7 +191,8 @@ function* copyRows(session: DdlContext, from: number, to: number): Generator<Ste
         if (length > key.length) key = Buffer.alloc(length * 2)
         key.set(bytes.subarray(b.keyStart[i], b.keyEnd[i]))
         key.writeUInt32BE(to)
-        const value = bytes.subarray(b.valueStart[i], b.valueEnd[i])
+        const stored = bytes.subarray(b.valueStart[i], b.valueEnd[i])
+        const value = translate && key[4] !== largeValueMark ? translate(stored) : stored
         if (!tx.append(key, length, value, value.length)) tx.put(key.subarray(0, length), value)
       }
     }

@@ -18,6 +18,7 @@ import { forEachChild, QueryScope } from '../../bind/scope.ts'
 import { nameParts } from '../../bind/type-name.ts'
 import type { RelationDescriptor, TriggerDescriptor } from '../../catalog/descriptors.ts'
 import { findRelation } from '../../catalog/names.ts'
+import { parentTriggers, triggersFor, withParts } from '../../catalog/partitions.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
 import { systemTriggers } from '../../execute/constraints/system-triggers.ts'
@@ -305,16 +306,47 @@ function refuseSystemTriggers(session: DdlContext, table: RelationDescriptor): v
 }
 
 /** ALTER TABLE … ENABLE and DISABLE TRIGGER: one, those of users, or ALL, among them those of foreign keys. */
-export function enableTriggers(session: DdlContext, table: RelationDescriptor, cmd: any): void {
+export function* enableTriggers(
+  session: DdlContext,
+  table: RelationDescriptor,
+  cmd: any,
+  recurses: boolean,
+): Generator<Step, void, void> {
   const [, verb, which] = /^AT_(EnableAlways|EnableReplica|Enable|Disable)Trig(All|User)?$/.exec(cmd.subtype)!
   const enabled = { EnableAlways: 'A', EnableReplica: 'R', Enable: 'O', Disable: 'D' }[
     verb
   ] as TriggerDescriptor['enabled']
   if (which === 'All' && !session.rights.superuser) refuseSystemTriggers(session, table)
-  const changed = which === undefined ? [triggerNamed(session, table, cmd.name)] : session.catalog.triggersOf(table.oid)
-  for (const t of changed) if (t.enabled !== enabled) session.change('trigger', t.oid, { ...t, enabled })
+  if (table.partitioning) yield* lockAndRenew(session, table.oid, shareRowExclusive)
+  const before = session.catalog
+  const all = triggersFor(before, table)
+  const changed =
+    which === undefined ? [all.find((t) => t.name === cmd.name) ?? triggerNamed(session, table, cmd.name)] : all
+  for (const t of changed)
+    if (t.table === table.oid && t.enabled !== enabled) session.change('trigger', t.oid, { ...t, enabled })
+  for (const part of withParts(before, table.oid)) {
+    const wanted = new Map(triggersFor(before, part).map((t) => [t.oid, t.enabled]))
+    if (recurses || part.oid === table.oid) for (const t of changed) wanted.set(t.oid, enabled)
+    saveTriggerStates(session, part, wanted)
+  }
   const foreignKeysDisabled = which === 'All' ? enabled === 'D' || undefined : table.foreignKeysDisabled
-  saved(session, { ...table, foreignKeysDisabled })
+  saved(session, { ...session.catalog.relationOf(table.oid), foreignKeysDisabled })
+}
+
+/** Records where a partition's inherited triggers differ from its parent's, which must be saved first. */
+function saveTriggerStates(
+  session: DdlContext,
+  part: RelationDescriptor,
+  wanted: ReadonlyMap<number, TriggerDescriptor['enabled']>,
+): void {
+  if (part.partitionOf === undefined) return
+  const states = parentTriggers(session.catalog, part)
+    .filter((t) => t.enabled !== wanted.get(t.oid))
+    .map((t) => ({ oid: session.newOid(), trigger: t.oid, enabled: wanted.get(t.oid)! }))
+  saved(session, {
+    ...part,
+    partitionOf: { ...part.partitionOf, triggerStates: states.length > 0 ? states : undefined },
+  })
 }
 
 /** TRUNCATE has statement triggers only. */

@@ -366,7 +366,7 @@ function* action(session: DdlContext, oid: number, cmd: any, recurses = false): 
     case 'AT_DisableTrigAll':
     case 'AT_EnableTrigUser':
     case 'AT_DisableTrigUser':
-      return enableTriggers(session, table, cmd)
+      return yield* enableTriggers(session, table, cmd, recurses)
     case 'AT_EnableRule':
     case 'AT_EnableAlwaysRule':
     case 'AT_EnableReplicaRule':

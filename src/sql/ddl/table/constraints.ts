@@ -9,7 +9,7 @@ import { formatType, nameParts } from '../../bind/type-name.ts'
 import { isNondeterministic } from '../../catalog/collations.ts'
 import type { Column, Constraint, ForeignAction, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { declaredType } from '../../catalog/index-traits.ts'
-import { isValidIndex } from '../../catalog/partitions.ts'
+import { isValidIndex, triggersFor } from '../../catalog/partitions.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
 import { operatorsByName } from '../../functions/registry.ts'
@@ -143,8 +143,17 @@ export function* addConstraint(
 export function saved(session: DdlContext, relation: RelationDescriptor): RelationDescriptor {
   const before = session.catalog.relation(relation.oid)
   checkDescriptor(before, relation)
+  if (before !== undefined) checkPendingTriggers(session, before, relation)
   session.change('relation', relation.oid, relation)
   return relation
+}
+
+/** The event of a deferred trigger holds its rows, which the function would read by the wrong columns. */
+function checkPendingTriggers(session: DdlContext, before: RelationDescriptor, after: RelationDescriptor): void {
+  const isSame = (c: Column, i: number) => c.type === after.columns[i]?.type && c.dropped === after.columns[i].dropped
+  if (before.columns.every(isSame)) return
+  if (triggersFor(session.catalog, before).some((t) => t.deferral && session.deferred.isPending(t.oid)))
+    throw new DbError('object_in_use', `cannot ALTER TABLE "${before.name}" because it has pending trigger events`)
 }
 
 export function replaceColumn(session: DdlContext, oid: number, column: Column): void {

@@ -46,6 +46,10 @@ export class DeferredChecks {
     return this.#modes.get(constraint.oid) ?? this.#modes.get(0) ?? constraint.deferred
   }
 
+  isPending(constraint: number): boolean {
+    return this.#entries.some((entry) => entry.due && entry.constraint.oid === constraint)
+  }
+
   setMode(constraint: number, deferred: boolean): void {
     this.#modes = new Map(constraint === 0 ? [] : this.#modes).set(constraint, deferred)
   }

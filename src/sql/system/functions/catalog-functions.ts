@@ -25,6 +25,7 @@ import {
   typeVisible,
 } from '../../catalog/names.ts'
 import { operatorRow } from '../../catalog/operators.ts'
+import { overriddenTriggers } from '../../catalog/partitions.ts'
 import { predefinedRoles } from '../../catalog/privileges.ts'
 import { isPublishable, replicaIdentityIndex } from '../../catalog/publications.ts'
 import { isSearchObjectVisible, searchObject } from '../../catalog/search-objects.ts'
@@ -121,7 +122,12 @@ function definitions(): void {
       return null
     })
     sessionFunction(`pg_get_triggerdef${suffix}`, (s, oid: number, p?: boolean) => {
-      const t = s.catalog.trigger(oid)
+      const t =
+        s.catalog.trigger(oid) ??
+        s.catalog
+          .mentioning('relation', oid)
+          .flatMap((r) => overriddenTriggers(s.catalog, r))
+          .find((one) => one.oid === oid)
       return t === undefined ? null : triggerDefinition(s, t, flag(p))
     })
   }

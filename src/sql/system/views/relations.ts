@@ -15,7 +15,13 @@ import { schemaOfFact } from '../../catalog/extensions.ts'
 import { builtinLayout, factsOf, type TypeLayout } from '../../catalog/facts.ts'
 import { columnParents } from '../../catalog/inheritance.ts'
 import { isDumpedNotNull, notNullParents, rejectsNull } from '../../catalog/not-null.ts'
-import { isValidIndex, partitionKeyOf } from '../../catalog/partitions.ts'
+import {
+  isValidIndex,
+  overriddenTriggers,
+  partitionKeyOf,
+  type ShownTrigger,
+  triggersFor,
+} from '../../catalog/partitions.ts'
 import { systemAcl } from '../../catalog/privileges.ts'
 import { findAccessMethod } from '../../ddl/index/index-definer.ts'
 import { relationOptions } from '../../ddl/table-hooks.ts'
@@ -82,7 +88,7 @@ export function layoutOf(s: CatalogAccess, type: number): TypeLayout {
 /** Foreign keys count as triggers on both of their tables. */
 export function hasTriggers({ catalog }: CatalogAccess, r: RelationDescriptor): boolean {
   return (
-    catalog.triggersOf(r.oid).length > 0 ||
+    triggersFor(catalog, r).length > 0 ||
     r.constraints.some((c) => c.type === 'f') ||
     referencesTo(catalog, r.oid).length > 0
   )
@@ -479,9 +485,12 @@ export function triggerType(t: TriggerDescriptor): number {
 }
 
 function* triggers(s: CatalogAccess, from: Selection): Iterable<Cells> {
-  for (const t of from.of('trigger')) {
+  const inherited = from.of('relation').flatMap((r) => overriddenTriggers(s.catalog, r))
+  const shown: ShownTrigger[] = [...from.of('trigger'), ...inherited]
+  for (const t of shown) {
     yield {
       oid: t.oid,
+      tgparentid: t.parent ?? 0,
       tgrelid: t.table,
       tgname: t.name,
       tgfoid: t.func,

@@ -19,7 +19,7 @@ export const searchKeys: Readonly<Record<string, SearchKeys | undefined>> = {
     conname: 'relationName',
     connamespace: 'schema',
   },
-  pg_trigger: { oid: 'oid', tgrelid: 'table', tgname: 'name' },
+  pg_trigger: { oid: 'part', tgrelid: 'table' },
   pg_rewrite: { ev_class: 'oid' },
   pg_policy: { oid: 'part', polrelid: 'oid' },
   pg_inherits: { inhrelid: 'oid', inhparent: 'reference' },

@@ -64,6 +64,11 @@ for (const [name, start] of Object.entries(servers))
       }
     })
 
+    test('the size of a quorum table is unknown', async () => {
+      await a.query("create table reading (id int primary key) with (replication = 'quorum')")
+      assert.deepEqual(await column(a, "select pg_total_relation_size('reading')"), [null])
+    })
+
     test('WHERE CURRENT OF fails if the row has moved to another key', async () => {
       await a.query('create table seat (id int primary key, n int); insert into seat values (1, 0), (2, 0)')
       const open = 'begin; declare c cursor for select * from seat order by id; fetch c'

@@ -30,6 +30,7 @@ import { predefinedRoles } from '../../catalog/privileges.ts'
 import { isPublishable, replicaIdentityIndex } from '../../catalog/publications.ts'
 import { isSearchObjectVisible, searchObject } from '../../catalog/search-objects.ts'
 import { systemRelation } from '../../catalog/system-schema.ts'
+import { supports } from '../../catalog/table-traits.ts'
 import { statisticsVisible } from '../../ddl/table/statistics.ts'
 import { sharedTableHooks } from '../../ddl/table-hooks.ts'
 import {
@@ -422,6 +423,8 @@ function sizes(): void {
     (r?.indexes ?? []).reduce((n, i) => n + bytesOf(s, s.catalog.relation(i)), 0)
   const known = (s: DdlContext, oid: number, size: (r: RelationDescriptor | undefined) => number): Value => {
     const r = s.catalog.relation(oid)
+    // The estimate covers only the transactional store.
+    if (r?.relkind === 'r' && r.storage !== 0 && !supports(r, 'changeFeed')) return null
     return r === undefined && systemRelation(oid) === undefined ? null : size(r)
   }
   sessionFunction('pg_relation_size(regclass)', (s, oid: number) => known(s, oid, (r) => bytesOf(s, r)))

@@ -65,16 +65,21 @@ test('dump and restore', { skip }, async (t) => {
 
   await t.test('beside the original, and over that copy', async () => {
     const url = source.url.replace(/lattice$/, 'postgres')
+    // The copy's local tables have their own event databases.
+    const dumpOfCopy = async () =>
+      (await dump(url)).map((line) => line.replace(/, event_database='[\w-]+-postgres'/, ''))
     await run('pg_restore', '-d', url, custom)
-    assert.deepEqual(await dump(url), expected)
+    assert.deepEqual(await dumpOfCopy(), expected)
     await run('pg_restore', '--clean', '-n', 'shop', '-d', url, custom)
-    assert.deepEqual(await dump(url), expected)
+    assert.deepEqual(await dumpOfCopy(), expected)
     assert.equal(
       await psql(url, '-c', 'table spent', '-c', 'drop materialized view spent'),
       await psql(source.url, '-c', 'table spent'),
     )
     await psql(url, '-c', 'revoke select (rolname) on pg_authid from anon')
-    assert.notDeepEqual(await dump(url), expected, 'the comparison notices a lost grant')
+    assert.notDeepEqual(await dumpOfCopy(), expected, 'the comparison notices a lost grant')
+    await psql(url, '-c', 'delete from shop.todo')
+    assert.equal(await psql(source.url, '-c', 'select count(*) from shop.todo'), '1\n')
   })
 })
 

@@ -255,6 +255,8 @@ export function bindInsert(context: BindContext, parent: QueryScope | undefined,
     if (used.includes(column.number)) continue
     // Earlier releases accepted a view's default for stored and identity columns.
     if (column.virtual) checkAssignable(column, overriding)
+    if (column.generated ?? (column.identity === 'a' && !overriding))
+      context.notice(`view "${into.named.name}" has a default for the generated column "${column.name}"`, 'WARNING')
     used.push(column.number)
     targets.push({ expr: assign(context, column, value), name: column.name, junk: false })
   }

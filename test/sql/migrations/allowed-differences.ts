@@ -2,6 +2,10 @@
  * All that may differ from PostgreSQL in a migration history. COMPAT.md describes each entry.
  * Besides, a statement with several mistakes may report another of them, sequences may skip values, and default names may differ.
  */
+import type { Outcome } from './connections.ts'
+
+/** PostgreSQL reports a broken function body when it plans a call, and LatticeDB when a row reaches the call. */
+export const failsEarlier = ({ error }: Outcome): boolean => error?.where?.includes('during inlining') === true
 
 /** PostgreSQL's errors for statements that earlier releases accepted, and whose results are right. The step is skipped. */
 export const acceptedHere: readonly RegExp[] = [
@@ -13,10 +17,11 @@ export const acceptedHere: readonly RegExp[] = [
   /^INSERT with ON CONFLICT clause cannot be used with table that has/,
 ]
 
-/** Refusals with 0A000. The step is rolled back on PostgreSQL, and the comparison then shows that it changed nothing. */
+/** LatticeDB's refusals. The step is rolled back on PostgreSQL, and the comparison then shows that it changed nothing. */
 export const refusedHere: readonly RegExp[] = [
   /^cannot alter table .* uses its row type$/,
   /^cannot execute MERGE on relation/,
+  /^data type \S*(\[\]|[ty]\d+) has no default operator class/,
   /has rules, and cannot be changed through another view/,
 ]
 

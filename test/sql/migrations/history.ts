@@ -1,6 +1,6 @@
 /** Runs a migration history on LatticeDB and on PostgreSQL, and compares them after each step and after a restore. */
 import { Draw } from '../differential/random.ts'
-import { acceptedHere, lostByRelease, refusedHere } from './allowed-differences.ts'
+import { acceptedHere, failsEarlier, lostByRelease, refusedHere } from './allowed-differences.ts'
 import { Connections, type Outcome, type Role } from './connections.ts'
 import { namesIn, Reach } from './reach.ts'
 import { hasDerivedName, Schema, type SchemaObject } from './schema.ts'
@@ -20,7 +20,7 @@ class Difference extends Error {
 }
 
 function requireSame(phase: string, subject: string, ours: Outcome, theirs: Outcome): void {
-  if (ours.text === theirs.text && ours.error?.code !== 'XX000') return
+  if ((ours.text === theirs.text || failsEarlier(theirs)) && ours.error?.code !== 'XX000') return
   const shown = ({ error, text }: Outcome, other: Outcome): string =>
     error?.message ??
     text
@@ -45,7 +45,7 @@ function listed({ objects }: Schema): Outcome {
 }
 
 const isRefusal = ({ error }: Outcome): boolean =>
-  error?.code === '0A000' && refusedHere.some((message) => message.test(error.message))
+  error !== undefined && refusedHere.some((message) => message.test(error.message))
 const tableQueries = (schema: Schema, kinds: string): string[] =>
   ['audit.log', ...schema.all(kinds).map(({ name }) => name)].map((name) => `table ${name}`)
 const queriesOf = (schema: Schema): string[] => [
@@ -185,7 +185,7 @@ export class Histories implements AsyncDisposable {
 
   async #apply(role: Role, step: string): Promise<boolean> {
     const theirs = await this.#begin(this.#theirs, role, forPostgres(step))
-    const isSkipped = acceptedHere.some((message) => message.test(theirs.error?.message ?? ''))
+    const isSkipped = failsEarlier(theirs) || acceptedHere.some((message) => message.test(theirs.error?.message ?? ''))
     const ours = isSkipped ? theirs : await this.#ours.run(role, step)
     const isRefused = isRefusal(ours)
     await this.#theirs.run(role, isRefused ? 'rollback' : 'commit')

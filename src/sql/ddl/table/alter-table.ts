@@ -84,6 +84,7 @@ import {
 import { withoutStatisticsOf } from './statistics.ts'
 import {
   addingField,
+  holdersOf,
   refitRows,
   refuseSelfHolding,
   renewHolders,
@@ -458,6 +459,12 @@ function* addColumn(
   let next: RelationDescriptor = { ...table, columns, layouts }
   refuseNestedGeneration(next)
   if (column.virtual && table.partitioning === undefined) requireNoHolders(session, table)
+  const [holder] = (column.generated ?? column.default ?? column.identity) ? holdersOf(session, table) : []
+  if (holder !== undefined)
+    session.notice(
+      `column "${column.name}" is NULL in the rows of "${table.name}" that "${holder.name}" stores`,
+      'WARNING',
+    )
   yield* addingField(session, table, column)
   // An older snapshot may have rows in an empty table.
   if (column.virtual) {

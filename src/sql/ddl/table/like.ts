@@ -92,6 +92,7 @@ export function likeChecks(session: DdlContext, table: RelationDescriptor, like:
       oid: session.newOid(),
       columns: c.columns.map((n) => numbers.get(n)!),
       check: moved(like, c.check!),
+      validated: !c.notEnforced,
       partOf: undefined,
       onlyInherited: undefined,
     }))

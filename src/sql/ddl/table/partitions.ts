@@ -247,7 +247,10 @@ export function* createPartition(
   const partitioning = node.partspec ? partitioningOf(session, table, node.partspec) : undefined
   saved(session, { ...table, partitioning, partitionOf: { parent: parent.oid, bound } })
   yield* join(session, parent, oid)
-  yield* addConstraints(session, session.catalog.relationOf(oid), written)
+  // A new table has no row that violates a NOT VALID check.
+  const joined = session.catalog.relationOf(oid)
+  const constraints = joined.constraints.map((c) => (c.check ? { ...c, validated: !c.notEnforced } : c))
+  yield* addConstraints(session, saved(session, { ...joined, constraints }), written)
   return session.catalog.relationOf(oid)
 }
 

@@ -131,7 +131,12 @@ function* createTable(
   let table = newTable(session, oid, name, schema, columns.list, temporary, node)
   if (draft) table = { ...table, options: draft.options }
   if (method.define) table = yield* method.define(session, table)
-  if (parents.length > 0) table = { ...table, parents: parents.map((p) => p.oid), constraints: columns.checks }
+  if (parents.length > 0)
+    table = {
+      ...table,
+      parents: parents.map((p) => p.oid),
+      constraints: columns.checks.map((c) => ({ ...c, validated: !c.notEnforced })),
+    }
   for (const g of generated) {
     const expr = withOwnName(session, place, () => bindGenerated(session, table, g.column, g.node))
     table = {

@@ -2,25 +2,24 @@
  * Holds a directory for one process. Node has no flock, so the lock is a listening Unix domain socket in the
  * directory, whose name is taken over from dead processes only (unix-socket.ts). Claim files cover other mounts and machines
  * (lock-claims.ts). The holder may also serve the socket, which only the directory's owner can reach.
- * On Windows the lock is a file that is open without sharing, and a named pipe takes the socket's place.
+ * macOS adds a flock, and on Windows a named pipe takes the socket's place (platform-locks.ts).
  *
  * Not here: locks of rows or tables.
  */
 import { once } from 'node:events'
-import * as fs from 'node:fs'
-import { connect, createServer, type Server } from 'node:net'
+import { connect, createServer } from 'node:net'
 import { DbError } from '../../base/index.ts'
 import type { DirectoryLock, Socket } from '../ports.ts'
 import { type Claim, claimDirectory, thisProcess } from './lock-claims.ts'
 import { TcpSocket } from './node-network.ts'
+import { announcedPipe, flockDirectory, lockOnWindows, pipeOf } from './platform-locks.ts'
 import { realPath } from './real-path.ts'
 import { systemError } from './system-error.ts'
-import { listen, listenAtName, shortWay } from './unix-socket.ts'
+import { listenAtName, shortWay } from './unix-socket.ts'
 
 const name = 'LOCK'
 const isWindows = process.platform === 'win32'
-/** UV_FS_O_EXLOCK of libuv on Windows. */
-const withoutSharing = 0x10000000
+const hasFlock = /darwin|bsd/.test(process.platform)
 
 export type HeldLock = DirectoryLock & Pick<Claim, 'isHeld'>
 
@@ -37,12 +36,16 @@ export const holdsDirectory = (directory: string): boolean => acceptors.has(real
 /** Connects to the process that holds the directory. Throws insufficient_privilege for another user's directory. */
 export async function connectToHolder(directory: string): Promise<TcpSocket> {
   let way: ReturnType<typeof shortWay> | undefined
+  let socket: ReturnType<typeof connect> | undefined
   try {
     if (!isWindows) way = shortWay(realPath(directory))
-    const socket = connect(way === undefined ? pipeOf(directory) : `${way.path}/${name}`)
+    const mark = isWindows ? announcedPipe(directory) : undefined
+    socket = connect(mark === undefined ? `${way!.path}/${name}` : pipeOf(mark))
     await once(socket, 'connect')
+    if (mark !== undefined) announcedPipe(directory, mark)
     return new TcpSocket(socket, true)
   } catch (error) {
+    socket?.destroy()
     throw systemError(error, `attach to the process that holds ${directory}`)
   } finally {
     way?.close()
@@ -62,11 +65,16 @@ export async function lockDirectory(directory: string, onLost?: () => void): Pro
   })
   let held = false
   let releaseName: (() => void) | undefined
+  let releaseFiles: (() => void) | undefined
   let claim: Claim
   try {
     const self = thisProcess(directory)
     const lockSocket = async (): Promise<void> => {
-      if (isWindows) return void (releaseName = await lockOnWindows(server, directory))
+      if (isWindows || hasFlock) {
+        releaseFiles = isWindows ? await lockOnWindows(server, directory) : flockDirectory(directory)
+        if (releaseFiles === undefined) throw taken(directory)
+      }
+      if (isWindows) return
       releaseName = await listenAtName(server, directory, name, 0o700, () => taken(directory)).catch((error) => {
         if (self.local || error instanceof DbError) throw error
         // The file system has no sockets or no hard links.
@@ -76,6 +84,7 @@ export async function lockDirectory(directory: string, onLost?: () => void): Pro
     claim = await claimDirectory(directory, self, lockSocket, onLost)
   } catch (error) {
     releaseName?.()
+    releaseFiles?.()
     server.close()
     throw systemError(error, `lock the directory ${directory}`)
   }
@@ -90,11 +99,12 @@ export async function lockDirectory(directory: string, onLost?: () => void): Pro
       acceptors.delete(path)
       for (const socket of connections) socket.destroy()
       // In a directory that was replaced, the name belongs to the new holder.
-      const ownsName = isWindows || claim.isHeld()
+      const ownsName = claim.isHeld()
       try {
         claim.release()
         if (ownsName) releaseName?.()
       } finally {
+        releaseFiles?.()
         await new Promise<void>((done) => server.close(() => done()))
       }
     },
@@ -105,22 +115,4 @@ function taken(directory: string): DbError {
   return new DbError('lock_file_exists', `the directory ${directory} is in use by another process`, {
     hint: 'Stop the other process, or choose another data directory.',
   })
-}
-
-function pipeOf(directory: string): string {
-  const real = fs.realpathSync(directory).toLowerCase()
-  return `\\\\.\\pipe\\latticedb-${Buffer.from(real).toString('base64url').slice(-200)}`
-}
-
-/** Returns the function that closes the file. The pipe alone would exclude neither other machines nor a rival under Wine. */
-async function lockOnWindows(server: Server, directory: string): Promise<() => void> {
-  let fd: number | undefined
-  try {
-    fd = fs.openSync(`${directory}/${name}`, fs.constants.O_CREAT | fs.constants.O_RDWR | withoutSharing)
-    await listen(server, pipeOf(directory))
-    return () => fs.closeSync(fd!)
-  } catch (error) {
-    if (fd !== undefined) fs.closeSync(fd)
-    throw ['EBUSY', 'EADDRINUSE'].includes((error as NodeJS.ErrnoException).code!) ? taken(directory) : error
-  }
 }

@@ -49,6 +49,8 @@ export const formats = {
   metricsHistory: { title: 'metrics history', current: 1, oldest: 1, media: [] },
   /** The SERVER-LOG files. A release skips the lines that it cannot read. */
   serverLog: { title: 'server log', current: 1, oldest: 1, media: [] },
+  /** The PIDS file. A node that cannot read it continues at a random id, and earlier releases ignore it. */
+  processIds: { title: 'process id reserve', current: 1, oldest: 1, media: [] },
   /** The NODE and PEERS files. Version 3 adds a deposit of identifiers. */
   identity: { title: 'node identity', current: 3, oldest: 1, media: ['disk'] },
   /** The HISTORY file of a cluster node. It records its own version, and earlier releases ignore it. */
@@ -79,8 +81,9 @@ export const formats = {
   protection: { title: 'protected timestamp', current: 1, oldest: 1, media: ['disk', 'peer'] },
   replicationSlot: { title: 'replication slot', current: 1, oldest: 1, media: ['disk', 'peer'] },
   subscription: { title: 'subscription', current: 2, oldest: 1, media: ['disk', 'peer'] },
-  commitRecord: { title: 'commit token record', current: 1, oldest: 1, media: ['disk', 'peer'] },
   transactionId: { title: 'transaction id record', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** Version 2 stores a cluster's records with their rows, and adds claims and the key of replay tickets. */
+  commitRecord: { title: 'commit token record', current: 2, oldest: 1, media: ['disk', 'peer'] },
   /** The states, index entries and messages of the HTTP broker's topics. */
   topic: { title: 'broker topic', current: 1, oldest: 1, media: ['disk', 'peer'] },
   /** The backup source id, backup schedules and archive leases. */
@@ -197,8 +200,8 @@ export const storageIds = {
 /** The fifth byte of the keys of a table's out-of-line values, which follow all its rows. */
 export const largeValueMark = 0xff
 
-/** The fifth byte of a key under storage id 0. Only transaction state is replicated by Raft. */
-export const nodeLocalSpaces = { replicas: 0, transactions: 1, events: 2, quorum: 3 } as const
+/** The fifth byte of a key under storage id 0. Only transaction state and commit tokens are replicated by Raft. */
+export const nodeLocalSpaces = { replicas: 0, transactions: 1, events: 2, quorum: 3, tokens: 4 } as const
 
 /** Streams of the commit log. Each has one writer and is never reused. */
 export const logStreams = {

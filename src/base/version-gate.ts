@@ -127,6 +127,7 @@ export const since = {
   textDecoding: 5,
   lockDowngrades: 6,
   transactionIds: 6,
+  placedTokens: 6,
   latestDefinitions: 6,
   localMigrations: 6,
   streamMigrations: 6,

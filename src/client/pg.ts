@@ -22,8 +22,11 @@ export function createPool(db: Client, options: PoolOptions = {}): pg.Pool {
     })
   }
   const { user, database, isRemote } = endpoint
-  const { password } = options
-  const stream = (): Duplex => endpoint.connect(async () => (typeof password === 'function' ? password() : password))
+  const { password: given, keepAlive, keepAliveInitialDelayMillis } = options
+  // The types of node-postgres omit the argument that it passes.
+  const password = async (login: object): Promise<string | undefined> =>
+    typeof given === 'function' ? (given as (login: object) => string | Promise<string>)(login) : given
+  const stream = (): Duplex => endpoint.connect({ password, keepAlive, keepAliveInitialDelayMillis })
   // Idle sessions of an embedded database cost little, and must not keep the process running.
   const idle = isRemote ? {} : { idleTimeoutMillis: 0, allowExitOnIdle: true }
   const pool = new pg.Pool({ user, database, ...idle, ...options, ssl: false, stream })

@@ -48,6 +48,8 @@ import type { SqlStreams } from '../sql/ports/stream.ts'
 import { Database, type DatabaseOptions } from '../sql/session/database/database.ts'
 import { clearTemporaryFiles } from '../sql/session/database/spill-files.ts'
 import { CommitRecords } from '../sql/session/failover/commit-records.ts'
+import { SealSecret } from '../sql/session/failover/seals.ts'
+import { SignalLog } from '../sql/session/failover/signal-log.ts'
 import { SystemSettings } from '../sql/session/settings/system-settings.ts'
 import type { SqlDatabase } from '../sql/session-api.ts'
 import { registerCatalogFunctions } from '../sql/system/functions/catalog-functions.ts'
@@ -75,6 +77,8 @@ export async function openDatabase(
       (opened, given) => new BackupService(opened, given),
       (opened) => new SystemSettings(opened),
       (opened) => new CommitRecords(opened),
+      (opened) => new SealSecret(opened),
+      (opened) => new SignalLog(opened),
       (opened) => new AutoAnalyze(opened),
       (opened) => new DefinitionRepair(opened),
       (opened) => new Reclaimer(opened),

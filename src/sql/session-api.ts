@@ -76,21 +76,6 @@ export const stateReport = 'lattice.session_state'
 export const drainReport = 'lattice.draining'
 export const affinityReport = 'lattice.preferred_node'
 
-/** The changes of a session's state since its last report. */
-export interface SessionReport {
-  /** All that differ from the session's defaults. */
-  readonly settings?: readonly (readonly [name: string, value: string])[]
-  /** All that the session listens on. */
-  readonly channels?: readonly string[]
-  /** A PREPARE statement, the contents of a Parse message, or null for a statement that is gone. */
-  readonly statements?: readonly (readonly [
-    name: string,
-    definition: string | { readonly text: string; readonly types: readonly number[] } | null,
-  ])[]
-  /** The state that cannot move, or null once there is none. */
-  readonly pinned?: string | null
-}
-
 export interface SessionEvents {
   notice(notice: Notice): void
   /** A reported setting changed (ParameterStatus). */
@@ -122,6 +107,8 @@ export interface SqlSession {
   readonly memory: Reservations
   /** Call it before a request. After WAIT, await `ready()` and go on without another call. */
   admit(): Step
+  /** Serves a `ResumeRequest`, and yields WAIT for `ready()`. Undefined unless the client has asked for failover. */
+  resume?(request: string): Generator<Step, string, void> | undefined
 
   /**
    * Called before `script` or `prepare` with their text. END: go on. WAIT: a worker parses it, or DDL holds one of its

@@ -31,6 +31,7 @@ import type { PartitionPlace } from './partition-place.ts'
 import { Pump } from './pump.ts'
 import { isSettled } from './settled.ts'
 import type { SimChannel } from './sim-channel.ts'
+import { SimEndpoint } from './sim-endpoint.ts'
 import type { LogLevel, SimIo } from './sim-io.ts'
 import { pgPort, SimNode } from './sim-node.ts'
 import type { SimRandom } from './sim-random.ts'
@@ -125,6 +126,7 @@ export async function simCluster(options: SimClusterOptions = {}): Promise<SimCl
 export class SimCluster implements AsyncDisposable {
   readonly #world: SimWorld
   readonly #pump: Pump
+  readonly #endpoint: SimEndpoint
   readonly #options: SimClusterOptions
   readonly #nodes: SimNode[] = []
   readonly #network: NetworkFaults
@@ -165,6 +167,7 @@ export class SimCluster implements AsyncDisposable {
     }
     this.#network = new NetworkFaults(this.#world.internet)
     this.#clients = this.#world.node(this.#world.disk(`${this.#hostPrefix}clients`), `${this.#hostPrefix}clients`)
+    this.#endpoint = new SimEndpoint(this.#clients, this.#pump, () => this.#nextNode().host)
     this.random = this.#world.random.fork(`${this.#hostPrefix}test`)
     for (let n = 1; n <= nodes; n++) this.#make(options.localities?.[n - 1])
   }
@@ -232,7 +235,7 @@ export class SimCluster implements AsyncDisposable {
   /**
    * A client at a node, with the interface of `open()`. It outlives the node: calls raise connection_failure while the
    * node is down, those under way when it goes down too, and work again after a restart.
-   * Without a node, it uses the running nodes in turn and fails over, as a client with `discovery` does.
+   * Without a node, it uses the running nodes in turn and fails over, as a client with `discovery` does. So does its `createPool`.
    */
   connect(node?: number): Client {
     const there = node === undefined ? undefined : this.#node(node)
@@ -244,6 +247,7 @@ export class SimCluster implements AsyncDisposable {
       sessions = new SessionClient({
         io: this.#clients,
         connect,
+        connectMoving: failsOver ? () => this.#endpoint.open() : undefined,
         maxSessions,
         onClose: async () => {},
         failsOver,
@@ -252,7 +256,8 @@ export class SimCluster implements AsyncDisposable {
       this.#sessions.set(there, sessions)
     }
     const client = new TrackedClient(sessions.sibling(), this.#pump, there ? `on node ${node}` : 'on any node')
-    return withEndpoint(client, { user: 'lattice', database: 'lattice', connect: () => this.socket(choose().number) })
+    if (there === undefined) return withEndpoint(client, this.#endpoint)
+    return withEndpoint(client, { user: 'lattice', database: 'lattice', connect: () => this.socket(there.number) })
   }
 
   /** With no node running, one that refuses the connection. */
@@ -271,7 +276,12 @@ export class SimCluster implements AsyncDisposable {
    */
   socket(node: number): Duplex {
     const { host } = this.#node(node)
-    const stream = new SimStream(this.#clients, this.#pump, host, pgPort, `on node ${node}`)
+    const stream = new SimStream(
+      this.#clients.network.connect(host, pgPort),
+      this.#pump,
+      `${host}:${pgPort}`,
+      `on node ${node}`,
+    )
     this.#streams.add(stream)
     stream.once('close', () => this.#streams.delete(stream))
     return stream
@@ -531,6 +541,7 @@ export class SimCluster implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#disposed) return
     this.#disposed = true
+    this.#endpoint.close()
     for (const stream of this.#streams) stream.destroy()
     if (this.#neighbours.every((cluster) => cluster.#disposed))
       this.#pump.close(new DbError('connection_does_not_exist', `seed ${this.seed}: the simulated cluster is closed`))

@@ -12,7 +12,6 @@ import { microtask } from '../base/index.ts'
 import type { Socket } from '../io/index.ts'
 import { PgActivity } from './pg-activity.ts'
 import { type Pump, Wait } from './pump.ts'
-import type { SimIo } from './sim-io.ts'
 
 type Callback = (error?: Error | null) => void
 
@@ -35,14 +34,14 @@ export class SimStream extends Duplex {
   /** Nothing comes any more. */
   #over = false
 
-  constructor(io: SimIo, pump: Pump, host: string, port: number, where: string) {
+  constructor(connection: Promise<Socket>, pump: Pump, address: string, where: string) {
     super({ allowHalfOpen: false })
     this.#pump = pump
     this.#where = where
     this.#keepRunning()
-    io.network.connect(host, port).then(
+    connection.then(
       (socket) => this.#connected(socket),
-      (error: Error) => this.#refused(error, host, port),
+      (error: Error) => this.#refused(error, address),
     )
   }
 
@@ -131,9 +130,9 @@ export class SimStream extends Duplex {
     this.emit('connect')
   }
 
-  #refused(cause: Error, host: string, port: number): void {
+  #refused(cause: Error, address: string): void {
     this.connecting = false
-    this.destroy(systemError('ECONNREFUSED', `connect ECONNREFUSED ${host}:${port}`, cause))
+    this.destroy(systemError('ECONNREFUSED', `connect ECONNREFUSED ${address}`, cause))
   }
 
   #received(chunk: Uint8Array): void {

@@ -1,6 +1,6 @@
 /** A transaction's life cycle, for the session or background task that began it: its snapshot, savepoints and end. */
 
-import type { Step, Timestamp } from '../base/index.ts'
+import type { DbError, Step, Timestamp } from '../base/index.ts'
 import type { Span } from '../storage/index.ts'
 import type { LockOwner } from './lock-table.ts'
 import type { Isolation, Transaction } from './transaction.ts'
@@ -70,6 +70,8 @@ export interface OwnedTransaction extends Transaction {
   discardReads(): void
   /** Makes commit fail if a key, such as a schema fence, has changed after the timestamp. With `instead`, replaces that one. */
   require(key: Uint8Array, at: Timestamp, instead?: Timestamp): void
+  /** The keys of its table locks. */
+  readonly lockedTables: readonly string[]
   /** The modes in which it has locked a table, as a bit set. */
   modesOn(table: number): number
   /** A cluster's commit calls it until it returns END. It may lock tables. */
@@ -91,5 +93,7 @@ export interface OwnedTransaction extends Transaction {
    * @param reliesOnLocks a lost lock fails the commit even if nothing was written
    */
   commit(reliesOnLocks?: boolean): Step
+  /** In a cluster: makes a commit that waits for long throw the reason, unless it turns out to have committed. */
+  cancelCommit?(reason: DbError): void
   rollback(): void
 }

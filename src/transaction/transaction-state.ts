@@ -403,6 +403,10 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     return this.store.tables.modesOf(this.owner, String(table))
   }
 
+  get lockedTables(): readonly string[] {
+    return this.#tableLocks
+  }
+
   protected get tableLockCount(): number {
     return this.#tableLocks.length
   }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { type EventEmitter, once } from 'node:events'
 import { test } from 'node:test'
 import { lostLock } from '../../src/transaction/partitions/commit-conflicts.ts'
+import { StandaloneTransaction } from '../../src/transaction/standalone-transaction.ts'
 import { until } from '../wait.ts'
 import { startGateways } from './two-gateways.ts'
 
@@ -45,15 +46,13 @@ test('a commit that arrives after its replay is fenced', async (t) => {
   cuts.request.push('update')
   assert.equal((await pooled.query(pay)).rows[0].n, 1)
   assert.match(await withheld[0](), /40001/)
-  await pooled.query('begin')
-  await pooled.query('select 1')
   cuts.request.push('update')
-  await pooled.query(`${pay}; commit`)
+  await pooled.query(`begin; ${pay}; commit`)
   assert.match(await withheld[1](), /40001/)
   assert.equal(await value(balance), 2)
 })
 
-test('an open transaction is replayed, with its savepoints, cursors and statements', async (t) => {
+test('an open transaction is replayed, with its savepoints, closed cursors and statements', async (t) => {
   const { session, client, crash, cuts, value } = await startGateways(t, accounts)
   const pooled = await session()
   await pooled.query('begin')
@@ -64,8 +63,9 @@ test('an open transaction is replayed, with its savepoints, cursors and statemen
   await pooled.query('rollback to s')
   await pooled.query('declare c cursor for select id from account order by id')
   await pooled.query('fetch c')
+  await pooled.query('close c')
   await crash()
-  assert.deepEqual((await pooled.query('fetch c')).rows, [{ id: 2 }])
+  await pooled.query('select 1')
   cuts.response.push('UPDATE 1')
   assert.equal((await pooled.query({ name: 'pay', text: pay })).rows[0].n, 2)
   assert.equal((await pooled.query('show app.tenant')).rows[0]['app.tenant'], 'a')
@@ -81,31 +81,34 @@ test('an open transaction is replayed, with its savepoints, cursors and statemen
 })
 
 test('a COMMIT that has lost a row lock is replayed, or else fails and keeps its session', async (t) => {
-  const { admin, session, value } = await startGateways(
+  const { session, value } = await startGateways(
     t,
-    `${accounts}; create sequence commits;
-    create function lose() returns trigger language plpgsql as $$ begin
-      if nextval('commits') <= current_setting('app.losses')::int then
-        raise serialization_failure using detail = current_setting('app.detail');
-      end if;
+    `${accounts}; create sequence raised;
+    create function imitate() returns trigger language plpgsql as $$ begin
+      if nextval('raised') = 1 then raise serialization_failure using detail = '${lostLock().detail}'; end if;
       return null;
     end $$;
-    create constraint trigger lose after update on account initially deferred for each row execute function lose()`,
+    create constraint trigger imitate after delete on account initially deferred for each row execute function imitate()`,
   )
   const pooled = await session()
-  const run = async (losses: number, { read = balance, detail = lostLock().detail, commit = 'commit' } = {}) => {
-    await admin.query('alter sequence commits restart')
-    await pooled.query(`set app.losses = ${losses}; set app.detail = '${detail}'`)
+  let losses = 0
+  const { commit } = StandaloneTransaction.prototype
+  t.mock.method(StandaloneTransaction.prototype, 'commit', function (this: StandaloneTransaction) {
+    if (this.owner.id !== 0 && !this.overlay.empty && losses-- > 0) throw lostLock()
+    return commit.call(this)
+  })
+  const run = async (count: number, first = 'select now(), random()') => {
     await pooled.query('begin')
-    await pooled.query(read)
+    await pooled.query(first)
     await pooled.query({ name: 'pay', text: pay })
-    return await pooled.query(commit)
+    losses = count
+    return await pooled.query('commit')
   }
   assert.equal((await run(2)).command, 'COMMIT')
   await assert.rejects(run(3), { code: '40001' })
-  await assert.rejects(run(1, { read: 'select random()' }), { code: '40001' })
-  await assert.rejects(run(1, { detail: 'another conflict' }), { code: '40001' })
-  await assert.rejects(run(1, { commit: 'commit; select 1' }), { code: '40001' })
+  await assert.rejects(run(1, 'select pg_backend_pid()'), { code: '40001' })
+  await assert.rejects(run(1, 'select from account for update skip locked'), { code: '40001' })
+  await assert.rejects(run(0, 'delete from account where id = 2'), { code: '40001' })
   assert.equal((await run(0)).command, 'COMMIT')
   assert.equal(await value(balance), 2)
 })
@@ -118,7 +121,7 @@ test('a replay with another result fails, and commits nothing', async (t) => {
   await pooled.query(pay)
   await crash()
   await admin.query('update account set n = 9 where id = 2')
-  await assert.rejects(pooled.query('commit'), { code: '08006', detail: 'In a replay, request 2 had another result.' })
+  await assert.rejects(pooled.query('commit'), { code: '40001', detail: 'In a replay, request 2 had another result.' })
   assert.equal((await undone.query('rollback')).command, 'ROLLBACK')
   assert.equal((await undone.query(balance)).rows[0].n, 0)
   assert.equal(await value(balance), 0)
@@ -131,8 +134,8 @@ test('a replay never repeats an earlier commit or an outside effect', async (t) 
   await effect.query('begin')
   await effect.query("select setval('s', 5)")
   await crash()
-  await assert.rejects(chained.query('commit'), { code: '08006', detail: /earlier transaction/ })
-  await assert.rejects(effect.query('commit'), { code: '08006', detail: /effects/ })
+  await assert.rejects(chained.query('commit'), { code: '40001', detail: /earlier transaction/ })
+  await assert.rejects(effect.query('commit'), { code: '40001', detail: /setval/ })
   cuts.response.push('UPDATE 1')
   await assert.rejects((await session()).query(`${pay}; ${pay}`), { code: '40003', message: /has committed/ })
   cuts.response.push('SELECT 1')
@@ -178,7 +181,7 @@ test('a block whose COPY failed before its end is not replayed', async (t) => {
   await assert.rejects(db.copyIn('copy account from stdin', lines()), { sqlstate: '57014' })
   await db.query('rollback to s')
   await crash()
-  await assert.rejects(db.query('commit'), { sqlstate: '08006', detail: /COPY/ })
+  await assert.rejects(db.query('commit'), { sqlstate: '40001', detail: /cancelled/ })
 })
 
 test('replays and stored results are bounded', async (t) => {
@@ -196,7 +199,7 @@ test('replays and stored results are bounded', async (t) => {
   await small.query('commit')
   const large = await begun(1_100_000)
   await crash()
-  await assert.rejects(large.query('commit'), { code: '08006', detail: /1 MiB/ })
+  await assert.rejects(large.query('commit'), { code: '40001', detail: /1 MiB/ })
   const resolved = await begun(1_100_000)
   cuts.response.push('COMMIT')
   await resolved.query('commit')
@@ -205,8 +208,8 @@ test('replays and stored results are bounded', async (t) => {
   cuts.response.push('UPDATE 1')
   const lost = resolved.query(`${write} returning note`, ['x'.repeat(17_000)])
   await assert.rejects(lost, { code: '40003', message: /has committed/ })
-  cuts.response.push(...Array(3).fill('poison'))
-  await assert.rejects((await session()).query("select 'poison'"), { code: '08006', detail: /cut off 3 times/ })
+  cuts.response.push(...Array(2).fill('poison'))
+  await assert.rejects((await session()).query("select 'poison'"), { code: '40001', detail: /cut off 2 times/ })
   assert.equal(await value(balance), 4)
 })
 

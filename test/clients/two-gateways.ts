@@ -1,13 +1,13 @@
 /** One database behind two loopback ports. The first can drain, and a proxy before it loses chosen messages. */
-import { once } from 'node:events'
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import type { TestContext } from 'node:test'
 import pg from 'pg'
 import { open } from '../../src/client/index.ts'
 import type { OpenOptions } from '../../src/client/open/open-remote.ts'
 import { createPool } from '../../src/client/pg.ts'
 import { nodeIo } from '../../src/io/node/index.ts'
+import type { Database } from '../../src/sql/session/database/database.ts'
 import { PgServer } from '../../src/wire/index.ts'
+import { startLossyProxy } from './lossy-proxy.ts'
 import { type startOurs, startTestServer } from './server.ts'
 
 const host = '127.0.0.1'
@@ -17,37 +17,8 @@ export async function startGateways(t: TestContext, setup = '') {
   const { database, workers } = second.opened
   const io = nodeIo({ logLevel: 'warn' })
   const first = await PgServer.start({ io, database, host, port: 0, workers: workers && (() => workers) })
-  const clients = new Set<Socket>()
-  const cuts = { request: [] as string[], response: [] as string[] }
-  /** Each delivers a withheld request, and resolves to the server's response. */
-  const withheld: (() => Promise<string>)[] = []
-  const proxy = createServer((client) => {
-    const server = connect(first.port, host)
-    let isWithheld = false
-    clients.add(client)
-    for (const socket of [client, server]) socket.setNoDelay().on('error', () => {})
-    server.on('close', () => client.end())
-    client.on('close', () => clients.delete(client) && !isWithheld && server.destroy())
-    client.on('data', (chunk) => {
-      if (cuts.request.length === 0 || !chunk.includes(cuts.request[0])) return void server.write(chunk)
-      cuts.request.shift()
-      isWithheld = true
-      client.destroy()
-      withheld.push(async () => {
-        server.write(chunk)
-        const [response] = await once(server, 'data')
-        server.destroy()
-        return String(response)
-      })
-    })
-    server.on('data', (chunk) => {
-      if (cuts.response.length === 0 || !chunk.includes(cuts.response[0])) return void client.write(chunk)
-      cuts.response.shift()
-      client.destroy()
-    })
-  })
-  await once(proxy.listen(0, host), 'listening')
-  const { port } = proxy.address() as AddressInfo
+  const proxy = await startLossyProxy(first.port)
+  const { port, cuts, withheld, crash } = proxy
   const admin = await open(second.url)
   const closing: (() => unknown)[] = [() => admin.close()]
   t.after(async () => {
@@ -66,6 +37,7 @@ export async function startGateways(t: TestContext, setup = '') {
   }
   return {
     admin,
+    database: database as Database,
     first,
     cuts,
     withheld,
@@ -84,10 +56,7 @@ export async function startGateways(t: TestContext, setup = '') {
       closing.push(() => session.end())
       return session
     },
-    /** Breaks every connection through the proxy. */
-    async crash(): Promise<void> {
-      await Promise.all([...clients].map((socket) => once(socket.destroy(), 'close')))
-    },
+    crash,
     async value(text: string): Promise<unknown> {
       return (await admin.query<unknown[]>(text, [], { arrays: true })).rows[0][0]
     },

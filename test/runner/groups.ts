@@ -6,6 +6,7 @@ import { scaled } from '../scale.ts'
 
 /** Files that are too long for `npm test`. */
 const extended = [
+  'test/sim/sessions/regions.test.ts',
   'test/sql/migrations/migrations.test.ts',
   'test/sql/effort/effort.test.ts',
   'test/sql/differential/differential.test.ts',
@@ -58,6 +59,7 @@ const extended = [
 
 /** The longest files. */
 const slow = [
+  'test/sim/sessions/generator.test.ts',
   'test/torture/storage.test.ts',
   'test/sql/scripts/gateway.test.ts',
   'test/bad-input/disk.test.ts',

@@ -3,15 +3,17 @@ import assert from 'node:assert/strict'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { inspect } from 'node:util'
 import { PrismaPg } from '@prisma/adapter-pg'
 import { open } from 'latticedb'
 import { createPool } from 'latticedb/pg'
 import { dependenciesOf, ensureInstalled } from '../../tools/side-packages.ts'
+import { checkTransactions } from '../clients/orm-failover.ts'
 import { run } from './languages.ts'
 
 const directory = join(import.meta.dirname, 'prisma')
 
-test('Prisma writes relations, reports constraints and rolls back', async () => {
+test('Prisma writes relations, reports constraints and rolls back', async (t) => {
   ensureInstalled(directory, dependenciesOf(directory), ['--ignore-scripts'])
   // Generating needs no schema engine. These settings keep the CLI from downloading one and from checking for updates.
   const env = { ...process.env, PRISMA_SCHEMA_ENGINE_BINARY: '/bin/true', CHECKPOINT_DISABLE: '1' }
@@ -35,4 +37,16 @@ test('Prisma writes relations, reports constraints and rolls back', async () => 
   ])
   assert.deepEqual(await template.sql`select * from "Author"`, [])
   await prisma.$disconnect()
+
+  await t.test('its transactions survive a lost connection, or report why not', (t) =>
+    checkTransactions(
+      t,
+      (pool) => {
+        const client = new PrismaClient({ adapter: new PrismaPg(pool) })
+        const limits = { maxWait: 60_000, timeout: 60_000 }
+        return (body) => client.$transaction((tx: typeof client) => body((text) => tx.$queryRawUnsafe(text)), limits)
+      },
+      (error) => /originalCode: '(\w+)'/.exec(inspect(error, { depth: 5 }))?.[1] ?? inspect(error),
+    ),
+  )
 })

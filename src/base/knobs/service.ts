@@ -45,6 +45,8 @@ export const serviceKnobs = {
   copyPieceBytes: threshold(16 << 20, 16 * 1024),
   /** Changed keys that a resumed copy reads again in one transaction. */
   copyRepairBytes: threshold(2 << 20, 4096),
+  /** A response up to this length is kept for a replay as it is, and a longer one as a hash. */
+  maxUnhashedResponseBytes: threshold(128, 8),
   /** Changes of `test_decoding` that wait for their commit's position. A larger transaction is read twice. */
   heldCommitBytes: threshold(4 << 20, 512),
   /** Interval between status updates to a publisher. */

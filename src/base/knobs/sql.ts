@@ -112,6 +112,10 @@ export const sqlKnobs = {
   firstStatementRetryMs: threshold(2, 1, 20),
   /** Expired commit records that one transaction deletes. */
   sweptCommitRecords: threshold(2000, 2),
+  /** Partitions that a search for commit records asks at once. */
+  tokenSearchRequests: threshold(32, 1),
+  /** A commit that has not ended this long after its cancellation is fenced. */
+  cancelledCommitMs: threshold(200, 20),
 }
 
 export const sqlProbes = [
@@ -124,5 +128,8 @@ export const sqlProbes = [
   'planReuse',
   'catalogSearch',
   'commitTokenFenced',
+  'tokenFencesCopied',
+  'commitInterrupted',
+  'replayValuesKept',
   'autoAnalyzeCheck',
 ] as const

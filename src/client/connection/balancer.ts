@@ -21,7 +21,7 @@ export interface DiscoveryOptions {
 }
 
 /** Replaces these parts of the connection string for one session. */
-export type Login = Partial<Pick<RemoteAddress, 'user' | 'password' | 'database' | 'parameters'>>
+export type Login = Partial<Pick<RemoteAddress, 'user' | 'password' | 'database' | 'parameters' | 'keepAliveMs'>>
 
 const failuresToOpen = 3
 const maxCooldownFactor = 32

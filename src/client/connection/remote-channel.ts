@@ -48,6 +48,12 @@ export interface MovingSocket extends Socket {
   /** As in `Channel`. */
   readonly lostState: DbError | undefined
   readonly isOutcomeKnown: boolean
+  /** Set for a driver that would hide the error of a session's end behind that of its own ROLLBACK. */
+  lingers: boolean
+  /** The session has ended, and only repeats its error. */
+  readonly isEnding: boolean
+  /** Keeps the request in flight from being sent again. */
+  cancel(): void
 }
 
 export class RemoteChannel implements Channel {
@@ -134,6 +140,14 @@ export class RemoteChannel implements Channel {
     return this.connection.#processId
   }
 
+  get secretKey(): number {
+    return Buffer.from(this.connection.#secretKey).readInt32BE()
+  }
+
+  get isEnding(): boolean {
+    return this.#moving?.isEnding === true
+  }
+
   get lostState(): DbError | undefined {
     return this.#moving?.lostState
   }
@@ -195,9 +209,10 @@ export class RemoteChannel implements Channel {
     const out = new ByteWriter(512)
     out.raw(authenticationOk)
     for (const [name, value] of this.settings) writeParameterStatus(out, name, value)
-    writeBackendKey(out, this.processId, Buffer.from(this.connection.#secretKey).readUInt32BE())
+    writeBackendKey(out, this.processId, this.secretKey)
     writeReady(out, 'I')
     this.#driver = driver
+    if (this.#moving !== undefined) this.#moving.lingers = true
     const socket = this.#socket
     driver.onData((chunk) => {
       // A server that closes after Terminate has not failed.
@@ -577,6 +592,7 @@ export class RemoteChannel implements Channel {
   cancel(): void {
     const exchange = this.#exchange
     if (exchange === undefined || this.broken) return
+    this.#moving?.cancel()
     void this.connection.#requestCancel()
     const timer = repeat(this.#io.tasks, cancelAgainMs, () => {
       if (this.#exchange === exchange && !this.broken) void this.connection.#requestCancel()

@@ -8,28 +8,29 @@ import { asDbError, type DbError, knobs, probe } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import { Backoff, equalJitter, sleep } from '../../io/timers.ts'
+import { maxFormer } from '../../sql/ports/failover-protocol.ts'
 import { backend, type FrameReader, frontend, readReport } from '../../wire/index.ts'
-import { writeError } from '../../wire/pg/server-messages.ts'
+import { writeBackendKey, writeError, writeReady } from '../../wire/pg/server-messages.ts'
 import type { MovingSocket, RemoteChannel } from '../connection/remote-channel.ts'
-import { commitsOnly } from '../session/statement-traits.ts'
 import { NotificationMerge } from './notification-merge.ts'
 import { maxReplayBytes, messageReader, Request } from './request.ts'
-import { LostState, lossOf, type Rebuilt, Resumption } from './resumption.ts'
+import { ResponseDigest } from './response-digest.ts'
+import { LostState, lossOf, type Resumed, Resumption } from './resumption.ts'
 import { bodyOf, type LinkEvents, ServerLink, writeFrame } from './server-link.ts'
-import { SessionState } from './session-state.ts'
-import { CannotResume, newDigest, TransactionLog } from './transaction-log.ts'
+import type { SessionState } from './session-state.ts'
+import { TransactionLog } from './transaction-log.ts'
 
 /** Limit: a longer response reaches the driver in parts, after which its request cannot be sent again. */
 const maxHeldBytes = 1024 * 1024
 /** Deadline: an older token is renewed before use. The server keeps its outcome for twice as long. */
 const tokenRenewalMicros = 1_800_000_000
+/** Limit: the replays of a commit that has failed on a living node. */
+const maxRetries = 2
+/** Limit: the requests that an ended session fails before it closes. */
+const maxLastErrors = 8
 const bufferBytes = 4096
-const idleStatus = 0x49
 const syncMessage = Uint8Array.of(frontend.sync, 0, 0, 0, 4)
 const copyMessages: readonly number[] = [frontend.copyData, frontend.copyDone, frontend.copyFail]
-
-/** See transaction/partitions/commit-conflicts.ts. */
-const lostLockDetail = /row locks was lost/
 
 const seriesOf = (token: string): string => token.split('-')[1]
 
@@ -47,10 +48,13 @@ export class FailoverSession implements MovingSocket {
   current: RemoteChannel
   lostState: DbError | undefined
   isOutcomeKnown = false
+  lingers = false
   readonly #io: Io
   readonly #connect: () => Promise<RemoteChannel>
   readonly #timeoutMs: number
-  readonly #state = new SessionState()
+  /** That of the last link that served the driver. */
+  #state: SessionState
+  readonly #former: [processId: number, secretKey: number][] = []
   readonly #log = new TransactionLog()
   readonly #input = messageReader()
   /** The driver's messages that are not yet a part of `#request`. */
@@ -61,7 +65,10 @@ export class FailoverSession implements MovingSocket {
   #link: ServerLink | undefined
   #lostMicros = 0
   #request: Request | undefined
-  #isInBlock = false
+  /** Set from the failure of an open request to the driver's Sync: the status to report then. */
+  #skipping: ServerLink['status'] | undefined
+  /** Set once the session has ended inside a block. */
+  #ending: { readonly error: DbError; left: number } | undefined
   /** The driver waits for output before it sends Sync. */
   #isFlushing = false
   #isCopying = false
@@ -82,6 +89,15 @@ export class FailoverSession implements MovingSocket {
     this.#timeoutMs = timeoutMs
     this.current = first
     this.#link = this.#attach(first)
+    this.#state = this.#link.state
+  }
+
+  get #isInBlock(): boolean {
+    return this.#state.block !== undefined
+  }
+
+  get isEnding(): boolean {
+    return this.#ending !== undefined
   }
 
   // ---- the driver's side
@@ -103,6 +119,10 @@ export class FailoverSession implements MovingSocket {
 
   onClose(handler: (error: Error | undefined) => void): void {
     this.#onClose.push(handler)
+  }
+
+  cancel(): void {
+    if (this.#request !== undefined) this.#request.isCancelled = true
   }
 
   pause(): void {
@@ -141,6 +161,26 @@ export class FailoverSession implements MovingSocket {
     this.destroy()
   }
 
+  /** Ends the session. An ORM follows a block's error with ROLLBACK and may throw the error of that, so it gets the same. */
+  #lose(error: DbError): void {
+    this.isOutcomeKnown = true
+    if (!this.lingers || !this.#isInBlock) return this.#fail(error)
+    this.#link = undefined
+    for (const link of this.#links) link.abort()
+    this.#ending = { error, left: maxLastErrors }
+    if (this.#request !== undefined) this.#reject(this.#request, error, 'E')
+  }
+
+  /** Fails the request as a server would. */
+  #reject({ isOpen }: Request, error: DbError, status: ServerLink['status']): void {
+    this.#gathered.reset()
+    this.#held.reset()
+    writeError(this.#held, 'ERROR', error)
+    if (isOpen) this.#skipping = status
+    else writeReady(this.#held, status)
+    this.#finish(drain(this.#held))
+  }
+
   // ---- requests
 
   get #takesInput(): boolean {
@@ -162,10 +202,16 @@ export class FailoverSession implements MovingSocket {
   #take(frame: FrameReader): void {
     const { type } = frame
     if (type === frontend.terminate) return this.end()
+    if (this.#skipping !== undefined) {
+      if (type !== frontend.sync) return
+      writeReady(this.#held, this.#skipping)
+      this.#skipping = undefined
+      return this.#onData(drain(this.#held))
+    }
     const isCopy = copyMessages.includes(type)
     // The rest of a COPY that has failed.
     if (isCopy && !this.#isCopying) return
-    const request = (this.#request ??= new Request())
+    const request = (this.#request ??= new Request(this.#io.clock.monotonicMicros()))
     writeFrame(this.#gathered, frame)
     if (this.#isCopying) this.#isCopying = type !== frontend.copyDone && type !== frontend.copyFail
     else if (type === frontend.flush) this.#isFlushing = true
@@ -179,16 +225,18 @@ export class FailoverSession implements MovingSocket {
 
   #send(request: Request): void {
     const link = this.#link
-    if (this.#isBusy || this.#isClosed || (request.sentParts === request.parts.length && request.outcome === 'unknown'))
-      return
+    if (this.#isBusy || this.#isClosed || (request.sentParts === request.parts.length && request.isSent)) return
     if (request.bytes === 0) return
+    const ending = this.#ending
+    if (ending !== undefined)
+      return ending.left-- > 0 ? this.#reject(request, ending.error, 'E') : this.#fail(ending.error)
     if (link === undefined) return void this.#whileBusy(this.#resume(request))
-    if (request.outcome === 'none') {
+    if (!request.isSent) {
       const age = this.#io.clock.monotonicMicros() - link.tokenMicros
       if (age > tokenRenewalMicros && link.token !== '') return void this.#whileBusy(this.#renewToken(link))
-      request.outcome = 'unknown'
+      request.isSent = true
+      request.earlierToken = request.token
       request.token = link.token
-      request.attempts++
     }
     for (const part of request.takeUnsent()) link.write(part)
   }
@@ -237,18 +285,17 @@ export class FailoverSession implements MovingSocket {
   #receive(link: ServerLink, frame: FrameReader): void {
     const { type } = frame
     const request = this.#request
-    if (request?.outcome !== 'unknown') return this.#deliverNow(frame)
+    if (!request?.isSent) return this.#deliverNow(frame)
     if (type === backend.notice) {
       if (++request.notices <= request.deliveredNotices) return
       request.deliveredNotices++
       return this.#deliverNow(frame)
     }
     writeFrame(this.#held, frame)
-    if (type === backend.readyForQuery) return this.#complete(link, request, frame.buffer[frame.start] !== idleStatus)
+    if (type === backend.readyForQuery) return this.#complete(link, request)
+    if (type === backend.parseComplete) request.parses++
     if (type === backend.error) {
-      const { sqlstate, error } = readReport(bodyOf(frame))
-      request.isInDoubt = sqlstate === '40003'
-      request.hasLostLock = sqlstate === '40001' && lostLockDetail.test(error.detail ?? '')
+      request.isInDoubt = readReport(bodyOf(frame)).sqlstate === '40003'
       request.isCutCopy ||= this.#isCopying
       this.#isCopying = false
     }
@@ -260,35 +307,38 @@ export class FailoverSession implements MovingSocket {
     const limit = request.isDelivered ? knobs.outputFlushBytes : maxHeldBytes
     if (!this.#isFlushing && type !== backend.copyOut && this.#held.length <= limit) return
     const part = drain(this.#held)
-    if (this.#isInBlock) (request.digest ??= newDigest()).update(part)
+    if (this.#isInBlock) (request.digest ??= new ResponseDigest()).update(part)
     request.isDelivered = true
+    request.deliveredParses = request.parses
     this.#onData(part)
     if (type === backend.copyIn) this.#advance()
   }
 
-  #complete(link: ServerLink, request: Request, isInBlock: boolean): void {
+  #complete(link: ServerLink, request: Request): void {
     // The node has lost track of the commit and has given its series up. Its token still tells the outcome.
-    const isResolvable = request.isInDoubt && request.token !== '' && seriesOf(link.token) !== seriesOf(request.token)
-    if (isResolvable && !request.isDelivered && lossOf(this.#state) === undefined) {
+    const isResolvable = request.isInDoubt && request.token !== '' && seriesOf(link.token) !== seriesOf(request.token!)
+    const hasLostLock = link.reports.block?.hasLostLock === true && this.#log.obstacle === undefined
+    if (
+      (isResolvable || hasLostLock) &&
+      !request.isDelivered &&
+      !lossOf(this.#state.latest) &&
+      request.retries++ < maxRetries
+    ) {
+      if (hasLostLock) probe('blockReplayedForLostLock')
       link.abort()
-      return this.#lost(link)
+      return this.#leave(link, !hasLostLock)
     }
     const response = drain(this.#held)
-    if (request.hasLostLock && this.#isInBlock && !isInBlock)
-      return void this.#whileBusy(this.#replayBlock(link, request, response))
-    const isRecorded = isInBlock && (this.#isInBlock || !request.isDelivered)
-    if (isInBlock) this.#log.add(request, isRecorded ? (request.digest ?? newDigest()).update(response) : undefined)
-    this.#finish(link, isInBlock, response)
+    const isRecorded = this.#isInBlock || !request.isDelivered
+    link.takeReports()
+    if (this.#isInBlock)
+      this.#log.add(request, isRecorded ? (request.digest ?? new ResponseDigest()).update(response) : undefined)
+    this.#finish(response)
     this.#advance()
   }
 
-  #finish(link: ServerLink, isInBlock: boolean, response: Uint8Array): void {
-    this.#state.take(link.takeReports())
-    if (!isInBlock) {
-      this.#state.endTransaction()
-      this.#log.clear()
-    }
-    this.#isInBlock = isInBlock
+  #finish(response: Uint8Array): void {
+    if (!this.#isInBlock) this.#log.clear()
     this.#isFlushing = this.#isCopying = false
     this.#request = undefined
     this.#onData(response)
@@ -298,105 +348,97 @@ export class FailoverSession implements MovingSocket {
 
   #lost(link: ServerLink): void {
     if (link !== this.#link) return
+    const { isOutage, isTracked, fatal, drain } = link
+    if (!isOutage || !isTracked) return this.#fail(fatal)
+    if (this.#request?.isSent && drain === undefined) this.#request.cuts++
+    this.#leave(link, drain !== 'refused')
+  }
+
+  /** @param mayHaveRun false if the node has said that the request in flight has had no effect there */
+  #leave(link: ServerLink, mayHaveRun: boolean): void {
     this.#link = undefined
+    this.#noteFormer(link)
     this.#lostMicros = this.#io.clock.monotonicMicros()
     this.#held.reset()
-    const { fatal, drain, isTracked } = link
-    const isOutage = fatal === undefined || drain === 'refused' || drain === 'interrupted'
-    if (!isOutage || !isTracked) return this.#fail(fatal)
     const request = this.#request
     if (request === undefined || request.bytes === 0) {
-      const loss = lossOf(this.#state)
-      this.isOutcomeKnown = loss !== undefined
-      if (loss !== undefined) this.#fail(loss)
-      return
+      const loss = lossOf(this.#state.latest)
+      return loss && this.#lose(loss)
     }
-    if (drain === 'refused' && request.outcome === 'unknown') {
-      request.outcome = 'none'
-      if (request.isRetained) request.attempts--
-    }
-    request.sentParts = request.notices = 0
-    request.isInDoubt = false
+    if (request.isSent && !mayHaveRun) request.token = request.earlierToken
+    request.sentParts = request.notices = request.parses = 0
+    request.isSent = request.isInDoubt = false
     if (!this.#isBusy) void this.#whileBusy(this.#resume(request))
+  }
+
+  #noteFormer({ channel }: ServerLink): void {
+    if (this.#former.push([channel.processId, channel.secretKey]) > maxFormer) this.#former.shift()
   }
 
   async #resume(request: Request): Promise<void> {
     const { clock, random, tasks } = this.#io
-    const resumption = new Resumption(request, this.#state, this.#log, this.#isInBlock)
-    const deadline = this.#lostMicros + this.#timeoutMs * 1000
+    const resumption = new Resumption(request, this.#state, this.#log, this.#former)
+    const isLast = (): boolean => clock.monotonicMicros() > this.#lostMicros + this.#timeoutMs * 1000
     const backoff = new Backoff(5, 200, equalJitter(random))
     let cause: DbError | undefined
     while (resumption.needsConnection && !this.#isClosed) {
       let link: ServerLink | undefined
       try {
         link = this.#attach(await this.#connect())
-        const rebuilt = await resumption.run(link)
-        if (link.isOpen) return this.#adopt(link, rebuilt)
+        this.current = link.channel
+        const resumed = await resumption.run(link, isLast)
+        if (link.isOpen) return this.#continue(link, request, resumed)
       } catch (error) {
-        link?.abort()
         cause = asDbError(error)
       }
-      if (cause instanceof CannotResume || cause?.retryable === false || clock.monotonicMicros() > deadline) break
-      if (resumption.needsConnection) await sleep(tasks, backoff.next())
-    }
-    this.isOutcomeKnown = true
-    this.#fail(resumption.failure(cause))
-  }
-
-  /**
-   * Replays a block whose COMMIT has failed because leaders changed too quickly for its row locks to follow. If that is not
-   * possible, the driver gets the error and keeps its session.
-   */
-  async #replayBlock(old: ServerLink, request: Request, failure: Uint8Array): Promise<void> {
-    request.outcome = 'none'
-    request.hasLostLock = false
-    const resumption = new Resumption(request, this.#state, this.#log, true)
-    const { texts, isSingle } = request.contents(this.#state.texts())
-    let link: ServerLink | undefined
-    try {
-      if (isSingle && commitsOnly.test(texts[0]) && resumption.needsConnection) {
-        link = this.#attach(await this.#connect())
-        await resumption.run(link)
-      }
-    } catch {
+      if (link?.isOutage === false) return this.#fail(resumption.isInDoubt ? resumption.failure(cause) : link.fatal)
+      if (link?.isOpen === false) this.#noteFormer(link)
+      if (link?.isOpen === false && link.drain === undefined) request.cuts++
       link?.abort()
+      if (cause?.retryable === false || isLast()) break
+      await sleep(tasks, backoff.next())
     }
-    if (!link?.isOpen) return this.#finish(old, false, failure)
-    probe('blockReplayedForLostLock')
-    this.#state.take(link.takeReports())
-    request.sentParts = request.notices = 0
-    this.#adopt(link)
-    old.abort()
+    this.#lose(resumption.failure(cause))
   }
 
-  #adopt(link: ServerLink, rebuilt?: Rebuilt): void {
+  #continue(link: ServerLink, request: Request, { response, error, loss }: Resumed): void {
+    if (loss !== undefined && response === undefined) return this.#lose(loss)
+    this.#adopt(link)
+    if (error !== undefined) this.#reject(request, error, link.status)
+    else if (response !== undefined) this.#finish(response)
+    if (loss !== undefined) this.#lose(loss)
+  }
+
+  #adopt(link: ServerLink): void {
     this.#link = link
+    this.#state = link.state
     this.current = link.channel
     link.pause(this.#isPaused)
-    if (rebuilt === undefined) return
-    this.#finish(link, false, rebuilt.response)
-    this.isOutcomeKnown = rebuilt.loss !== undefined
-    if (rebuilt.loss !== undefined) this.#fail(rebuilt.loss)
+    // Drivers cancel statements by this process id.
+    writeBackendKey(this.#held, link.channel.processId, link.channel.secretKey)
+    this.#onData(drain(this.#held))
   }
 
   /** Moves an idle session that listens. Both sessions listen for a moment, so that no notification falls between them. */
   async #move(old: ServerLink): Promise<void> {
-    if (this.#state.pinned !== null) throw lossOf(this.#state)
-    if (this.#state.channels.length === 0) {
+    const image = this.#state.latest
+    if (image.pinned) throw lossOf(image)
+    if (!image.channels?.length) {
       // It has stopped listening since the node asked, so its next request can reconnect.
       old.abort()
       return this.#lost(old)
     }
     const merge = new NotificationMerge()
     this.#overlap = { old, merge }
+    this.#noteFormer(old)
     try {
       const link = this.#attach(await this.#connect())
-      await this.#state.restore(link)
-      if (!link.isOpen || !old.isOpen) throw lossOf(this.#state)
+      const { lostState } = await link.resume({ image, former: this.#former })
+      if (lostState !== undefined || !link.isOpen || !old.isOpen) throw lossOf(image)
       merge.forgetOld()
       this.#adopt(link)
     } catch {
-      throw lossOf(this.#state)
+      throw lossOf(image)
     }
     this.#io.tasks.after(knobs.listenOverlapMs, () => {
       if (this.#overlap?.old === old) this.#overlap = undefined

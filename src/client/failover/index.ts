@@ -1,6 +1,7 @@
 /** Opens sessions that outlive their node. docs/reference/failover.md describes their behaviour. */
 import { DbError } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
+import { protocolParameter, protocolVersion } from '../../sql/ports/failover-protocol.ts'
 import { stateReport } from '../../sql/session-api.ts'
 import { RemoteChannel } from '../connection/remote-channel.ts'
 import { checkOptions } from '../options.ts'
@@ -13,6 +14,7 @@ export type Connect = (parameters: ReadonlyMap<string, string>) => Promise<Remot
 const failoverParameters = new Map([
   ['lattice.track_session', 'on'],
   ['lattice.commit_tokens', 'on'],
+  [protocolParameter, protocolVersion],
 ])
 
 /** Throws for an unknown or invalid option. */

@@ -1,24 +1,71 @@
 /** A driver's messages up to a Sync or Query, and the client's knowledge of how far the server got with them. */
-import type { Hash } from 'node:crypto'
+
 import { ByteWriter } from '../../encoding/index.ts'
+import type { StatementImage } from '../../sql/ports/session-image.ts'
 import { binaryFormat, FrameReader, frontend } from '../../wire/index.ts'
+import type { ResponseDigest } from './response-digest.ts'
 import { bodyOf, writeFrame } from './server-link.ts'
 
 /** Limit: the bytes of a transaction's requests that are kept for a replay. */
 export const maxReplayBytes = 1024 * 1024
 
-/** What a request does, as far as its messages tell. */
 export interface RequestContents {
-  /** Of the statements that it binds or runs. */
-  readonly texts: readonly string[]
+  /** Those that it binds or runs. Null for one that is not known, such as that of an earlier request's portal. */
+  readonly statements: readonly (StatementImage | null)[]
+  /** Its Parse messages. */
+  readonly parsed: readonly (readonly [name: string, statement: StatementImage])[]
   /** It is one Query, or one Bind whose only Execute comes last and asks for all rows as text. */
   readonly isSingle: boolean
-  /** It executes a portal that an earlier request has bound. */
-  readonly continuesPortal: boolean
   readonly isSimple: boolean
 }
 
+/** Reads the statements out of a request's messages. */
+class Summary {
+  /** A string names a statement that an earlier request has prepared. */
+  readonly statements: (StatementImage | string | null)[] = []
+  readonly parsed: [string, StatementImage][] = []
+  executes = 0
+  isPlain = true
+  readonly #portals = new Set<string>()
+  #bytes = 0
+
+  add(part: Uint8Array): void {
+    const frame = messageReader()
+    for (frame.feed(part); this.#bytes <= maxReplayBytes && frame.next(); ) {
+      if (this.executes > 0 && frame.type !== frontend.sync && frame.type !== frontend.flush) this.isPlain = false
+      if (frame.type === frontend.copyData) continue
+      this.#bytes += frame.type === frontend.query || frame.type === frontend.parse ? frame.end - frame.start : 64
+      if (this.#bytes > maxReplayBytes) this.statements.push(null)
+      else this.#read(frame)
+    }
+  }
+
+  #read(frame: FrameReader): void {
+    const body = bodyOf(frame)
+    if (frame.type === frontend.parse) {
+      const [name, text] = [body.cstring(), body.cstring()]
+      this.parsed.push([name, { text, types: Array.from({ length: body.u16() }, () => body.u32()) }])
+    } else if (frame.type === frontend.query) {
+      this.statements.push({ text: body.cstring(), types: [] })
+      this.executes++
+    } else if (frame.type === frontend.execute) {
+      if (!this.#portals.has(body.cstring())) this.statements.push(null)
+      this.isPlain &&= body.i32() === 0
+      this.executes++
+    } else if (frame.type === frontend.bind) {
+      this.#portals.add(body.cstring())
+      const name = body.cstring()
+      this.statements.push(this.parsed.findLast(([one]) => one === name)?.[1] ?? name)
+      body.skip(2 * body.u16())
+      for (let values = body.u16(); values > 0; values--) body.skip(Math.max(0, body.i32()))
+      for (let formats = body.u16(); formats > 0; formats--) if (body.u16() === binaryFormat) this.isPlain = false
+    }
+  }
+}
+
 export class Request {
+  /** When the driver began it, on the monotonic clock. */
+  readonly startMicros: number
   /** The driver has more messages to add. */
   isOpen = true
   /** Its last message was a Query. */
@@ -28,28 +75,39 @@ export class Request {
   bytes = 0
   /** The parts that the current connection has got. */
   sentParts = 0
-  /** The nodes that may have begun it. */
-  attempts = 0
-  /** 'unknown' from when a node may have begun it until the client has learnt more. */
-  outcome: 'none' | 'unknown' | 'committed' = 'none'
-  /** The commit token when it was last sent. */
-  token = ''
+  /** The current connection has got its beginning. */
+  isSent = false
+  /** Set once a node may have begun it: the commit token at that time. */
+  token: string | undefined
+  /** The same, before it was last sent. */
+  earlierToken: string | undefined
+  /** The connections that broke while they worked on it, and those that were given up after its commit had failed. */
+  cuts = 0
+  retries = 0
+  isCancelled = false
   /** The driver has received a part of the response. */
   isDelivered = false
   /** Of those parts, in a transaction block. */
-  digest: Hash | undefined
-  /** The notices that the driver has received, and those of the current attempt. */
-  deliveredNotices = 0
+  digest: ResponseDigest | undefined
+  /** The notices and ParseComplete messages of the current attempt, and those that the driver has received. */
   notices = 0
+  deliveredNotices = 0
+  parses = 0
+  deliveredParses = 0
   /** The response has error 40003. */
   isInDoubt = false
-  /** The response has the error of a row lock that was lost in a leader change. */
-  hasLostLock = false
   /** The server has ended its COPY before the last data. */
   isCutCopy = false
+  /** Of the parts that were dropped. */
+  #dropped: Summary | undefined
 
-  get isRetained(): boolean {
-    return this.bytes <= maxReplayBytes
+  constructor(startMicros: number) {
+    this.startMicros = startMicros
+  }
+
+  /** Whether `parts` still has all of them. */
+  get isComplete(): boolean {
+    return this.#dropped === undefined
   }
 
   add(part: Uint8Array): void {
@@ -60,37 +118,20 @@ export class Request {
   /** Returns the parts that the current connection has yet to get. */
   takeUnsent(): Uint8Array[] {
     const unsent = this.parts.slice(this.sentParts)
-    if (!this.isRetained) this.parts.length = 0
+    if (this.bytes > maxReplayBytes)
+      for (const part of this.parts.splice(0)) (this.#dropped ??= new Summary()).add(part)
     this.sentParts = this.parts.length
     return unsent
   }
 
-  /** @param prepared the texts of the session's statements by name, to which the request's own are added */
-  contents(prepared: Map<string, string>): RequestContents {
-    const texts: string[] = []
-    const portals = new Set<string>()
-    let [executes, isPlain, continuesPortal, isSimple] = [0, true, false, false]
-    for (const frame = this.#frames(); frame.next(); ) {
-      const body = bodyOf(frame)
-      if (executes > 0 && frame.type !== frontend.sync && frame.type !== frontend.flush) isPlain = false
-      if (frame.type === frontend.parse) prepared.set(body.cstring(), body.cstring())
-      else if (frame.type === frontend.query) {
-        texts.push(body.cstring())
-        executes++
-        isSimple = true
-      } else if (frame.type === frontend.execute) {
-        continuesPortal ||= !portals.has(body.cstring())
-        isPlain &&= !continuesPortal && body.i32() === 0
-        executes++
-      } else if (frame.type === frontend.bind) {
-        portals.add(body.cstring())
-        texts.push(prepared.get(body.cstring()) ?? '')
-        body.skip(2 * body.u16())
-        for (let values = body.u16(); values > 0; values--) body.skip(Math.max(0, body.i32()))
-        for (let formats = body.u16(); formats > 0; formats--) if (body.u16() === binaryFormat) isPlain = false
-      }
-    }
-    return { texts, isSingle: isPlain && executes === 1 && texts.length === 1, continuesPortal, isSimple }
+  /** @param prepared the session's statements before this request */
+  contents(prepared: ReadonlyMap<string, StatementImage | null>): RequestContents {
+    const summary = this.#dropped ?? new Summary()
+    for (const part of this.parts) summary.add(part)
+    const { parsed, isPlain, executes } = summary
+    const statements = summary.statements.map((one) => (typeof one === 'string' ? (prepared.get(one) ?? null) : one))
+    const isSingle = isPlain && executes === 1 && statements.length === 1 && statements[0] !== null
+    return { statements, parsed, isSingle, isSimple: this.isSimple }
   }
 
   withoutExecute(): Uint8Array {

@@ -1,22 +1,26 @@
 /**
- * Continues a request on a new connection, after its node has drained or crashed.
+ * Continues a request on a new connection, after its node has drained or crashed. The new node gives the verdict.
  *
- *   it may have committed ─► ask by its token ─► committed: restore the session, and rebuild the response
- *                                     │ never will
- *   it cannot have ───────────────────┴─► restore the session ─► replay the open block ─► send the request again
+ *   resend      replay the open block, and send the request again
+ *   committed   rebuild the response
+ *   others      fail the request, and leave the session idle or in a failed block, as after any error
  */
 import { DbError, probe } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
-import { writeQuery } from '../../wire/index.ts'
-import { beginsOnly, hasOutsideEffects, mayEndBlock, rollsBackOnly } from '../session/statement-traits.ts'
-import { type CommitResult, rebuildResponse, resolveCommit, responseLost } from './lost-commit.ts'
+import {
+  cannotReplay,
+  outcomeLost,
+  type ResumeRequest,
+  type ResumeResponse,
+} from '../../sql/ports/failover-protocol.ts'
+import type { SessionImage } from '../../sql/ports/session-image.ts'
+import { rebuildResponse, responseLost } from './lost-commit.ts'
 import type { Request, RequestContents } from './request.ts'
 import type { ServerLink } from './server-link.ts'
-import type { SessionState } from './session-state.ts'
-import { CannotResume, type TransactionLog, tooLarge } from './transaction-log.ts'
+import { merge, type SessionState } from './session-state.ts'
+import { type TransactionLog, tooLarge } from './transaction-log.ts'
 
-/** Limit: a request that takes its node down must not reach all of them. */
-const maxAttempts = 3
+/** Limit: a request that takes its node down must not reach a third. */
+const maxCuts = 2
 
 /** The session had state that no other node can give it. */
 export class LostState extends DbError {
@@ -29,8 +33,8 @@ export class LostState extends DbError {
 }
 
 /** Returns the error for a session that cannot survive a time without a connection. */
-export function lossOf({ pinned, channels }: SessionState): DbError | undefined {
-  if (pinned !== null) return new LostState(pinned)
+export function lossOf({ pinned, channels = [] }: SessionImage): DbError | undefined {
+  if (pinned) return new LostState(pinned)
   if (channels.length === 0) return undefined
   return new DbError('connection_failure', 'the connection to the server was lost', {
     detail: 'The session was listening, and may have missed notifications.',
@@ -38,11 +42,28 @@ export function lossOf({ pinned, channels }: SessionState): DbError | undefined 
   })
 }
 
-/** The response to a request that had committed. */
-export interface Rebuilt {
-  readonly response: Uint8Array
-  /** Ends the session after the response. */
-  readonly loss: DbError | undefined
+function sessionLost(detail: string | undefined): DbError {
+  return new DbError(
+    'connection_failure',
+    'the connection to the server was lost, and the transaction was rolled back',
+    {
+      detail,
+      hint: 'Run the transaction again.',
+    },
+  )
+}
+
+const terminated = (): DbError => new DbError('admin_shutdown', 'terminating connection due to administrator command')
+const cancelled = (): DbError => new DbError('query_canceled', 'canceling statement due to user request')
+
+/** With no field, the link is ready for the request. */
+export interface Resumed {
+  /** The request had committed, and this is its response. */
+  readonly response?: Uint8Array
+  /** The request fails, and the session goes on. */
+  readonly error?: DbError
+  /** Ends the session. */
+  readonly loss?: DbError | undefined
 }
 
 export class Resumption {
@@ -50,84 +71,109 @@ export class Resumption {
   readonly #contents: RequestContents
   readonly #state: SessionState
   readonly #log: TransactionLog
-  /** The driver gives its block up, so that needs no replay. */
-  readonly #rollsBack: boolean
-  /** Why the request cannot be sent again. */
-  readonly #obstacle: DbError | undefined
-  #committed: CommitResult | undefined
+  readonly #former: ResumeRequest['former']
+  readonly #loss: DbError | undefined
+  #verdict: ResumeResponse['verdict'] | undefined
 
-  constructor(request: Request, state: SessionState, log: TransactionLog, isInBlock: boolean) {
+  constructor(request: Request, state: SessionState, log: TransactionLog, former: ResumeRequest['former']) {
+    const { latest } = state
     this.#request = request
     this.#state = state
     this.#log = log
-    const prepared = state.texts()
-    const unreplayable = log.obstacle(prepared)
-    const { texts, isSingle, continuesPortal } = (this.#contents = request.contents(prepared))
-    this.#rollsBack = isInBlock && isSingle && rollsBackOnly.test(texts[0])
-    this.#obstacle = lossOf(state) ?? (this.#rollsBack ? undefined : unreplayable) ?? this.#ownObstacle()
-    if (request.outcome !== 'unknown' || !request.isRetained) return
-    const commits = (text: string): boolean => (isInBlock ? text === '' || mayEndBlock(text) : !beginsOnly.test(text))
-    if (texts.some((text) => hasOutsideEffects.test(text))) request.token = ''
-    else if (this.#rollsBack || !(continuesPortal || texts.some(commits))) request.outcome = 'none'
-  }
-
-  #ownObstacle(): DbError | undefined {
-    const { isRetained, isDelivered, attempts } = this.#request
-    if (!isRetained && attempts > 0) return tooLarge()
-    if (isDelivered) return new CannotResume('A part of the last response had been delivered.')
-    return attempts >= maxAttempts ? new CannotResume(`The last request was cut off ${attempts} times.`) : undefined
+    this.#former = former
+    this.#contents = request.contents(new Map(latest.statements))
+    this.#loss = lossOf(latest)
   }
 
   /** Whether another connection can change the result. */
   get needsConnection(): boolean {
-    const { outcome, token } = this.#request
-    return outcome === 'none' ? this.#obstacle === undefined : token !== ''
+    return this.#loss === undefined || this.#request.token !== undefined
   }
 
-  /** Returns undefined when the link is ready for the request. After an error, it may be called with another link. */
-  async run(link: ServerLink): Promise<Rebuilt | undefined> {
-    const request = this.#request
-    if (request.outcome === 'unknown') {
-      this.#committed = await resolveCommit(link, request.token)
-      request.outcome = this.#committed === undefined ? 'none' : 'committed'
-    }
-    if (this.#committed !== undefined) return this.#rebuild(link, this.#committed)
-    if (!this.needsConnection) throw this.#obstacle
-    if (this.#rollsBack) this.#state.endTransaction()
-    await this.#state.restore(link)
-    if (this.#rollsBack) await beginEmptyBlock(link)
-    else await this.#log.replay(link)
-    this.#state.take(link.takeReports())
+  /** Why the request cannot be sent again. */
+  get #obstacle(): string | undefined {
+    const { isComplete, isDelivered, cuts } = this.#request
+    if (!isComplete) return tooLarge
+    if (isDelivered) return 'A part of the last response had been delivered.'
+    return cuts >= maxCuts ? `The last request was cut off ${cuts} times.` : undefined
+  }
+
+  /**
+   * After an error, it may be called with another link.
+   * @param isLast no further attempt follows
+   */
+  async run(link: ServerLink, isLast: () => boolean): Promise<Resumed> {
+    const { token, isCancelled, startMicros, cuts, isComplete, isDelivered } = this.#request
+    const { block, tickets, initial, latest } = this.#state
+    const mayPlan = this.#loss === undefined && cuts < maxCuts
+    const ageMs = (link.openedMicros - startMicros) / 1000
+    const obstacle = this.#obstacle ?? block?.obstacle ?? this.#log.obstacle ?? this.#loss?.message
+    const response = await link.resume({
+      image: obstacle === undefined ? initial : latest,
+      former: this.#former,
+      request: { statements: this.#contents.statements, token, ageMs, isCancelled, mayPlan },
+      block: block && { ...block, ticket: undefined, obstacle, tickets },
+    })
+    const { verdict, reason, lostState, isTerminated } = response
+    if (this.#verdict === undefined || (verdict !== 'unavailable' && verdict !== 'unknown')) this.#verdict = verdict
+    if (verdict === 'unavailable' && !isLast()) throw new DbError('connection_failure', reason!)
+    const loss = isTerminated
+      ? terminated()
+      : (this.#loss ?? (lostState === undefined ? undefined : new LostState(lostState)))
+    if (verdict === 'committed') return this.#rebuild(link, response, loss)
+    if (verdict === 'unknown' || verdict === 'unavailable') return this.#fail(link, response, outcomeLost(reason), loss)
+    if (loss !== undefined) return { loss }
+    const isHarmless = (verdict === 'abandon' || response.isBegin) && isComplete && !isDelivered
+    if (verdict === 'abandon' && isHarmless) return { loss: await this.#restore(link, true) }
+    if (verdict === 'cancelled') return this.#fail(link, response, cancelled())
+    const refusal = reason ?? (isHarmless ? undefined : obstacle)
+    const error = refusal === undefined ? await this.#log.replay(link) : cannotReplay(refusal)
+    if (error !== undefined || (this.#request.isCancelled && !isHarmless))
+      return this.#fail(link, response, error ?? cancelled())
     probe('requestResumed')
-    return undefined
+    return {}
   }
 
-  async #rebuild(link: ServerLink, stored: CommitResult): Promise<Rebuilt> {
-    const state = this.#state
-    const loss = stored.changesSession ? new LostState('settings or other state from its last commit') : lossOf(state)
-    state.endTransaction()
-    await state.restore(link)
-    const response = await rebuildResponse(link, this.#request, this.#contents, stored)
+  /** Gives the link's session the state that outlasts the lost transaction. Returns the loss, if it cannot. */
+  async #restore(link: ServerLink, failsBlock: boolean, sealed?: string): Promise<DbError | undefined> {
+    // The driver takes these for prepared, although no report has named them.
+    const statements = this.#contents.parsed.slice(0, this.#request.deliveredParses).filter(([name]) => name !== '')
+    const image = merge([this.#state.latest, { statements }, sealed === undefined ? {} : { sealed }])
+    const { lostState } = await link.resume({ image, former: this.#former, failsBlock })
+    return lostState === undefined ? undefined : new LostState(lostState)
+  }
+
+  async #fail(
+    link: ServerLink,
+    { leavesBlock, sealed }: ResumeResponse,
+    error: DbError,
+    loss?: DbError,
+  ): Promise<Resumed> {
+    const ending =
+      loss ?? (leavesBlock === undefined ? sessionLost(error.detail) : await this.#restore(link, leavesBlock, sealed))
+    if (ending === undefined) return { error }
+    return { loss: error.code === 'statement_completion_unknown' ? error : ending }
+  }
+
+  async #rebuild(link: ServerLink, verdict: ResumeResponse, known: DbError | undefined): Promise<Resumed> {
+    const loss = (await this.#restore(link, false, verdict.sealed)) ?? known
+    const response = await rebuildResponse(link, this.#request, this.#contents, verdict.result!)
+    if (response === undefined) return this.#fail(link, verdict, responseLost(), loss)
     probe('responseRebuilt')
     return { response, loss }
   }
 
-  /** Returns the driver's error when the session ends. Only 40003 leaves open that the request has had an effect. */
-  failure(cause: DbError | undefined): DbError {
-    const { outcome } = this.#request
-    if (outcome === 'committed') return responseLost()
-    if (outcome === 'unknown')
-      return new DbError('statement_completion_unknown', 'the connection was lost, and the outcome is unknown', {
-        detail: cause && `Asking another node failed: ${cause.message}.`,
-        hint: 'Check whether a write committed before repeating it.',
-      })
-    if (this.#obstacle !== undefined || cause instanceof CannotResume) return this.#obstacle ?? cause!
-    return new CannotResume(`No other node took the session: ${cause?.message}.`)
+  /** Whether the request may have had an effect. */
+  get isInDoubt(): boolean {
+    return (
+      this.#request.token !== undefined && ['committed', 'unknown', 'unavailable'].includes(this.#verdict ?? 'unknown')
+    )
   }
-}
 
-async function beginEmptyBlock(link: ServerLink): Promise<void> {
-  const out = new ByteWriter(16)
-  writeQuery(out, 'BEGIN')
-  await link.call([out.copy()], () => {})
+  /** Returns the driver's error when no node takes the session. Only 40003 leaves open that the request has had an effect. */
+  failure(cause: DbError | undefined): DbError {
+    if (this.#verdict === 'committed') return responseLost()
+    const detail = `No other node took the session: ${cause?.message}.`
+    return this.isInDoubt ? outcomeLost(detail) : (this.#loss ?? sessionLost(detail))
+  }
 }

@@ -1,10 +1,22 @@
 /** One connection of a failover session. It takes the server's reports out of the stream, and passes the other messages on. */
 import { DbError } from '../../base/index.ts'
-import type { ByteWriter } from '../../encoding/index.ts'
+import { ByteWriter } from '../../encoding/index.ts'
 import type { Clock, Socket } from '../../io/index.ts'
-import { affinityReport, drainReport, type SessionReport, stateReport, tokenReport } from '../../sql/session-api.ts'
-import { BodyReader, backend, type FrameReader, readReport } from '../../wire/index.ts'
+import {
+  blockReport,
+  protocolParameter,
+  protocolVersion,
+  type ResumeRequest,
+  type ResumeResponse,
+  resumeFunction,
+  resumeReport,
+} from '../../sql/ports/failover-protocol.ts'
+import { affinityReport, drainReport, stateReport, tokenReport } from '../../sql/session-api.ts'
+import { BodyReader, backend, type FrameReader, frontend, readReport } from '../../wire/index.ts'
+import { begin, end } from '../../wire/pg/server-messages.ts'
 import type { RemoteChannel } from '../connection/remote-channel.ts'
+import { readEarlierImage, resumeOnEarlierNode } from './earlier-nodes.ts'
+import { type Reports, SessionState } from './session-state.ts'
 
 export interface LinkEvents {
   message(link: ServerLink, frame: FrameReader): void
@@ -17,8 +29,6 @@ export interface LinkEvents {
 interface Call {
   readonly visit: (frame: FrameReader) => void
   readonly done: PromiseWithResolvers<void>
-  /** The ReadyForQuery messages that are still to come. */
-  requests: number
 }
 
 /** Appends the frame's message, with its header. */
@@ -38,6 +48,13 @@ export class ServerLink {
   readonly channel: RemoteChannel
   /** False for a server of an earlier release, which sends no reports. */
   readonly isTracked: boolean
+  readonly state = new SessionState()
+  /** On the monotonic clock. */
+  readonly openedMicros: number
+  /** Those that `state` does not have yet. */
+  reports: Reports = { images: [] }
+  /** As of the last ReadyForQuery. */
+  status: 'I' | 'T' | 'E' = 'I'
   /** The token of the next commit, or '' if commits carry none. */
   token: string
   /** When it was reported, on the monotonic clock. */
@@ -51,7 +68,8 @@ export class ServerLink {
   readonly #clock: Clock
   readonly #events: LinkEvents
   readonly #socket: Socket
-  readonly #reports: SessionReport[] = []
+  /** False for a node of 0.2.0. */
+  readonly #resumes: boolean
   #call: Call | undefined
 
   constructor(channel: RemoteChannel, clock: Clock, events: LinkEvents) {
@@ -60,7 +78,9 @@ export class ServerLink {
     this.#events = events
     this.isTracked = channel.settings.has(stateReport)
     this.token = channel.settings.get(tokenReport) ?? ''
-    this.tokenMicros = clock.monotonicMicros()
+    this.#resumes = channel.settings.get(protocolParameter) === protocolVersion
+    this.state.take({ images: [JSON.parse(channel.settings.get(stateReport) ?? '{}')] }, false)
+    this.openedMicros = this.tokenMicros = clock.monotonicMicros()
     this.#socket = channel.tap((frame) => this.#receive(frame))
     this.#socket.onDrain(() => {
       this.isFull = false
@@ -70,9 +90,15 @@ export class ServerLink {
     if (channel.broken) throw connectionLost()
   }
 
-  /** Returns the reports since the last call. */
-  takeReports(): SessionReport[] {
-    return this.#reports.splice(0)
+  /** False if the server has ended this session on purpose. */
+  get isOutage(): boolean {
+    return this.fatal === undefined || this.drain === 'refused' || this.drain === 'interrupted'
+  }
+
+  /** Call once a request's response counts. */
+  takeReports(): void {
+    this.state.take(this.reports, this.status !== 'I')
+    this.reports = { images: [] }
   }
 
   write(bytes: Uint8Array): void {
@@ -84,12 +110,40 @@ export class ServerLink {
     else this.#socket.resume()
   }
 
-  /** Sends requests of the client's own. Their responses go to `visit` instead of the driver. */
-  call(parts: readonly Uint8Array[], visit: (frame: FrameReader) => void, requests = 1): Promise<void> {
+  /** Sends a request of the client's own. Its response goes to `visit` instead of the driver. */
+  call(parts: readonly Uint8Array[], visit: (frame: FrameReader) => void): Promise<void> {
     if (!this.isOpen) return Promise.reject(this.fatal ?? connectionLost())
-    this.#call = { visit, done: Promise.withResolvers(), requests }
+    this.#call = { visit, done: Promise.withResolvers() }
     for (const part of parts) this.write(part)
     return this.#call.done.promise
+  }
+
+  /** As `call`, but throws the request's error, and takes its reports. */
+  async run(request: Uint8Array, visit: (frame: FrameReader) => void = () => {}): Promise<void> {
+    let failure: DbError | undefined
+    await this.call([request], (frame) => {
+      if (frame.type === backend.error) failure ??= readReport(bodyOf(frame)).error
+      else if (frame.type !== backend.readyForQuery) visit(frame)
+    })
+    this.takeReports()
+    if (failure !== undefined) throw failure
+  }
+
+  async resume(request: ResumeRequest): Promise<ResumeResponse> {
+    if (!this.#resumes) return resumeOnEarlierNode(this, request)
+    const out = new ByteWriter(1024)
+    const at = begin(out, frontend.functionCall)
+    out.u32(resumeFunction)
+    out.utf8(JSON.stringify(request))
+    out.u8(0)
+    end(out, at)
+    let response: ResumeResponse | undefined
+    await this.run(out.copy(), (frame) => {
+      const body = bodyOf(frame)
+      if (frame.type === backend.parameterStatus && body.cstring() === resumeReport)
+        response = JSON.parse(body.cstring())
+    })
+    return response!
   }
 
   /** Closes the connection without counting it against the node's circuit breaker. */
@@ -120,17 +174,19 @@ export class ServerLink {
         return this.#lose()
       }
     }
+    if (type === backend.readyForQuery) this.status = String.fromCharCode(frame.buffer[frame.start]) as 'I' | 'T' | 'E'
     const call = this.#call
     if (call === undefined) return this.#events.message(this, frame)
     call.visit(frame)
-    if (type !== backend.readyForQuery || --call.requests > 0) return
+    if (type !== backend.readyForQuery) return
     this.#call = undefined
     call.done.resolve()
   }
 
   #takeReport(body: BodyReader): boolean {
     const [name, value] = [body.cstring(), body.cstring()]
-    if (name === stateReport) this.#reports.push(JSON.parse(value))
+    if (name === stateReport) this.reports.images.push(this.#resumes ? JSON.parse(value) : readEarlierImage(value))
+    else if (name === blockReport) this.reports.block = JSON.parse(value)
     else if (name === tokenReport) [this.token, this.tokenMicros] = [value, this.#clock.monotonicMicros()]
     else if (name === affinityReport) this.channel.settings.set(name, value)
     else if (name !== drainReport) return false

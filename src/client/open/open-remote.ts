@@ -98,9 +98,14 @@ export async function openRemote(target: string, options: OpenOptions = {}): Pro
   const poolBalancer =
     discovery === false ? undefined : new Balancer(io, address, typeof discovery === 'object' ? discovery : {})
   const balancer = discovery ? poolBalancer : undefined
-  const connectAs = (by: Balancer | undefined, login: Login, node?: string): Promise<RemoteChannel> => {
+  const connectAs = (
+    by: Balancer | undefined,
+    loginOf: () => Promise<Login>,
+    node?: string,
+  ): Promise<RemoteChannel> => {
     const moves = options.failover !== false
-    const open = (added: ReadonlyMap<string, string>): Promise<RemoteChannel> => {
+    const open = async (added: ReadonlyMap<string, string>): Promise<RemoteChannel> => {
+      const login = await loginOf()
       const all = { ...login, parameters: new Map([...added, ...(login.parameters ?? parameters)]) }
       const preferred = node
       node = undefined
@@ -119,7 +124,7 @@ export async function openRemote(target: string, options: OpenOptions = {}): Pro
   const client = new SessionClient({
     io,
     connect,
-    connectMoving: (options.failover ?? discovery) ? (node) => connectAs(balancer, {}, node) : undefined,
+    connectMoving: (options.failover ?? discovery) ? (node) => connectAs(balancer, async () => ({}), node) : undefined,
     maxSessions,
     onClose,
     balancer,

@@ -2,13 +2,21 @@
 import type { Duplex } from 'node:stream'
 import type { Client } from '../client.ts'
 
+/** A driver's options that replace the client's. */
+export interface DriverOptions {
+  /** Called for each connection to a server. */
+  password?(login: { user: string; database: string; host: string; port: number }): Promise<string | undefined>
+  readonly keepAlive?: boolean | undefined
+  readonly keepAliveInitialDelayMillis?: number | undefined
+}
+
 export interface PgEndpoint {
   readonly user: string
   readonly database: string
   readonly isRemote?: boolean
-  /** Opens a stream that speaks the PostgreSQL protocol. `password` supplies one in place of the client's. */
-  connect(password?: () => Promise<string | undefined>): Duplex
-  /** Call when a stream returns to its pool. Returns true if another node should have the session instead. */
+  /** Opens a stream that speaks the PostgreSQL protocol. */
+  connect(options?: DriverOptions): Duplex
+  /** Call when a stream returns to its pool. Returns true if the session has ended, or another node should have it. */
   released?(stream: Duplex): boolean
 }
 

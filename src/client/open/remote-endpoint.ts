@@ -14,7 +14,7 @@ import type { Balancer, Login } from '../connection/balancer.ts'
 import { closed } from '../connection/pool.ts'
 import type { RemoteChannel } from '../connection/remote-channel.ts'
 import { DriverStream } from './driver-stream.ts'
-import type { PgEndpoint } from './pg-endpoint.ts'
+import type { DriverOptions, PgEndpoint } from './pg-endpoint.ts'
 
 /** Waits for a driver's startup message and passes it on, with its bytes. The driver receives any error of `relay`. */
 export function relayStartup(
@@ -42,17 +42,20 @@ export function relayStartup(
   })
 }
 
+/** Opens a session. It asks for the login again whenever it reconnects. */
+type Open = (login: () => Promise<Login>) => Promise<RemoteChannel>
+
 export class RemoteEndpoint implements PgEndpoint {
   readonly user: string
   readonly database: string
   readonly isRemote = true
-  readonly #open: (login: Login) => Promise<RemoteChannel>
+  readonly #open: Open
   readonly #address: RemoteAddress
   readonly #balancer: Balancer | undefined
   readonly #streams = new Map<Duplex, RemoteChannel | undefined>()
   #closed = false
 
-  constructor(address: RemoteAddress, balancer: Balancer | undefined, open: (login: Login) => Promise<RemoteChannel>) {
+  constructor(address: RemoteAddress, balancer: Balancer | undefined, open: Open) {
     this.user = address.user
     this.database = address.database
     this.#open = open
@@ -60,19 +63,19 @@ export class RemoteEndpoint implements PgEndpoint {
     this.#balancer = balancer
   }
 
-  connect(password?: () => Promise<string | undefined>): Duplex {
+  connect(options: DriverOptions = {}): DriverStream {
     const stream = new DriverStream(async (driver) => {
       if (this.#closed) throw closed()
       this.#streams.set(stream, undefined)
       driver.onClose(() => this.#streams.delete(stream))
-      relayStartup(driver, (startup) => this.#relay(stream, driver, startup, password))
+      relayStartup(driver, (startup) => this.#relay(stream, driver, startup, options))
     })
     return stream
   }
 
   released(stream: Duplex): boolean {
     const channel = this.#streams.get(stream)
-    return channel !== undefined && this.#balancer?.completed(channel) === true
+    return channel !== undefined && (channel.isEnding || this.#balancer?.completed(channel) === true)
   }
 
   close(): void {
@@ -84,14 +87,18 @@ export class RemoteEndpoint implements PgEndpoint {
     stream: Duplex,
     driver: Socket,
     startup: StartupMessage,
-    password: (() => Promise<string | undefined>) | undefined,
+    { password, keepAlive, keepAliveInitialDelayMillis }: DriverOptions,
   ): Promise<void> {
-    const login = {
-      user: startup.user,
-      database: startup.database,
-      password: (await password?.()) ?? this.#address.password,
-      parameters: new Map([...this.#address.parameters, ...startup.parameters]),
-    }
+    const { user, database } = startup
+    const address = this.#address
+    const delayMs = keepAliveInitialDelayMillis ?? address.keepAliveMs ?? 0
+    const login = async (): Promise<Login> => ({
+      user,
+      database,
+      password: (await password?.({ ...address.hosts[0], user, database })) ?? address.password,
+      parameters: new Map([...address.parameters, ...startup.parameters]),
+      keepAliveMs: (keepAlive ?? address.keepAliveMs !== undefined) ? delayMs : undefined,
+    })
     await this.#balancer?.refresh().catch(() => {})
     const channel = await this.#open(login)
     if (stream.destroyed) return channel.close()

@@ -178,7 +178,9 @@ export class SessionClient extends Statements implements Client {
       } catch (error) {
         // The error that matters is the body's, even if the connection is gone and rollback fails too.
         await tx?.rollback().catch(() => {})
-        const repeatable = isRepeatable(error) || (failsOver && isOutage(error, options.readOnly === true))
+        // A lost BEGIN has written nothing, whatever its outcome.
+        const repeatable =
+          isRepeatable(error) || (failsOver && isOutage(error, options.readOnly === true || tx === undefined))
         if (backoff.attempts >= retries || !repeatable || tx?.committed) throw error
       }
       const pause = sleep(io.tasks, backoff.next())

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { changesSettings, customSettingNames, endsBlock, ordersLaterCalls } from './statement-traits.ts'
+import { outlineOf } from './statement-outline.ts'
+import { changesSettings, customSettingNames, endsBlock, ordersLaterCalls, type Trait } from './statement-traits.ts'
 
-function check(pattern: RegExp, matching: readonly string[], other: readonly string[]): void {
-  for (const text of matching) assert.match(text, pattern)
-  for (const text of other) assert.doesNotMatch(text, pattern)
+function check(trait: Trait, matching: readonly string[], other: readonly string[]): void {
+  for (const text of matching) assert.ok(trait.test(text), text)
+  for (const text of other) assert.ok(!trait.test(text), text)
 }
 
 test('ordinary statements and transaction-local settings cost no read-back', () => {
@@ -32,4 +33,32 @@ test('literals that look like endless comments are searched to their end', () =>
   for (const literal of [';--a'.repeat(100_000), `;/*${'a'.repeat(30_000_000)}`]) {
     assert.equal(changesSettings.test(`select '${literal}'; set role x`), true)
   }
+})
+
+test('comments and quoted text neither hide a statement nor make one', () => {
+  check(
+    endsBlock,
+    [
+      `/* a /* b */ ${'c'.repeat(200_000)} */ commit`,
+      "select e'\\'', date'\\', a$b$; end",
+      "select e'a''\\'', \"'\"; -- '\nabort",
+    ],
+    [
+      "select '; commit'",
+      'do $x$ begin null; end $x$',
+      'select 1 -- ; commit',
+      '/* /* */ ; commit */ select',
+      "select e'\\'; end'",
+    ],
+  )
+})
+
+test('a script of commented-out statements is read once', (t) => {
+  const line = "-- insert into city values (17, 'Utrecht');\n"
+  const searches = t.mock.method(RegExp.prototype, 'exec')
+  const outline = outlineOf(`${line.repeat(4000)}select 1`)
+  const count = searches.mock.callCount()
+  searches.mock.restore()
+  assert.equal(outline.trim(), 'select 1')
+  assert.ok(count < 4010, `${count}`)
 })

@@ -1,16 +1,22 @@
 /**
- * Recognizes, from its text, SQL that concerns session state. A remote client has no parser, so these are patterns.
- * They guide routing and failover, but whether a transaction block is open is always taken from the session's status.
+ * Recognizes SQL that concerns session state, to route a client's calls among its pooled sessions. Whether a transaction
+ * block is open is always taken from the session's status, and failover decides nothing from a text.
  */
+import { outlineOf } from './statement-outline.ts'
 
-/** White space and comments of up to `length` characters. */
-const blank = (length: number) =>
-  String.raw`\s*(?:(?:--[^\r\n]{0,${length}}[\r\n]|/\*(?:[^*]|\*(?!/)){0,${length}}\*/)\s*)*`
-const first = `^${blank(100_000)}`
-/** A semicolon may be inside a literal, such as ';--' in CSS. A short bound keeps the search linear. */
-const start = `(?:${first}|;${blank(500)})`
-const only = (statement: string) => new RegExp(`${first}(?:${statement})\\b[^;]*(?:;\\s*)?$`, 'i')
-const anywhere = (statement: string, call: string) => new RegExp(`${start}(?:${statement})\\b|${call}`, 'i')
+export interface Trait {
+  test(text: string): boolean
+}
+
+/** @param inside also matches anywhere in the text, such as in the body of a DO block */
+function trait(pattern: string, inside?: string): Trait {
+  const [inOutline, inText] = [new RegExp(pattern, 'i'), inside === undefined ? undefined : new RegExp(inside, 'i')]
+  return { test: (text) => inOutline.test(outlineOf(text)) || inText?.test(text) === true }
+}
+
+const only = (statement: string): Trait => trait(String.raw`^\s*(?:${statement})\b[^;]*(?:;\s*)?$`)
+const anywhere = (statement: string, call?: string): Trait =>
+  trait(String.raw`(?:^|;)\s*(?:${statement})\b`, call && String.raw`;\s*(?:${statement})\b|${call}`)
 
 const begin = String.raw`begin|start\s+transaction`
 const rollback = String.raw`(?:rollback|abort)(?!\s+(?:work\s+|transaction\s+)?to\b)`
@@ -30,31 +36,7 @@ export const controlsSession = only(`${begin}|commit|end|rollback|abort|savepoin
 export const resetsSettings = only('reset|discard')
 
 /** Contains a statement that ends a transaction block. */
-export const endsBlock = new RegExp(`${start}(?:commit|end|${rollback})\\b`, 'i')
-
-/** A statement begins with a comment that `blank` cannot skip, because it is long or nested. */
-const obscureStart = new RegExp(
-  String.raw`${start}(?:--[^\r\n]{501}|/\*(?:[^*]|\*(?!/)){501}|/\*(?:[^*]|\*(?!/)){0,500}?/\*)`,
-)
-
-/** As `endsBlock`, but true in case of doubt. Exactly-once replay relies on it. */
-export function mayEndBlock(text: string): boolean {
-  return /\b(?:commit|end|rollback|abort)\b/i.test(text) && (endsBlock.test(text) || obscureStart.test(text))
-}
-
-export const startsWithBegin = new RegExp(`${first}(?:${begin})\\b`, 'i')
-export const beginsOnly = only(begin)
-
-/** A single statement that ends a block and does not chain another. */
-const ending = (verbs: string) => new RegExp(`${first}(?:${verbs})(?:\\s+(?:work|transaction))?\\s*(?:;\\s*)?$`, 'i')
-export const commitsOnly = ending('commit|end')
-export const rollsBackOnly = ending('rollback|abort')
-
-/** May have an effect that neither a rollback undoes nor a commit token records. Failover never repeats it. */
-export const hasOutsideEffects = anywhere(
-  String.raw`alter\s+system|(?:create|drop|alter)\s+(?:database|subscription)`,
-  String.raw`\b(?:lattice_(?!id\b|document_|graph_|commit_|key_routes)\w+|setval|pg_(?:(?:terminate|cancel)_backend|promote|logical_\w+|\w*replication_slot\w*))"?\s*\(`,
-)
+export const endsBlock = anywhere(`commit|end|${rollback}`)
 
 /** May change a setting beyond the current transaction. */
 export const changesSettings = anywhere(

@@ -4,7 +4,7 @@ import { compileValidator, type JsonSchema, type Validator } from '../../events/
 import { suspendFor } from '../../sql/execute/awaited.ts'
 import { registerCode } from '../../sql/functions/registry.ts'
 import { limited } from '../../sql/regexp/time-limit.ts'
-import type { NodeAccess } from '../../sql/session/contexts.ts'
+import type { CallContext } from '../../sql/session/contexts.ts'
 import { sessionOf } from '../../sql/session/session-lookup.ts'
 import { microsTo2000 } from '../../sql/session/type-context.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
@@ -57,9 +57,12 @@ function compileExpiry(spec: Jsonb): (document: Jsonb) => Value {
 }
 
 /** The hybrid clock never repeats, and is ahead of every commit that this node has seen. */
-function newId({ database }: NodeAccess, isObjectId: boolean): Jsonb {
-  const [micros, { random }] = [database.store.clock.next(), database.io]
-  return isObjectId ? tagged('$oid', objectIdAt(micros, random)) : uuidAt(micros, random)
+function newId({ database, generated }: CallContext, isObjectId: boolean): Jsonb {
+  const format = isObjectId ? objectIdAt : uuidAt
+  const id = generated.keep(isObjectId ? 'object id' : 'document id', () =>
+    format(database.store.clock.next(), database.io.random),
+  )
+  return isObjectId ? tagged('$oid', id) : id
 }
 
 const validators = new Map<string, TextValidator>()

@@ -145,5 +145,5 @@ export function registerLocalTables(): void {
   registerTableMethod(localMethod)
   registerTableMethod(continuousMethod)
   sharedTableHooks.add(eventHooks)
-  sessionFunction('ulid', (session) => requireLocal({ session }).tables.newKey())
+  sessionFunction('ulid', (session) => session.generated.keep('ulid', () => requireLocal({ session }).tables.newKey()))
 }

@@ -265,6 +265,7 @@ class Opening {
       engine,
       host,
       machine,
+      clusterId: identity.clusterId,
       newTransactionId: this.#transactionIds(),
       isGone: (node) => node !== identity.nodeId && !this.#isPresent(node),
       roundTripMs: (node) => this.#membership.roundTripMs(node),

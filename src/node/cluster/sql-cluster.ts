@@ -5,13 +5,7 @@
  */
 
 import { DbError, type Timestamp } from '../../base/index.ts'
-import {
-  type IdentifierAllocator,
-  Rpc,
-  type SpanRules,
-  serviceBroadcast,
-  serviceExchange,
-} from '../../cluster/index.ts'
+import { type IdentifierAllocator, Rpc, SpanRules, serviceBroadcast, serviceExchange } from '../../cluster/index.ts'
 import type { SqlCluster } from '../../database/index.ts'
 import { sleep, waitWhile } from '../../io/index.ts'
 import { firstKey } from '../../replication/index.ts'
@@ -87,6 +81,10 @@ export class NodeSqlCluster implements SqlCluster {
   setSpanRules(rules: () => SpanRules, areCurrent: () => boolean): void {
     this.#opened.controller.map.rules = rules
     this.#opened.controller.map.areRulesCurrent = areCurrent
+  }
+
+  spanRules(): SpanRules {
+    return this.#opened.controller.map.rules?.() ?? new SpanRules([])
   }
 
   isLost(key: Uint8Array): boolean {

@@ -60,6 +60,7 @@ export async function openSurvivor(
     leaseAcquired() {},
     leaseLost() {},
     quiescent: () => false,
+    prepareSplit: async () => false,
     exportLocks: () => new Uint8Array(0),
     importLocks() {},
   }

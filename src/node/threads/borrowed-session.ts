@@ -3,10 +3,13 @@
  * undoes it, and the session goes back there with its open transaction.
  */
 
-import { DbError, END, knobs, leaveWorker, leaveWorkerNow, type Step, type Timestamp } from '../../base/index.ts'
+import { DbError, END, knobs, leaveWorkerNow, type Step, type Timestamp } from '../../base/index.ts'
 import type { Io, ThreadCalls } from '../../io/index.ts'
+import type { SessionImage } from '../../sql/ports/session-image.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
+import { applyImage, sequencesOf } from '../../sql/session/session-image.ts'
+import { statementImage } from '../../sql/session/statements/deferred-statement.ts'
 import type { Savepoint } from '../../transaction/index.ts'
 import type { KeyCheck } from '../../transaction/partitions/requests.ts'
 import { Draws } from '../../transaction/threads/draws.ts'
@@ -16,10 +19,9 @@ import { SessionSlot } from '../../transaction/threads/session-slot.ts'
 import type { WorkerStore } from '../../transaction/threads/worker-store.ts'
 import type { TransactionImage } from '../../transaction/transaction-image.ts'
 import { Conversation, FrameReader, frontend, Outbox, type Rounds } from '../../wire/index.ts'
-import type { OrderingCalls, ReturnedSession, SessionOffer, StatementDefinition } from './protocol.ts'
+import type { LentIdentity, OrderingCalls, ReturnedSession } from './protocol.ts'
 import type { RequestOutput } from './request-output.ts'
 import { maxRequestBytes } from './request-shape.ts'
-import { definitionOf } from './statement-definition.ts'
 
 /** What the connections of a worker thread share. */
 export interface Worker {
@@ -55,18 +57,10 @@ export class BorrowedSession implements SessionLink {
   readonly #frames = new FrameReader()
   readonly #session: ClientSession
   readonly #conversation: Conversation
-  /** The prepared statements of the ordering thread, which are bound here when they first run. */
-  readonly #definitions = new Map<string, StatementDefinition>()
   #isUnnamedChanged = false
   #requestStart = transactionStart
 
-  constructor(
-    id: number,
-    identity: NonNullable<SessionOffer['identity']>,
-    worker: Worker,
-    output: RequestOutput,
-    terminated: () => void,
-  ) {
+  constructor(id: number, identity: LentIdentity, worker: Worker, output: RequestOutput, terminated: () => void) {
     const { processId, databaseOid, role, user } = identity
     const slot = (this.slot = new SessionSlot(identity.slot))
     this.#id = id
@@ -115,20 +109,9 @@ export class BorrowedSession implements SessionLink {
     return this.#conversation.ended
   }
 
-  update({ settings, statements }: SessionOffer): void {
-    const session = this.#session
-    if (settings !== undefined) {
-      this.#worker.store.refresh()
-      session.settings.restore(settings)
-      // The settings name the roles, which may have been renamed since.
-      session.sessionRole = settings.sessionRole
-      session.role = settings.role
-    }
-    for (const [name, definition] of statements) {
-      session.statements.delete(name)
-      if (definition === undefined) this.#definitions.delete(name)
-      else this.#definitions.set(name, definition)
-    }
+  update(changes: SessionImage): void {
+    if (changes.settings !== undefined) this.#worker.store.refresh()
+    applyImage(this.#session, changes)
   }
 
   arrive(): void {
@@ -144,26 +127,12 @@ export class BorrowedSession implements SessionLink {
     this.catalogSerial = store.catalogSerial
     const tx = this.#tx
     this.#requestStart = tx === undefined || tx.ended ? transactionStart : tx.savepoint()
-    this.hasLeft = statement !== undefined && !this.#session.statements.has(statement) && !this.#bind(statement)
+    this.hasLeft = statement !== undefined && !this.#session.statements.has(statement)
     if (this.hasLeft) return END
     if (statement === undefined) this.#isUnnamedChanged = true
     this.#frames.feed(request)
     this.#session.task.resume()
     return this.#advance(END)
-  }
-
-  #bind(name: string): boolean {
-    const definition = this.#definitions.get(name)
-    if (definition === undefined || (name === '' && this.#isUnnamedChanged)) return false
-    try {
-      const statement = this.#session.prepare(definition.text, definition.types)
-      if (definitionOf(statement).columns !== definition.columns) return false
-      this.#session.statements.set(name, statement)
-      return true
-    } catch (error) {
-      if (error === leaveWorker) this.#definitions.delete(name)
-      return false
-    }
   }
 
   #advance(first: Step): Step {
@@ -235,7 +204,7 @@ export class BorrowedSession implements SessionLink {
       this.draws.giveBack()
     }
     this.hasLeft = false
-    const { status } = session
+    const { status, rejection } = session
     const catalogSerial = tx?.catalogSerial ?? 0
     const image = tx?.handOver()
     const block = status === 'I' ? undefined : status === 'E' ? 'failed' : { image: image!, catalogSerial }
@@ -243,32 +212,25 @@ export class BorrowedSession implements SessionLink {
     session.block.abort()
     session.sync()
     session.timeouts.busy()
+    const sequences = sequencesOf(session)
+    session.currvals.clear()
     return {
       block,
-      unnamed: this.#takeUnnamed(input),
-      sequences: this.#takeSequences(),
+      rejection: rejection && [rejection.code, rejection.message, { detail: rejection.detail, hint: rejection.hint }],
+      statements: this.#takeUnnamed(input),
+      sequences,
       newestSeen: session.block.newestSeen,
     }
   }
 
-  #takeSequences(): ReturnedSession['sequences'] {
-    const session = this.#session
-    const { values, last } = session.currvals
-    if (last === undefined) return undefined
-    session.currvals.values = new Map()
-    session.currvals.last = undefined
-    return { values, last }
-  }
-
-  #takeUnnamed(input: Buffer): ReturnedSession['unnamed'] {
+  #takeUnnamed(input: Buffer): SessionImage['statements'] {
     if (!this.#isUnnamedChanged) return undefined
     const { statements } = this.#session
     const statement = statements.get('')
     this.#isUnnamedChanged = false
     statements.delete('')
-    this.#definitions.delete('')
     const isReplaced = input[0] === frontend.query || (input[0] === frontend.parse && input[5] === 0)
-    return statement === undefined || isReplaced ? null : definitionOf(statement)
+    return [['', statement === undefined || isReplaced ? null : statementImage(statement)]]
   }
 
   cancel(): void {
@@ -318,8 +280,8 @@ export class BorrowedSession implements SessionLink {
     this.#worker.calls.tell('post', this.#id, request)
   }
 
-  interrupt(): void {
-    this.#worker.calls.tell('interrupt', this.#id)
+  interrupt(message?: string): void {
+    this.#worker.calls.tell('interrupt', this.#id, message)
   }
 
   finish(): void {

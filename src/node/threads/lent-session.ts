@@ -6,15 +6,13 @@ import { DbError, probe } from '../../base/index.ts'
 import type { ThreadCalls } from '../../io/index.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
-import type { PreparedStatement } from '../../sql/session/statements/prepared-statement.ts'
+import { applyImage, ImageTracker, identityOf } from '../../sql/session/session-image.ts'
 import { asOfSetting } from '../../sql/session/transaction/as-of.ts'
-import type { Prepared } from '../../sql/session-api.ts'
 import { SessionSlot } from '../../transaction/threads/session-slot.ts'
 import type { WorkerSessions } from '../../transaction/threads/worker-sessions.ts'
 import type { TransactionImage } from '../../transaction/transaction-image.ts'
 import { Mirror } from './mirror.ts'
-import type { ReturnedSession, SessionOffer, StatementDefinition, WorkerCalls } from './protocol.ts'
-import { definitionOf } from './statement-definition.ts'
+import type { ReturnedSession, WorkerCalls } from './protocol.ts'
 
 export interface Lender {
   readonly calls: ThreadCalls<WorkerCalls>
@@ -32,9 +30,8 @@ export class LentSession {
   readonly #lender: Lender
   readonly #slot = new SessionSlot()
   readonly #onWorker: ClientSession['onWorker']
-  /** What the worker knows. */
-  readonly #statements = new Map<string, Prepared>()
-  #settingsRevision = -1
+  /** Undefined until the first offer. */
+  #tracker: ImageTracker | undefined
   #returned: (() => void) | undefined
 
   constructor(id: number, session: ClientSession, lender: Lender) {
@@ -51,43 +48,24 @@ export class LentSession {
   /** Lends the session, which is between transactions, unless its state ties it to this thread. */
   offer(receivedBytes: number, messageBytes: number): void {
     const session = this.#session
-    const { settings, processId, databaseOid, options, sessionRole, role } = session
+    const { settings, options } = session
     const isTied =
       session.temporarySchema !== 0 ||
       session.notifications.channels.size > 0 ||
       options.replication ||
+      session.replay.isResuming ||
+      session.advisory.holdsSessionLocks ||
       Number.isFinite(session.cachedSettings.roleMemory) ||
       session.database.inRecovery ||
       !session.reading.conforming ||
       (session.cachedSettings.maxStaleness > 0 && session.database.cluster !== undefined) ||
       settings.explicit(asOfSetting)
     if (isTied || session.block.tx !== undefined || session.onWorker !== undefined || session.closed) return
-    const slot = this.#slot.buffer
-    const identity = { processId, databaseOid, role: session.authenticated, user: options.user, slot, messageBytes }
-    const offer: SessionOffer = {
-      receivedBytes,
-      ...(this.#settingsRevision < 0 && { identity }),
-      ...(this.#settingsRevision !== settings.revision && { settings: { ...settings.save(), sessionRole, role } }),
-      statements: this.#changedStatements(),
-    }
-    this.#settingsRevision = settings.revision
+    const identity = this.#tracker ? undefined : { ...identityOf(session), slot: this.#slot.buffer, messageBytes }
+    const changes = (this.#tracker ??= new ImageTracker(session, true)).changes()
     session.timeouts.busy()
     session.onWorker = this.#onWorker
-    this.#lender.calls.tell('lend', this.#id, offer)
-  }
-
-  #changedStatements(): SessionOffer['statements'] {
-    const { statements } = this.#session
-    const known = this.#statements
-    const changed: [string, StatementDefinition | undefined][] = []
-    for (const [name, statement] of statements) {
-      if (known.get(name) === statement) continue
-      known.set(name, statement)
-      changed.push([name, (statement as PreparedStatement).source === undefined ? definitionOf(statement) : undefined])
-    }
-    if (known.size > statements.size)
-      for (const name of known.keys()) if (!statements.has(name) && known.delete(name)) changed.push([name, undefined])
-    return changed
+    this.#lender.calls.tell('lend', this.#id, receivedBytes, changes, identity)
   }
 
   /** Returns false if the session is here already. */
@@ -99,17 +77,13 @@ export class LentSession {
   }
 
   /** Has no effect unless the session is lent. */
-  takeBack({ block, unnamed, sequences, newestSeen = 0 }: ReturnedSession): void {
+  takeBack({ block, rejection, ...changes }: ReturnedSession): void {
     const session = this.#session
     if (session.onWorker === undefined || session.closed) return
     session.onWorker = undefined
-    session.block.noteSeen(newestSeen)
-    if (sequences !== undefined) {
-      for (const [sequence, value] of sequences.values) session.currvals.note(sequence, value)
-      session.currvals.last = sequences.last
-      session.block.sequenceRecord = session.sequences.written
-    }
-    if (unnamed !== undefined) this.#replaceUnnamed(unnamed)
+    session.rejection = rejection && new DbError(...rejection)
+    applyImage(session, changes)
+    if (changes.sequences?.length) session.block.sequenceRecord = session.sequences.written
     if (block === undefined) this.mirror.discard()
     else if (this.#beginMirror()) {
       session.block.isExplicit = true
@@ -136,18 +110,6 @@ export class LentSession {
   /** The socket is gone. */
   abandon(): void {
     this.#session.onWorker = undefined
-  }
-
-  #replaceUnnamed(definition: StatementDefinition | null): void {
-    const session = this.#session
-    session.statements.delete('')
-    this.#statements.delete('')
-    try {
-      if (definition !== null) session.statements.set('', session.prepare(definition.text, definition.types, true))
-    } catch (error) {
-      // One of its tables is gone, and a Bind reports that the statement is.
-      if (!(error instanceof DbError)) throw error
-    }
   }
 
   #continue(image: TransactionImage, catalogSerial: number): void {

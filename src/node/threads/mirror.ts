@@ -80,9 +80,10 @@ export class Mirror {
     }
   }
 
-  interrupt(): void {
-    const { owner } = this.#session
-    const error = new DbError('query_canceled', 'canceling statement')
+  interrupt(message = 'canceling statement'): void {
+    const { owner, block } = this.#session
+    const error = new DbError('query_canceled', message)
+    block.tx?.cancelCommit?.(error)
     endWait(owner, error)
     owner.remote?.abort(error)
   }

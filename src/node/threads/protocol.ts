@@ -5,8 +5,8 @@ import type { LogFields, SecureSocket, TlsServerOptions } from '../../io/index.t
 import type { SlowReport } from '../../operations/diagnostics/slow-query-log.ts'
 import type { Change } from '../../sql/catalog/catalog.ts'
 import type { SequenceName } from '../../sql/execute/borrowed-counters.ts'
-import type { MovedRows, QueryImage, ReadGrant } from '../../sql/ports/long-work-threads.ts'
-import type { SavedSettings } from '../../sql/session/settings/settings.ts'
+import type { MovedQuery, MovedRows, ReadGrant } from '../../sql/ports/long-work-threads.ts'
+import type { SessionIdentity, SessionImage } from '../../sql/ports/session-image.ts'
 import type { EngineView, SharedCache, Span } from '../../storage/index.ts'
 import type { KeyCheck } from '../../transaction/partitions/requests.ts'
 import type { RelayRequest, RelayResponse } from '../../transaction/threads/relay-protocol.ts'
@@ -42,39 +42,18 @@ export type Update =
   /** Pins the current view for a fragment, or without spans releases a view that no fragment has taken. */
   | { readonly fragment: string; readonly spans?: readonly Span[] }
 
-/** A prepared statement. `columns` tells whether another thread has bound it to the same result. */
-export interface StatementDefinition {
-  readonly text: string
-  readonly types: readonly number[]
-  readonly columns: string
+/** Accompanies the first image of a lent session. */
+export interface LentIdentity extends SessionIdentity {
+  readonly slot: SharedArrayBuffer
+  readonly messageBytes: number
 }
 
-/** An idle session, as a change to the previous offer. */
-export interface SessionOffer {
-  /** The input that the ordering thread has handled. The offer is void if more is on its way. */
-  readonly receivedBytes: number
-  readonly identity?: {
-    readonly processId: number
-    readonly databaseOid: number
-    readonly role: number
-    readonly user: string
-    readonly slot: SharedArrayBuffer
-    readonly messageBytes: number
-  }
-  readonly settings?: SavedSettings & { readonly sessionRole: number; readonly role: number }
-  /** Without a definition, the worker does not run the statement. */
-  readonly statements: readonly (readonly [name: string, definition: StatementDefinition | undefined])[]
-}
-
-/** A session on its way back to the ordering thread, between two requests. */
-export interface ReturnedSession {
+/** A session on its way back to the ordering thread, between two requests, with the changes that the worker has made. */
+export interface ReturnedSession extends SessionImage {
+  /** See `StatementLifecycle.rejection`. */
+  readonly rejection?: ConstructorParameters<typeof DbError> | undefined
   /** An open transaction block. */
   readonly block?: 'failed' | { readonly image: TransactionImage; readonly catalogSerial: number } | undefined
-  /** The values for currval(), by sequence, if it has drawn any. `last` is the sequence of lastval(). */
-  readonly sequences?: { readonly values: ReadonlyMap<number, number | bigint>; readonly last: number } | undefined
-  readonly newestSeen?: Timestamp
-  /** Set if the worker has replaced the unnamed statement, or dropped it (null). */
-  readonly unnamed?: StatementDefinition | null | undefined
 }
 
 export type TlsFacts = Pick<SecureSocket, 'parameters' | 'protocol' | 'peerCertificate'>
@@ -112,7 +91,7 @@ export interface OrderingCalls {
   /** In a cluster. See `SessionLink`. */
   relay(connection: number, request: RelayRequest): RelayResponse | Promise<RelayResponse>
   post(connection: number, request: RelayRequest): void
-  interrupt(connection: number): void
+  interrupt(connection: number, message?: string): void
   finish(connection: number): void
   commitOptimistic(
     connection: number,
@@ -131,7 +110,7 @@ export interface PeerCalls {
 /** The methods of a worker thread. */
 export interface WorkerCalls extends PeerCalls {
   /** Returns its first rows. */
-  startQuery(id: string, image: QueryImage, catalogSerial: number, grant: ReadGrant): Promise<MovedRows>
+  startQuery(id: string, image: MovedQuery, catalogSerial: number, grant: ReadGrant): Promise<MovedRows>
   pullQuery(id: string, grant: ReadGrant | undefined): Promise<MovedRows>
   closeQuery(id: string): void
 
@@ -145,7 +124,8 @@ export interface WorkerCalls extends PeerCalls {
   end(connection: number): void
   destroy(connection: number): void
 
-  lend(connection: number, offer: SessionOffer): void
+  /** @param receivedBytes the input that the ordering thread has handled. The session stays there if more is on its way. */
+  lend(connection: number, receivedBytes: number, changes: SessionImage | undefined, identity?: LentIdentity): void
   /** Asks for the session as soon as its request has ended. */
   recall(connection: number, interrupts: boolean): void
   cancel(connection: number, request: number): void

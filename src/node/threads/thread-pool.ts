@@ -6,7 +6,7 @@ import { DbError, knobs, probe } from '../../base/index.ts'
 import { Backoff, type Socket, sleep } from '../../io/index.ts'
 import { Catalog } from '../../sql/catalog/catalog.ts'
 import type { FragmentGrant } from '../../sql/ports/cluster.ts'
-import type { LongWorkers, QueryImage, RemoteQuery } from '../../sql/ports/long-work-threads.ts'
+import type { LongWorkers, MovedQuery, RemoteQuery } from '../../sql/ports/long-work-threads.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { SharedCache, Span } from '../../storage/index.ts'
 import { StandaloneStore } from '../../transaction/index.ts'
@@ -166,7 +166,7 @@ export class ThreadPool implements ConnectionWorkers, LongWorkers, WorkerOwner {
     if (this.cluster !== undefined) worker.post({ fragment, spans })
   }
 
-  run(image: QueryImage): RemoteQuery {
+  run(image: MovedQuery): RemoteQuery {
     const id = `query ${++this.#lastQuery}`
     const read = (): Promise<never> =>
       Promise.reject(new DbError('feature_not_supported', 'the key is on another node'))

@@ -4,8 +4,9 @@
  */
 import { END, type Step, WAIT } from '../../base/index.ts'
 import type { Socket, Timer, TlsServerOptions } from '../../io/index.ts'
+import type { SessionImage } from '../../sql/ports/session-image.ts'
 import { BorrowedSession, type Worker } from './borrowed-session.ts'
-import { type SessionOffer, type TlsFacts, windowBytes } from './protocol.ts'
+import { type LentIdentity, type TlsFacts, windowBytes } from './protocol.ts'
 import { RelayedSocket } from './relayed-socket.ts'
 import { RequestOutput } from './request-output.ts'
 import { maxRequestBytes, type RequestShape, readShape } from './request-shape.ts'
@@ -127,15 +128,14 @@ export class WorkerConnection {
     return { parameters: socket.parameters, protocol: socket.protocol, peerCertificate: socket.peerCertificate }
   }
 
-  lend(offer: SessionOffer): void {
+  lend(receivedBytes: number, changes: SessionImage | undefined, identity?: LentIdentity): void {
     if (this.#isOver) return
-    const { identity } = offer
     if (identity !== undefined) {
       this.#maxRequestBytes = Math.min(maxRequestBytes, identity.messageBytes)
       this.#session = new BorrowedSession(this.#id, identity, this.#worker, this.#output, () => this.#terminated())
     }
-    this.#session!.update(offer)
-    if (offer.receivedBytes !== this.#forwardedBytes || this.#isClosed) return
+    if (changes !== undefined) this.#session!.update(changes)
+    if (receivedBytes !== this.#forwardedBytes || this.#isClosed) return
     this.#input = noBytes
     this.#session!.arrive()
   }

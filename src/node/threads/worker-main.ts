@@ -143,7 +143,7 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
     },
     end: (id) => connections.get(id)?.end(),
     destroy: (id) => connections.get(id)?.destroy(),
-    lend: (id, offer) => connections.get(id)?.lend(offer),
+    lend: (id, ...offer) => connections.get(id)?.lend(...offer),
     recall: (id, interrupts) => connections.get(id)?.recall(interrupts),
     cancel: (id, request) => connections.get(id)?.cancel(request),
   })

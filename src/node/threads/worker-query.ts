@@ -5,11 +5,12 @@ import { ParameterTypes } from '../../sql/bind/context.ts'
 import { Account } from '../../sql/execute/execution.ts'
 import { RowSerializer } from '../../sql/execute/spill.ts'
 import { makePlan } from '../../sql/plan/plan.ts'
-import type { MovedNotice, MovedRows, QueryImage, QueryWork, ReadGrant } from '../../sql/ports/long-work-threads.ts'
+import type { MovedNotice, MovedQuery, MovedRows, QueryWork, ReadGrant } from '../../sql/ports/long-work-threads.ts'
 import type { Query } from '../../sql/query.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import { PlanRun } from '../../sql/session/portals/run-plan.ts'
+import { applyImage } from '../../sql/session/session-image.ts'
 import { parseTreeBytes } from '../../sql/session/statements/prepared-statement.ts'
 import type { Value } from '../../sql/types/type.ts'
 import type { MovedTransaction } from '../../transaction/threads/moved-transaction.ts'
@@ -24,7 +25,7 @@ interface Run {
 export class WorkerQuery {
   readonly #session: ClientSession
   readonly #id: string
-  readonly #image: QueryImage
+  readonly #image: MovedQuery
   readonly #notices: MovedNotice[] = []
   readonly #held: Account
   #out = new ByteWriter()
@@ -33,14 +34,15 @@ export class WorkerQuery {
   #pulling: Promise<unknown> = Promise.resolve()
 
   /** @param id names the engine's views that are pinned for it, in a cluster */
-  constructor(database: Database, store: WorkerStore, id: string, image: QueryImage) {
-    const options = { user: image.user, database: '', parameters: new Map(), client: '', isCopy: true, isMoved: true }
-    this.#session = database.addSession(image.processId, image.databaseOid, image.roles[0], options)
+  constructor(database: Database, store: WorkerStore, id: string, image: MovedQuery) {
+    const { processId, databaseOid, role, user } = image.session
+    const options = { user, database: '', parameters: new Map(), client: '', isCopy: true, isMoved: true }
+    this.#session = database.addSession(processId, databaseOid, role, options)
     this.#id = id
     this.#image = image
     this.#held = new Account(this.#session)
     store.movedOwners.add(this.#session.owner)
-    if (image.roleMemory !== undefined) database.memory.role(image.roles[0]).counters = image.roleMemory
+    if (image.roleMemory !== undefined) database.memory.role(role).counters = image.roleMemory
   }
 
   #begin(): MovedTransaction {
@@ -48,8 +50,7 @@ export class WorkerQuery {
     const image = this.#image
     const { types } = session
     session.temporarySchema = image.temporarySchema
-    session.settings.restore(image.settings)
-    ;[, session.sessionRole, session.role] = image.roles
+    applyImage(session, image.session)
     session.latestStatement.text = image.text
     const told = new Set<string>()
     types.notice = (...once) => {
@@ -59,6 +60,7 @@ export class WorkerQuery {
     const { catalog } = session
     // The client's transaction records the reads of a serializable one.
     const isolation = image.isolation === 'serializable' ? 'repeatable read' : image.isolation
+    session.block.nextIsolation = image.isolation
     const tx = Object.assign(session.block.open(), { isolation, readOnly: image.readOnly })
     session.startStatement()
     if (session.catalog !== catalog) throw catalogChanged()

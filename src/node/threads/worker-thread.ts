@@ -91,7 +91,7 @@ export class WorkerThread {
         return sessionOf(id)!.mirror.relay(request)
       },
       post: (id, request) => sessionOf(id)?.mirror.post(request),
-      interrupt: (id) => sessionOf(id)?.mirror.interrupt(),
+      interrupt: (id, message) => sessionOf(id)?.mirror.interrupt(message),
       finish: (id) => sessionOf(id)?.mirror.finish(),
       commitOptimistic: (id, image, checks) => sessionOf(id)!.mirror.commitOptimistic(image, checks),
       lendCounter(storage, name) {

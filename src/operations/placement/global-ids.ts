@@ -78,5 +78,5 @@ function latticeId(session: Waiting & NodeAccess): number {
 }
 
 export function registerGlobalIds(): void {
-  sessionFunction('lattice_id', latticeId)
+  sessionFunction('lattice_id', (session) => session.generated.keep('lattice_id', () => latticeId(session)))
 }

@@ -247,19 +247,26 @@ export class Changes {
     }
   }
 
+  async #prepareSplit(replica: PartitionReplica, key: Uint8Array): Promise<boolean> {
+    // Losing and regaining the leadership during a wait clears it.
+    replica.frozen = true
+    const isPrepared = await this.#host.machine.events.prepareSplit(replica, key).catch((error: unknown) => {
+      if (!(error instanceof DbError)) throw error
+    })
+    return isPrepared === true && replica.frozen && replica.serving
+  }
+
   async #split(replica: PartitionReplica, key: Uint8Array): Promise<unknown> {
     const { partition } = replica
     if (!covers(partition, key) || Buffer.compare(partition.start, key) === 0)
       throw new DbError('invalid_parameter_value', 'the split key must lie inside the partition')
     replica.frozen = true
     const quiet = await until(this.#host, replica, () => this.#host.machine.quiescent(replica), quiescenceMs)
-    if (!quiet || !replica.serving) {
+    if (!quiet || !replica.serving || !(await this.#prepareSplit(replica, key))) {
       replica.frozen = false
       throw new DbError('object_in_use', 'the partition has transactions in flight')
     }
     const fields = { kind: kindSplit, generation: replica.partition.generation, id: this.#host.newId(), key }
-    // Losing and regaining the leadership during the wait would have cleared it.
-    replica.frozen = true
     return await new Promise((done, fail) => {
       const end = (outcome: Outcome): void => {
         replica.frozen = false

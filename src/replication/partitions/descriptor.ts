@@ -9,10 +9,12 @@
  *   u32 0 │ u8 0 │ u32 stream                     state of the replica behind a log stream; this node's own
  *   u32 0 │ u8 1 │ escaped key, 0 0 │ suffix       replicated, addressed by a key, so that it follows splits
  *   u32 0 │ u8 2 │ …                              event stores; this node's own (node/events/event-databases.ts)
+ *   u32 0 │ u8 4 │ escaped key, 0 0 │ suffix       commit tokens; replicated and addressed in the same way
  *
  * Not here: who leads and leases (replica), where others' replicas are (router).
  */
 
+import { nodeLocalSpaces } from '../../base/index.ts'
 import {
   type Codec,
   decode,
@@ -132,16 +134,20 @@ export function putTombstone(set: WriteSetBuilder, partition: number, replica: n
 export const replicaStates: Span = { start: Uint8Array.of(0, 0, 0, 0, 0), end: Uint8Array.of(0, 0, 0, 0, 1) }
 
 /** Where the machinery keeps what it addresses by `key`. */
-export function addressedKey(key: Uint8Array, suffix: Uint8Array): Uint8Array {
-  const out = addressedStart(key)
+export function addressedKey(
+  key: Uint8Array,
+  suffix: Uint8Array,
+  space: number = nodeLocalSpaces.transactions,
+): Uint8Array {
+  const out = addressedStart(key, space)
   out.raw(suffix)
   return out.copy()
 }
 
-function addressedStart(key: Uint8Array): ByteWriter {
-  const out = new ByteWriter(key.length + 24)
+function addressedStart(key: Uint8Array, space: number): ByteWriter {
+  const out = new ByteWriter(key.length + 40)
   out.u32(0)
-  out.u8(1)
+  out.u8(space)
   for (const byte of key) {
     out.u8(byte)
     if (byte === 0) out.u8(0xff)
@@ -151,9 +157,18 @@ function addressedStart(key: Uint8Array): ByteWriter {
 }
 
 /** The addressed keys of all keys in a partition. */
-export function addressedSpan(partition: PartitionDescriptor): Span {
-  const end = partition.end === undefined ? Uint8Array.of(0, 0, 0, 0, 2) : addressedStart(partition.end).copy()
-  return { start: addressedStart(partition.start).copy(), end }
+export function addressedSpan({ start, end }: Span, space: number = nodeLocalSpaces.transactions): Span {
+  const last = end === undefined ? Uint8Array.of(0, 0, 0, 0, space + 1) : addressedStart(end, space).copy()
+  return { start: addressedStart(start, space).copy(), end: last }
+}
+
+export function tokenSpan(partition: Span): Span {
+  return addressedSpan(partition, nodeLocalSpaces.tokens)
+}
+
+/** All keys that a partition replicates, in ascending order. */
+export function replicatedSpans(partition: PartitionDescriptor): Span[] {
+  return [addressedSpan(partition), tokenSpan(partition), spanOf(partition)]
 }
 
 export function spanOf(partition: PartitionDescriptor): Span {

@@ -59,9 +59,12 @@ export class LoadSampler {
   }
 
   /** @param keys those written, as Latin-1 text and in any order */
-  noteCommit(origin: number, keys: readonly string[]): void {
+  noteCommit(origin: number, written: readonly string[]): void {
     this.#commitCount++
     if (!this.#count(origin)) return
+    // An addressed key is no place for a split.
+    const keys = written.filter((key) => !key.startsWith('\0\0\0\0'))
+    if (keys.length === 0) return
     const bytesOf = (text: string): Uint8Array => Uint8Array.from(text, (char) => char.charCodeAt(0))
     const low = bytesOf(keys.reduce((a, b) => (a < b ? a : b)))
     const high = bytesOf(keys.reduce((a, b) => (a > b ? a : b)))

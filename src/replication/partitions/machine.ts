@@ -28,6 +28,8 @@ export interface SharedRows {
 
 /** Tells the leaseholder when a lease begins, ends or moves. */
 export interface LeaseEvents {
+  /** Runs on the frozen leader before it proposes a split. Returns false if the split must not go on. */
+  prepareSplit(replica: PartitionReplica, key: Uint8Array): Promise<boolean>
   /** The replica serves from now on. The clock is above every timestamp that earlier leaseholders may have served. */
   leaseAcquired(replica: PartitionReplica): void
   leaseLost(replica: PartitionReplica): void

@@ -14,7 +14,6 @@ import {
   messageVote,
 } from '../raft/index.ts'
 import {
-  addressedSpan,
   birthIndex,
   birthTerm,
   decodeReplicaState,
@@ -28,7 +27,7 @@ import {
   replicaOn,
   replicaStateKey,
   replicaStates,
-  spanOf,
+  replicatedSpans,
 } from './descriptor.ts'
 import type { Host } from './host.ts'
 import { heartbeatMs } from './liveness.ts'
@@ -309,7 +308,7 @@ export class ReplicaLifecycle {
     set.delete(replicaStateKey(replica.stream))
     await this.#node.write(set, this.#host.clock.next())
     if (initialized && !this.#overlapsReplica(partition, replica))
-      await this.#host.engine.discard([spanOf(partition), addressedSpan(partition)])
+      await this.#host.engine.discard(replicatedSpans(partition))
     this.#leaving.delete(partition)
     this.#host.log.forget(replica.stream)
     this.#host.engine.forget(replica.stream)

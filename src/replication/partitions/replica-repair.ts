@@ -7,13 +7,12 @@ import { WriteSetBuilder } from '../../encoding/index.ts'
 import { difference, type Integrity, intersection, type Span, visitAll } from '../../storage/index.ts'
 import type { Changes } from './changes.ts'
 import {
-  addressedSpan,
   decodeReplicaState,
   encodeReplicaState,
   putTombstone,
   replicaStateKey,
   replicaStates,
-  spanOf,
+  replicatedSpans,
 } from './descriptor.ts'
 import type { Host, LocalNode } from './host.ts'
 import type { PartitionReplica } from './partition-replica.ts'
@@ -24,7 +23,7 @@ type RepairHost = LocalNode & Pick<Host, 'full' | 'idle' | 'liveness' | 'lifecyc
 const subspaces = { events: 2, quorum: 4 }
 
 const spansOf = ({ partition, state }: PartitionReplica): Span[] =>
-  state.initialized ? [addressedSpan(partition), spanOf(partition)] : []
+  state.initialized ? replicatedSpans(partition) : []
 
 /** Takes one step for each damaged replica. */
 export async function repairReplicas(host: RepairHost, changes: Changes): Promise<void> {

@@ -22,7 +22,6 @@ import { Backoff, sleep } from '../../io/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { ColdStoreError } from '../../storage/index.ts'
 import {
-  addressedSpan,
   configurationCodec,
   descriptorCodec,
   encodeReplicaState,
@@ -31,7 +30,7 @@ import {
   type PartitionDescriptor,
   type ReplicaState,
   replicaStateKey,
-  spanOf,
+  replicatedSpans,
 } from './descriptor.ts'
 import type { Host, LocalNode } from './host.ts'
 import type { PartitionReplica } from './partition-replica.ts'
@@ -98,10 +97,7 @@ export class SnapshotSender {
     }
     const { state, applied } = replica
     const token = ++this.#token
-    const cursors = [
-      host.engine.versions(addressedSpan(state.partition)),
-      host.engine.versions(spanOf(state.partition)),
-    ]
+    const cursors = replicatedSpans(state.partition).map((span) => host.engine.versions(span))
     this.#sending.set(token, { cursors, timer: this.#timer(token) })
     host.io.log.info('snapshot-sending', { partition, to: from, index: applied })
     const term = replica.window.term(applied)!
@@ -308,11 +304,11 @@ export class SnapshotReceiver {
     await new Promise<void>((done) => log.saveHardState(stream, { term, vote, commit: state.baseIndex }, done))
     if (host.io.dead || replica.removed) return
     log.release(stream, state.baseIndex)
-    const excised = [recordSpan(old), addressedSpan(state.partition), spanOf(state.partition)]
+    const excised = [recordSpan(old), ...replicatedSpans(state.partition)]
     if (absorbed !== undefined) {
       // It goes in the same manifest edit: until then a restart may still apply the merge from the log.
       host.lifecycle.detach(absorbed)
-      excised.push(recordSpan(absorbed.stream), addressedSpan(absorbed.partition), spanOf(absorbed.partition))
+      excised.push(recordSpan(absorbed.stream), ...replicatedSpans(absorbed.partition))
     }
     await engine.ingest(tables, excised, { stream, index: state.baseIndex }).catch((error: unknown) => {
       if (absorbed !== undefined) host.io.fatal('a snapshot could not replace a merged replica', error)

@@ -9,6 +9,7 @@ import { copyPortal } from '../copy/copy-portal.ts'
 import { ddlCommands } from '../ddl/commands.ts'
 import type { CommandTable } from '../ddl/context.ts'
 import { withClaims } from '../ddl/object-locks.ts'
+import { repeatabilityOfCommand } from '../execute/repeatability.ts'
 import { checkSyntax } from '../parse/check-syntax.ts'
 import type { Node } from '../parse/parser.ts'
 import { describe } from '../parse/statement-names.ts'
@@ -79,6 +80,8 @@ export function utilityPortal(
     if (entry.writes && session.transaction().readOnly) {
       throw new DbError('read_only_sql_transaction', `cannot execute ${describe(kind)} in a read-only transaction`)
     }
+    const repeatability = repeatabilityOfCommand(kind)
+    if (repeatability !== 'replayable') session.replay.note(repeatability, describe(kind))
     const alone = !session.block.outlastsCommand && session.block.tx?.statement === 1
     const special = alone ? session.database.autocommitCommands.get(kind)?.(session, inner) : undefined
     if (special !== undefined) return special

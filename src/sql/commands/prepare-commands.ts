@@ -1,14 +1,13 @@
 /** PREPARE, EXECUTE, DEALLOCATE, DISCARD. */
 
 import { DbError, type Step } from '../../base/index.ts'
-import { ParameterTypes } from '../bind/context.ts'
-import { resolveTypeName } from '../bind/type-name.ts'
 import { catalogObject } from '../ddl/dependency/dependency-graph.ts'
 import { dropObjects } from '../ddl/dependency/drop-objects.ts'
-import type { CommandContext, Planning, PreparedStatements, WorkerContext } from '../session/contexts.ts'
+import type { CommandContext, WorkerContext } from '../session/contexts.ts'
 import type { CommandTable } from '../session/portals/utility-portal.ts'
 import { type Command, ExecutePortal, UtilityPortal } from '../session/portals/utility-portal.ts'
 import { setParameter } from '../session/settings/roles.ts'
+import { findPrepare, prepareCommand } from '../session/statements/deferred-statement.ts'
 import { executed, preparedNamed } from '../session/statements/execute-arguments.ts'
 import type { Portal } from '../session-api.ts'
 import type { Value } from '../types/type.ts'
@@ -20,15 +19,15 @@ export const prepareCommands: CommandTable = {
   DiscardStmt: { transactional: 'itself', writes: false, run: discard },
 }
 
-function* prepare(session: Planning & PreparedStatements, node: any, text: string): Command {
+function* prepare(session: WorkerContext, node: any, text: string): Command {
   if (session.statements.has(node.name))
     throw new DbError('duplicate_prepared_statement', `prepared statement "${node.name}" already exists`)
-  const context = session.bindContext(text, new ParameterTypes([], false))
-  const types = (node.argtypes ?? []).map((n: any) => resolveTypeName(context, n.TypeName).type)
-  const body = text.replace(/^[\s\S]*?\bAS\b\s*/i, '').replace(/;\s*$/, '')
-  const raw = { node: node.query, start: 0, length: body.length, startByte: 0 }
-  const statement = session.statementCache.prepareText(body, types, false, () => raw, text)
-  session.statements.set(node.name, statement)
+  // A routine's EXECUTE passes the text of all its statements.
+  const own = session.procedures.running
+    ? findPrepare(text, (one) => JSON.stringify(one) === JSON.stringify(node))
+    : undefined
+  session.statements.set(node.name, prepareCommand(session, node, own?.[1] ?? text))
+  session.replay.hasHiddenChanges = true
   return { tag: 'PREPARE' }
 }
 
@@ -45,7 +44,8 @@ export function executePortal(session: CommandContext, node: any, text: string, 
   return new ExecutePortal(session, parameters, portal, last)
 }
 
-function* deallocate(session: PreparedStatements, node: any): Command {
+function* deallocate(session: WorkerContext, node: any): Command {
+  session.replay.hasHiddenChanges = true
   if (node.name === undefined) {
     session.statements.clear()
     return { tag: 'DEALLOCATE ALL' }
@@ -56,6 +56,7 @@ function* deallocate(session: PreparedStatements, node: any): Command {
 }
 
 function* discard(session: WorkerContext, node: any): Command {
+  session.replay.hasHiddenChanges = true
   switch (node.target) {
     case 'DISCARD_ALL':
       if (session.block.isExplicit)
@@ -66,7 +67,7 @@ function* discard(session: WorkerContext, node: any): Command {
       session.statements.clear()
       session.statementCache.forgetPrivate()
       session.advisory.releaseAll()
-      session.currvals.values.clear()
+      session.currvals.clear()
       session.notifications.unlisten(undefined)
       session.portals.closeAll()
       yield* dropTemporaryTables(session)
@@ -75,7 +76,7 @@ function* discard(session: WorkerContext, node: any): Command {
       session.statementCache.forget()
       return { tag: 'DISCARD PLANS' }
     case 'DISCARD_SEQUENCES':
-      session.currvals.values.clear()
+      session.currvals.clear()
       return { tag: 'DISCARD SEQUENCES' }
     default:
       yield* dropTemporaryTables(session)

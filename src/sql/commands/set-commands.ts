@@ -95,6 +95,8 @@ function* runShow(session: CommandContext, node: any): Command {
 export function currentSetting(session: CallContext & TransactionControl, name: string): string {
   switch (name.toLowerCase()) {
     case 'transaction_isolation':
+      // A moved query reads at REPEATABLE READ for a SERIALIZABLE transaction.
+      if (session.options.isMoved) return session.block.nextIsolation!
       return session.block.tx?.isolation ?? session.settings.get('default_transaction_isolation')
     case 'transaction_read_only':
       if (session.database.inRecovery) return 'on'

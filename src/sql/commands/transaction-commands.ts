@@ -1,6 +1,6 @@
 /** BEGIN, COMMIT, ROLLBACK, savepoints, SET CONSTRAINTS, LOCK TABLE. */
 
-import { DbError, END, type Step, WAIT } from '../../base/index.ts'
+import { DbError, END, requireOrderingThread, type Step, WAIT } from '../../base/index.ts'
 import type { Isolation } from '../../transaction/index.ts'
 import { readOnlyStandby } from '../../transaction/store.ts'
 import { ParameterTypes } from '../bind/context.ts'
@@ -13,6 +13,7 @@ import { leavesOf, withParts } from '../catalog/partitions.ts'
 import { Rights } from '../catalog/privileges.ts'
 import { lockList } from '../plan/plan.ts'
 import { denied } from '../plan/query-privileges.ts'
+import { cannotReplay } from '../ports/failover-protocol.ts'
 import type {
   CallContext,
   CatalogAccess,
@@ -36,6 +37,8 @@ export const transactionCommands: CommandTable = {
 }
 
 function* runTransaction(session: CommandContext, node: any): Command {
+  if (session.replay.isStandIn && (node.chain || node.kind === 'TRANS_STMT_ROLLBACK_TO'))
+    throw cannotReplay('Only ROLLBACK can end it.')
   switch (node.kind) {
     case 'TRANS_STMT_BEGIN':
     case 'TRANS_STMT_START':
@@ -84,6 +87,8 @@ function begin(session: CommandContext, node: any): { tag: string } {
     session.notice('there is already a transaction in progress', 'WARNING', { code: 'active_sql_transaction' })
     return { tag }
   }
+  // Only the ordering thread tells a client whether its block can be replayed.
+  if (session.cachedSettings.tracksState) requireOrderingThread()
   applyModes(session, node.options)
   session.transaction()
   session.block.isExplicit = true

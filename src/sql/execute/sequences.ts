@@ -88,23 +88,47 @@ export class Sequences {
 
   next(x: Execution, sequence: number): number | bigint {
     const relation = lockSequence(x.session, sequence)
-    const info = relation.sequence!
     x.session.requireWritable('nextval()', relation)
     const { session } = x
     const draws = session.effects.drawsOf(relation)
     const out =
-      draws.replay() ??
-      draws.record(
-        this.borrowed?.take(session.running!.tx, relation.storage, relation, session.catalog.databaseOid) ??
-          this.#counters.get(relation.storage)?.take(Number(info.increment), Number(info.min), Number(info.max)) ??
-          (this.#cluster === undefined ? this.#nextOwn(relation, info) : this.#nextShared(x, relation)),
-      )
+      draws.replay() ?? draws.record(session.generated.isRecording ? this.#keep(x, relation) : this.#take(x, relation))
     session.block.sequenceRecord = this.written
     const { running } = session
     if ((running !== undefined && running.tx.run.mode !== 'normal') || this.#cluster !== undefined)
       speculationOf(session).sequences?.push([sequence, out])
     if (running === undefined || !isDry(running)) session.currvals.note(sequence, out)
     return out
+  }
+
+  #take(x: Execution, relation: RelationDescriptor): number | bigint {
+    const { running, catalog } = x.session
+    const info = relation.sequence!
+    return (
+      this.borrowed?.take(running!.tx, relation.storage, relation, catalog.databaseOid) ??
+      this.#counters.get(relation.storage)?.take(Number(info.increment), Number(info.min), Number(info.max)) ??
+      (this.#cluster === undefined ? this.#nextOwn(relation, info) : this.#nextShared(x, relation))
+    )
+  }
+
+  /** As `#take`, in a block that may be replayed. */
+  #keep(x: Execution, relation: RelationDescriptor): number | bigint {
+    const { generated } = x.session
+    const value = generated.next(relation.storage) ?? this.#take(x, relation)
+    generated.record(relation.storage, typeof value === 'bigint' ? String(value) : value, true)
+    return typeof value === 'string' ? BigInt(value) : value
+  }
+
+  /** Gives up this node's block if it precedes a value that a session drew on another node, so that its values still ascend. */
+  skipPast(storage: number, value: number | bigint): void {
+    const state = this.#states.get(storage)
+    if (state?.info !== undefined && (BigInt(value) - state.reserved) * BigInt(state.info.increment) > 0n)
+      this.forget(storage)
+  }
+
+  /** Returns a reserved counter as it was stored at start-up. */
+  loadedCounter(counter: number): bigint | undefined {
+    return this.#stored.get(counter)?.value
   }
 
   #nextOwn(relation: RelationDescriptor, info: SequenceInfo): number | bigint {
@@ -392,7 +416,7 @@ export class Sequences {
     }
     const running = x.suspend === undefined ? x.session.running! : x
     const { promise } = one
-    running.blocker = { ready: () => promise }
+    running.blocker = { ready: () => (what === 'reserve' ? x.session.owner.interruptible(promise, false) : promise) }
     running.suspend(WAIT)
   }
   readonly #working = new Map<string, Working>()
@@ -469,6 +493,8 @@ function foundBy({ found: { slab, valueStart, valueEnd } }: Transaction): Stored
 /** Counters of `lattice_id()`, kept among the sequences. */
 export const idSalt = 2
 export const highestIdBlock = 3
+/** The secret of session/failover/seals.ts. */
+export const sealSecret = 4
 
 export function sequenceKey(storage: number): Uint8Array {
   const out = new ByteWriter(8)

@@ -14,9 +14,11 @@ import type { NamedTransition } from './constraints/transition-tables.ts'
 import type { TriggerCall } from './constraints/triggers.ts'
 import type { Currvals } from './currvals.ts'
 import type { Eval, Execution } from './execution.ts'
+import type { GeneratedValues } from './generated-values.ts'
 import type { RowWriter, Writing } from './modify/row-writer.ts'
 import type { MovableQuery, Mover, QueryStart } from './operators/movable.ts'
 import type { Participating } from './participant.ts'
+import type { Repeatability } from './repeatability.ts'
 import type { SequenceDraws } from './sequence-draws.ts'
 import type { Sequences } from './sequences.ts'
 import type { SessionEpoch } from './session-epoch.ts'
@@ -70,6 +72,8 @@ export interface ExecutionSession extends SystemSession, Participating {
   readonly names: NameScope
   readonly tables: Tables
   readonly sequences: Sequences
+  readonly generated: GeneratedValues
+  readonly replay: { note(repeatability: Repeatability, what: string): void }
   readonly epoch: SessionEpoch
   numberSetting(name: string): number
   /** Returns the node's service of that class. */

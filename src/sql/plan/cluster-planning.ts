@@ -4,6 +4,7 @@ import { requireOrderingThread } from '../../base/index.ts'
 import { functionRow } from '../bind/calls.ts'
 import { forEachChild } from '../bind/scope.ts'
 import type { Eval } from '../execute/execution.ts'
+import { repeatabilityOfFunction } from '../execute/repeatability.ts'
 import { guardVolatile, type Volatility } from '../execute/speculation.ts'
 import type { Expr } from '../query.ts'
 import { isCorrelated } from './correlation.ts'
@@ -74,18 +75,38 @@ export function volatileCall(scope: PlanScope, call: Expr, name: string, given: 
   scope.builder.callsNextval ||= name === 'nextval'
   let kind: Volatility = generators.test(name) ? 'generator' : /^(currval|lastval)$/.test(name) ? 'currval' : 'effect'
   if ('func' in call && scope.builder.context.names.catalog.function(call.func) !== undefined) kind = 'routine'
-  const compute = kind === 'effect' || (name === 'nextval' && !scope.query.modify) ? counted(scope, given) : given
+  scope.builder.callsVolatileRoutine ||= kind === 'routine'
+  const compute = kind === 'effect' || (name === 'nextval' && !scope.query.modify) ? counted(scope, name, given) : given
   if (!scope.builder.clustered) return compute
   scope.builder.hasEffects ||= kind === 'effect' || kind === 'routine'
-  return guardVolatile(compute, kind, scope.query.modify !== undefined && call.kind !== 'srf' && !dependsOnRow(call))
+  const { modify } = scope.query
+  if (modify === undefined || call.kind === 'srf' || dependsOnRow(call)) return guardVolatile(compute, kind, false)
+  return guardVolatile(atSite(modify.relation * 64 + ++scope.builder.drawSites, compute), kind, true)
+}
+
+/** See `GeneratedValues.site`. */
+function atSite(site: number, compute: Eval): Eval {
+  return (x) => {
+    const { generated } = x.session
+    const outer = generated.site
+    generated.site = site
+    try {
+      return compute(x)
+    } finally {
+      generated.site = outer
+    }
+  }
 }
 
 /** See `ExecutionSession.effectCount`. */
-function counted({ builder }: PlanScope, compute: Eval): Eval {
+function counted({ builder }: PlanScope, name: string, compute: Eval): Eval {
+  const [repeatability, call] = [repeatabilityOfFunction(name), `${name}()`]
+  if (repeatability === 'unrepeatable') builder.unrepeatableCall = call
   builder.calls.effects++
   if (builder.context.isMoved) requireOrderingThread()
   return (x) => {
     x.session.effectCount++
+    x.session.replay.note(repeatability, call)
     return compute(x)
   }
 }

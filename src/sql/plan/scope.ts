@@ -87,6 +87,11 @@ export class PlanBuilder {
   /** In a cluster: it calls a volatile function that does more than generate a value. */
   hasEffects = false
   callsNextval = false
+  callsVolatileRoutine = false
+  /** Counts the calls that a dry run may make ahead of their row. */
+  drawSites = 0
+  /** Names a built-in function that it calls, and that a failover must not repeat. */
+  unrepeatableCall: string | undefined
   readonly calls: PlannedCalls = { routines: 0, inlined: 0, effects: 0 }
   /** One for each scan of a partitioned table, and for each write that routes rows. */
   readonly partitionReaches: PartitionReach[] = []

@@ -131,6 +131,7 @@ export interface SqlCluster extends FragmentHosts {
   setPlacementPolicy(policy: PlacementPolicy): void
   /** @param rules returns the current rules, cheaply */
   setSpanRules(rules: () => SpanRules, areCurrent: () => boolean): void
+  spanRules(): SpanRules
   /** Whether every replica of the key's partition is on a dead node. */
   isLost(key: Uint8Array): boolean
   /** Why the nodes cannot satisfy a table's parameters now, if so. */

@@ -5,6 +5,7 @@ import type { Isolation } from '../../transaction/index.ts'
 import type { Query } from '../query.ts'
 import type { TypeContext } from '../types/type.ts'
 import type { FragmentWorkers } from './cluster.ts'
+import type { SessionIdentity, SessionImage } from './session-image.ts'
 
 export interface QueryWork {
   /** Equal for the executions of one bound query. */
@@ -16,7 +17,7 @@ export interface QueryWork {
 }
 
 /** A read-only query or a DO block, with everything of its session that it may read. The session keeps its locks and its snapshot. */
-export interface QueryImage {
+export interface MovedQuery {
   /** The source of a DO block, if `work` is undefined. */
   readonly text: string
   readonly work: QueryWork | undefined
@@ -25,14 +26,10 @@ export interface QueryImage {
   readonly isolation: Isolation
   readonly readOnly: boolean
   readonly micros: readonly [transaction: number, statement: number]
-  readonly databaseOid: number
+  readonly session: SessionIdentity & SessionImage
   readonly temporarySchema: number
-  readonly processId: number
-  readonly user: string
-  readonly roles: readonly [authenticated: number, session: number, current: number]
   /** See `RoleMemory.counters`. */
   readonly roleMemory: Int32Array | undefined
-  readonly settings: Readonly<Record<'values' | 'initial', ReadonlyMap<string, string>>>
 }
 
 /** Lets a worker read tables that the session has locked. */
@@ -66,7 +63,7 @@ export interface RemoteQuery {
 
 export interface LongWorkers extends FragmentWorkers {
   /** Pull in the same turn. */
-  run(image: QueryImage): RemoteQuery
+  run(image: MovedQuery): RemoteQuery
 }
 
 export interface LongWorkThreads {

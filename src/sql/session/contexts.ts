@@ -8,6 +8,7 @@ import type { SessionSlot } from '../../transaction/threads/session-slot.ts'
 import type { BindContext, ParameterTypes } from '../bind/context.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Descriptor, Kind, RoleDescriptor } from '../catalog/descriptors.ts'
+import type { GeneratedValues } from '../execute/generated-values.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
 import type { ExecutionSession } from '../execute/session.ts'
 import type { Node } from '../parse/parser.ts'
@@ -15,6 +16,7 @@ import type { PlanBuilder } from '../plan/scope.ts'
 import type { ConnectOptions, Portal, SqlSession } from '../session-api.ts'
 import type { LatestStatement } from './activity.ts'
 import type { Database } from './database/database.ts'
+import type { BlockReplay } from './failover/block-replay.ts'
 import type { LockAffinity } from './failover/lock-affinity.ts'
 import type { SessionTokens } from './failover/session-tokens.ts'
 import type { RoutineRuntime } from './modules.ts'
@@ -113,6 +115,8 @@ export interface Waiting extends Shared<'memory' | 'task' | 'running' | 'blocker
 export interface TransactionAccess extends Shared<'relyOn' | 'requireWritable' | 'participants'> {
   readonly block: TransactionBlock
   readonly commitTokens: SessionTokens
+  readonly replay: BlockReplay
+  readonly generated: GeneratedValues
   readonly lockAffinity: LockAffinity
   readonly asOf: AsOf
   readonly deferred: DeferredChecks
@@ -133,7 +137,7 @@ export interface PreparedStatements extends Pick<SqlSession, 'statements' | 'scr
 }
 
 /** State that outlives transactions, which DISCARD resets and pg_stat_activity shows. */
-export interface ConnectionState extends Shared<'currvals'> {
+export interface ConnectionState extends Shared<'currvals' | 'generated'> {
   readonly advisory: SessionAdvisoryLocks
   readonly latestStatement: LatestStatement
   readonly startedMicros: number
@@ -146,6 +150,8 @@ export interface ConnectionState extends Shared<'currvals'> {
 
 /** The steps of a client's statement from its text to its implicit commit. */
 export interface StatementLifecycle extends Pick<SqlSession, 'syncFollows'> {
+  /** The error of a request that was not admitted. Its transaction's first statement that does any work throws it. */
+  rejection: DbError | undefined
   readonly reading: Reading
   readonly seesCommittedCatalog: boolean
   /** See `OwnCatalog.onlyAddsRelationsTo`. */
@@ -170,6 +176,7 @@ export interface StatementContext
     Waiting {
   readonly role: number
   readonly procedures: RoutineRuntime
+  readonly replay: BlockReplay
   readonly effects: EffectLog
   readonly block: TransactionBlock
   readonly deferred: DeferredChecks

@@ -2,7 +2,14 @@
 import { DbError, END, probe, type Step, WAIT } from '../../base/index.ts'
 import type { Task } from '../../io/index.ts'
 import { fingerprint } from '../../monitoring/statement-masking.ts'
+import { functionRow } from '../bind/calls.ts'
+import { ParameterTypes } from '../bind/context.ts'
+import { unlockFunctions } from '../execute/repeatability.ts'
+import { isOneExpression } from '../plan/expressions/routine.ts'
+import type { Portal } from '../session-api.ts'
 import type { CommandContext } from './contexts.ts'
+import { QueryPortal } from './portals/query-portal.ts'
+import { UtilityPortal } from './portals/utility-portal.ts'
 
 /** Limit: characters of a statement in lattice_stalls. */
 const maxDescribedLength = 200
@@ -34,7 +41,7 @@ export function awaitTurn(session: CommandContext): Step {
   return WAIT
 }
 
-/** Queues the session's next transaction. A cancellation or statement_timeout ends the wait. A superuser is never rejected. */
+/** Queues the session's next transaction. A wait that times out or is cancelled sets its `rejection`. A superuser has no limit. */
 export function awaitAdmission(session: CommandContext): Step {
   const { task, owner, database } = session
   const limitMs = session.cachedSettings.admissionMs
@@ -50,12 +57,47 @@ export function awaitAdmission(session: CommandContext): Step {
     )
   }
   const timers = [session.timeout.start(), limitMs === 0 ? undefined : database.io.tasks.after(limitMs, expire)]
-  const admitted = owner.interruptible(promise, false)
+  const admitted = owner.interruptible(promise, false).catch((error: DbError) => {
+    session.rejection = error
+    session.cancelled = undefined
+  })
   const end = (): void => {
     withdraw()
     for (const timer of timers) timer?.cancel()
   }
-  admitted.then(end, end)
-  session.blocker = { ready: () => admitted }
+  const ended = admitted.then(end)
+  session.blocker = { ready: () => ended }
   return WAIT
+}
+
+/** By parse node. A failed BEGIN would let the statements after it commit, and a failed SET would leave them another role. */
+const unrejected = [
+  'TransactionStmt',
+  'VariableSetStmt',
+  'ClosePortalStmt',
+  'DeallocateStmt',
+  'DiscardStmt',
+  'UnlistenStmt',
+]
+const releasingFunctions = [
+  ...unlockFunctions,
+  'pg_cancel_backend',
+  'pg_terminate_backend',
+  'lattice_cancel_backend',
+  'lattice_unsubscribe',
+]
+
+/** Throws the session's `rejection`, or leaves it for the transaction's next statement. */
+export function rejectUnlessReleasing(session: CommandContext, portal: Portal): void {
+  if (portal instanceof UtilityPortal && unrejected.includes(Object.keys(portal.node)[0])) return
+  const query = portal instanceof QueryPortal ? portal.statement.query : undefined
+  const call = query !== undefined && isOneExpression(query) ? query.targets[0].expr : undefined
+  if (call?.kind === 'func' && session.catalog.function(call.func) === undefined) {
+    const { name } = functionRow(session.bindContext('', new ParameterTypes([], false)), call.func)!
+    if (releasingFunctions.includes(name)) return
+  }
+  const error = session.rejection
+  session.rejection = undefined
+  portal.close()
+  throw error
 }

@@ -25,6 +25,7 @@ import { Rights } from '../catalog/privileges.ts'
 import { storedContext } from '../catalog/stored-constants.ts'
 import { Currvals } from '../execute/currvals.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
+import { GeneratedValues } from '../execute/generated-values.ts'
 import type { RowWriter, Writing } from '../execute/modify/row-writer.ts'
 import type { MovableQuery, Mover, QueryStart } from '../execute/operators/movable.ts'
 import type { TransactionParticipant } from '../execute/participant.ts'
@@ -45,7 +46,9 @@ import { Casts } from './casts.ts'
 import type { ClientSession, CommandContext } from './contexts.ts'
 import type { Database } from './database/database.ts'
 import { DiskSpill } from './database/spill-files.ts'
+import { BlockReplay } from './failover/block-replay.ts'
 import { LockAffinity } from './failover/lock-affinity.ts'
+import { resumeSession } from './failover/resume.ts'
 import { SessionTokens } from './failover/session-tokens.ts'
 import { StateReports } from './failover/state-reports.ts'
 import { SessionMemory } from './memory/session-memory.ts'
@@ -63,6 +66,8 @@ import { actingAs, settleRoles } from './settings/roles.ts'
 import { reportedSettings, Settings } from './settings/settings.ts'
 import { SessionTimeouts } from './settings/timeouts.ts'
 import { settleTypes } from './settings/type-settings.ts'
+import { cancelledByUser } from './signals.ts'
+import { onlyStatement } from './statements/deferred-statement.ts'
 import { EarlyLocks } from './statements/early-locks.ts'
 import { NamedStatements } from './statements/named-statements.ts'
 import { Reading } from './statements/parse-queue.ts'
@@ -116,6 +121,7 @@ export class Session implements SqlSession, CommandContext {
   readonly latestStatement: LatestStatement = new LatestStatement(this)
   currvals = new Currvals()
   cancelled: DbError | undefined
+  rejection: DbError | undefined
   blocker: { ready(): Promise<void> } | undefined
   readonly authenticated: number
   sessionRole: number
@@ -136,6 +142,8 @@ export class Session implements SqlSession, CommandContext {
   readonly advisory = new SessionAdvisoryLocks(this)
   readonly effects: EffectLog = new EffectLog(this)
   readonly commitTokens: SessionTokens = new SessionTokens(this)
+  readonly generated: GeneratedValues = new GeneratedValues(this)
+  readonly replay: BlockReplay
   readonly lockAffinity: LockAffinity = new LockAffinity()
   readonly #reports: StateReports = new StateReports(this)
   isSeeded = false
@@ -152,6 +160,7 @@ export class Session implements SqlSession, CommandContext {
     this.authenticated = role
     this.sessionRole = role
     this.role = role
+    this.replay = new BlockReplay(this)
     const random = database.io.random.bytes(4)
     this.secretKey = new DataView(random.buffer, random.byteOffset).getInt32(0)
     this.owner = new LockOwner(processId)
@@ -380,10 +389,17 @@ export class Session implements SqlSession, CommandContext {
     return !this.block.isExplicit ? 'I' : this.block.failed ? 'E' : 'T'
   }
   admit(): Step {
-    if (this.block.tx !== undefined || this.block.isExplicit) return awaitTurn(this)
+    const { block, advisory, replay } = this
+    if (replay.isCancelled) this.rejection = cancelledByUser()
+    // Others may be waiting for its locks.
+    if (block.tx !== undefined || block.isExplicit || advisory.holdsSessionLocks) return awaitTurn(this)
     if (!this.task.scheduler.mustQueue(this.task)) return END
     this.#called()
     return awaitAdmission(this)
+  }
+  resume(request: string): Generator<Step, string, void> | undefined {
+    this.#called()
+    return this.replay.seals && resumeSession(this, request)
   }
 
   parse(text: string): Step {
@@ -404,11 +420,9 @@ export class Session implements SqlSession, CommandContext {
     this.#called()
     this.latestStatement.note(text)
     const read = this.reading.written(text, true)
-    return this.statementCache.prepareText(read, parameterTypes, unnamed, () => {
-      const raw = this.reading.take(read) ?? parse(read)
-      if (raw.length > 1) throw new DbError('syntax_error', 'cannot insert multiple commands into a prepared statement')
-      return raw[0]
-    })
+    return this.statementCache.prepareText(read, parameterTypes, unnamed, () =>
+      onlyStatement(this.reading.take(read) ?? parse(read)),
+    )
   }
   bind(prepared: Prepared, values: readonly Value[]): Portal {
     this.#called()
@@ -427,7 +441,9 @@ export class Session implements SqlSession, CommandContext {
     if (!this.block.isExplicit) {
       const step = this.block.finishImplicit()
       if (step !== END) return step
+      this.rejection = undefined
     }
+    if (this.replay.awaitTicket() === WAIT) return WAIT
     this.repetition.end()
     this.effects.clear()
     if (this.advisory.awaitReleases() === WAIT) return WAIT
@@ -459,9 +475,11 @@ export class Session implements SqlSession, CommandContext {
     this.cancelled = undefined
     this.block.fail()
   }
-  cancel(error = new DbError('query_canceled', 'canceling statement due to user request')): void {
+  cancel(error = cancelledByUser()): void {
     if (this.onWorker !== undefined) return this.onWorker.cancel()
     this.cancelled = error
+    this.replay.noteCancellation()
+    if (error.code === 'query_canceled') this.block.tx?.cancelCommit?.(error)
     this.owner.waiting?.abort(error)
     this.owner.remote?.abort(error)
     this.reading.abort(error)
@@ -514,6 +532,7 @@ export class Session implements SqlSession, CommandContext {
   }
   startStatement(): void {
     const tx = this.block.open()
+    this.replay.keepSnapshot(tx)
     this.asOf.enter(tx)
     tx.startStatement()
     if (tx.isolation !== 'read committed') {

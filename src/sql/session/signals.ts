@@ -2,12 +2,20 @@
 import { DbError } from '../../base/index.ts'
 import type { CatalogAccess } from './contexts.ts'
 
+export function cancelledByUser(): DbError {
+  return new DbError('query_canceled', 'canceling statement due to user request')
+}
+
 export function terminated(): DbError {
   return new DbError('admin_shutdown', 'terminating connection due to administrator command')
 }
 
 /** Raises insufficient_privilege unless the session may do that to those of the role. */
-export function requireSignal(s: CatalogAccess, role: number, doing: 'cancel' | 'terminate'): void {
+export function requireSignal(
+  s: Pick<CatalogAccess, 'catalog' | 'rights'>,
+  role: number,
+  doing: 'cancel' | 'terminate',
+): void {
   if (s.rights.superuser) return
   const [what, whose] =
     doing === 'cancel' ? ['cancel', 'query is being canceled'] : ['terminate', 'process is being terminated']

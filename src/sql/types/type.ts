@@ -61,6 +61,8 @@ export interface TypeContext {
   transactionMicros: number
   /** Statement start, likewise. */
   statementMicros: number
+  /** `statementMicros`, or in a replay that of the original statement. */
+  statementTimestamp?(): number
   /** The clock at the call, likewise: clock_timestamp(). */
   clockMicros(): number
   /** Throws until a rolling upgrade is finalized. For values that the previous release cannot read. */

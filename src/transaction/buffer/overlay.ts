@@ -195,6 +195,14 @@ export class Overlay {
     return this.#storages.keys()
   }
 
+  /** Returns a copy of the first key that was written to a storage and not rolled back. It ignores staged keys. */
+  firstWritten(storage: number): Uint8Array | undefined {
+    const keys = this.#seenBy(storage, Number.POSITIVE_INFINITY)?.keys
+    for (let id = 0; keys !== undefined && id < keys.size; id++)
+      if (this.versionOf(storage, id) >= 0) return new Uint8Array(keys.bytes.subarray(keys.start(id), keys.end(id)))
+    return undefined
+  }
+
   /** Returns the newest version of a key that was written before statement `before`. */
   find(key: Uint8Array, before = Number.POSITIVE_INFINITY): number {
     if (this.#next === 0) return -1

@@ -133,6 +133,11 @@ export class Chunked {
     return this.parts.size === count
   }
 
+  /** The highest key of the last chunk, once it is complete. */
+  get lastKey(): string | undefined {
+    return this.parts.get(this.parts.size - 1)?.high
+  }
+
   has(text: string): boolean {
     for (const { low, high, keys } of this.parts.values())
       if (text >= low && text <= high && (keys === undefined || keys.find(borrowKey(text), 0, text.length) >= 0))

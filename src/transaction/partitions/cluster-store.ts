@@ -43,6 +43,7 @@ import {
 } from './routing.ts'
 import { firstScannedKey, scanEdge } from './scan-part.ts'
 import { ClusterTableLocks } from './table-locks.ts'
+import { TokenSearch } from './token-search.ts'
 
 /** How often leftovers are looked for. */
 const sweepMs = 500
@@ -58,6 +59,7 @@ export interface ClusterStoreOptions {
   readonly engine: Engine
   readonly host: Host
   readonly machine: TransactionMachine
+  readonly clusterId: string
   /** Unique in the cluster, over restarts too. */
   readonly newTransactionId: () => number
   /** Nodes that are known to be gone: dead, left, or in another incarnation. */
@@ -79,6 +81,8 @@ export class ClusterStore extends StoreState implements TransactionStore {
   readonly routing: Routing
   readonly resolution: Resolution
   readonly clockRounds: ClockRounds = new ClockRounds(this)
+  readonly tokens: TokenSearch = new TokenSearch(this)
+  readonly clusterId: string
   readonly tableLocks: ClusterTableLocks
   readonly nodeId: number
   readonly newTransactionId: () => number
@@ -101,12 +105,13 @@ export class ClusterStore extends StoreState implements TransactionStore {
     this.host = options.host
     this.#startedMicros = options.host.now()
     this.machine = options.machine
+    this.clusterId = options.clusterId
     this.nodeId = options.host.nodeId
     this.newTransactionId = options.newTransactionId
     this.roundTripMs = options.roundTripMs
     this.#isGone = options.isGone
     this.#snapshots = options.snapshots
-    this.leaseholder = new Leaseholder(options.host, options.machine, this.rows, options.roundTripMs)
+    this.leaseholder = new Leaseholder(options.host, options.machine, this.rows, options.roundTripMs, this.accounts)
     options.machine.events = this.leaseholder
     this.routing = this.leaseholder.staging.routing = new Routing(options.host, this.leaseholder)
     this.resolution = this.leaseholder.staging.resolution = new Resolution(this.routing)

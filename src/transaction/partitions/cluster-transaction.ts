@@ -32,12 +32,14 @@ import { passBarrier } from './barrier-gateway.ts'
 import { ClusterCursor } from './cluster-cursor.ts'
 import type { ClusterStore } from './cluster-store.ts'
 import { contestedKeyOf } from './commit-conflicts.ts'
+import { CommitInterrupt } from './commit-interrupt.ts'
 import { commitAcross } from './coordinator.ts'
 import { GatewayLocks } from './gateway-locks.ts'
 import { PendingRequests } from './pending-requests.ts'
 import { RequestBatch } from './request-batch.ts'
 import { type KeyCheck, type LeaseId, type LockAnswer, type OwnerId, requireSize, type SpanCheck } from './requests.ts'
 import { Snapshot } from './snapshot.ts'
+import type { TokenRecord } from './token-keys.ts'
 import { UnlockedInserts } from './unlocked-inserts.ts'
 import { confirmLocks } from './validate-locks.ts'
 
@@ -70,6 +72,9 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   /** The oldest timestamp from which the commit validates a lock or a scan. Later versions must not be collected. */
   #validatedSince: Timestamp = maxTimestamp
   beforeCommit: (() => Step) | undefined
+  tokenRecord: TokenRecord | undefined
+  /** Of the latest commit. */
+  #interrupt: CommitInterrupt | undefined
   readonly #fences = new Map<string, KeyCheck & UnderLock>()
   #relied: ReliedSpan[] = []
 
@@ -483,7 +488,15 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     return END
   }
 
+  cancelCommit(reason: DbError): void {
+    if (!this.committing) return
+    const interrupt = this.#interrupt!
+    const timer = this.store.io.tasks.after(knobs.cancelledCommitMs, () => interrupt.fire(reason))
+    this.onEnd(() => timer.cancel())
+  }
+
   async #commitAll(): Promise<Timestamp> {
+    const interrupt = (this.#interrupt = new CommitInterrupt())
     const { store, current } = this
     const optimistic = this.access()?.checks() ?? []
     for (const { key } of optimistic) this.locks.noteLeaderOf(key)
@@ -499,6 +512,8 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
           overlay: this.overlay,
           locks: this.rowLocks,
           lockNodes: this.#locks?.nodes,
+          record: this.tokenRecord,
+          interrupt,
           checks: { keys: [...this.#fences.values(), ...optimistic], spans, tails },
         })
       try {

@@ -72,6 +72,7 @@ export class Commits {
         continue
       }
       const wait =
+        this.#at.tokens.check(replica, keys.at(-1)) ??
         this.fences.check(replica, request.checks) ??
         this.#at.validator.check({ checks, owner, transaction }, keys, maxTimestamp, isAlone)
       if (wait !== undefined) {
@@ -160,7 +161,7 @@ export class Commits {
         await this.#at.host.engine.unstalled()
         continue
       }
-      const wait = this.#at.validator.check(request, keys, maxTimestamp)
+      const wait = this.#at.tokens.check(replica, keys.at(-1)) ?? this.#at.validator.check(request, keys, maxTimestamp)
       if (wait !== undefined) {
         await wait
         continue

@@ -21,6 +21,7 @@ import type { Overlay } from '../buffer/overlay.ts'
 import { storageEnd } from '../transaction.ts'
 import type { ClusterStore } from './cluster-store.ts'
 import { isContention } from './commit-conflicts.ts'
+import type { CommitInterrupt } from './commit-interrupt.ts'
 import { findRoutes } from './commit-routes.ts'
 import { encodeWrite } from './entry.ts'
 import { isCachedFence } from './fence-cache.ts'
@@ -30,6 +31,7 @@ import type { Checks, OwnerId, SpanCheck } from './requests.ts'
 import { isUnknown } from './resolution.ts'
 import { commitOperation, prepareOperation, revokeFenceOperation, validateOperation } from './routing.ts'
 import { type Share, Shares } from './shares.ts'
+import type { TokenRecord } from './token-keys.ts'
 import { lockCheck, validateLocks } from './validate-locks.ts'
 
 export interface Commitment {
@@ -37,6 +39,8 @@ export interface Commitment {
   readonly overlay: Overlay
   readonly locks: LockSet
   readonly checks: Checks
+  readonly record: TokenRecord | undefined
+  readonly interrupt: CommitInterrupt
   /** Nodes that may hold its locks. One that releases them with the commit is removed. */
   readonly lockNodes: Set<number> | undefined
 }
@@ -60,12 +64,13 @@ const maxContentions = 1_000
 
 /** The commit timestamp. Raises serialization_failure, statement_completion_unknown, connection_failure. */
 export async function commitAcross(store: ClusterStore, commitment: Commitment): Promise<Timestamp> {
-  const { owner, overlay, locks, checks, lockNodes } = commitment
+  const { owner, overlay, locks, checks, lockNodes, record, interrupt } = commitment
   const manyLocks = locks.size * lockCheckBytes > store.largeBytes
   let backoff: Backoff | undefined
   for (let attempt = 0, contentions = 0; ; attempt++) {
     if (attempt > 1 || contentions > 0)
       await sleep(store.io.tasks, (backoff ??= new Backoff(1, 1_000, equalJitter(store.io.random))).next())
+    interrupt.check()
     const isLast = attempt - contentions >= maxRegroups
     const transaction = store.newTransactionId()
     store.coordinating.add(transaction)
@@ -81,6 +86,8 @@ export async function commitAcross(store: ClusterStore, commitment: Commitment):
         locks,
         checks,
         lockNodes,
+        record,
+        interrupt,
         store,
         transaction,
         started: store.clock.next(),
@@ -106,8 +113,8 @@ async function tryCommit(attempt: Attempt): Promise<Timestamp> {
   const { store, transaction, overlay, locks, checks, manyLocks } = attempt
   const divided = new Shares(store, transaction)
   try {
-    if (overlay.bytes > store.largeBytes || overlay.spilled) await divided.sendWrites(overlay)
-    else divided.addWrites(overlay)
+    if (overlay.bytes > store.largeBytes || overlay.spilled) await divided.sendWrites(overlay, attempt.record)
+    else divided.addWrites(overlay, attempt.record)
   } catch (error) {
     store.resolution.abort(transaction, divided.list())
     if (isUnknown(error)) return 0
@@ -138,6 +145,7 @@ async function tryCommit(attempt: Attempt): Promise<Timestamp> {
     await allOf(shares.map((share) => validate(attempt, share, result.timestamp)))
   } catch (error) {
     store.resolution.abort(transaction, result.staged)
+    if (isUnknown(error)) return 0
     throw error
   }
   return store.resolution.record(result)
@@ -175,7 +183,7 @@ async function commitOne(attempt: Attempt, shares: readonly Share[]): Promise<Ti
   const request = { owner, transaction, started, payload: encodeWrite(writes!), checks: { keys, spans, tails } }
   const released = (node: number): unknown => chunks === 0 && attempt.lockNodes?.delete(node)
   try {
-    return await store.routing.ask(commitOperation, key, request, undefined, released)
+    return await attempt.interrupt.guard(store.routing.ask(commitOperation, key, request, undefined, released))
   } catch (error) {
     if (!isUnknown(error)) {
       if (chunks > 0) store.resolution.abort(transaction, shares)
@@ -208,7 +216,7 @@ async function commitSeveral(
     })
   let timestamp: Timestamp
   try {
-    const prepared = await allOf(written.map(prepare))
+    const prepared = await attempt.interrupt.guard(allOf(written.map(prepare)))
     timestamp = Math.max(...prepared)
     const validateAll = (): Promise<unknown> => allOf(shares.map((s) => validate(attempt, s, timestamp)))
     const revoking = allOf(cachedFences.map((span) => routing.ask(revokeFenceOperation, span.start, span)))
@@ -229,11 +237,14 @@ async function commitSeveral(
 }
 
 /** Checks a share up to the commit timestamp. Written keys were checked by the prepare, which protects them since. */
-async function validate({ store, owner, transaction, overlay }: Attempt, share: Share, upTo: Timestamp): Promise<void> {
+async function validate(attempt: Attempt, share: Share, upTo: Timestamp): Promise<void> {
+  const { store, owner, transaction, overlay, interrupt } = attempt
   const keys = share.keys.filter(({ key }) => share.writes === undefined || overlay.find(key) < 0)
   if (keys.length + share.spans.length === 0) return
   const checks = { keys, spans: share.spans, tails: [] }
-  await store.routing.ask(validateOperation, share.key, { owner, transaction, upTo, checks, wait: false })
+  await interrupt.guard(
+    store.routing.ask(validateOperation, share.key, { owner, transaction, upTo, checks, wait: false }),
+  )
 }
 
 function notCommitted(): DbError {

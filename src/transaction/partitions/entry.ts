@@ -25,6 +25,7 @@ import { ByteWriter, stampSet, WriteSetReader } from '../../encoding/index.ts'
 import type { PartitionReplica } from '../../replication/index.ts'
 import { keyText } from '../buffer/key-text.ts'
 import type { PrepareRequest } from './requests.ts'
+import { addressOf } from './token-keys.ts'
 
 export const kindWrite = 16
 export const kindPrepare = 17
@@ -190,7 +191,7 @@ export function keysOf(bytes: Uint8Array, at: number): { keys: string[]; first: 
   const keys: string[] = []
   let first: Uint8Array | undefined
   while (read.next()) {
-    first ??= set.subarray(read.keyStart, read.keyEnd)
+    first ??= addressOf(set.subarray(read.keyStart, read.keyEnd))
     keys.push(keyText(set, read.keyStart, read.keyEnd))
   }
   assert(first !== undefined, 'a transaction that commits has written')

@@ -25,8 +25,9 @@ import type { Leaseholder } from './leaseholder.ts'
 import { Misrouted } from './misrouted.ts'
 import { type Blocking, Flight, mayWait } from './pending-writes.ts'
 import type { Checks, CommitRequest, OwnerId, PrepareRequest, SpanCheck } from './requests.ts'
+import { addressOf } from './token-keys.ts'
 
-export type CommitParts = Pick<Leaseholder, 'host' | 'machine' | 'leases' | 'pending' | 'locks' | 'holds'>
+export type CommitParts = Pick<Leaseholder, 'host' | 'machine' | 'leases' | 'pending' | 'locks' | 'holds' | 'tokens'>
 
 export class LargeCommits {
   readonly #at: CommitParts
@@ -43,7 +44,7 @@ export class LargeCommits {
       // What has begun is let in: a cut waits for its end.
       if (replica.frozen && !machine.state(replica).chunks.has(chunk.transaction)) throw new Misrouted(undefined)
       const isSecond = machine.state(replica).hasOtherShare(chunk.transaction, chunk.first)
-      if (isSecond || !covers(replica.partition, chunk.low) || !covers(replica.partition, chunk.high))
+      if (isSecond || ![chunk.low, chunk.high].every((key) => covers(replica.partition, addressOf(key))))
         throw this.#at.leases.regroup(replica)
       if (this.#at.pending.mayBeFenced(replica, chunk)) throw this.#at.leases.regroup(replica)
       if (engine.stalled) {
@@ -144,7 +145,9 @@ export class LargeCommits {
         await this.#wait(met, waitsFor)
         return undefined
       }
-      for (let held: Promise<void> | undefined; (held = this.#at.holds.blockingChunks(chunked)); ) await held
+      const blocker = (): Promise<void> | undefined =>
+        this.#at.holds.blockingChunks(chunked) ?? this.#at.tokens.check(replica, chunked.lastKey)
+      for (let held = blocker(); held !== undefined; held = blocker()) await held
       this.#stillServing(replica, term, first)
       if (pending.mayBeFenced(replica, request)) return 0
       probe('largeCommit')

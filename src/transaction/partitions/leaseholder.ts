@@ -2,6 +2,8 @@
  * The leaseholder's side of transactions. It assembles the parts that serve requests (routing.ts), and tells them when a
  * lease comes or goes. Gateways are in cluster-transaction.ts, and machine.ts applies the entries.
  */
+
+import type { MemoryAccount } from '../../base/index.ts'
 import type { PartitionReplica } from '../../replication/index.ts'
 import type { LockTable } from '../lock-table.ts'
 import { CatalogLeases } from './catalog-leases.ts'
@@ -19,6 +21,7 @@ import { ReadHolds } from './read-holds.ts'
 import { RowLocks } from './row-locks.ts'
 import { Settlement } from './settlement.ts'
 import { Staging } from './staging.ts'
+import { TokenRecords } from './token-records.ts'
 
 export class Leaseholder implements MachineEvents {
   readonly host: LeaseHost
@@ -36,11 +39,18 @@ export class Leaseholder implements MachineEvents {
   readonly validator: CommitValidator
   readonly large: LargeCommits
   readonly commits: Commits
+  readonly tokens: TokenRecords
   readonly catalogLeases: CatalogLeases
   /** The number of leases that ended other than by a transfer. */
   leasesLost = 0
 
-  constructor(host: FollowerHost, machine: TransactionMachine, rows: LockTable, distance: Distance) {
+  constructor(
+    host: FollowerHost,
+    machine: TransactionMachine,
+    rows: LockTable,
+    distance: Distance,
+    memory: MemoryAccount,
+  ) {
     this.host = host
     this.machine = machine
     this.leases = new Leases(host)
@@ -54,6 +64,7 @@ export class Leaseholder implements MachineEvents {
     this.validator = new CommitValidator(host, this.leases, this.pending, this.locks, this.holds)
     this.large = new LargeCommits(this)
     this.commits = new Commits(this)
+    this.tokens = new TokenRecords(this, memory)
     this.catalogLeases = new CatalogLeases(host, this.leases)
   }
 
@@ -68,6 +79,7 @@ export class Leaseholder implements MachineEvents {
       this.leasesLost++
       this.handover.leaseLapsed(replica)
     }
+    this.tokens.forget(replica)
     this.locks.lose(replica.partition)
     for (const flight of this.pending.flightsOf(replica)) flight.wake()
     this.machine.wakeWaiters(replica)
@@ -77,6 +89,10 @@ export class Leaseholder implements MachineEvents {
     // A split or merge is waiting.
     this.settlement.flush()
     return this.pending.flightsOf(replica).length === 0
+  }
+
+  prepareSplit(replica: PartitionReplica, key: Uint8Array): Promise<boolean> {
+    return this.tokens.copyFences(replica, key)
   }
 
   exportLocks({ partition }: PartitionReplica): Uint8Array {

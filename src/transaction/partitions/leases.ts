@@ -14,10 +14,11 @@ import {
   uncertaintyMicros,
 } from '../../replication/index.ts'
 import { snapshotTooOld } from '../../storage/index.ts'
-import { keyText } from '../buffer/key-text.ts'
+import { keyText, textKey } from '../buffer/key-text.ts'
 import { needsRoom } from '../full-disk.ts'
 import { Misrouted, Regroup } from './misrouted.ts'
 import { type Checks, chooseTimestamp, latestTimestamp, type ReadRequest } from './requests.ts'
+import { addressOf } from './token-keys.ts'
 import { Uncertainty } from './uncertainty.ts'
 
 export type LeaseHost = LocalNode &
@@ -83,7 +84,10 @@ export class Leases {
     const { start, end } = replica.partition
     const low = keyText(start, 0, start.length)
     const high = end === undefined ? undefined : keyText(end, 0, end.length)
-    for (const key of keys) if (key < low || (high !== undefined && key >= high)) throw this.regroup(replica)
+    for (const key of keys) {
+      const isOutside = key < low || (high !== undefined && key >= high)
+      if (isOutside && !covers(replica.partition, addressOf(textKey(key)))) throw this.regroup(replica)
+    }
     return replica
   }
 

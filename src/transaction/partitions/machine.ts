@@ -71,6 +71,7 @@ import {
 import { Outcomes } from './outcomes.ts'
 import { markOf, PartitionState, Prepared, prepareKey, recordKey } from './partition-state.ts'
 import { PreparedKeys } from './prepared-keys.ts'
+import { addressOf } from './token-keys.ts'
 import { Uncertainty } from './uncertainty.ts'
 
 /** The outcomes in the log entry of a merge, for a replica that restarts afterwards. */
@@ -735,7 +736,7 @@ function firstKeyOf(writes: Uint8Array): Uint8Array {
   if (isPointer(writes, 0)) return decodePointer(writes).first
   const read = new WriteSetReader(writes)
   read.next()
-  return writes.subarray(read.keyStart, read.keyEnd)
+  return addressOf(writes.subarray(read.keyStart, read.keyEnd))
 }
 
 function setTimestamp(set: Uint8Array): Timestamp {

@@ -1,6 +1,7 @@
 /** The gateway's side of parallel commits (docs/protocols.md): one request to each leaseholder, all in one round. */
 import { knobs, probe, type Timestamp } from '../../base/index.ts'
 import type { ClusterStore } from './cluster-store.ts'
+import type { CommitInterrupt } from './commit-interrupt.ts'
 import type { RecordEntry } from './entry.ts'
 import { isCachedFence } from './fence-cache.ts'
 import { commitTimestampOf } from './partition-state.ts'
@@ -12,6 +13,7 @@ import type { Share } from './shares.ts'
 export interface ParallelAttempt extends AttemptId {
   readonly store: ClusterStore
   readonly owner: OwnerId
+  readonly interrupt: CommitInterrupt
   /** Nodes that may hold its locks. One that releases them with the commit is removed. */
   readonly lockNodes: Set<number> | undefined
 }
@@ -52,7 +54,7 @@ function cachingShare(
 
 /** Returns the commit timestamp, or 0 if the transaction was aborted and may be tried again. */
 export async function commitInParallel(
-  { store, owner, transaction, started, lockNodes }: ParallelAttempt,
+  { store, owner, transaction, started, lockNodes, interrupt }: ParallelAttempt,
   groups: ReadonlyMap<number, readonly StageShare[]>,
 ): Promise<Timestamp | Unvalidated> {
   const { routing, resolution } = store
@@ -66,7 +68,9 @@ export async function commitInParallel(
   const results = await Promise.allSettled(
     [...groups.values()].map((shares) => {
       const request = { owner, transaction, anchor, participants, windowMicros: window, shares, started }
-      return routing.ask(stageOperation, shares[0].key, request, undefined, (node) => (responder = node))
+      return interrupt.guard(
+        routing.ask(stageOperation, shares[0].key, request, undefined, (node) => (responder = node)),
+      )
     }),
   )
   const failure = results.find((one) =>

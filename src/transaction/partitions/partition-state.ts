@@ -15,6 +15,7 @@ import type { AnyPrepare, RecordEntry } from './entry.ts'
 import type { Outcomes } from './outcomes.ts'
 import { Undecided } from './pending-writes.ts'
 import type { Validity } from './requests.ts'
+import { addressOf } from './token-keys.ts'
 
 const prepareMark = 0x50
 const recordMark = 0x52
@@ -64,7 +65,7 @@ export class Prepared extends Undecided {
     const keys: string[] = []
     let first: Uint8Array | undefined = staging?.key ?? chunked?.first
     while (read.next()) {
-      first ??= writes.slice(read.keyStart, read.keyEnd)
+      first ??= addressOf(writes.slice(read.keyStart, read.keyEnd))
       keys.push(keyText(writes, read.keyStart, read.keyEnd))
     }
     this.firstKey = first!

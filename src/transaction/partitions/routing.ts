@@ -51,6 +51,7 @@ import { Misrouted, OutcomeUnknown, Regroup } from './misrouted.ts'
 import { barrierRequest, barrierResponse, serveBarrier } from './read-barrier.ts'
 import type { ReleaseRequest } from './requests.ts'
 import { serveBatch } from './serve-batch.ts'
+import { tokenRequest, tokenResponse } from './token-records.ts'
 
 /** How long a statement waits for a partition to have a leaseholder. */
 const patienceMs = 5_000
@@ -129,6 +130,7 @@ export const clockOperation = operation(29, maybe(block), clockReading, (at, key
 export const retakeOperation = operation(30, retakeRequest, retakeResponse, (at, r) => at.handover.retake(r))
 export const recallOperation = operation(31, block, nothing, (at, route) => at.handover.onRecall(decodeRoute(route)))
 export const lockRunOperation = operation(40, lockRunRequest, lockRunResponse, serveLockRun)
+export const tokenOperation = operation(41, tokenRequest, tokenResponse, (at, r) => at.tokens.search(r))
 const releaseOperation = operation(11, releaseRequest, nothing, (at, r) => at.locks.release(r))
 
 /** A node that holds every lease appends its clock to these responses, which saves the reader a clock round. */
@@ -291,6 +293,14 @@ export class Routing {
     probe('formerLeaderAwaited')
     wait.movedMicros ??= this.#host.now()
     return this.#host.now() - wait.movedMicros < knobs.formerLeaderWaitMs * 1000
+  }
+
+  /** Throws connection_failure if most replicas of the key's partition are known to be unreachable. */
+  requireMajority(key: Uint8Array): void {
+    const { router, liveness } = this.#host
+    const nodes = router.isComplete ? router.find(key)?.nodes : undefined
+    if (nodes !== undefined && 2 * nodes.filter((node) => liveness.hears(node)).length < nodes.length)
+      throw new DbError('connection_failure', describeOutage(this.#host, key))
   }
 
   /** Who leads the key's partition, as far as this node knows; 0 when nobody is known to. */

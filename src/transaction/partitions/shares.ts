@@ -6,8 +6,10 @@ import { addToWriteSet, type Overlay } from '../buffer/overlay.ts'
 import { pieceBytesOf, type SortedWrites, sortedWrites } from '../buffer/sorted-writes.ts'
 import { encodePointer, maxChunks } from './chunks.ts'
 import type { ClusterStore } from './cluster-store.ts'
+import { joinSets } from './early-install.ts'
 import type { Checks, KeyCheck, SpanCheck } from './requests.ts'
 import { chunkOperation } from './routing.ts'
+import { recordKind, type TokenRecord, tokenKey } from './token-keys.ts'
 
 /** One partition's part of a commit. */
 export interface Share extends Checks {
@@ -46,7 +48,16 @@ export class Shares {
     return share
   }
 
-  addWrites(overlay: Overlay): void {
+  /** A token's record is the last write of its share. */
+  #place({ home, series, value }: TokenRecord): [Share, SortedWrites] {
+    const { start } = this.#store.tokens.homeOf(home.key, home.start)
+    const key = tokenKey(start, recordKind, series)
+    const set = new WriteSetBuilder()
+    set.put(key, value)
+    return [this.#of(start), { low: key, high: key, writes: set.finish(0) }]
+  }
+
+  addWrites(overlay: Overlay, record: TokenRecord | undefined): void {
     const sets = new Map<Share, WriteSetBuilder>()
     overlay.forEach((entry) => {
       const share = this.#of(entry.slab.bytes.subarray(entry.keyStart, entry.keyEnd))
@@ -54,10 +65,11 @@ export class Shares {
       addToWriteSet(entry, sets.get(share)!)
     }, undefined)
     for (const [share, set] of sets) share.writes = set.finish(0)
+    if (record !== undefined) append(...this.#place(record))
   }
 
   /** As `addWrites`, for a large overlay. Settles only when no chunk is in flight. */
-  async sendWrites(overlay: Overlay): Promise<void> {
+  async sendWrites(overlay: Overlay, record: TokenRecord | undefined): Promise<void> {
     const store = this.#store
     const inFlight: Promise<unknown>[] = []
     const send = async (share: Share, piece: SortedWrites): Promise<void> => {
@@ -84,6 +96,11 @@ export class Shares {
         if (share.chunks === 0 && held.has(share)) await send(share, held.get(share)!)
         await send(share, piece)
       }
+      if (record !== undefined) {
+        const [share, piece] = this.#place(record)
+        if (share.chunks > 0) await send(share, piece)
+        else append(share, piece)
+      }
       await Promise.all(inFlight)
     } finally {
       await Promise.allSettled(inFlight)
@@ -95,6 +112,10 @@ export class Shares {
     for (const group of this.#store.groupSpans(spans)) for (const span of group) this.#of(span.start).spans.push(span)
     for (const group of this.#store.groupSpans(tails)) for (const tail of group) this.#of(tail.start).tails.push(tail)
   }
+}
+
+function append(share: Share, { writes }: SortedWrites): void {
+  share.writes = share.writes === undefined ? writes : new Uint8Array(joinSets([share.writes, writes], 0).buffer)
 }
 
 function tooManyChunks(store: ClusterStore): DbError {

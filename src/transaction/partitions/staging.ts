@@ -112,9 +112,10 @@ export class Staging {
   }
 
   #check({ owner, transaction }: StageRequest, parts: readonly Part[]): Promise<void> | undefined {
-    const { commits, validator } = this.#at
+    const { commits, validator, tokens } = this.#at
     for (const { share, written, replica, checks } of parts) {
       const wait =
+        tokens.check(replica, written.at(-1)) ??
         commits.fences.check(replica, share.checks) ??
         validator.check({ owner, transaction, checks }, written, maxTimestamp)
       if (wait !== undefined) return wait

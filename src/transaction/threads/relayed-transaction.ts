@@ -305,6 +305,10 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     return this.#awaitCommit(this.#link.commit(this.#image(), []))
   }
 
+  cancelCommit({ message }: Error): void {
+    if (this.committing) this.#link.interrupt(message)
+  }
+
   #commitOptimistic(): Step {
     if (this.overlay.empty) throw abandoned
     return this.#awaitCommit(this.#link.commitOptimistic(this.#image(), this.optimistic?.checks() ?? []))

@@ -35,7 +35,7 @@ export interface SessionLink {
   /** As `relay`, for a request without a result. */
   post(request: RelayRequest): void
   /** Ends the wait of the request in flight. */
-  interrupt(): void
+  interrupt(message?: string): void
   /** Commits a transaction that has neither writes nor row locks. */
   finish(): void
   /** Resolves to undefined after a conflict. The ordering thread has then forgotten the transaction. */

@@ -28,6 +28,7 @@ import {
   YIELD,
 } from '../../base/index.ts'
 import type { Log } from '../../io/index.ts'
+import { resumeFunction, resumeReport } from '../../sql/ports/failover-protocol.ts'
 import {
   type CopyStream,
   drainReport,
@@ -43,6 +44,7 @@ import {
 } from '../../sql/session-api.ts'
 import type { Value } from '../../sql/types/type.ts'
 import { BodyReader } from './body.ts'
+import { fatal, noFunctionCalls, noPortal, noStatement, Shutdown, shutdown } from './conversation-errors.ts'
 import type { FrameReader } from './frames.ts'
 import type { Outbox } from './outbox.ts'
 import { readFormats, readParameters } from './parameters.ts'
@@ -66,7 +68,7 @@ const reading = 7
 const repeating = 8
 /** COPY BOTH: the portal's stream sends by itself while the client's messages are handled. */
 const streaming = 9
-/** The request waits for admission; `#afterReading` starts it. */
+/** The request waits for the session, as for admission; `#afterReading` goes on with it. */
 const queued = 10
 
 const noBytes = new Uint8Array(0)
@@ -78,20 +80,6 @@ interface Binding {
   readonly values: readonly Value[]
   readonly formats: readonly number[]
 }
-
-/** Errors that end the session whatever it was doing. */
-const fatal: ReadonlySet<string> = new Set([
-  'admin_shutdown',
-  'crash_shutdown',
-  'database_dropped',
-  'idle_in_transaction_session_timeout',
-  'idle_session_timeout',
-  'transaction_timeout',
-])
-
-class Shutdown extends Failure {}
-
-const shutdown = (): DbError => new Shutdown('admin_shutdown', 'terminating connection due to administrator command')
 
 const startsWork = (type: number): boolean =>
   type === frontend.parse || type === frontend.bind || type === frontend.query
@@ -331,13 +319,25 @@ export class Conversation implements RowSink, SessionEvents {
         return END
       case frontend.functionCall:
         this.#extended = false
-        throw new Failure('feature_not_supported', 'function calls of the fast-path interface are not supported', {
-          hint: 'Call the function in a SELECT.',
-        })
+        return this.#callFunction(body)
       default:
         this.#end(new Failure('protocol_violation', `invalid frontend message type ${type}`))
         return END
     }
+  }
+
+  #callFunction(body: BodyReader): Step {
+    const isResumption = body.end - body.at > 4 && body.u32() === resumeFunction
+    const call = (isResumption ? this.#session.resume?.(body.cstring()) : undefined) ?? noFunctionCalls()
+    const advance = (): Step => {
+      const next = call.next()
+      this.#doing = next.done ? sync : queued
+      this.#afterReading = next.done ? undefined : advance
+      if (!next.done) return WAIT
+      this.#report(resumeReport, next.value)
+      return this.#finishSync()
+    }
+    return advance()
   }
 
   #query(body: BodyReader): Step {
@@ -459,7 +459,7 @@ export class Conversation implements RowSink, SessionEvents {
     const session = this.#session
     const portalName = body.name()
     const name = body.name()
-    const prepared = session.statements.get(name) ?? this.#noStatement(name)
+    const prepared = session.statements.get(name) ?? noStatement(name)
     const values = readParameters(body, name, prepared, session.types)
     const formats = readFormats(body)
     body.finish()
@@ -487,15 +487,6 @@ export class Conversation implements RowSink, SessionEvents {
     this.#binding = binding
   }
 
-  #noStatement(name: string): never {
-    const which = name === '' ? 'unnamed prepared statement' : `prepared statement "${name}"`
-    throw new Failure('invalid_sql_statement_name', `${which} does not exist`)
-  }
-
-  #noPortal(name: string): never {
-    throw new Failure('invalid_cursor_name', `portal "${name}" does not exist`)
-  }
-
   #describe(body: BodyReader): Step {
     const kind = body.u8()
     const name = body.name()
@@ -504,11 +495,11 @@ export class Conversation implements RowSink, SessionEvents {
     let fields: Portal['fields']
     let formats = noFormats
     if (kind === 0x53) {
-      const prepared = this.#session.statements.get(name) ?? this.#noStatement(name)
+      const prepared = this.#session.statements.get(name) ?? noStatement(name)
       messages.writeParameterDescription(out, prepared.parameterTypes)
       fields = prepared.fields
     } else if (kind === 0x50) {
-      const portal = this.#session.portals.get(name) ?? this.#noPortal(name)
+      const portal = this.#session.portals.get(name) ?? noPortal(name)
       fields = portal.fields
       formats = this.#formats.of(name, portal)
     } else throw new Failure('protocol_violation', `invalid DESCRIBE message subtype ${kind}`)
@@ -527,7 +518,7 @@ export class Conversation implements RowSink, SessionEvents {
   }
 
   #run(name: string): Step {
-    const portal = this.#session.portals.get(name) ?? this.#noPortal(name)
+    const portal = this.#session.portals.get(name) ?? noPortal(name)
     this.#portal = portal
     this.#shape = portal.fields && this.#shapes.of(portal.fields, this.#formats.of(name, portal))
     this.#doing = execute

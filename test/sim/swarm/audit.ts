@@ -8,7 +8,7 @@
  * Not here: what clients saw (checkers/), what must hold all along (watch.ts).
  */
 import { crc32 } from 'node:zlib'
-import { addressedSpan, nodeOfReplica, type PartitionReplica, spanOf } from '../../../src/replication/index.ts'
+import { nodeOfReplica, type PartitionReplica, replicatedSpans } from '../../../src/replication/index.ts'
 import { firstReplicaStream } from '../../../src/replication/partitions/node-stream.ts'
 import type { Engine, Span } from '../../../src/storage/index.ts'
 import type { TransactionMachine } from '../../../src/transaction/index.ts'
@@ -158,8 +158,7 @@ const firstTable = 16_384
 async function dump({ node, replica }: Copy, storages: ReadonlySet<number>): Promise<ReplicaDump> {
   const { engine } = node.opened!.opened
   const versions: DumpedVersion[] = []
-  for (const span of [spanOf(replica.partition), addressedSpan(replica.partition)])
-    await versionsOf(engine, span, versions)
+  for (const span of replicatedSpans(replica.partition)) await versionsOf(engine, span, versions)
   const deleted = new Set(versions.flatMap(({ key, value }) => (value === undefined ? key : [])))
   const kept = versions.filter(({ key, value }) => {
     const mark = key.startsWith('0000000001') && deleted.has(key) && markOf(Buffer.from(key, 'hex'))

@@ -2,11 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import pg from 'pg'
-import { formats, middleRelease, storageIds } from '../../../src/base/index.ts'
+import { formats, maxTimestamp, middleRelease, probeCounts, since } from '../../../src/base/index.ts'
+import { firstKey, tokenSpan } from '../../../src/replication/index.ts'
 import type { Database } from '../../../src/sql/session/database/database.ts'
 import { CommitRecords } from '../../../src/sql/session/failover/commit-records.ts'
+import { visitAll } from '../../../src/storage/index.ts'
 import type { SimCluster } from '../../../src/testing/index.ts'
-import { storageEnd } from '../../../src/transaction/transaction.ts'
 import { accounts, column, send, sessions, spread, start } from './sessions.ts'
 
 const pay = (id: number): string => `update account set balance = balance + 1 where id = ${id} returning balance`
@@ -116,7 +117,7 @@ test('a token reveals nothing to another role', async (t) => {
     assert.equal(await outcome(other, token.replace(/^\d+/, role)), false)
   }
   assert.equal(await send(writer, pay(1)).ended, 'ok')
-  for (const token of ['', 'x', committed.replace(/\d+$/, '99999999999999')])
+  for (const token of ['', 'x', committed.replace(/-\d{13}-/, '-99999999999999-')])
     await assert.rejects(outcome(writer, token), { code: '22023' })
 })
 
@@ -125,8 +126,8 @@ test('an expired token gives 40003, and records are deleted only after their tok
   const [asker, fenced, ...writers] = await sessions(cluster, 3, 1, 1, 2, 3)
   const count = async (): Promise<number> => {
     let keys = 0
-    const span = { start: storageEnd(storageIds.commitRecords - 1), end: storageEnd(storageIds.commitRecords) }
-    await run(cluster.opened(1).opened.store.scan(span, () => keys++))
+    const span = tokenSpan({ start: firstKey, end: undefined })
+    await run(visitAll(cluster.opened(1).opened.store.engine.cursor(span, maxTimestamp), () => keys++))
     return keys
   }
   const run = async (work: Promise<unknown>): Promise<void> => {
@@ -138,15 +139,15 @@ test('an expired token gives 40003, and records are deleted only after their tok
   const refused = await tokenOf(fenced)
   await fenced.query(`begin; ${pay(2)}`)
   assert.equal(await outcome(asker, refused), false)
-  await run(age(cluster, 0.99)[1].sweep())
+  await run(age(cluster, 0.99)[0].sweep())
   assert.deepEqual([await count(), await outcome(asker, committed)], [4, true])
-  await run(age(cluster, 1.1)[1].sweep())
+  await run(age(cluster, 1.1)[0].sweep())
   assert.equal(await count(), 1)
   for (const token of [committed, refused]) await assert.rejects(outcome(asker, token), { code: '40003' })
   const renewed = await tokenOf(writers[0])
   await writers[0].query(pay(1))
   assert.equal(await outcome(asker, renewed), true)
-  await run(age(cluster, 7 * 24)[1].sweep())
+  await run(age(cluster, 7 * 24)[0].sweep())
   assert.equal(await count(), 0)
   assert.equal(await send(fenced, 'commit').ended, '55000')
 })
@@ -189,4 +190,69 @@ test('tokens wait for cluster version 5', async (t) => {
   await assert.rejects(outcome(writer, token), { code: '55000' })
   versionGate.version = formats.cluster.current
   assert.notEqual(await tokenOf(writer), '')
+})
+
+test('until the upgrade is finalized, records are central, and their tokens outlast it', async (t) => {
+  const cluster = await start(t, accounts)
+  const [writer, fenced, asker] = await sessions(cluster, 2, 2, 3)
+  const setVersion = (version: number) =>
+    cluster.nodes.map((node) => (cluster.opened(node).opened.store.versionGate.version = version))
+  setVersion(since.commitTokens)
+  const [committed, refused] = [await tokenOf(writer), await tokenOf(fenced)]
+  assert.equal(committed.split('-').length, 4)
+  await writer.query(pay(1))
+  await fenced.query(`begin; ${pay(2)}`)
+  setVersion(formats.cluster.current)
+  assert.deepEqual([await outcome(asker, committed), await outcome(asker, refused)], [true, false])
+  assert.equal(await send(fenced, 'commit').ended, '40001')
+  assert.equal((await tokenOf(writer)).split('-').length, 5)
+})
+
+test('a record adds no partition to a commit, however large', async (t) => {
+  const cluster = await start(t, accounts)
+  await spread(cluster)
+  const [writer, asker] = await sessions(cluster, 2, 1)
+  for (const text of [
+    pay(15),
+    `begin; ${pay(25)}; commit`,
+    'insert into account select generate_series(100, 90000), 0',
+  ]) {
+    const token = await tokenOf(writer)
+    const first = cluster.opened(1).opened.store.host.replicaFor(firstKey)!
+    const proposals = t.mock.method(first, 'propose')
+    await writer.query(text)
+    assert.equal(proposals.mock.callCount(), 0, text)
+    proposals.mock.restore()
+    assert.equal(await outcome(asker, token), true)
+  }
+  assert.ok(probeCounts.has('largeCommit'))
+})
+
+test('records and fences follow splits, new replicas and new leaders', async (t) => {
+  const cluster = await start(t, accounts)
+  const [writer, asker, ...fenced] = await sessions(cluster, 2, 3, 2, 3)
+  const committed = await tokenOf(writer)
+  await writer.query(pay(25))
+  for (const one of fenced) assert.equal(await outcome(asker, await tokenOf(one)), false)
+  await cluster.splitAt('account', 20)
+  await cluster.add()
+  await cluster.decommission(1)
+  for (const position of [0, 1]) await cluster.transferPartition(position, 4)
+  assert.deepEqual([await send(fenced[0], pay(1)).ended, await send(fenced[1], pay(25)).ended], ['40001', '40001'])
+  assert.equal(await outcome(asker, committed), true)
+})
+
+test('an answer waits for a prepared commit', async (t) => {
+  const cluster = await start(t, accounts)
+  await spread(cluster)
+  const [writer, asker] = await sessions(cluster, 2, 3)
+  const token = await tokenOf(writer)
+  t.mock.method(cluster.opened(2).opened.store.resolution, 'record', async () => 0)
+  await writer.query(`begin; ${pay(1)}; ${pay(25)}; commit`)
+  assert.equal(await outcome(asker, token), true)
+})
+
+test("another cluster's token is never reported as not committed", async (t) => {
+  const [writer] = await sessions(await start(t, accounts), 1)
+  await assert.rejects(outcome(writer, (await tokenOf(writer)).replace(/\w+$/, '00000000')), { code: '40003' })
 })

@@ -84,8 +84,8 @@ export class Replays implements Workload {
         if (channel.status !== 'I' && !channel.broken) await channel.script('rollback').catch(() => {})
       }
     }
-    // A replay that reads another counter fails with 08006.
-    const { times, error } = await this.#bench.operate(this.name, { ...node, died: Promise.race([]) }, write, ['08006'])
+    // A replay that reads another counter fails with 40001.
+    const { times, error } = await this.#bench.operate(this.name, { ...node, died: Promise.race([]) }, write, ['40001'])
     this.#entries.push({ client, ...times, id, seen })
     if (error instanceof DbError && error.sqlstate === '40003' && !/quorum or local/.test(error.detail ?? ''))
       this.#violations.push({

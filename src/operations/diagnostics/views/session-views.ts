@@ -4,6 +4,7 @@ import { slotOfNode, slotOfProcess } from '../../../cluster/index.ts'
 import type { ColumnBound } from '../../../sql/catalog/system-schema.ts'
 import { suspendFor } from '../../../sql/execute/awaited.ts'
 import type { CallContext, PreparedStatements } from '../../../sql/session/contexts.ts'
+import { SignalLog } from '../../../sql/session/failover/signal-log.ts'
 import { requireSignal, terminated } from '../../../sql/session/signals.ts'
 import { sessionFunction } from '../../../sql/system/functions/session-functions.ts'
 import { type Cells, define } from '../../../sql/system/views/relation.ts'
@@ -13,9 +14,10 @@ import { collect, hidden, namesOf, readsAllStats, seesStatementsOf, timestampOf 
 
 const roleOfBackend = probe('backend-role', ({ sessions }, pid: number) => sessions.get(pid)?.sessionRole ?? null)
 const signalProbe = (name: 'cancel' | 'terminate') =>
-  probe(name, ({ sessions }, { pid, role }: { pid: number; role: number }) => {
-    const target = sessions.get(pid)
+  probe(name, (database, { pid, role }: { pid: number; role: number }) => {
+    const target = database.sessions.get(pid)
     if (target?.sessionRole !== role) return false
+    if (target.mobility !== undefined) void database.service(SignalLog).publish({ pid, kind: name })
     if (name === 'cancel') target.cancel()
     else target.events.terminate(terminated())
     return true
@@ -67,6 +69,11 @@ function* lockRows(session: CallContext): Iterable<Cells> {
     }
 }
 
+/** The session may have moved to another node, or be about to. */
+function signalMoved({ database, rights }: CallContext, kind: keyof typeof signals, pid: number): Promise<boolean> {
+  return database.service(SignalLog).publish({ pid, kind, sender: rights.role.oid })
+}
+
 function signal(
   session: CallContext & PreparedStatements,
   kind: keyof typeof signals,
@@ -76,8 +83,12 @@ function signal(
   session.repetition.forbid()
   const { database } = session
   const sent = suspendFor(session.running!, signal, async () => {
-    const role = await askNode(database, node, roleOfBackend, pid)
-    if (role === null) return false
+    const toMoved = (): Promise<boolean> => signalMoved(session, kind, pid)
+    const role = await askNode(database, node, roleOfBackend, pid).catch(async (error: unknown) => {
+      if (!(await toMoved())) throw error
+    })
+    if (role === undefined) return true
+    if (role === null) return slotOfNode(node) === slotOfProcess(pid) && toMoved()
     requireSignal(session, role, kind)
     return askNode(database, node, signals[kind], { pid, role })
   })
@@ -91,6 +102,7 @@ function signalProcess(session: CallContext & PreparedStatements, kind: keyof ty
   const node = database.cluster?.otherNodes().find(({ nodeId }) => slotOfNode(nodeId) === slotOfProcess(pid))
   if (local === undefined && node !== undefined) return signal(session, kind, node.nodeId, pid)
   if (local === undefined) {
+    if (suspendFor(session.running!, signal, () => signalMoved(session, kind, pid))) return true
     session.notice(`PID ${pid} is not a PostgreSQL backend process`, 'WARNING')
     return false
   }

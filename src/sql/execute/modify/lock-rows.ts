@@ -158,6 +158,8 @@ export class LockRows extends Operator {
     this.input.require(new Set([...needed, ...this.locks.map((l) => l.key)]))
   }
   open(x: Execution): void {
+    for (const { policy } of this.locks)
+      if (policy !== 'wait') x.session.replay.note('restartable', policy === 'skip' ? 'SKIP LOCKED' : 'NOWAIT')
     this.#running = undefined
     this.#skippedBefore = Math.max(this.#skipped, this.#skippedBefore >> 1)
     this.#returned = this.#skipped = 0

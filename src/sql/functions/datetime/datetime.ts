@@ -276,7 +276,7 @@ const zones: Record<string, FunctionCode> = {
 
 const clocks: Record<string, FunctionCode> = {
   now: (c: TypeContext) => c.transactionMicros,
-  statement_timestamp: (c: TypeContext) => c.statementMicros,
+  statement_timestamp: (c: TypeContext) => c.statementTimestamp?.() ?? c.statementMicros,
   clock_timestamp: (c: TypeContext) => c.clockMicros(),
   timeofday: currentTimeOfDay,
   date_finite: (a: number) => Number.isFinite(a),

@@ -42,6 +42,7 @@ import { timestamptzOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import { plainContext, type Type, type TypeContext } from '../../types/type.ts'
 import type { ClientSession, NodeAccess, Notices, WorkerContext } from '../contexts.ts'
+import { SignalLog } from '../failover/signal-log.ts'
 import { NodeMemory } from '../memory/node-memory.ts'
 import type { DatabaseService, SqlModules } from '../modules.ts'
 import type { Command } from '../portals/utility-portal.ts'
@@ -60,6 +61,7 @@ import { CatalogSync } from './catalog-sync.ts'
 import { deadStorages } from './dead-storages.ts'
 import { OwnSessions } from './internal-sessions.ts'
 import { PasswordQueue } from './passwords.ts'
+import { ProcessIdReserve } from './process-id-reserve.ts'
 import { Programs } from './programs.ts'
 import { RemotePrograms } from './remote-programs.ts'
 import { DiskSpill } from './spill-files.ts'
@@ -112,7 +114,6 @@ export interface UsersRequest {
 }
 type Listener = NodeAccess & Notices
 const closedMicros = 1_000_000
-const firstProcess = 1000
 /** Where the counter of object ids is kept, among the sequences. */
 const oidCounter = 1
 
@@ -176,7 +177,7 @@ export class Database implements SqlDatabase {
   readonly #closedUntil = new Map<number, number>()
   #nextOid = firstOid
   #oidLimit = firstOid
-  #nextProcess = firstProcess
+  readonly #processIds: ProcessIdReserve
   maxConnections: number = defaultMaxConnections
   /** Dropped storages that are still to be reclaimed, each with a timestamp at or above its drop and the monotonic time. */
   readonly #dead = new Map<number, { readonly at: Timestamp; readonly micros: number; readonly end?: Uint8Array }>()
@@ -214,6 +215,7 @@ export class Database implements SqlDatabase {
       this.fenceOf = (table) => sync.fenceOf(table)
       options.cluster!.store.leaseholder.reads.compileProgram = (bytes) => programs.compile(bytes)
     }
+    this.#processIds = new ProcessIdReserve(options.io, options.io.guest ? undefined : options.directory)
     this.jobs = new JobRunner(options.io, options.store, options.cluster)
     this.parses = new ParseQueue(options.io)
     this.passwords = new PasswordQueue(options.io.tasks)
@@ -231,6 +233,7 @@ export class Database implements SqlDatabase {
 
   /** Loads the catalog and starts background work. Throws a retryable error if that takes a majority and there is none. */
   async load(): Promise<void> {
+    await this.#processIds.load()
     const copied = this.inRecovery ? undefined : await this.#copy?.read()
     const reading = this.#readStored()
     const read = copied === undefined ? await reading : await within(this.io, catalogWaitMs, reading)
@@ -423,8 +426,7 @@ export class Database implements SqlDatabase {
   #newProcessId(): number {
     const base = slotOfNode(this.cluster?.nodeId ?? 0) * processesPerSlot
     for (;;) {
-      if (this.#nextProcess === processesPerSlot) this.#nextProcess = firstProcess
-      const pid = base + this.#nextProcess++
+      const pid = base + this.#processIds.next()
       if (!this.sessions.has(pid)) return pid
     }
   }
@@ -618,6 +620,7 @@ export class Database implements SqlDatabase {
     await this.#copy?.close()
     this.#reclaiming?.cancel()
     for (const service of this.services) await service.close?.()
+    await this.#processIds.close()
   }
 
   connect(options: ConnectOptions): SqlSession {
@@ -700,7 +703,9 @@ export class Database implements SqlDatabase {
 
   cancel(processId: number, secretKey: number): void {
     const session = this.sessions.get(processId)
-    if (session?.secretKey === secretKey) session.cancel()
+    if (session?.secretKey !== secretKey) return
+    if (session.mobility !== undefined) void this.service(SignalLog).publish({ pid: processId, kind: 'cancel' })
+    session.cancel()
   }
 
   type(oid: number): Type {

@@ -1,6 +1,6 @@
 /**
  * A commit token names a session's next commit, like Oracle's logical transaction id. Its text is
- * `ROLE-SERIES-NUMBER-ISSUED`, and docs/formats/commit-records.md specifies it.
+ * `ROLE-SERIES-NUMBER-ISSUED[-CLUSTER]`, and docs/formats/commit-records.md specifies it.
  */
 import { DbError } from '../../../base/index.ts'
 
@@ -13,20 +13,23 @@ export interface CommitToken {
   readonly number: number
   /** Wall time in milliseconds, not after the commit. */
   readonly issuedMs: number
+  /** Set if its record lies with its rows: identifies the cluster, since backups do not carry such records. */
+  readonly cluster?: string | undefined
 }
 
 /** Format: the length of a series. */
 export const seriesBytes = 12
 
-export function formatToken({ role, series, number, issuedMs }: CommitToken): string {
-  return `${role}-${series}-${number}-${issuedMs}`
+export function formatToken({ role, series, number, issuedMs, cluster }: CommitToken): string {
+  return `${role}-${series}-${number}-${issuedMs}${cluster === undefined ? '' : `-${cluster}`}`
 }
 
 /** Throws invalid_parameter_value. */
 export function parseToken(text: string): CommitToken {
-  const [, role, series, number, issuedMs] = /^(\d{1,10})-([0-9a-f]{24})-([1-9]\d{0,14})-(\d{1,15})$/.exec(text) ?? []
+  const [, role, series, number, issuedMs, cluster] =
+    /^(\d{1,10})-([0-9a-f]{24})-([1-9]\d{0,14})-(\d{1,15})(?:-([0-9a-f]{8}))?$/.exec(text) ?? []
   if (role === undefined) throw invalidToken('It is malformed.')
-  return { role: Number(role), series, number: Number(number), issuedMs: Number(issuedMs) }
+  return { role: Number(role), series, number: Number(number), issuedMs: Number(issuedMs), cluster }
 }
 
 export function invalidToken(detail: string): DbError {

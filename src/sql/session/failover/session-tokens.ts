@@ -4,12 +4,15 @@
  * Invariant: the series changes only between requests. A statement that is retried therefore meets the fence again.
  */
 import { DbError, END, leaveWorkerNow, requireOrderingThread, type Step, since, WAIT } from '../../../base/index.ts'
-import type { OwnedTransaction } from '../../../transaction/index.ts'
+import type { ClusterTransaction, OwnedTransaction } from '../../../transaction/index.ts'
+import type { TokenHome } from '../../../transaction/partitions/token-keys.ts'
 import type { Field } from '../../session-api.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
 import type { CommandContext } from '../contexts.ts'
+import { sequencesOf } from '../session-image.ts'
 import { CommitRecords, SeriesWriter, seriesLifeMs, tokenLifeMs } from './commit-records.ts'
 import { type CommitToken, formatToken, seriesBytes } from './commit-token.ts'
+import { chooseHome, mayHoldRows } from './record-placement.ts'
 import { changesSessionState } from './state-reports.ts'
 
 /** Limit: the characters of an autocommit statement's rows that are stored with its commit. */
@@ -43,6 +46,8 @@ export class SessionTokens {
   /** The transaction that has the record. */
   #stamped: OwnedTransaction | undefined
   #result: StoredResult | undefined
+  /** The place of the open transaction's record, once a ticket has named it. */
+  #home: TokenHome | undefined
 
   constructor(session: CommandContext) {
     this.#session = session
@@ -68,10 +73,11 @@ export class SessionTokens {
       cachedSettings.commitTokens && !database.inRecovery && database.store.versionGate.allows(since.commitTokens)
     if (isIdle && !isWanted) this.#token = undefined
     if (this.#token === undefined && !(isIdle && isWanted)) return
-    const issuedMs = this.#records.nowMs
-    if (this.#token === undefined || (isIdle && (this.#isSpent || issuedMs - this.#unfencedMs > tokenLifeMs))) {
+    const { nowMs: issuedMs, clusterTag: cluster } = this.#records
+    const isOutdated = this.#isSpent || issuedMs - this.#unfencedMs > tokenLifeMs || this.#token?.cluster !== cluster
+    if (this.#token === undefined || (isIdle && isOutdated)) {
       const series = Buffer.from(database.io.random.bytes(seriesBytes)).toString('hex')
-      this.#token = { role, series, number: 1, issuedMs }
+      this.#token = { role, series, number: 1, issuedMs, cluster }
       this.#writer = new SeriesWriter(this.#token)
       this.#unfencedMs = issuedMs
       this.#isSpent = false
@@ -88,12 +94,19 @@ export class SessionTokens {
     return (this.#result = mayWrite && !session.block.outlastsCommand ? new StoredResult() : undefined)
   }
 
+  /** Returns the place of the transaction's record, which then stays. Undefined until it writes, and for a central record. */
+  fixHome(tx: OwnedTransaction): TokenHome | undefined {
+    if (this.#token?.cluster === undefined) return undefined
+    return (this.#home ??= chooseHome(this.#session.database.cluster!, tx as ClusterTransaction))
+  }
+
   /** Adds the commit record to a transaction that has written, once. Returns END, or on a standalone node WAIT. */
   stamp(tx: OwnedTransaction): Step {
     const session = this.#session
     if (!session.cachedSettings.commitTokens && this.#token === undefined) return END
-    const notifies = session.notifications.mark.sent > 0 && tx.snapshotKind !== 'stale'
-    if (tx.committing || tx.ended || (tx.overlay.empty && !notifies)) return END
+    const spendsValues = session.replay.needsRecord && !session.participants.some((one) => one.hasWork(tx))
+    const hasEffect = (spendsValues || session.notifications.mark.sent > 0) && tx.snapshotKind !== 'stale'
+    if (tx.committing || tx.ended || (tx.overlay.empty && !hasEffect)) return END
     if (session.options.isCopy) throw leaveWorkerNow
     if (this.#token === undefined || this.#writer!.isWrittenBy(tx)) return END
     const writtenMs = this.#records.nowMs
@@ -102,19 +115,31 @@ export class SessionTokens {
       throw new DbError('object_not_in_prerequisite_state', 'the commit token is more than seven days old', {
         hint: 'Run the transaction again.',
       })
+    const { cluster } = session.database
+    const writer = this.#writer!
+    const placed = tx as ClusterTransaction
+    const home =
+      this.#token.cluster === undefined
+        ? undefined
+        : (this.#home ?? chooseHome(cluster!, placed) ?? cluster!.store.tokens.homeOf(writer.key))
     const { tag, rows } = this.#result ?? {}
+    const isAllowed =
+      !cluster || !rows?.length || mayHoldRows(cluster, session.catalog, placed, home?.key ?? writer.key)
     const result = JSON.stringify({
-      ...(tag !== undefined && rows !== undefined && { tag, rows }),
+      ...(tag !== undefined && rows !== undefined && isAllowed && { tag, rows }),
       ...(changesSessionState(session) && { changesSession: true }),
+      ...(session.replay.seals && session.currvals.last !== undefined && { sequences: sequencesOf(session) }),
     })
-    if (this.#writer!.write(tx, { writtenMs, number: this.#token.number, result }) === WAIT) return WAIT
+    const record = { writtenMs, number: this.#token.number, result }
+    if (home !== undefined) writer.place(placed, home, record)
+    else if (writer.write(tx, record) === WAIT) return WAIT
     this.#stamped = tx
     return END
   }
 
   endTransaction(tx: OwnedTransaction | undefined): void {
     const hasCommitted = tx !== undefined && tx === this.#stamped && tx.commitTimestamp > 0
-    this.#result = this.#stamped = undefined
+    this.#result = this.#stamped = this.#home = undefined
     if (!hasCommitted) return
     const issuedMs = (this.#unfencedMs = this.#records.nowMs)
     this.#token = { ...this.#token!, number: this.#token!.number + 1, issuedMs }

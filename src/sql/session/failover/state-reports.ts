@@ -2,15 +2,11 @@
  * Session state tracking: the session tells its client, in ParameterStatus messages, everything that the client needs to
  * open an equal session on another node. docs/reference/failover.md specifies the messages.
  */
-import { affinityReport, type SessionReport, stateReport, tokenReport } from '../../session-api.ts'
+import { blockReport, protocolParameter, protocolVersion } from '../../ports/failover-protocol.ts'
+import type { SessionImage } from '../../ports/session-image.ts'
+import { affinityReport, stateReport, tokenReport } from '../../session-api.ts'
 import type { CommandContext } from '../contexts.ts'
-import type { NamedStatements } from '../statements/named-statements.ts'
-import type { PreparedStatement } from '../statements/prepared-statement.ts'
-
-/** They end with the transaction, even without LOCAL. */
-const transactionModes = /^transaction_(isolation|read_only|deferrable)$/
-
-const untracked = 'lattice.track_session off'
+import { ImageTracker, sequencesOf, transactionModes } from '../session-image.ts'
 
 /** Names the state that cannot move to another session, if there is any. */
 function pinnedBy(session: CommandContext): string | null {
@@ -25,74 +21,71 @@ function pinnedBy(session: CommandContext): string | null {
 
 /** Whether the commit of the open transaction leaves state that no report has described yet. */
 export function changesSessionState(session: CommandContext): boolean {
-  const changesSettings = session.settings.lastingChanges().some((name) => !transactionModes.test(name))
-  return changesSettings || session.notifications.mark.listens > 0 || pinnedBy(session) !== null
+  const { settings, notifications, replay, procedures } = session
+  if (replay.hasHiddenChanges || procedures.running || notifications.mark.listens > 0) return true
+  return settings.lastingChanges().some((name) => !transactionModes.test(name)) || pinnedBy(session) !== null
+}
+
+/** A client of 0.2.0 expects the command of a statement that PREPARE has made. */
+function forFirstProtocol({ statements, ...image }: SessionImage): object {
+  return { ...image, statements: statements?.map(([name, one]) => [name, one?.source ?? one]) }
 }
 
 export class StateReports {
-  readonly #session: CommandContext & { readonly statements: NamedStatements }
+  readonly #session: CommandContext
+  /** Undefined until the first report. */
+  #tracker: ImageTracker | undefined
   #token = ''
   #preferredNode: number | undefined
-  #settingsRevision = -1
-  #settings = ''
-  #channelsRevision = 0
   #pinned: string | null = null
+  /** As of the last `sealed`. */
+  #currvalsRevision = 0
+  #newestSeen = 0
 
-  constructor(session: CommandContext & { readonly statements: NamedStatements }) {
+  constructor(session: CommandContext) {
     this.#session = session
   }
 
   /** Reports the changes since the last call. Call at the end of each request. */
   send(report: (name: string, value: string) => void): void {
     const session = this.#session
+    const { commitTokens, replay, cachedSettings, database } = session
     if (session.options.isCopy) return
-    session.commitTokens.refresh(!session.block.isExplicit)
-    const token = session.commitTokens.text
+    commitTokens.refresh(!session.block.isExplicit)
+    const token = commitTokens.text
     if (token !== this.#token) report(tokenReport, (this.#token = token))
+    const block = replay.endRequest()
+    if (block !== undefined) report(blockReport, JSON.stringify(block))
+    if (!cachedSettings.tracksState && this.#tracker === undefined) return
     const { node } = session.lockAffinity
-    if (node !== this.#preferredNode && session.database.cluster !== undefined) {
+    if (node !== this.#preferredNode && database.cluster !== undefined) {
       this.#preferredNode = node
-      report(affinityReport, session.database.cluster.nodes().find(({ nodeId }) => nodeId === node)?.sqlAddress ?? '')
+      report(affinityReport, database.cluster.nodes().find(({ nodeId }) => nodeId === node)?.sqlAddress ?? '')
     }
-    const changes = session.cachedSettings.tracksState ? this.#changes() : this.#lastChange()
-    if (changes !== undefined) report(stateReport, JSON.stringify(changes))
+    if (this.#tracker === undefined && replay.seals !== undefined) report(protocolParameter, protocolVersion)
+    let image = cachedSettings.tracksState ? this.#changes() : undefined
+    const pinned = this.#pinnedState()
+    if (pinned !== this.#pinned) (image ??= {}).pinned = this.#pinned = pinned
+    if (image !== undefined) report(stateReport, JSON.stringify(replay.seals ? image : forFirstProtocol(image)))
   }
 
-  /** Tells a client that has had reports that its copy of the state will be out of date. */
-  #lastChange(): SessionReport | undefined {
-    if (this.#settingsRevision < 0 || this.#pinned === untracked) return undefined
-    return { pinned: (this.#pinned = untracked) }
+  #pinnedState(): string | null {
+    const { cachedSettings, replay } = this.#session
+    if (!cachedSettings.tracksState) return 'lattice.track_session off'
+    // This is the only way to keep a client of 0.2.0 from replaying the block.
+    const isUnreplayable = replay.seals === undefined && replay.obstacle !== undefined
+    return pinnedBy(this.#session) ?? (isUnreplayable ? 'a transaction that cannot be replayed' : null)
   }
 
-  #changes(): SessionReport | undefined {
-    const { settings, notifications, statements } = this.#session
-    let changes: SessionReport | undefined
-    // A request may commit a setting and then begin another block.
-    if (settings.revision !== this.#settingsRevision) {
-      this.#settingsRevision = settings.revision
-      const values = [...settings.committed()].filter(([name]) => !transactionModes.test(name))
-      const text = JSON.stringify(values)
-      if (text !== this.#settings) changes = { settings: values }
-      this.#settings = text
-    }
-    if (notifications.revision !== this.#channelsRevision) {
-      this.#channelsRevision = notifications.revision
-      changes = { ...changes, channels: [...notifications.channels] }
-    }
-    const changed = (statements.changed ??= new Set(statements.keys()))
-    changed.delete('')
-    if (changed.size > 0) {
-      changes = { ...changes, statements: [...changed].map((name) => [name, this.#definitionOf(name)]) }
-      changed.clear()
-    }
-    const pinned = pinnedBy(this.#session)
-    if (pinned !== this.#pinned) changes = { ...changes, pinned: (this.#pinned = pinned) }
-    return changes
-  }
-
-  #definitionOf(name: string): NonNullable<SessionReport['statements']>[number][1] {
-    const statement = this.#session.statements.get(name) as PreparedStatement | undefined
-    if (statement === undefined) return null
-    return statement.source ?? { text: statement.text, types: statement.parameterTypes.map(({ oid }) => oid) }
+  #changes(): SessionImage | undefined {
+    const session = this.#session
+    const { currvals, block, cachedSettings, replay } = session
+    const image = (this.#tracker ??= new ImageTracker(session, false)).changes()
+    // Only stale reads depend on it.
+    const newestSeen = cachedSettings.maxStaleness > 0 ? block.newestSeen : this.#newestSeen
+    if (!replay.seals || (currvals.revision === this.#currvalsRevision && newestSeen === this.#newestSeen)) return image
+    this.#currvalsRevision = currvals.revision
+    this.#newestSeen = newestSeen
+    return { ...image, sealed: replay.seals.seal('image', { sequences: sequencesOf(session), newestSeen }) ?? '' }
   }
 }

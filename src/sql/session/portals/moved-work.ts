@@ -6,12 +6,13 @@ import type { Execution } from '../../execute/execution.ts'
 import type { MovableQuery } from '../../execute/operators/movable.ts'
 import { RowSerializer } from '../../execute/spill.ts'
 import { isPlainlyStored, lockList } from '../../plan/plan.ts'
-import type { QueryImage, QueryWork } from '../../ports/long-work-threads.ts'
+import type { MovedQuery, QueryWork } from '../../ports/long-work-threads.ts'
 import type { Expr, Query } from '../../query.ts'
 import { isReadable } from '../../types/container/record.ts'
 import { textOid } from '../../types/oids.ts'
 import type { Type } from '../../types/type.ts'
 import type { CommandContext } from '../contexts.ts'
+import { currentSettings, identityOf } from '../session-image.ts'
 import { readsPast } from './plan-locks.ts'
 
 export interface MovedWork {
@@ -85,7 +86,7 @@ export function maySessionMove(session: CommandContext, { tables, callsRoutines,
   return !resolvesNames && session.hasOnlyAddedRelations && tables.every(isCommitted)
 }
 
-export function imageOf(session: CommandContext, x: Execution, work: MovedWork): QueryImage {
+export function imageOf(session: CommandContext, x: Execution, work: MovedWork): MovedQuery {
   const { types, database, authenticated } = session
   const hasCeiling = Number.isFinite(session.cachedSettings.roleMemory)
   return {
@@ -95,13 +96,9 @@ export function imageOf(session: CommandContext, x: Execution, work: MovedWork):
     isolation: x.tx.isolation,
     readOnly: x.tx.readOnly,
     micros: [types.transactionMicros, types.statementMicros],
-    databaseOid: session.databaseOid,
     temporarySchema: session.temporarySchema,
-    processId: session.processId,
-    user: session.options.user,
-    roles: [authenticated, session.sessionRole, session.role],
     roleMemory: hasCeiling ? database.memory.shareRole(authenticated) : undefined,
-    settings: session.settings.save(),
+    session: { ...identityOf(session), ...currentSettings(session) },
   }
 }
 

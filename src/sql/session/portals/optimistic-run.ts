@@ -28,6 +28,7 @@ export function commitOptimistically(session: TransactionAccess & Waiting, plan:
   const tx = session.block.tx!
   const sent = tx.committing
   if (!sent && (session.deferred.mark.entries > 0 || session.participants.some((p) => p.hasWork(tx)))) throw abandoned
+  session.replay.checkCommit(tx)
   session.commitTokens.stamp(tx)
   try {
     const step = tx.commit()

@@ -77,6 +77,11 @@ export class SessionPortals implements Portals {
   }
   #unnamedCursors = 0
 
+  /** Whether a portal may still return rows. */
+  get hasOpen(): boolean {
+    return this.#named.size > 0 || (this.#unnamed?.tag === '' && this.#unnamed.fields !== undefined)
+  }
+
   /** Whether a cursor WITH HOLD is open. */
   get hasHeld(): boolean {
     if (this.#named.size === 0) return false

@@ -449,6 +449,7 @@ export class Settings {
     const before = keys.map((key) => this.find(key))
     this.#values = new Map(values)
     this.#initial = new Map(initial)
+    this.revision++
     this.#announce(keys, before)
   }
 

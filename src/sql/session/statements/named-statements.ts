@@ -1,11 +1,12 @@
 /** A session's prepared statements by name, charged to its memory account. The unnamed one has the empty name. */
 import { knobs, type Reservations } from '../../../base/index.ts'
 import type { Prepared } from '../../session-api.ts'
+import { DeferredStatement } from './deferred-statement.ts'
 import { PreparedStatement, StatementHandle } from './prepared-statement.ts'
 
 export class NamedStatements extends Map<string, Prepared> {
-  /** If set, collects the names that are added or removed. */
-  changed: Set<string> | undefined
+  /** Rises when a named one is added or removed. */
+  revision = 0
   readonly #memory: Reservations
 
   constructor(memory: Reservations) {
@@ -13,19 +14,20 @@ export class NamedStatements extends Map<string, Prepared> {
     this.#memory = memory
   }
 
-  /** Throws out_of_memory. */
+  /** Throws out_of_memory, except for a statement that another thread or node has admitted. */
   override set(name: string, statement: Prepared): this {
     const bytes = bytesOf(name, statement) - bytesOf(name, this.get(name))
-    if (bytes > 0) this.#memory.reserve(bytes)
+    if (statement instanceof DeferredStatement) this.#memory.charge(bytes)
+    else if (bytes > 0) this.#memory.reserve(bytes)
     else if (bytes < 0) this.#memory.release(-bytes)
-    if (name !== '') this.changed?.add(name)
+    if (name !== '') this.revision++
     return super.set(name, statement)
   }
 
   override delete(name: string): boolean {
     const bytes = bytesOf(name, this.get(name))
     if (bytes > 0) this.#memory.release(bytes)
-    if (name !== '' && this.has(name)) this.changed?.add(name)
+    if (name !== '' && this.has(name)) this.revision++
     return super.delete(name)
   }
 
@@ -45,6 +47,7 @@ export class NamedStatements extends Map<string, Prepared> {
 function bytesOf(name: string, statement: Prepared | undefined): number {
   const length = statement?.text.length ?? 0
   if (statement === undefined || (name === '' && length < knobs.largeMessageBytes)) return 0
+  if (statement instanceof DeferredStatement) return 300 + 2 * JSON.stringify(statement.image).length
   if (statement instanceof StatementHandle) return name === '' ? length : 150 + (length >> 3)
   return name === '' ? 2 * length : 2_000 + 20 * length
 }

@@ -68,6 +68,7 @@ export class PlanContext implements PlanBorrower {
       notice: (message, fields) => this.session.types.notice!(message, fields),
       checkDomain: (domain, value) => this.session.types.checkDomain!(domain, value),
       clockMicros: () => this.session.types.clockMicros(),
+      statementTimestamp: () => this.session.types.statementTimestamp!(),
       requireFinalized: (...feature) => this.session.types.requireFinalized!(...feature),
       random: () => this.session.types.random(),
       randomBytes: (length) => this.session.types.randomBytes(length),

@@ -26,8 +26,10 @@ import { BoundCall, callPortal } from '../portals/call-portal.ts'
 import { counted } from '../portals/counted-portal.ts'
 import { QueryPortal } from '../portals/query-portal.ts'
 import { EmptyPortal, PlainPortal } from '../portals/utility-portal.ts'
+import { rejectUnlessReleasing } from '../scheduling.ts'
 import { requireTextCursor } from './binary-cursors.ts'
 import { CacheScopes } from './cache-scope.ts'
+import { DeferredStatement } from './deferred-statement.ts'
 import { clientTypes, givenAlike, ListTemplates, packValues } from './list-templates.ts'
 import type { Lists } from './lists.ts'
 import { type Lifted, type Literals, liftLiterals, literalKey } from './literals.ts'
@@ -241,6 +243,7 @@ export class StatementCache {
 
   /** Returns the statement behind a handle, bound again if it was evicted or is invalid now. */
   resolve(prepared: Prepared): PreparedStatement {
+    if (prepared instanceof DeferredStatement) return this.resolve(prepared.prepared)
     if (!(prepared instanceof StatementHandle)) return prepared as PreparedStatement
     const last = use(prepared.entry)
     if (last !== undefined && this.valid(last)) return last
@@ -404,6 +407,7 @@ export class StatementCache {
   /** What clients send comes by here: the monitor times it, and pg_stat_statements counts it in databases that have that. */
   counted(portal: Portal, text: string): Portal {
     const session = this.#session
+    if (session.rejection !== undefined) rejectUnlessReleasing(session, portal)
     if (session.cachedSettings.monitored && (portal instanceof QueryPortal || portal instanceof PlainPortal))
       portal.monitor(text)
     return session.catalog.extensionNamed('pg_stat_statements') === undefined ? portal : counted(session, portal, text)

@@ -11,6 +11,7 @@ export interface EffectMark {
   readonly epoch: number
   readonly notices: number
   readonly advisory: number
+  readonly generated: number
   readonly lastSequence: number | undefined
   readonly draws:
     | ReadonlyMap<SequenceDraws, readonly [position: number, current: number | bigint | undefined]>
@@ -62,12 +63,19 @@ export class EffectLog {
   }
 
   get mark(): EffectMark {
-    const { advisory } = this.#session
+    const { advisory, generated } = this.#session
     const { last: lastSequence, values: currentValues } = this.#session.currvals
     const draws = this.#draws.size === 0 ? undefined : new Map()
     if (draws !== undefined)
       for (const [oid, one] of this.#draws) draws.set(one, [one.position, currentValues.get(oid)])
-    return { epoch: this.#epoch, notices: this.#notices.length, advisory: advisory.changes, lastSequence, draws }
+    return {
+      epoch: this.#epoch,
+      notices: this.#notices.length,
+      advisory: advisory.changes,
+      generated: generated.mark,
+      lastSequence,
+      draws,
+    }
   }
 
   /** Call before the work since the mark runs again. Without a mark, that is all work in the log. */
@@ -85,6 +93,7 @@ export class EffectLog {
     for (const checksum of this.#notices.splice(mark.notices))
       this.#repeatedNotices.set(checksum, (this.#repeatedNotices.get(checksum) ?? 0) + 1)
     session.advisory.rewind(mark.advisory)
+    session.generated.rewind(mark.generated)
   }
 
   /** Call when the work since the mark has ended. Releases the locks that only an earlier run of it took. */

@@ -1,6 +1,7 @@
 /** A session's transaction block: begins its transaction, and ends it in every part of the session. */
 
 import { DbError, END, type Step, WAIT } from '../../../base/index.ts'
+import type { Timer } from '../../../io/index.ts'
 import { type DatabaseUsage, UsageCounters } from '../../../monitoring/usage-counters.ts'
 import { DuplicateKey, type Isolation, type OwnedTransaction } from '../../../transaction/index.ts'
 import { primaryKeyViolation } from '../../execute/constraints/staged-keys.ts'
@@ -33,6 +34,7 @@ export class TransactionBlock {
   readonly #usage: DatabaseUsage
   /** When the commit in flight began to wait, on the monotonic clock; -1 if none does. */
   #commitSince = -1
+  #commitTimer: Timer | undefined
 
   constructor(session: CommandContext) {
     this.#session = session
@@ -58,7 +60,7 @@ export class TransactionBlock {
       const isolation = this.nextIsolation ?? session.cachedSettings.defaultIsolation
       const readOnly = session.database.inRecovery || (this.nextReadOnly ?? session.cachedSettings.defaultReadOnly)
       this.tx = session.database.store.begin(session.owner, isolation, readOnly)
-      session.types.transactionMicros = this.tx.startMicros - microsTo2000
+      session.types.transactionMicros = session.replay.transactionMicros ?? this.tx.startMicros - microsTo2000
     }
     return this.tx
   }
@@ -82,6 +84,7 @@ export class TransactionBlock {
     if (session.deferred.runAll(session) === WAIT) return WAIT
     if (session.temporarySchema !== 0 && session.database.modules.endTemporaryTables(session) === WAIT) return WAIT
     if (session.catalogWriter.mergeIndexAdditions(session) === WAIT) return WAIT
+    session.replay.checkCommit(tx)
     const record = this.sequenceRecord
     this.sequenceRecord = undefined
     // A commit with writes follows it in the log anyway.
@@ -94,11 +97,16 @@ export class TransactionBlock {
     } catch (error) {
       // Perhaps another node has changed a table that this one does not know of yet.
       if (error instanceof DbError && error.code === 'serialization_failure') session.database.sync?.refreshSoon()
+      session.replay.noteFailedCommit(error)
       const reported = error instanceof DuplicateKey ? primaryKeyViolation(session.catalog, error.key) : error
       if (tx.ended) this.#ended(false)
       throw reported
     }
-    if (step === WAIT) return this.#wait(tx)
+    if (step === WAIT) {
+      // At Sync, no statement's timer runs.
+      if (tx.cancelCommit !== undefined) this.#commitTimer ??= session.timeout.start()
+      return this.#wait(tx)
+    }
     for (const participant of session.participants) if (participant.commit() === WAIT) return this.#wait(participant)
     this.#ended(true)
     return END
@@ -141,6 +149,9 @@ export class TransactionBlock {
     if (committed && this.tx !== undefined) this.noteSeen(Math.max(this.tx.snapshot, this.tx.commitTimestamp))
     if (committed) session.effects.clear()
     session.commitTokens.endTransaction(this.tx)
+    session.replay.endTransaction(committed)
+    this.#commitTimer?.cancel()
+    this.#commitTimer = undefined
     if (this.tx !== undefined && session.cachedSettings.tracksState) session.lockAffinity.noteTransaction(this.tx)
     this.tx = undefined
     session.timeouts.endTransaction()
@@ -179,6 +190,13 @@ export class TransactionBlock {
     if (last === undefined) tx.rollback()
     else tx.rollbackTo(last.store)
     this.#session.advisory.releaseSince(last?.advisory ?? 0)
+  }
+
+  /** Begins a failed block in place of one that was lost with its node. */
+  beginStandIn(): void {
+    this.open()
+    this.isExplicit = this.#session.replay.isStandIn = true
+    this.fail()
   }
 
   savepoint(name: string): void {

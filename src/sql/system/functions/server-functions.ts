@@ -6,7 +6,6 @@ import { systemRelation, systemRelationNamed } from '../../catalog/system-schema
 import { registerCode, registerSetCode } from '../../functions/registry.ts'
 import type { WorkerContext } from '../../session/contexts.ts'
 import { sessionOf } from '../../session/session-lookup.ts'
-import { microsTo2000 } from '../../session/type-context.ts'
 import { canonical } from '../../types/base-type.ts'
 import type { SqlArray } from '../../types/container/array.ts'
 import { SqlRecord } from '../../types/container/record.ts'
@@ -90,9 +89,9 @@ function seeded(seed: number): () => number {
 
 /** RFC 9562, with the fraction of the millisecond in the first 12 free bits. A session's values ascend. */
 function uuidv7(session: WorkerContext): Value {
-  const now = BigInt(Math.floor(session.types.clockMicros() + microsTo2000))
+  const now = (BigInt(Math.floor(session.clock.wallMicros())) * 4096n) / 1000n
   const last = lastTicks.get(session) ?? 0n
-  const ticks = (now * 4096n) / 1000n > last ? (now * 4096n) / 1000n : last + 1n
+  const ticks = BigInt(session.generated.keep('uuidv7', () => String(now > last ? now : last + 1n)))
   lastTicks.set(session, ticks)
   const random = Buffer.from(session.types.randomBytes(8))
   random[0] = 0x80 | (random[0] & 0x3f)

@@ -4,7 +4,7 @@ import { hideSecrets } from '../../../monitoring/statement-masking.ts'
 import { extensions } from '../../catalog/extensions.ts'
 import type { CatalogAccess } from '../../session/contexts.ts'
 import type { Cursor } from '../../session/portals/cursor.ts'
-import type { PreparedStatement } from '../../session/statements/prepared-statement.ts'
+import { statementImage } from '../../session/statements/deferred-statement.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { type Cells, define } from './relation.ts'
 import { relationsOf } from './views.ts'
@@ -88,15 +88,12 @@ export function defineActivity(): void {
     function* (s) {
       for (const [name, p] of s.statements) {
         if (name === '') continue
-        const { source, preparedMicros } = p as PreparedStatement
+        const { source, types, micros = s.startedMicros } = statementImage(p)
         yield {
           name,
           statement: hideSecrets(source ?? p.text),
-          prepare_time: preparedMicros - microsTo2000,
-          parameter_types: arrayOf(
-            2206,
-            p.parameterTypes.map((t) => t.oid),
-          ),
+          prepare_time: micros - microsTo2000,
+          parameter_types: arrayOf(2206, [...types]),
           from_sql: source !== undefined,
         }
       }

@@ -33,8 +33,8 @@ export const partitionPlants: readonly Plant[] = [
       },
       {
         file: 'replication/partitions/changes.ts',
-        find: '    replica.frozen = true\n    return await',
-        replace: '    return await',
+        find: ' || !(await this.#prepareSplit(replica, key))',
+        replace: '',
       },
     ],
     wishes: {
@@ -89,8 +89,8 @@ export const partitionPlants: readonly Plant[] = [
     edits: [
       {
         file: snapshot,
-        find: 'host.engine.versions(addressedSpan(state.partition)),',
-        replace: '',
+        find: 'replicatedSpans(state.partition).map(',
+        replace: 'replicatedSpans(state.partition).slice(1).map(',
       },
     ],
     wishes: { nodes: 5, faults: ['move', 'transfer', 'split', 'crash'], workloads: ['bank', 'lists'], pauseMs: 30 },
@@ -117,8 +117,8 @@ export const partitionPlants: readonly Plant[] = [
     edits: [
       {
         file: snapshot,
-        find: 'addressedSpan(state.partition), spanOf(state.partition)]',
-        replace: 'addressedSpan(state.partition)]',
+        find: '...replicatedSpans(state.partition)]',
+        replace: '...replicatedSpans(state.partition).slice(0, -1)]',
       },
     ],
     // A follower that is away while its leader collects deletions and what they delete, and comes back by a snapshot.

@@ -1,0 +1,103 @@
+/**
+ * Recent cancellations and terminations of sessions that can move. Every node hears of them, because the error may never
+ * reach the client, which then continues the session elsewhere.
+ */
+import { DbError, type MemoryAccount } from '../../../base/index.ts'
+import { slotOfNode, slotOfProcess } from '../../../cluster/index.ts'
+import { Rights } from '../../catalog/privileges.ts'
+import type { WorkerContext } from '../contexts.ts'
+import type { Database } from '../database/database.ts'
+import type { DatabaseService } from '../modules.ts'
+import { requireSignal, terminated } from '../signals.ts'
+
+interface Signal {
+  readonly pid: number
+  readonly kind: 'cancel' | 'terminate'
+  /** The role whose privilege has yet to be checked. */
+  readonly sender?: number
+}
+
+const signalTopic = 'signal'
+const supersedeTopic = 'supersede'
+/** Limit: the signals that a node remembers. */
+const maxSignals = 4096
+/** Deadline: for how long it does. */
+const signalLifeMicros = 600_000_000
+/** Deadline: for the node of a superseded session. */
+const supersedeMs = 2000
+/** Estimate: the heap of a signal. */
+const signalBytes = 80
+
+function mayReach({ sender, kind }: Signal, { catalog, sessionRole }: WorkerContext): boolean {
+  if (sender === undefined) return true
+  const role = catalog.role(sender)
+  try {
+    if (role !== undefined) requireSignal({ catalog, rights: new Rights(catalog, role) }, sessionRole, kind)
+    return role !== undefined
+  } catch (error) {
+    if (error instanceof DbError) return false
+    throw error
+  }
+}
+
+export class SignalLog implements DatabaseService {
+  readonly #database: Database
+  readonly #memory: MemoryAccount
+  /** Oldest first, with their monotonic time of arrival. */
+  readonly #signals: (Signal & { readonly micros: number })[] = []
+
+  constructor(database: Database) {
+    this.#database = database
+    this.#memory = database.store.accounts.child()
+    database.cluster?.onBroadcast(signalTopic, (signal: Signal) => this.#receive(signal))
+    database.cluster?.onBroadcast(supersedeTopic, ([pid, secretKey]: number[]) => this.#end(pid, secretKey))
+  }
+
+  /** Resolves to whether it has reached a session that had this process id before a move. */
+  async publish(signal: Signal): Promise<boolean> {
+    const isHere = this.#receive(signal)
+    const responses = await this.#database.cluster?.broadcast(signalTopic, signal)
+    return isHere || [...(responses?.values() ?? [])].includes(true)
+  }
+
+  #receive(signal: Signal): boolean {
+    const { io, sessions } = this.#database
+    if (this.#signals.push({ ...signal, micros: io.clock.monotonicMicros() }) > maxSignals) this.#signals.shift()
+    this.#memory.resize(this.#signals.length * signalBytes)
+    const moved = [...sessions.values()].filter(
+      (one) => one.replay.formerIds.includes(signal.pid) && mayReach(signal, one),
+    )
+    for (const session of moved) {
+      if (signal.kind === 'cancel') session.cancel()
+      else session.events.terminate(terminated())
+    }
+    return moved.length > 0
+  }
+
+  /** Whether the session was sent such a signal under any of its process ids. */
+  has(session: WorkerContext, kind: Signal['kind'], sinceMicros = Number.NEGATIVE_INFINITY): boolean {
+    const ids = [session.processId, ...session.replay.formerIds]
+    const since = Math.max(sinceMicros, session.clock.monotonicMicros() - signalLifeMicros)
+    return this.#signals.some(
+      (one) => one.kind === kind && one.micros >= since && ids.includes(one.pid) && mayReach(one, session),
+    )
+  }
+
+  /** Ends a session that its client has given up. Its node may not have noticed, and a replay would wait for its locks. */
+  supersede(pid: number, secretKey: number): void {
+    const { cluster } = this.#database
+    const node = cluster?.otherNodes().find(({ nodeId }) => slotOfNode(nodeId) === slotOfProcess(pid))
+    if (node === undefined) this.#end(pid, secretKey)
+    else cluster!.askNode(node.nodeId, supersedeTopic, [pid, secretKey], supersedeMs).catch(() => {})
+  }
+
+  async close(): Promise<void> {
+    this.#memory.close()
+  }
+
+  #end(pid: number, secretKey: number): void {
+    const session = this.#database.sessions.get(pid)
+    if (session?.secretKey !== secretKey) return
+    if (session.block.tx !== undefined || session.advisory.holdsSessionLocks) session.events.terminate(terminated())
+  }
+}

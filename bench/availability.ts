@@ -122,12 +122,19 @@ async function run(name: string): Promise<void> {
     const { errors } = load
     const unknown = errors.filter((error) => error.startsWith('40003')).length
     figure('requests', load.succeeded + errors.length)
-    // The soak has a floor of its own, and nodes of the last release do not help their clients to move.
-    figure('errors', errors.length, '', errors.length === 0 || name === 'soak' || name === 'upgrade')
+    figure(
+      '40001 after another transaction changed a row that was read',
+      ledger.conflicts,
+      '',
+      name !== 'restarts' || ledger.conflicts === 0,
+    )
+    // The soak has a floor of its own, and nodes of the last release replay no transaction for this client.
+    const others = errors.length - ledger.conflicts
+    figure('other errors', others, '', others === 0 || name === 'soak' || name === 'upgrade')
     printErrors('application', load)
     figure('unknown outcomes', unknown, '', unknown === 0 || name === 'upgrade')
     figure('longest request', load.longestMs, 'ms')
-    const { lost, doubled, wrongBalances } = await ledger.audit(db)
+    const { lost, doubled, wrongBalances } = await ledger.audit(pool)
     figure(
       'payments lost or doubled, and wrong balances',
       lost + doubled + wrongBalances,

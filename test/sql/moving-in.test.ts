@@ -162,7 +162,7 @@ test('a new database sorts by its locale, and a collation in use stays', async (
   await db.script(
     "create schema s; create collation s.n (provider = icu, locale = 'en@colNumeric=yes'); create view v as select 'a9' < 'a10' collate s.n as natural",
   )
-  await assert.rejects(db.query('drop schema s cascade'), { code: '2BP01' })
+  await assert.rejects(db.query('drop collation s.n'), { code: '2BP01' })
   await cluster.connect(1).query('create database copy template de')
   assert.deepEqual(await (await connectTo(cluster, 'copy')).sql`table v`, [{ natural: true }])
 })

@@ -19,7 +19,6 @@ import {
   conflict as serializationFailure,
 } from '../../../transaction/index.ts'
 import { quoteIdentifier } from '../../bind/type-name.ts'
-import { liveColumns } from '../../catalog/column-order.ts'
 import { isDeleteOnly } from '../../catalog/descriptors.ts'
 import { rejectsNull } from '../../catalog/not-null.ts'
 import type { Value } from '../../types/type.ts'
@@ -768,7 +767,7 @@ export class RowWriter {
   /** Returns an error's detail with the columns that the role may read, if there are any. */
   failingRow(x: Execution, values: readonly Value[]): string | undefined {
     const { access } = this.options
-    const all = liveColumns(access.descriptor.columns)
+    const all = access.descriptor.columns.filter((c) => !c.dropped)
     const shown = all.filter((c) => mayReadColumns(x, access.descriptor, [c.number]))
     if (hidesRows(x, access.descriptor) || (shown.length === 0 && all.length > 0)) return undefined
     const textOf = (value: Value, i: number): string =>

@@ -192,6 +192,9 @@ export class Histories implements AsyncDisposable {
     this.counts[isSkipped || isRefused ? 'allowed' : ours.error ? 'failed' : 'succeeded']++
     if (!isSkipped && !isRefused) requireSame('step', step, ours, theirs)
     if (ours.error || !/^(create|alter|drop)/.test(step)) return !ours.error
+    // PostgreSQL's cached plans of function bodies outlive a renamed label or type, unlike those of a new session.
+    if (/^alter (type|domain|routine|schema)/.test(step))
+      for (const reader of ['app_owner', 'app_user'] as const) await this.#theirs.run(reader, 'discard plans')
     this.#reach.add(step)
     this.#schema = await this.#theirs.schema()
     return true

@@ -137,6 +137,10 @@ async function upgrade(t: TestContext, { commit, clusterVersion, name }: (typeof
     await checkPrograms(urls(), clusterVersion, true)
     if (clusterVersion < since.exclusionDigests) await assert.rejects(query(node, insertLong), { sqlstate: '55000' })
   }
+  await assert.rejects(query(1, 'select pg_current_snapshot()'), { sqlstate: '55000' })
+  await assert.rejects(query(1, 'update hot set n = 6 returning xmin'), { sqlstate: '55000' })
+  const [{ id: mixedId }] = await query(1, 'update hot set n = 7 returning txid_current()::text as id')
+  assert.deepEqual(await query(3, 'select n from hot'), [{ n: 7 }])
   // The features of the active cluster version stay available.
   if (clusterVersion >= 4) await query(1, "create collation german (provider = icu, locale = 'de')")
   await assert.rejects(query(1, 'select lattice_finalize_upgrade()'), /node 3 runs an earlier release/)
@@ -168,6 +172,8 @@ async function upgrade(t: TestContext, { commit, clusterVersion, name }: (typeof
   )
   await checkTransactions(url, cluster.node(3).url, false)
   await checkPrograms(urls(), formats.cluster.current, false)
+  assert.deepEqual(await query(2, `select txid_current() > ${mixedId} as later`), [{ later: true }])
+  assert.deepEqual(await query(2, 'update hot set n = 8 returning xmin'), await query(3, 'select xmin from hot'))
   await query(1, insertLong)
   await assert.rejects(query(3, insertLong), { sqlstate: '23P01' })
   await query(3, backup)

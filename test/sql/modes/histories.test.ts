@@ -1,4 +1,4 @@
-/** Generated histories of migrations and writes in every table mode. `SEED` is the first seed, and `HISTORIES` their number. `SHRINK=0` skips shrinking. */
+/** Generated histories of migrations and writes in every table mode. `SEED` is the first seed, and `HISTORIES` their number. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { scaled } from '../../scale.ts'
@@ -6,17 +6,19 @@ import { siteHistory } from './site-history.ts'
 import { type TableKind, tableHistory, tableKinds } from './table-history.ts'
 
 const first = Number(process.env.SEED ?? 1)
+/** Shrinking can take minutes, so CI leaves it to the replay. */
+const shrinks = process.env.HISTORIES !== undefined
 
 function histories(name: string, count: number, run: (seed: number) => Promise<string | undefined>): void {
   test(name, async () => {
     for (let seed = first; seed < first + Number(process.env.HISTORIES ?? scaled(count, 200)); seed++) {
       const failure = await run(seed)
       const replay = `SEED=${seed} HISTORIES=1 node --test --test-name-pattern='${name}' test/sql/modes/histories.test.ts`
-      if (failure !== undefined) assert.fail(`${failure}\nReplay: ${replay}`)
+      if (failure !== undefined) assert.fail(`${failure}\nReplay and shrink: ${replay}`)
     }
   })
 }
 
 for (const kind of Object.keys(tableKinds) as TableKind[])
-  histories(`a ${kind} table equals a consensus table`, 6, (seed) => tableHistory(kind, seed))
-histories('three stream sites end as one database', 12, siteHistory)
+  histories(`a ${kind} table equals a consensus table`, 4, (seed) => tableHistory(kind, seed, shrinks))
+histories('three stream sites end as one database', 16, (seed) => siteHistory(seed, shrinks))

@@ -204,10 +204,10 @@ async function play(seed: number, steps: readonly Step[]): Promise<string | unde
 }
 
 /** Returns a shrunk history with the difference that it shows, if there is one. */
-export async function siteHistory(seed: number): Promise<string | undefined> {
+export async function siteHistory(seed: number, shrinks = true): Promise<string | undefined> {
   const draw = new Draw(-seed)
   const steps = draw.times(60, 60, () => ({ action: draw.of(actions), site: draw.below(3), seed: draw.below(2 ** 31) }))
   const first = await play(seed, steps)
-  if (first === undefined || process.env.SHRINK === '0') return first
+  if (first === undefined || !shrinks) return first
   return play(seed, await shrink(steps, async (some) => (await play(seed, some)) !== undefined))
 }

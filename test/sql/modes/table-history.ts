@@ -111,10 +111,10 @@ async function play(kind: TableKind, seed: number, steps: string[], count = step
 }
 
 /** Returns a shrunk script with the difference that it shows, if there is one. */
-export async function tableHistory(kind: TableKind, seed: number): Promise<string | undefined> {
+export async function tableHistory(kind: TableKind, seed: number, shrinks = true): Promise<string | undefined> {
   const steps: string[] = []
   const first = await play(kind, seed, steps, stepCount)
-  if (first === undefined || process.env.SHRINK === '0') return first
+  if (first === undefined || !shrinks) return first
   const short = await shrink(steps, async (some) => (await play(kind, seed, [...some])) !== undefined)
   return `${short.join(';\n')}\n-- on ${(await play(kind, seed, [...short])) ?? first}`
 }

@@ -17,7 +17,8 @@ test('a replay keeps every kind of generated value, at the leaseholder and elsew
     create table made (a uuid default gen_random_uuid(), id uuid primary key default gen_random_uuid(), b uuid unique default uuidv7(),
       c bigint generated always as identity (start 9007199254740993), d timestamptz default now(), e timestamptz default clock_timestamp(),
       f timestamptz default statement_timestamp(), g float8 default random(), h bigint default lattice_id(), i text default ulid(),
-      j bytea default gen_random_bytes(5), k uuid default uuid_generate_v1(), l jsonb default lattice_document_id(true), parent int references parent)`,
+      j bytea default gen_random_bytes(5), k uuid default uuid_generate_v1(), l jsonb default lattice_document_id(true),
+      m numeric default random(0.5, 1e30), parent int references parent)`,
   )
   const app = await session()
   const told = []

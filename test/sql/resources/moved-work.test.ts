@@ -90,6 +90,14 @@ test('the queries of writing statements, cursors and routines move', async (t) =
     assert.equal(await compare(text), 'moved', text)
 })
 
+test("a moved query shows its transaction's isolation level", async (t) => {
+  const { compare } = await start(t)
+  for (const level of ['read committed', 'repeatable read', 'serializable']) {
+    const query = "select current_setting('transaction_isolation'), sum(n) from t"
+    assert.equal(await compare(`set transaction isolation level ${level}; ${query}`), 'moved', level)
+  }
+})
+
 test('a long query that returns rows early moves from its next execution on', async (t) => {
   const app = await s.connect('app')
   t.mock.method(Scheduler.prototype, 'isContended', () => true)

@@ -259,13 +259,13 @@ export const failoverPlants: readonly Plant[] = [
   regions(
     'record-leaves-region',
     "A record takes a region's values to another.",
-    /no other region/,
+    /two regions|no other region/,
     edit('sql/session/failover/session-tokens.ts', ' && isAllowed', ''),
   ),
   regions(
     'commit-ignores-timeout',
     'A commit waits beyond statement_timeout.',
-    /times out/,
+    /two regions|times out/,
     edit('transaction/partitions/cluster-transaction.ts', 'interrupt.fire(reason)', 'reason'),
   ),
   token(

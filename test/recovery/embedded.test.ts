@@ -193,3 +193,21 @@ test('lattice.as_of reads past rows and dropped tables', async () => {
   await assert.rejects(db.query("set lattice.as_of = '2200-01-01T00:00:00Z'"), /in the future/)
   await assert.rejects(db.query("set lattice.as_of = 'yesterday'"), { code: 'invalid_datetime_format' })
 })
+
+test("a restored database's regclass values name its own tables", async () => {
+  const [directory, to] = [newPath(), newPath()]
+  await using db = await open(directory)
+  const restore = (as: string) =>
+    db.query('select lattice_restore($1, $2)', [to, JSON.stringify({ database: 'lattice', as })])
+  await db.script(`create table t (n int); create table audit (id int primary key, target regclass, body text);
+    insert into audit values (1, 't', repeat('x', 100000)), (2, 'pg_class', ''), (3, null, '')`)
+  await db.backup(to)
+  await restore('copy')
+  await db.query('create index on audit (target)')
+  await db.backup(to)
+  await assert.rejects(restore('refused'), { sqlstate: '0A000' })
+  await db.close()
+  await using copy = await open(directory, { database: 'copy' })
+  const rows = await column(copy, "select concat(target, ' ', length(body)) from audit order by id")
+  assert.deepEqual(rows, ['t 100000', 'pg_class 0', ' 0'])
+})

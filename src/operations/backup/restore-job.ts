@@ -20,6 +20,7 @@ import { Catalog } from '../../sql/catalog/catalog.ts'
 import { decodeCatalogChange } from '../../sql/catalog/catalog-history.ts'
 import { isShared, type StoredChange } from '../../sql/catalog/catalog-store.ts'
 import { splitPath } from '../../sql/catalog/names.ts'
+import { type RowTranslator, rowTranslator } from '../../sql/ddl/database/copied-references.ts'
 import { renumberObjects } from '../../sql/ddl/database/copy-database.ts'
 import { withClaims } from '../../sql/ddl/object-locks.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
@@ -133,8 +134,8 @@ export function restoreJob(database: Database): JobKind {
           // The new object takes the job's id, so a job that is adopted after its commit finds it.
           const { id } = job.record
           if ((session.catalog.database(id) ?? session.catalog.relation(id)) !== undefined) return { tag: '' }
-          const { objects, storages } = yield* define(session, job, source, definitions.backup)
-          yield* copyRows(session, job, source, { ...definitions, objects, storages, isForeign })
+          const defined = yield* define(session, job, source, definitions.backup)
+          yield* copyRows(session, job, source, { ...definitions, ...defined, isForeign })
           return { tag: '' }
         }),
       )
@@ -154,7 +155,15 @@ function* define(session: DdlContext, { record }: Job, source: RestoreSource, ba
       const defining = d.kind === 'relation' && tableRestorers.of(d).restore?.define?.(session, d, schemas)
       objects.push({ ...object, descriptor: defining ? yield* defining : d })
     }
-    return { objects, storages: renumberObjects(session, objects, target, new Map(fixed)).storages }
+    const { oids, storages } = renumberObjects(session, objects, target, new Map(fixed))
+    const translators = new Map<number, RowTranslator>()
+    // A single table's rows still name the objects around it.
+    for (const { descriptor: d } of tableName === undefined ? found : []) {
+      if (d.kind !== 'relation' || tableRestorers.of(d).restore !== undefined) continue
+      const translate = rowTranslator(session, backup, d, oids, fullRestoreHint)
+      if (translate !== undefined) translators.set(d.storage, translate)
+    }
+    return { objects, storages, translators }
   }
   if (tableName === undefined) {
     if (Buffer.byteLength(as) > 63) throw new DbError('name_too_long', `the name "${as}" is longer than 63 bytes`)
@@ -183,6 +192,8 @@ function* define(session: DdlContext, { record }: Job, source: RestoreSource, ba
 interface Copy extends Awaited<ReturnType<typeof readDefinitions>> {
   readonly objects: readonly RestoredObject[]
   readonly storages: ReadonlyMap<number, number>
+  /** By the backup's storage id. */
+  readonly translators: ReadonlyMap<number, RowTranslator>
   readonly isForeign: boolean
 }
 
@@ -207,8 +218,9 @@ function* copyRows(session: DdlContext, job: Job, source: RestoreSource, copy: C
     // The full backup comes first and in key order, so most keys are new.
     const isNew = compareBytes(key, highest.get(to) ?? noKey) > 0
     if (isNew) highest.set(to, Uint8Array.from(key))
+    const translate = key[4] === largeValueMark ? undefined : copy.translators.get(from)
     if (value === undefined) tx.delete(key)
-    else tx.put(key, value, 0, value.length, isNew)
+    else tx.put(key, translate?.(value) ?? value, 0, value.length, isNew)
     rows++
   })
   try {

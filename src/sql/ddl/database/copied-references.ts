@@ -21,6 +21,7 @@ export function rowTranslator(
   catalog: Catalog,
   table: RelationDescriptor,
   oids: ReadonlyMap<number, number>,
+  hint = 'Copy the database with pg_dump, or store the names as text.',
 ): RowTranslator | undefined {
   if (table.relkind !== 'r' && table.relkind !== 'm') return undefined
   const types = new CatalogTypes(() => catalog)
@@ -50,7 +51,7 @@ export function rowTranslator(
           `cannot copy the object references in column "${name}" of "${table.name}"`,
           {
             detail: 'The copy has new OIDs, which cannot be replaced in keys, indexes, arrays or composite values.',
-            hint: 'Copy the database with pg_dump, or store the names as text.',
+            hint,
           },
         )
       view.setUint32(layout.offsets[access.positionsOf[layout.id][number - 1]], oids.get(value)!)

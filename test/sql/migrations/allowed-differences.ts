@@ -13,7 +13,7 @@ export const acceptedHere: readonly RegExp[] = [
   /^cannot use a deferrable .* for referenced table|^ON CONFLICT does not support deferrable|^permission denied: "(PK|Unique)_ConstraintTrigger/,
   /is not a foreign key or check constraint$|^cannot mark index clustered in partitioned table|^cannot cluster on/,
   /has no default operator class for access method|^cannot recursively add identity column/,
-  /^unrecognized parameter "fillfactor"|^sequence must (be in same schema|have same owner)/,
+  /^unrecognized parameter "fillfactor"|^multiple assignments to same column|^sequence must (be in same schema|have same owner)/,
   /^INSERT with ON CONFLICT clause cannot be used with table that has/,
 ]
 

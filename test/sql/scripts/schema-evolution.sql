@@ -79,11 +79,13 @@ update open_cart set n = default returning n
 
 -- A rule does not show the rows behind a security barrier.
 create table secret (id int, word text); insert into secret values (1, 'open'), (2, 'hidden');
-create view shown with (security_barrier) as select * from secret where id in (select id from task);
+create view shown with (security_barrier) as select * from secret where (select count(*) from generate_series(1, id)) = 1;
 create function leak(text) returns bool cost 0.001 language plpgsql as $$ begin raise notice '%', $1; return true; end $$;
 create rule kept as on delete to secret do instead insert into hit values (old.id, 0)
 
 delete from shown where leak(word)
+
+delete from shown where 1 / (length(word) - 6) = 0
 
 -- A dump must stay restorable.
 create table visitor (who int, seen timestamp); create unique index on visitor (who, (seen::date))

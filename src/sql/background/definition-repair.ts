@@ -3,13 +3,12 @@
  * each descriptor that the node loads or receives, since a restore and the older nodes of a cluster also write such definitions.
  */
 
-import { DbError, knobs } from '../../base/index.ts'
+import { DbError, knobs, since } from '../../base/index.ts'
 import type { Observation } from '../../io/index.ts'
 import { PeriodicTask } from '../../io/index.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
 import { definitionKinds } from '../catalog/derived-parts.ts'
 import type { Descriptor, Kind } from '../catalog/descriptors.ts'
-import { newFeatureOf } from '../catalog/previous-release.ts'
 import { withClaims } from '../ddl/object-locks.ts'
 import { inBackground } from '../session/database/background.ts'
 import { type Database, superuser } from '../session/database/database.ts'
@@ -87,7 +86,8 @@ export class DefinitionRepair implements DatabaseService {
       stored,
     ]
     const name = parts.flatMap((part) => (part && 'name' in part ? part.name : [])).join('.')
-    const isWritable = newFeatureOf(descriptor, this.#database.store.versionGate.version) === undefined
+    // An earlier release would no longer match a query with a repaired index expression.
+    const isWritable = this.#database.store.versionGate.allows(since.latestDefinitions)
     return { faults, isRepairable: descriptor !== stored && isWritable, name: `${kind} ${name}` }
   }
 

@@ -9,6 +9,7 @@ import { DbError, knobs } from '../../base/index.ts'
 import { deriveAll } from '../bind/collation.ts'
 import { contains } from '../bind/function-call.ts'
 import { exprKey, forEachChild, mapChildren } from '../bind/scope.ts'
+import { hasPart, isObjectName, withStoredConstants } from '../catalog/stored-constants.ts'
 import type { Execution } from '../execute/execution.ts'
 import type { Expr } from '../query.ts'
 import { boolOid } from '../types/oids.ts'
@@ -109,10 +110,14 @@ function sameCollation(scope: PlanScope, a: Expr, b: Expr): boolean {
 /** Whether an expression is the same as a stored one, given the values of its parameters: `a ->> $1` and `a ->> 'k'`. */
 export function sameWithValues(scope: PlanScope, expr: Expr, stored: Expr): boolean {
   if (exprKey(expr) === exprKey(stored)) return true
-  if (!contains(expr, 'param')) return false
+  if (!contains(expr, 'param') && (expr.kind !== stored.kind || !contains(expr, 'const'))) return false
+  const { types } = scope.builder.context
   const pairs: [given: Expr, wanted: Value][] = []
   const aligned = (e: Expr, other: Expr | undefined): Expr => {
     if (other === undefined) return e
+    // A descriptor names objects by OID.
+    if (e.kind === 'const' && other.kind === 'const' && e.text !== other.text)
+      return hasPart(types.types, e.type, isObjectName) ? withStoredConstants(types, e) : e
     const wanted =
       e.type === other.type && isFixed(scope, e) && contains(e, 'param') ? constantOf(scope, other) : undefined
     if (wanted !== undefined && wanted !== null && sameCollation(scope, e, other)) {
@@ -126,7 +131,7 @@ export function sameWithValues(scope: PlanScope, expr: Expr, stored: Expr): bool
     return mapChildren(e, (child) => aligned(child, others.get(child)))
   }
   if (exprKey(aligned(expr, stored)) !== exprKey(stored)) return false
-  const plain = plainContext(scope.builder.context.types)
+  const plain = plainContext(types)
   return pairs.every(([given, wanted]) => {
     // By text, since equal values can be told apart: 1.0 and 1.00.
     const type = typeOf(scope, given.type)

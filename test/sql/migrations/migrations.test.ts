@@ -7,7 +7,7 @@ import { shrink } from './shrink.ts'
 import { targets } from './targets.ts'
 
 const first = Number(process.env.SEED ?? 1)
-const counts = { standalone: 8, cluster: 1, upgrade: 1 }
+const counts = { standalone: 12, cluster: 1, upgrade: 1 }
 
 for (const name of ['standalone', 'cluster', 'upgrade'] as const)
   test(`${name}: migration histories equal PostgreSQL`, needsPostgres, async () => {

@@ -32,6 +32,7 @@ import { saved } from '../table/constraints.ts'
 import { refuseTwice } from '../table/inheritance.ts'
 import { checkEachRow } from '../table/method-scan.ts'
 import { rowExpression } from '../table/table-rewrite.ts'
+import { defaultOfType, setDomainDefault } from './domain-default.ts'
 import { nameNotNull, namesNotNull } from './domain-not-null.ts'
 import { newLabel, renameLabel } from './enum-labels.ts'
 import { createRange } from './range-types.ts'
@@ -189,7 +190,7 @@ function* createDomain(session: DdlContext, node: any): Command {
   requireTypeUsage(session, base.type)
   let notNull = false
   let notNullName: string | undefined
-  let defaultExpr: Expr | undefined
+  let defaultExpr = defaultOfType(session.catalog, base.type)
   const checks: NonNullable<TypeDescriptor['checks']>[number][] = []
   for (const c of ((node.constraints ?? []) as any[]).map((n) => n.Constraint)) {
     if (c.contype === 'CONSTR_NOTNULL') [notNull, notNullName] = [true, c.conname]
@@ -290,7 +291,7 @@ function* alterDomain(session: DdlContext, node: any): Command {
   const dropsNotNull = node.subtype === 'X' && namesNotNull(type, node.name)
   switch (added?.contype === 'CONSTR_NOTNULL' ? 'O' : dropsNotNull ? 'N' : node.subtype) {
     case 'T':
-      change({ default: node.def === undefined ? undefined : domainDefault(session, node.def, base) })
+      setDomainDefault(session, type, node.def && domainDefault(session, node.def, base))
       break
     case 'N':
       change({ notNull: false, notNullConstraint: undefined })

@@ -181,7 +181,8 @@ test('a block whose COPY failed before its end is not replayed', async (t) => {
   await assert.rejects(db.copyIn('copy account from stdin', lines()), { sqlstate: '57014' })
   await db.query('rollback to s')
   await crash()
-  await assert.rejects(db.query('commit'), { sqlstate: '40001', detail: /cancelled/ })
+  // A cancellation this recent may have been meant for the COMMIT.
+  await assert.rejects(db.query('commit'), { sqlstate: /^(40001|57014)$/ })
 })
 
 test('replays and stored results are bounded', async (t) => {

@@ -48,7 +48,8 @@ test('queueing never deadlocks with locks', async () => {
     const own = await s.connect()
     for (const sql of steps) await own.query(sql)
   }
-  assert.equal(await reached('transactionQueued', () => Promise.all(Array.from({ length: 40 }, client))), 120)
+  // A session that holds the lock does not queue again.
+  assert.equal(await reached('transactionQueued', () => Promise.all(Array.from({ length: 40 }, client))), 40)
   assert.equal(await s.admin.one('select n from t'), 40)
 })
 

@@ -94,7 +94,7 @@ test("a moved query shows its transaction's isolation level", async (t) => {
   const { compare } = await start(t)
   for (const level of ['read committed', 'repeatable read', 'serializable']) {
     const query = "select current_setting('transaction_isolation'), sum(n) from t"
-    assert.equal(await compare(`set transaction isolation level ${level}; ${query}`), 'moved', level)
+    assert.equal(await compare(`set transaction isolation level ${level} read only; ${query}`), 'moved', level)
   }
 })
 

@@ -460,7 +460,8 @@ function* addColumn(
   refuseNestedGeneration(next)
   if (column.virtual && table.partitioning === undefined) requireNoHolders(session, table)
   const [holder] = (column.generated ?? column.default ?? column.identity) ? holdersOf(session, table) : []
-  if (holder !== undefined)
+  // PostgreSQL accepts a virtual column of a partitioned table too.
+  if (holder !== undefined && !column.virtual)
     session.notice(
       `column "${column.name}" is NULL in the rows of "${table.name}" that "${holder.name}" stores`,
       'WARNING',

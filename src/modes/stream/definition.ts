@@ -73,6 +73,9 @@ export const streamDefinition = {
     // A dump of a table that an earlier release accepted must restore.
     if (setsDefault && name === keyNames(table) && pendingKey(table) === undefined) checkCounter(session, table)
   },
+  incrementChanged(session, table, { name }) {
+    if (name === keyNames(table) && pendingKey(table) === undefined) checkCounter(session, table)
+  },
   droppingColumn(session, table, { name }) {
     const form = columnForm(streamTable(session, table).header, name)
     if (form === undefined) return table.options

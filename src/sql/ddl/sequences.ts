@@ -20,6 +20,7 @@ import {
   requireUser,
   targetSchema,
 } from './context.ts'
+import { tableDefiners } from './table-hooks.ts'
 
 export const sequenceCommands: CommandTable = {
   CreateSeqStmt: { transactional: 'inside', writes: true, run: create },
@@ -181,6 +182,10 @@ function* alter(session: DdlContext, node: any): Command {
   if (isSkipped(session, node, node.sequence)) return { tag: 'ALTER SEQUENCE' }
   const relation = yield* openRelation(session, node.sequence, shareRowExclusive)
   alterSequence(session, relation, node.options ?? [])
+  const { increment, ownedTable, ownedColumn } = session.catalog.relationOf(relation.oid).sequence!
+  const table = session.catalog.relation(ownedTable ?? 0)
+  if (table !== undefined && increment !== relation.sequence!.increment)
+    tableDefiners.of(table).incrementChanged?.(session, table, table.columns[ownedColumn! - 1])
   return { tag: 'ALTER SEQUENCE' }
 }
 

@@ -74,6 +74,8 @@ type Options = RelationDescriptor['options']
 export interface TableDefiner extends TableTraits, TableHooks {
   /** Validates the result of an ALTER TABLE action. */
   altered?(session: DdlContext, table: RelationDescriptor, action: AlterTableCmd): void
+  /** Validates the new increment of a sequence that a column owns. */
+  incrementChanged?(session: DdlContext, table: RelationDescriptor, column: Column): void
   /** Runs before a column is dropped, also by a cascade. Returns the table's next options. */
   droppingColumn?(session: DdlContext, table: RelationDescriptor, column: Column): Options
   /** Converts the values that the method keeps beside the rows, before the catalog changes. Returns the table's next options. */

@@ -1,8 +1,9 @@
 /** `pg_snapshot` and `txid_snapshot`, whose values are their text: `xmin:xmax:open,open,…`. */
 
-import { DbError } from '../../base/index.ts'
+import { DbError, getU32 } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import { OpaqueType } from './catalog-types.ts'
+import type { TypeContext } from './type.ts'
 
 /** Invariant: xmin <= each open id < xmax. */
 export interface IdSnapshot {
@@ -14,7 +15,12 @@ export interface IdSnapshot {
 export function parseSnapshot(text: string): IdSnapshot {
   if (/^\d{1,20}:\d{1,20}:(\d{1,20}(,|$))*$/.test(text)) {
     const [xmin, xmax, ...open] = text.match(/\d+/g)!.map(BigInt)
-    if (xmin > 0n && xmin <= xmax && open.every((id, i) => id >= (open[i - 1] ?? xmin) && id < xmax))
+    if (
+      xmin > 0n &&
+      xmin <= xmax &&
+      xmax < 2n ** 64n &&
+      open.every((id, i) => id >= (open[i - 1] ?? xmin) && id < xmax)
+    )
       return { xmin, xmax, open: [...new Set(open)] }
   }
   throw new DbError('invalid_text_representation', `invalid input syntax for type pg_snapshot: "${text}"`)
@@ -34,8 +40,14 @@ export class SnapshotType extends OpaqueType {
     for (const id of [xmin, xmax, ...open]) out.raw(Buffer.from(id.toString(16).padStart(16, '0'), 'hex'))
   }
 
-  override decode(bytes: Uint8Array, start: number, end: number): string {
-    if (end - start < 20 || bytes[start] !== 0) return super.decode(bytes, start, end)
+  override decode(bytes: Uint8Array, start: number, end: number, context?: TypeContext): string {
+    if (end === start || bytes[start] !== 0) {
+      const text = super.decode(bytes, start, end)
+      // Earlier releases stored any text.
+      return context === undefined ? text : this.parse(text)
+    }
+    if (end - start < 20 || end - start !== 20 + 8 * getU32(bytes, start))
+      throw new DbError('invalid_binary_representation', 'invalid external pg_snapshot data')
     const numbers = Buffer.from(bytes.subarray(start + 4, end))
       .toString('hex')
       .match(/.{1,16}/g)!

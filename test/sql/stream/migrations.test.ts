@@ -121,6 +121,7 @@ test(
     for (const sql of [
       identity,
       `${identity} (increment 10); alter table t alter id set increment 1`,
+      `${identity} (increment 10); alter sequence t_id_seq increment 1`,
       "create sequence s owned by t.id; alter table t alter id set default nextval('s')",
     ])
       await assert.rejects(a.rows(sql), { sqlstate: '0A000' }, sql)

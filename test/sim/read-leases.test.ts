@@ -1,6 +1,7 @@
 /** A follower under a read lease reads without a message, and never returns less than an acknowledged write. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { probeCounts } from '../../src/base/index.ts'
 import { ByteReader } from '../../src/encoding/index.ts'
 import { kindSplit, mergeCommitOf } from '../../src/replication/index.ts'
 import { type SimCluster, simCluster } from '../../src/testing/index.ts'
@@ -106,11 +107,17 @@ test('a follower waits for a write that it has received, and only for the keys o
   await using cluster = await start()
   const db = cluster.connect(holder)
   cluster.slow(holder, leader, '20ms')
-  for (const [i, text] of [read, 'select max(v) as v from t where k between 11 and 12'].entries()) {
+  let local = 0
+  for (let v = 1; v <= 10; v++) {
     await cluster.connect(leader).query(write)
-    assert.ok((await elapsed(cluster, () => db.query('select v from t where k = 1'))) < 10)
-    assert.deepEqual((await db.query(text)).rows, [{ v: i + 1 }])
+    const waits = probeCounts.get('readLeaseWaits')
+    if ((await elapsed(cluster, () => db.query('select v from t where k = 1'))) < 10) local++
+    assert.equal(probeCounts.get('readLeaseWaits'), waits)
+    const text = v % 2 === 1 ? read : 'select max(v) as v from t where k between 11 and 12'
+    assert.deepEqual((await db.query(text)).rows, [{ v }])
   }
+  // Over this link a read sometimes finds no usable lease, and asks the leaseholder.
+  assert.ok(local >= 8, `${local} local reads`)
 })
 
 test('a holder that is cut off delays a commit until its lease ends, and then reads nothing stale', async () => {

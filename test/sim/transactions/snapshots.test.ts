@@ -49,7 +49,8 @@ for (const readLeases of ['on', 'off'])
           )
       }),
     )
-    for (let round = 0; round < scaled(8, 80); round++) {
+    // With read leases, only some moves need a clock round.
+    for (let round = 0; round < (probeCounts.has('clockRound') ? scaled(8, 80) : 80); round++) {
       // Every fourth round ends with one leader.
       const move = cluster.transferPartition(1 + (round % 2), round % 4 < 2 ? 1 : 2 + (round % 2))
       for (const [name, read] of Object.entries(readers)) {

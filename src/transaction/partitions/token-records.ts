@@ -27,7 +27,7 @@ export interface TokenQuery {
   readonly fence: TokenFence | undefined
 }
 
-interface TokenRequest {
+export interface TokenRequest {
   readonly key: Uint8Array
   readonly queries: readonly TokenQuery[]
 }

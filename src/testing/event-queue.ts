@@ -53,6 +53,11 @@ export class EventQueue {
     }
   }
 
+  /** Whether every pending event waits for a paused owner. */
+  get isHeldUp(): boolean {
+    return this.#heap.every(({ run, owner }) => run === undefined || owner?.paused)
+  }
+
   #take(): SimEvent | undefined {
     const heap = this.#heap
     const top = heap[0]

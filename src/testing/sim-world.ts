@@ -18,6 +18,9 @@ import { SimObjectService } from './sim-object-store.ts'
 import { SimRandom } from './sim-random.ts'
 import { Trace } from './trace.ts'
 
+/** Limit: while nothing can run, time does not jump further than this to the timer of a paused node. */
+const maxIdleJumpMicros = 10_000_000
+
 export class SimWorld {
   readonly seed: string
   readonly random: SimRandom
@@ -105,6 +108,10 @@ export class SimWorld {
   step(): boolean {
     const event = this.#queue.pop()
     if (event === undefined) return false
+    if (event.owner?.paused && event.at > this.nowMicros + maxIdleJumpMicros && this.#queue.isHeldUp) {
+      this.#queue.put(event)
+      return false
+    }
     if (event.at > this.nowMicros) this.nowMicros = event.at
     if (event.owner?.paused) event.owner.hold(event)
     else if (!event.owner?.defers?.(event)) event.run!()

@@ -41,6 +41,8 @@ export class MessageRelay {
   readonly #handlers = new Map<number, (from: NodeId, bytes: Uint8Array) => void>()
   /** The links that are silent or bypassed. */
   readonly #links = new Map<NodeId, Link>()
+  /** When each node last responded to a probe. */
+  readonly #provenMicros = new Map<NodeId, number>()
 
   /** @param relaysTo returns the nodes with a working link from this one, the best first */
   constructor(direct: Transport, options: MessageRelayOptions, relaysTo: (node: NodeId) => readonly NodeId[]) {
@@ -88,7 +90,10 @@ export class MessageRelay {
 
   #receive(from: NodeId, bytes: Uint8Array): void {
     if (bytes[0] === probe) return this.#direct.send(from, channelRelay, Uint8Array.of(response))
-    if (bytes[0] === response) return void this.#links.delete(from)
+    if (bytes[0] === response) {
+      this.#provenMicros.set(from, this.#options.now())
+      return void this.#links.delete(from)
+    }
     const node = new DataView(bytes.buffer, bytes.byteOffset).getUint32(1)
     const [channel, message] = [bytes[5], bytes.subarray(headerBytes)]
     if (bytes[0] === passOn) return this.#direct.send(node, channelRelay, wrapped(relayed, from, channel, message))
@@ -100,6 +105,8 @@ export class MessageRelay {
   #returnBy(node: NodeId, relay: NodeId): void {
     if (this.isBypassed(node) && this.#options.responds(node)) return
     const now = this.#options.now()
+    // The other node has yet to probe the healed link. Following it would keep both on the detour.
+    if (now - (this.#provenMicros.get(node) ?? Number.NEGATIVE_INFINITY) < silenceMicros / 2) return
     const { attempts = 0, probedMicros = 0 } = this.#links.get(node) ?? {}
     this.#links.set(node, { silentMicros: now, sentMicros: now, probedMicros, relay, attempts })
   }

@@ -139,6 +139,10 @@ test('a follower stays current through a relay while its link to the leader is d
     assert.deepEqual([applied().size, relayed()], [1, 1])
   }
   await cluster.until(() => relayed() === 0)
+  for (let i = 0; i < 20; i++) {
+    await cluster.advance('170ms')
+    assert.equal(relayed(), 0, 'the detour has ended for good')
+  }
 })
 
 test('DDL and catalog leases reach another region through its leader', async () => {

@@ -7,8 +7,6 @@
  *
  * A state that several ways reach is followed once, for the way that started first.
  *
- * What groups have of a match is found by trying its ways one after the other, each state at each place once.
- *
  * Not here: syntax (regexp-translate.ts), JavaScript's engine (regexp-match.ts). Back references have no such automaton.
  */
 import { charge, progress } from '../../base/index.ts'
@@ -19,19 +17,14 @@ const split = 1
 const jump = 2
 const assertion = 3
 const match = 4
-/** Notes the place for a group, and forgets those of groups. */
-const save = 5
-const clear = 6
-/** Goes on only where something was matched since a place was noted. */
-const moved = 7
 
 /** Counted repetitions are written out; what gets longer than this has no automaton. */
-const maxStates = 20_000
+export const maxStates = 20_000
 /** Up to this many active states, a search has no step limit. */
 const linearStates = 64
 
-/** States times places that the search for groups keeps in mind. */
-const mostTried = 1 << 28
+/** Stands for a back reference, whose text the caller of `reach` compares. */
+const anyText = parseRegexp('[^]*')
 
 /** Whether characters are among those that a part of an expression stands for. */
 class Characters {
@@ -69,8 +62,7 @@ export class Automaton {
   readonly #characters: Characters[] = []
   readonly #assertions: RegExp[] = []
   readonly #flags: string
-  /** Places that are noted: two for each group, then those where repetitions began. */
-  #slots: number
+  readonly #isBackward: boolean
   readonly #known = new Map<string, number>()
   #now: Places
   #next: Places
@@ -83,14 +75,13 @@ export class Automaton {
   end = 0
 
   /** undefined for an expression with back references, or too many counted repetitions. */
-  static of(source: string, flags: string, groups: number): Automaton | undefined {
-    const part = parseRegexp(source)
-    if (part.backReference || part.states > maxStates) return undefined
-    return new Automaton(part, flags, groups)
+  static of(part: Part, flags: string): Automaton | undefined {
+    return part.backReference || part.states > maxStates ? undefined : new Automaton(part, flags)
   }
 
-  private constructor(part: Part, flags: string, groups: number) {
-    this.#slots = 2 * groups
+  /** @param isBackward it reads from right to left, and serves only `reach` */
+  constructor(part: Part, flags: string, isBackward = false) {
+    this.#isBackward = isBackward
     this.#flags = flags
     this.#write(part)
     this.#add(match)
@@ -109,60 +100,31 @@ export class Automaton {
     return this.#run(text, from, only, prefers)
   }
 
-  /**
-   * Where the groups of a match begin and end, -1 for those without a part in it, as JavaScript would choose. Undefined when
-   * the match is too long to tell.
-   */
-  groups(text: string, start: number, end: number): Int32Array | undefined {
-    const length = end - start + 1
-    if (this.#codes.length * length > mostTried) return undefined
-    progress(this.#codes.length * length)
-    const tried = new Uint32Array(Math.ceil((this.#codes.length * length) / 32))
-    const places = new Int32Array(this.#slots).fill(-1)
-    // What is to be tried next: a state and a place, or, with its number turned round, a slot and what it held.
-    const stack = [0, start]
-    const set = (slot: number, place: number) => {
-      stack.push(-1 - slot, places[slot])
-      places[slot] = place
-    }
-    while (stack.length > 0) {
-      let at = stack.pop()!
-      let state = stack.pop()!
-      if (state < 0) {
-        places[-1 - state] = at
-        continue
+  /** Returns the offsets up to `limit` at which a match from one of the origins ends. Both lists are in reading order. */
+  reach(text: string, origins: readonly number[], limit: number, suffices?: (end: number) => boolean): number[] {
+    const ends: number[] = []
+    this.#now.count = 0
+    this.#step++
+    for (let used = 0, at = origins[0]; used < origins.length || this.#now.count > 0; ) {
+      if (at === origins[used]) this.#enter(this.#now, 0, origins[used++], text, at)
+      if (this.#reached[this.#codes.length - 1] === this.#step) ends.push(at)
+      if (at === limit || (ends.at(-1) === at && suffices?.(at))) break
+      const now = this.#now
+      charge(1 + (now.count >> 2))
+      const before = this.#isBackward ? (text.codePointAt(at - 2)! > 0xffff ? 2 : 1) : 0
+      const code = text.codePointAt(at - before)!
+      at += -before || (code > 0xffff ? 2 : 1)
+      this.#step++
+      this.#next.count = 0
+      for (let i = 0; i < now.count; i++) {
+        const state = now.states[i]
+        if (this.#codes[state] === char && this.#characters[this.#first[state]].has(code))
+          this.#enter(this.#next, state + 1, 0, text, at)
       }
-      for (;;) {
-        const bit = state * length + at - start
-        if ((tried[bit >>> 5] >>> (bit & 31)) & 1) break
-        tried[bit >>> 5] |= 1 << (bit & 31)
-        const code = this.#codes[state]
-        const first = this.#first[state]
-        if (code === match) {
-          if (at === end) return places
-          break
-        }
-        if (code === char) {
-          const c = at < end ? text.codePointAt(at)! : -1
-          if (c < 0 || !this.#characters[first].has(c)) break
-          at += c > 0xffff ? 2 : 1
-        } else if (code === assertion) {
-          const regexp = this.#assertions[first]
-          regexp.lastIndex = at
-          if (!regexp.test(text)) break
-        } else if (code === moved) {
-          if (places[first] === at) break
-        } else if (code === save) set(first, at)
-        else if (code === clear) for (let slot = 2 * first; slot < 2 * this.#second[state]; slot++) set(slot, -1)
-        else {
-          if (code === split) stack.push(this.#second[state], at)
-          state = first
-          continue
-        }
-        state++
-      }
+      this.#now = this.#next
+      this.#next = now
     }
-    return undefined
+    return ends
   }
 
   #run(text: string, from: number, only: boolean, prefers: 'long' | 'short' | 'any'): boolean {
@@ -214,7 +176,6 @@ export class Automaton {
       const code = this.#codes[state]
       if (code === split) stack.push(this.#second[state], this.#first[state])
       else if (code === jump) stack.push(this.#first[state])
-      else if (code === save || code === clear || code === moved) stack.push(state + 1)
       else if (code === assertion) {
         const regexp = this.#assertions[this.#first[state]]
         regexp.lastIndex = at
@@ -234,6 +195,8 @@ export class Automaton {
   }
 
   #write(part: Part): void {
+    if (part.backReference && part.kind === 'char') return this.#write(anyText)
+    if (part.backReference && part.kind === 'assertion') return
     switch (part.kind) {
       case 'char': {
         let index = this.#known.get(part.source)
@@ -248,7 +211,7 @@ export class Automaton {
         this.#add(assertion, this.#assertions.push(new RegExp(part.source, `${this.#flags}y`)) - 1)
         return
       case 'sequence':
-        for (const p of part.parts) this.#write(p)
+        for (const p of this.#isBackward ? part.parts.toReversed() : part.parts) this.#write(p)
         return
       case 'choice': {
         const ends: number[] = []
@@ -264,44 +227,22 @@ export class Automaton {
         return
       }
       case 'group':
-        this.#add(save, 2 * part.number)
         this.#write(part.part)
-        this.#add(save, 2 * part.number + 1)
         return
       case 'repeat':
         this.#repeat(part)
     }
   }
 
-  #repeat({ part, least, most, lazy, groups }: Part & { kind: 'repeat' }): void {
-    const once = () => {
-      if (groups[0] < groups[1]) this.#add(clear, ...groups)
+  #repeat({ part, least, most }: Part & { kind: 'repeat' }): void {
+    for (let i = 0; i < least; i++) this.#write(part)
+    const isEndless = most === Number.POSITIVE_INFINITY
+    const forks: number[] = []
+    for (let i = isEndless ? 1 : most - least; i > 0; i--) {
+      forks.push(this.#add(split, this.#codes.length + 1))
       this.#write(part)
     }
-    /** The way around comes second, or first when as little as possible is wanted. */
-    const lead = (fork: number) => {
-      const ways = [fork + 1, this.#codes.length]
-      if (lazy) ways.reverse()
-      this.#first[fork] = ways[0]
-      this.#second[fork] = ways[1]
-    }
-    for (let i = 0; i < least; i++) once()
-    if (most === Number.POSITIVE_INFINITY) {
-      const fork = this.#add(split)
-      once()
-      this.#add(jump, fork)
-      lead(fork)
-      return
-    }
-    const forks: number[] = []
-    for (let i = least; i < most; i++) {
-      forks.push(this.#add(split))
-      // Nothing is not matched once more.
-      const slot = this.#slots++
-      this.#add(save, slot)
-      once()
-      this.#add(moved, slot)
-    }
-    for (const fork of forks) lead(fork)
+    if (isEndless) this.#add(jump, forks[0])
+    for (const fork of forks) this.#second[fork] = this.#codes.length
   }
 }

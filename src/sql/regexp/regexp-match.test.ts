@@ -30,8 +30,8 @@ for (const [pattern, flags, text, expected] of [
 test('groups are those of the longest match', () => {
   const match = compileRegexp('(a|ab)(c|bcd)(d*)', '').first('xabcd')!
   assert.equal(match.text, 'abcd')
-  assert.deepEqual(match.groups, ['a', 'bcd', ''])
-  assert.deepEqual(compileRegexp('(a|ab)(c|bcd)(d*)', '').placeOf('xabcd', match, 2), [2, 5])
+  assert.deepEqual(match.groups, ['ab', 'c', 'd'])
+  assert.deepEqual(compileRegexp('(a|ab)(c|bcd)(d*)', '').placeOf('xabcd', match, 2), [3, 4])
 })
 
 test('every match of alternatives in a long text', () => {
@@ -49,6 +49,6 @@ test('what no automaton does is stopped', () => {
 test('groups of a match that JavaScript would look for without end', () => {
   const regexp = compileRegexp('((a+)+b|a+)', '')
   assert.deepEqual(regexp.first(a)?.groups, [a, undefined])
-  assert.deepEqual(regexp.first(`${a}b`)?.groups, [`${a}b`, a])
+  assert.deepEqual(regexp.first(`${a}b`)?.groups, [`${a}b`, 'a'])
   assert.deepEqual(compileRegexp('^(?:(a)|(b)|c){20}$', '').first('abcabcabcabcabcabcab')?.groups, [undefined, 'b'])
 })

@@ -2,14 +2,15 @@
  * Runs regular expressions the way PostgreSQL does: the leftmost match, and of those that start there the longest, or
  * the shortest when the expression's first quantifier is non-greedy.
  *
- * JavaScript's engine is quick, and its choice already is that one unless alternatives or both kinds of quantifier are in
- * play. Then an automaton tells where the match ends. It also does the whole work where the engine might try ways
- * without end.
+ * JavaScript's engine is quick, and its choice already is that one unless the expression has alternatives, quantified groups
+ * or both kinds of quantifier. Then automata find the match's end and its groups. They also do the whole work where the engine
+ * might backtrack without end.
  * Not here: SQL functions (regexp.ts), syntax (regexp-translate.ts), the automaton (regexp-automaton.ts).
  */
 import { charge, DbError, knobs, progress, reserve, TextCache } from '../../base/index.ts'
-import { Automaton } from './regexp-automaton.ts'
-import { parseRegexp } from './regexp-parts.ts'
+import { Automaton, maxStates } from './regexp-automaton.ts'
+import { type Capturer, capturerOf, type GroupSpans } from './regexp-captures.ts'
+import { type Part, parseRegexp } from './regexp-parts.ts'
 import { applyFlags, type RegexpOptions, type Translated, translateRegexp } from './regexp-translate.ts'
 import { limited } from './time-limit.ts'
 
@@ -41,6 +42,8 @@ export class Regexp {
   readonly #looks: boolean
   #automaton: Automaton | undefined
   #hasAutomaton = true
+  readonly #part: Part
+  #capturer: Capturer | undefined
 
   constructor(translated: Translated) {
     const { source, flags, groups } = translated
@@ -56,7 +59,8 @@ export class Regexp {
       throw error
     }
     if (source.length > 1000) this.#compile()
-    const { states, nested, stars, looks } = parseRegexp(source)
+    this.#part = parseRegexp(source)
+    const { states, nested, stars, looks } = this.#part
     this.states = states
     this.#looks = looks
     this.#longest = nested ? knobs.maxNestedRegexpLength : knobs.maxRegexpBacktracking ** (1 / (stars + 1))
@@ -108,15 +112,15 @@ export class Regexp {
       return limited(run)
     } catch (error) {
       // It may have been stopped halfway.
-      this.#automaton = undefined
+      this.#automaton = this.#capturer = undefined
       throw error
     }
   }
 
   /** The match at or after unit offset `start`. */
   #exec(text: string, start: number): Match | null {
-    const { ambiguous, prefersShort } = this.#translated
-    const prefers = prefersShort ? 'short' : 'long'
+    const { branches, mixed, prefers = 'long' } = this.#part
+    const ambiguous = branches || mixed
     const slow = text.length - start > this.#longest
     const automaton = slow || ambiguous ? this.#all : undefined
     if (slow && automaton !== undefined) {
@@ -127,9 +131,37 @@ export class Regexp {
     const found = this.#search.exec(text)
     if (found === null) return null
     const { index } = found
-    if (automaton?.find(text, index, prefers, true) && automaton.end !== index + found[0].length)
-      return this.#between(text, index, automaton.end)
+    if (automaton?.find(text, index, prefers, true)) return this.#between(text, index, automaton.end)
+    if (ambiguous) return this.#between(text, index, index + this.#preferred(text, found)[0].length)
     return { index, text: found[0], groups: found.slice(1) }
+  }
+
+  /** Without an automaton: asks the engine for a longer match at the same start, or a shorter one, until there is none. */
+  #preferred(text: string, found: RegExpExecArray): RegExpExecArray {
+    for (let best = found; ; ) {
+      const length = [...best[0]].length
+      const isShort = this.#part.prefers === 'short'
+      const better = this.#bounded(text, best.index, isShort ? 0 : length + 1, isShort ? length : text.length + 1)
+      if (better === null) return best
+      best = better
+    }
+  }
+
+  /** Returns a match at `start` of at least `least` characters, and fewer than `below`. */
+  #bounded(text: string, start: number, least: number, below: number): RegExpExecArray | null {
+    const { source, flags } = this.#translated
+    // Only a lookbehind of the user's needs more than one character before the match.
+    const from = /\(\?<[=!](?!\[[^\]]*\]\))/.test(source) ? 0 : Math.max(0, start - 2)
+    const before = [...text.slice(from, start)].length
+    charge(100 + before + least)
+    const upper = below > text.length ? '' : `(?<![^]{${before + below}})`
+    const regexp = new RegExp(`(?:${source})(?<=[^]{${before + least}})${upper}`, `${flags}yd`)
+    regexp.lastIndex = start - from
+    const found = regexp.exec(text.slice(from))
+    if (found === null) return null
+    for (const span of found.indices!) span?.splice(0, 2, span[0] + from, span[1] + from)
+    found.index = start
+    return found
   }
 
   /** Where a group of a match lies. */
@@ -140,8 +172,7 @@ export class Regexp {
   /** The automaton, made when it is first needed. */
   get #all(): Automaton | undefined {
     if (this.#automaton === undefined && this.#hasAutomaton) {
-      const { source, flags } = this.#translated
-      this.#automaton = Automaton.of(source, flags, this.groups)
+      this.#automaton = Automaton.of(this.#part, this.#translated.flags)
       this.#hasAutomaton = this.#automaton !== undefined
     }
     return this.#automaton
@@ -153,16 +184,14 @@ export class Regexp {
   }
 
   /** Where the groups lie of a match that is known. */
-  #placesOf(text: string, start: number, end: number): ([number, number] | undefined)[] {
-    const found = this.#all?.groups(text, start, end)
-    if (found !== undefined)
-      return Array.from({ length: this.groups }, (_, i) =>
-        found[2 * i] < 0 ? undefined : [found[2 * i], found[2 * i + 1]],
-      )
-    const { source, flags } = this.#translated
-    const regexp = new RegExp(source, `${flags}yd`)
-    regexp.lastIndex = start
-    return this.#limited(() => regexp.exec(text))?.indices?.slice(1) ?? new Array(this.groups)
+  #placesOf(text: string, start: number, end: number): GroupSpans {
+    if (this.states <= maxStates) {
+      const spans: GroupSpans = new Array(this.groups).fill(undefined)
+      this.#capturer ??= capturerOf(this.#part, this.#translated.flags)
+      if (this.#capturer(text, start, end, spans)) return spans
+    }
+    const length = [...text.slice(start, end)].length
+    return this.#limited(() => this.#bounded(text, start, length, length + 1))!.indices!.slice(1)
   }
 }
 

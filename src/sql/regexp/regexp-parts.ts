@@ -17,6 +17,13 @@ interface Measures {
   /** Whether what it looks at around a match varies. */
   readonly looks: boolean
   readonly backReference: boolean
+  readonly captures: boolean
+  /** The length of match that it prefers: that of its first part with a preference. */
+  readonly prefers: 'long' | 'short' | undefined
+  /** Whether its parts differ in their preferences. */
+  readonly mixed: boolean
+  /** Whether it has alternatives, or a quantifier that leaves a choice on more than one character. */
+  readonly branches: boolean
 }
 
 interface Repeat {
@@ -24,9 +31,6 @@ interface Repeat {
   readonly part: Part
   readonly least: number
   readonly most: number
-  readonly lazy: boolean
-  /** The numbers of the groups within it: from the first to before the last. */
-  readonly groups: readonly [number, number]
 }
 
 export type Part = Measures &
@@ -37,9 +41,21 @@ export type Part = Measures &
     | Repeat
   )
 
-const one: Measures = { states: 1, stars: 0, varies: false, nested: false, looks: false, backReference: false }
+const one: Measures = {
+  states: 1,
+  stars: 0,
+  varies: false,
+  nested: false,
+  looks: false,
+  backReference: false,
+  captures: false,
+  prefers: undefined,
+  mixed: false,
+  branches: false,
+}
 
 function together(parts: readonly Part[], choice: boolean): Measures {
+  const prefers = choice ? 'long' : parts.find((p) => p.prefers)?.prefers
   return {
     states: parts.reduce((sum, p) => sum + p.states, choice ? 2 * parts.length : 0),
     stars: parts.reduce((sum, p) => sum + p.stars, 0),
@@ -47,7 +63,15 @@ function together(parts: readonly Part[], choice: boolean): Measures {
     nested: parts.some((p) => p.nested),
     looks: parts.some((p) => p.looks),
     backReference: parts.some((p) => p.backReference),
+    captures: parts.some((p) => p.captures),
+    prefers,
+    mixed: parts.some((p) => p.mixed || (p.prefers ?? prefers) !== prefers),
+    branches: choice || parts.some((p) => p.branches),
   }
+}
+
+export function sequenceOf(parts: readonly Part[]): Part {
+  return parts.length === 1 ? parts[0] : { kind: 'sequence', parts, ...together(parts, false) }
 }
 
 const many = 16
@@ -81,14 +105,12 @@ class Parser {
   #sequence(): Part {
     const parts: Part[] = []
     for (let c = this.#source[this.#at]; c !== undefined && c !== '|' && c !== ')'; c = this.#source[this.#at]) {
-      const before = this.#groups
-      const atom = this.#atom()
-      parts.push(this.#quantified(atom, [before, this.#groups]))
+      parts.push(this.#quantified(this.#atom()))
     }
-    return parts.length === 1 ? parts[0] : { kind: 'sequence', parts, ...together(parts, false) }
+    return sequenceOf(parts)
   }
 
-  #quantified(part: Part, groups: readonly [number, number]): Part {
+  #quantified(part: Part): Part {
     quantifier.lastIndex = this.#at
     const found = quantifier.exec(this.#source)
     if (found === null) return part
@@ -101,13 +123,16 @@ class Parser {
     else if (sign === undefined && high !== '') most = Number(high)
     const endless = most === Number.POSITIVE_INFINITY
     const varies = least !== most
+    const prefers = most === 0 ? undefined : comma === '' ? part.prefers : lazy === '' ? 'long' : 'short'
     return {
       kind: 'repeat',
       part,
       least,
       most,
-      lazy: lazy !== '',
-      groups,
+      captures: most > 0 && part.captures,
+      prefers,
+      mixed: most > 0 && (part.mixed || (part.prefers ?? prefers) !== prefers),
+      branches: part.branches || (part.kind !== 'char' && (varies || part.varies)),
       states: (part.states + 4) * (endless ? least + 1 : Math.max(1, most)) + 1,
       stars: part.stars + (most - least >= many ? 1 : 0),
       varies: varies || part.varies,
@@ -130,7 +155,8 @@ class Parser {
       if (kind === undefined) this.#groups++
       const inner = this.choice()
       this.#at++
-      if (kind === undefined) return { ...inner, kind: 'group', part: inner, number, states: inner.states + 2 }
+      if (kind === undefined)
+        return { ...inner, kind: 'group', part: inner, number, captures: true, states: inner.states + 2 }
       if (kind === '?:') return inner
       const { backReference, varies } = inner
       return { ...one, kind: 'assertion', source: source.slice(from, this.#at), looks: varies, backReference }
@@ -147,6 +173,7 @@ class Parser {
 }
 
 export function mayBeEmpty(part: Part): boolean {
+  if (part.kind === 'group') return mayBeEmpty(part.part)
   if ('source' in part) return part.kind === 'assertion' || part.backReference
   if ('parts' in part) return part.kind === 'choice' ? part.parts.some(mayBeEmpty) : part.parts.every(mayBeEmpty)
   return (part.kind === 'repeat' && part.least === 0) || mayBeEmpty(part.part)

@@ -2,9 +2,8 @@
  * PostgreSQL's advanced regular expressions (ARE) as JavaScript's.
  *
  * The syntax is translated token by token: bracket expressions with [:classes:], the escapes that differ (\y \m \M word
- * edges, \A \Z ends, \a \e \B characters), embedded options, comments, newline modes. What the text of a translated
- * expression cannot say is kept beside it: an ARE prefers the longest (or, when its first quantifier is non-greedy, the
- * shortest) match at the leftmost place, where JavaScript takes the first alternative; see regexp-match.ts.
+ * edges, \A \Z ends, \a \e \B characters), embedded options, comments, newline modes. JavaScript may choose another
+ * match than an ARE does, which regexp-match.ts corrects.
  *
  * Source: manual 9.7.3. Not here: running it, and SQL functions (regexp.ts).
  */
@@ -18,9 +17,6 @@ export interface Translated {
   readonly flags: string
   /** Number of capturing groups. */
   readonly groups: number
-  /** Whether JavaScript's choice of a match may differ from the wanted length. */
-  readonly ambiguous: boolean
-  readonly prefersShort: boolean
 }
 
 export interface RegexpOptions {
@@ -89,19 +85,13 @@ function bracketLiteral(c: string): string {
 /** Deepest nesting of parentheses. */
 const maxDepth = 400
 
-type Preference = 'short' | 'long' | undefined
-
 class Translator {
   readonly #text: string
   readonly #options: RegexpOptions
   #at = 0
   #groups = 0
-  #alternatives = false
-  #greedy = false
-  #lazy = false
-  /** What the last part read prefers: the shortest match, the longest, or neither. */
-  #prefers: Preference
-  #lazyDepth = 0
+  /** Parentheses within a lookahead or lookbehind do not capture. */
+  #lookDepth = 0
   /** The groups that every match has captured by this point. */
   readonly #captured: number[] = []
   /** The source of each group, by its number. */
@@ -115,7 +105,6 @@ class Translator {
   translate(): Translated {
     const source = this.#options.literal ? [...this.#text].map(literal).join('') : this.#expression(0)
     if (this.#at < this.#text.length && !this.#options.literal) throw regexpError('parentheses () not balanced')
-    const prefersShort = this.#prefers === 'short'
     return {
       source,
       flags: `us${this.#options.insensitive ? 'i' : ''}${this.#options.lineAnchors ? 'm' : ''}`.replace(
@@ -123,8 +112,6 @@ class Translator {
         this.#options.dotStops ? '' : 's',
       ),
       groups: this.#groups,
-      ambiguous: this.#alternatives || (this.#greedy && this.#lazy),
-      prefersShort,
     }
   }
 
@@ -133,23 +120,17 @@ class Translator {
     if (depth > maxDepth) throw regexpError('regular expression is too complex')
     const captured = this.#captured.length
     let out = this.#branch(depth)
-    let several = false
     while (this.#text[this.#at] === '|') {
       this.#at++
-      this.#alternatives = true
-      several = true
       this.#captured.length = captured
       out += `|${this.#branch(depth)}`
       this.#captured.length = captured
     }
-    // Branches connected by | always prefer the longest match.
-    if (several) this.#prefers = 'long'
     return out
   }
 
   #branch(depth: number): string {
     let out = ''
-    let prefers: Preference
     while (this.#at < this.#text.length) {
       this.#skipExpanded()
       const c = this.#text[this.#at]
@@ -158,12 +139,8 @@ class Translator {
         if (depth > 0) break
         throw regexpError('parentheses () not balanced')
       }
-      this.#prefers = undefined
       out += this.#piece(depth)
-      prefers ??= this.#prefers
     }
-    // A branch prefers what the first of its parts with a preference does.
-    this.#prefers = prefers
     return out
   }
 
@@ -188,11 +165,8 @@ class Translator {
     }
     if (c === '*' || c === '+' || c === '?') throw regexpError('quantifier operand invalid')
     if (c === '{' && /^\{\d/.test(this.#text.slice(start))) throw regexpError('quantifier operand invalid')
-    const shortGroup = c === '(' && this.#isShortGroup(start)
-    if (shortGroup) this.#lazyDepth++
     const captured = this.#captured.length
     const [atom, quantifiable] = this.#atom(depth)
-    if (shortGroup) this.#lazyDepth--
     this.#skipExpanded()
     const quantifier = this.#quantifier()
     if (/^([*?]|\{0+\b)/.test(quantifier)) this.#captured.length = captured
@@ -220,26 +194,6 @@ class Translator {
     )
   }
 
-  /** Whether the group that opens here ends in {1,1}?: then all in it matches as little as possible. */
-  #isShortGroup(start: number): boolean {
-    let depth = 0
-    for (let i = start; i < this.#text.length; i++) {
-      const c = this.#text[i]
-      if (c === '\\') i++
-      else if (c === '[') i = this.#bracketEnd(i)
-      else if (c === '(') depth++
-      else if (c === ')' && --depth === 0) return this.#text.startsWith('{1,1}?', i + 1)
-    }
-    return false
-  }
-
-  #bracketEnd(start: number): number {
-    const match = /\[\^?\]?(?:\[[:.=].*?[:.=]\]|\\.|[^\]])*\]/y
-    match.lastIndex = start
-    const found = match.exec(this.#text)
-    return found === null ? this.#text.length : start + found[0].length - 1
-  }
-
   #quantifier(): string {
     const match = /^(?:[*+?]|\{(\d+)(?:(,)(\d*))?\})/.exec(this.#text.slice(this.#at))
     if (match === null) {
@@ -262,11 +216,7 @@ class Translator {
     if (/^[*+?]/.test(this.#text.slice(this.#at)) || /^\{\d/.test(this.#text.slice(this.#at))) {
       throw regexpError('quantifier operand invalid')
     }
-    const fixed = match[1] !== undefined && match[2] === undefined
-    if (!fixed || lazy) this.#prefers = lazy ? 'short' : 'long'
-    if (lazy) this.#lazy = true
-    else if (!fixed) this.#greedy = true
-    return match[0] + (lazy || (this.#lazyDepth > 0 && !fixed) ? '?' : '')
+    return match[0] + (lazy ? '?' : '')
   }
 
   #atom(depth: number): [source: string, quantifiable: boolean] {
@@ -285,18 +235,19 @@ class Translator {
 
   #group(depth: number): [string, boolean] {
     const opening = /^\((\?(?::|=|!|<=|<!)?)?/.exec(this.#text.slice(this.#at))!
-    const kind = opening[1]
+    const kind = opening[1] ?? (this.#lookDepth > 0 ? '?:' : undefined)
     if (kind === '?') throw regexpError('quantifier operand invalid')
     this.#at += opening[0].length
     const number = kind === undefined ? ++this.#groups : 0
+    const plain = kind === undefined || kind === '?:'
+    if (!plain) this.#lookDepth++
     const body = this.#expression(depth + 1)
+    if (!plain) this.#lookDepth--
     this.#bodies[number] = body
     if (number > 0) this.#captured.push(number)
     if (this.#text[this.#at] !== ')') throw regexpError('parentheses () not balanced')
     this.#at++
-    const plain = kind === undefined || kind === '?:'
-    if (!plain) this.#prefers = undefined
-    return [`${opening[0]}${body})`, plain]
+    return [`(${kind ?? ''}${body})`, plain]
   }
 
   /** A backslash sequence outside brackets. */

@@ -3,7 +3,7 @@
  *
  *   english   asciiword "Foxes" → english_stem → fox       "the" → a stop word       uint "12" → simple → 12
  *
- * English stems are ours; those of other languages come with a package that is loaded when the first word asks for one.
+ * English, Finnish and French stems are ours; those of other languages come with a package that is loaded when the first word asks for one.
  *
  * Not here: cutting texts into tokens (tokens.ts).
  */
@@ -16,9 +16,12 @@ import tsStopWords from '../catalog/data/ts_stop_words.json' with { type: 'json'
 import { parseBool } from '../types/bool.ts'
 import { catalogCells } from '../types/catalog-table.ts'
 import { firstUserOid } from '../types/oids.ts'
+import { utf8Length } from '../types/string/code-points.ts'
 import { lowerCase } from '../types/string/letter-case.ts'
 import type { SearchConfiguration, SearchDictionary, TypeContext } from '../types/type.ts'
 import { stemEnglish } from './english.ts'
+import { stemFinnish } from './finnish.ts'
+import { stemFrench } from './french.ts'
 import { unaccent } from './unaccent.ts'
 
 /** Returns a word's lexeme, undefined for a stop word, or null for a word that it does not recognize. */
@@ -35,7 +38,7 @@ const withoutAccents: Dictionary = (word) => {
   return plain === word ? null : plain
 }
 
-/** Longer words have no stem. */
+/** Longer words have no stem. Bytes. */
 const longest = 1000
 
 type Stemmer = (word: string) => string
@@ -49,6 +52,8 @@ let stemmers: Stemmers | undefined
 
 function stemmerOf(language: string): Stemmer {
   if (language === 'english') return stemEnglish
+  if (language === 'finnish') return stemFinnish
+  if (language === 'french') return stemFrench
   stemmers ??= createRequire(import.meta.url)('snowball-stemmers') as Stemmers
   if (!stemmers.algorithms().includes(language))
     throw new DbError('feature_not_supported', `text search dictionary "${language}_stem" is not supported`)
@@ -81,7 +86,7 @@ function snowball(language: string, stops: ReadonlySet<string>): Dictionary {
     if (found !== undefined || known.has(word)) return found
     stem ??= stemmerOf(language)
     const lower = lowerCase(word)
-    const lexeme = stops.has(lower) ? undefined : lower.length > longest ? lower : stem(lower) || lower
+    const lexeme = stops.has(lower) ? undefined : utf8Length(word) > longest ? lower : stem(lower) || lower
     if (known.size === knobs.maxCachedLexemes) known.clear()
     known.set(word, lexeme)
     return lexeme

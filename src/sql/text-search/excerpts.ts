@@ -19,10 +19,19 @@ export interface Token {
   readonly isEdge: boolean
 }
 
+/** Whether a token only counts its word again, for a further term. */
+export const isRepeat = ({ term, highlighted }: Token): boolean => term !== undefined && !highlighted
+
 /** Token indexes, both included. */
 export interface Range {
   readonly from: number
   readonly to: number
+}
+
+/** A fragment without its context. */
+interface Core extends Range {
+  readonly words: number
+  readonly hits: number
 }
 
 export interface Limits {
@@ -79,8 +88,10 @@ export class Excerpts {
   /** Returns the ranges to show, in document order. Without a match, that is the first MinWords words. */
   select(root: QueryNode | undefined): Range[] {
     const matches = root === undefined ? [] : this.#matches(root)
-    const ranges = this.#limits.maxFragments > 0 ? this.#fragments(matches) : this.#passage(matches)
-    return ranges.length > 0 ? ranges : [{ from: 0, to: this.#nthWord(0, this.#limits.minWords) }]
+    const ranges = this.#limits.maxFragments !== 0 ? this.#fragments(matches) : this.#passage(matches)
+    return matches.length > 0 && this.#limits.maxFragments >= 0
+      ? ranges
+      : [{ from: 0, to: this.#nthWord(0, this.#limits.minWords) }]
   }
 
   #words(from: number, to: number): number {
@@ -143,41 +154,46 @@ export class Excerpts {
   #fragments(matches: readonly Range[]): Range[] {
     const picked: Range[] = []
     let cores = matches.flatMap((match) => this.#cores(match))
-    while (cores.length > 0 && picked.length < this.#limits.maxFragments) {
+    const isShown = (index: number): boolean => !isRepeat(this.#tokens[index])
+    for (let n = 0; cores.length > 0 && n < this.#limits.maxFragments; n++) {
       this.#effort.spend(cores.length)
-      const core = best(cores, ({ from, to }) => [this.#hits(from, to), -this.#words(from, to)])
+      const core = best(cores, ({ hits, words }) => [hits, -words])
       const fragment = this.#centred(core, picked)
-      picked.push(fragment)
+      const first = seek(fragment.from, fragment.to, isShown)
+      if (isShown(first)) picked.push({ from: first, to: seek(fragment.to, first, isShown) })
       cores = cores.filter(({ from, to }) => to < fragment.from || from > fragment.to)
     }
     return picked.sort((a, b) => a.from - b.from)
   }
 
-  /** Groups the highlighted tokens of a match into runs that span at most MaxWords. */
-  #cores(match: Range): Range[] {
+  /** Splits a match into runs of MaxWords. Each begins at a highlighted token, and each but the last ends at one. */
+  #cores(match: Range): Core[] {
     this.#effort.spend(match.to - match.from + 1)
-    const cores: { readonly from: number; to: number }[] = []
-    let limit = -1
-    for (let i = match.from; i <= match.to; i++) {
-      if (!this.#tokens[i].highlighted) continue
-      if (i <= limit) cores.at(-1)!.to = i
-      else {
-        cores.push({ from: i, to: i })
-        limit = this.#nthWord(i, this.#limits.maxWords)
-      }
+    const isHighlighted = (index: number): boolean => this.#tokens[index].highlighted
+    const cores: Core[] = []
+    for (let next = match.from; next <= match.to; ) {
+      const from = seek(next, match.to, isHighlighted)
+      const full = Math.min(match.to, this.#nthWord(from, this.#limits.maxWords))
+      const isLast = match.to <= full + 1
+      const to = isLast ? match.to : seek(full + 1, from, isHighlighted)
+      // The token after a full run may join it, but is not counted.
+      const words = this.#words(from, full) - (isLast ? 0 : this.#words(to + 1, full + 1))
+      cores.push({ from, to, words, hits: this.#hits(from, full) })
+      next = to + 1
     }
     return cores
   }
 
   /** Adds context up to MaxWords, at most half of it on the left, and none that another fragment shows. */
-  #centred(core: Range, others: readonly Range[]): Range {
+  #centred(core: Core, others: readonly Range[]): Range {
     const { maxWords } = this.#limits
-    const spare = maxWords - this.#words(core.from, core.to)
+    const spare = maxWords - core.words
     if (spare <= 0) return core
     const floor = others.reduce((low, { to }) => (to < core.from ? Math.max(low, to + 1) : low), 0)
     const ceiling = others.reduce((high, { from }) => (from > core.to ? Math.min(high, from - 1) : high), this.#last)
     const widest = seek(core.from, floor, (i) => this.#words(i, core.from - 1) >= spare >> 1)
     const from = seek(widest, core.from, this.#isEdge)
-    return { from, to: seek(Math.min(ceiling, this.#nthWord(from, maxWords)), core.to, this.#isEdge) }
+    const right = spare - this.#words(from, core.from - 1)
+    return { from, to: seek(Math.min(ceiling, this.#nthWord(core.to + 1, right)), core.to, this.#isEdge) }
   }
 }

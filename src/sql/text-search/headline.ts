@@ -9,9 +9,9 @@ import { charge, DbError, reserve } from '../../base/index.ts'
 import { utf8Length } from '../types/string/code-points.ts'
 import type { TsQuery, WordNode } from '../types/string/tsquery.ts'
 import type { Configuration } from './dictionaries.ts'
-import { Excerpts, type Token } from './excerpts.ts'
+import { Excerpts, isRepeat, type Token } from './excerpts.ts'
 import { termsOf } from './hits.ts'
-import { readTokens, tokenKinds } from './tokens.ts'
+import { readShortTokens, tokenKinds } from './tokens.ts'
 
 interface Options {
   maxWords: number
@@ -70,7 +70,7 @@ export function headlineOptions(text: string): Options {
     if (out.minWords <= 0) throw invalid('MinWords should be positive')
     if (out.shortWord < 0) throw invalid('ShortWord should be >= 0')
     if (out.maxFragments < 0) throw invalid('MaxFragments should be >= 0')
-  }
+  } else if (out.maxFragments > 0 && out.maxWords <= 0) throw invalid('MaxWords should be positive')
   return out
 }
 
@@ -91,7 +91,7 @@ interface RenderedToken extends Token {
 function tokenize(configuration: Configuration, text: string, terms: WordNode[], options: Options): RenderedToken[] {
   const tokens: RenderedToken[] = []
   let position = 0
-  readTokens(text, (kind, written) => {
+  readShortTokens(text, undefined, (kind, written) => {
     const dictionary = configuration[kind]
     const lexeme = dictionary === undefined ? null : dictionary(written)
     if (lexeme !== null) position++
@@ -115,11 +115,11 @@ function tokenize(configuration: Configuration, text: string, terms: WordNode[],
 
 export function headline(configuration: Configuration, text: string, { root }: TsQuery, options: Options): string {
   const tokens = tokenize(configuration, text, termsOf(root), options)
-  const whole = options.highlightAll || tokens.length === 0
+  const whole = (options.highlightAll && options.maxFragments === 0) || tokens.length === 0
   const ranges = whole ? [{ from: 0, to: tokens.length - 1 }] : new Excerpts(tokens, options).select(root)
   let out = ''
   for (const [n, { from, to }] of ranges.entries()) {
-    if (n > 0 && ranges[n - 1].to + 1 !== from) out += options.fragmentDelimiter
+    if (n > 0 && !tokens.slice(ranges[n - 1].to + 1, from).every(isRepeat)) out += options.fragmentDelimiter
     for (let i = from; i <= to; i++) out += tokens[i].output
   }
   return out

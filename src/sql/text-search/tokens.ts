@@ -5,10 +5,14 @@
  *   "well-known@x 1.5"   16 well-known · 11 well · 12 - · 11 known · 12 @ · 1 x · 12 ␠ · 20 1.5
  *
  * Most of a text is plain words and blanks; only what stands next to a sign that could belong to more is looked at by the
- * expressions below. Those look no further than a lexeme may be long.
+ * expressions below.
  *
  * Not here: what becomes of the tokens (dictionaries.ts).
  */
+import { charge } from '../../base/index.ts'
+import { utf8Length } from '../types/string/code-points.ts'
+import { maxLexeme } from '../types/string/tsvector.ts'
+import type { TypeContext } from '../types/type.ts'
 export const tokenKinds: readonly (readonly [number, string, string])[] = [
   [1, 'asciiword', 'Word, all ASCII'],
   [2, 'word', 'Word, all letters'],
@@ -37,9 +41,6 @@ export const tokenKinds: readonly (readonly [number, string, string])[] = [
 
 export type TakeToken = (kind: number, text: string) => void
 
-/** How far expressions look: lexemes are shorter than that. */
-const reach = 2048
-
 const letters = '[\\p{Alphabetic}\\p{M}\\p{Nd}]*'
 const start = '(?:[0-9]+(?=\\p{Alphabetic})|(?![0-9])[\\p{Alphabetic}\\p{Nd}])'
 const label = '[A-Za-z0-9]+(?:[-_][A-Za-z0-9]+)*'
@@ -49,14 +50,14 @@ const below = `/(?:~(?![.]))?${segment}`
 
 const expression = (source: string) => new RegExp(source, 'uy')
 const plainBlank = /[\s,;()"'][^A-Za-z0-9\-+&/<\x80-\uffff]*/y
-const part = expression(label)
+const part = expression(`${label}(?:\\.${label})*`)
 const email = expression(`${label}(?:\\.${label})*@${domain}`)
 const host = expression(domain)
 const urlPath = /\/[!#-;=?-[\]_a-z~]+/y
 const protocol = /[A-Za-z]+:\/\//y
 const mixed = `(?:[0-9]+\\p{Alphabetic}|\\p{Alphabetic}[\\p{Alphabetic}\\p{M}]*[0-9])${letters}`
 const relativeFile = expression(
-  `(?:[0-9]+(?=/)|[A-Za-z0-9]*[A-Za-z][A-Za-z0-9]*(?=[.\\/])|${mixed}(?=[.\\/]))(?:\\.[A-Za-z0-9_][A-Za-z0-9_\\-]*)*(?:${below})*`,
+  `(?:[0-9]+(?=/)|[0-9]*[A-Za-z][A-Za-z0-9]*(?=[.\\/])|${mixed}(?=[.\\/]))(?:\\.[A-Za-z0-9_][A-Za-z0-9_\\-]*)*(?:${below})*`,
 )
 const rootedFile = expression(`(?:\\.\\.?|~)?(?:${below})+|~(?![.])${segment}(?:${below})*|\\.\\.(?=[/\\s]|$)`)
 const scientific = /[-+]?[0-9]+(?:\.[0-9]+)?[eE][-+]?[0-9]+/y
@@ -66,9 +67,10 @@ const signed = /[-+][0-9]+(?![0-9]|\.[0-9])/y
 const word = expression(start + letters)
 const compound = expression(`${start}${letters}(?:-${start}${letters})+`)
 const unsigned = /[0-9]+/y
-const attributes = '(?:"[^"]*"|\'[^\']*\'|[\\w\\s#%&\\-.\\/:=?~])*'
-const tag = expression(
-  `<(?:!--[^]*?-->|![dD][oO][^>]*>|\\?xml[^>]*>|\\/?[A-Za-z:][\\p{Alphabetic}\\w:.\\-]*(?:\\s${attributes}|\\/)?>)`,
+const attributes = '(?:"[^"]*"?|\'[^\']*\'?|[\\w\\s#%&\\-.\\/:=?~]+)*'
+/** A tag up to the place of its closing `>`. It never backtracks, so its length is the cost of the attempt. */
+const openTag = expression(
+  `<(?:!--[^]*?(?:--(?=>)|$)|![dD][oO][^>]*|\\?xml[^>]*|\\/?[A-Za-z:][\\p{Alphabetic}\\w:.\\-]*(?:\\s${attributes}|\\/)?)?`,
 )
 const entity = /&(?:#[0-9]+|#[xX][0-9A-Fa-f]+|[A-Za-z_:][A-Za-z0-9_:.-]*);/y
 const blank = expression('[^][^\\p{Alphabetic}\\p{M}\\p{Nd}\\-+&/<]*')
@@ -98,6 +100,17 @@ function endsToken(text: string, place: number): boolean {
   return c < 0x80 && c !== 0x2d && c !== 0x2f && c !== 0x40 && c !== 0x5f
 }
 
+/** Calls `take` with the tokens that are short enough to be lexemes. */
+export function readShortTokens(text: string, context: TypeContext | undefined, take: TakeToken): void {
+  readTokens(text, (kind, token) => {
+    if (token.length <= maxLexeme / 3 || utf8Length(token) <= maxLexeme) return take(kind, token)
+    context?.notice?.('word is too long to be indexed', {
+      code: 'program_limit_exceeded',
+      detail: `Words longer than ${maxLexeme + 1} characters are ignored.`,
+    })
+  })
+}
+
 /** Calls `take` with every token, in order. */
 export function readTokens(text: string, take: TakeToken): void {
   const names: Names = { noneBefore: 0 }
@@ -113,7 +126,7 @@ export function readTokens(text: string, take: TakeToken): void {
     if (end > place) {
       // Digits before a letter may be the start of a number such as 1e5.
       const kind = digits === 0 ? 1 : digits === end - place ? 22 : isDigit(text.charCodeAt(place)) ? 0 : 3
-      if (kind !== 0 && (kind === 1 || end - place < reach) && endsToken(text, end)) {
+      if (kind !== 0 && endsToken(text, end)) {
         take(kind, text.slice(place, end))
         place = end
         continue
@@ -132,7 +145,7 @@ export function readTokens(text: string, take: TakeToken): void {
   }
 }
 
-/** What begins within a part of a name where none has begun is none either: a long one is looked through once. */
+/** If no host or address begins at a dotted name's start, none begins within it, so a long name is scanned once. */
 interface Names {
   noneBefore: number
 }
@@ -140,15 +153,17 @@ interface Names {
 /** Takes what begins here; the answer is how long it is. */
 function compositeToken(text: string, place: number, take: TakeToken, names: Names): number {
   const c = text.charCodeAt(place)
-  const near = text.length > reach ? text.slice(place, place + reach) : text
-  const from = near === text ? place : 0
   const one = (kind: number, found: string) => {
     take(kind, found)
     return found.length
   }
   if (c === 0x3c) {
-    const found = at(tag, near, from)
-    if (found === undefined) return one(12, at(blank, near, from)!)
+    const open = at(openTag, text, place)!
+    if (open === '<' || text[place + open.length] !== '>') {
+      charge(open.length >> 3)
+      return one(12, at(blank, text, place)!)
+    }
+    const found = `${open}>`
     take(13, found)
     if (!/^<(?:script|style)\b/i.test(found)) return found.length
     const skipped = at(ignored, text, place + found.length) ?? ''
@@ -156,45 +171,45 @@ function compositeToken(text: string, place: number, take: TakeToken, names: Nam
     return found.length + skipped.length
   }
   if (c === 0x26) {
-    const found = at(entity, near, from)
+    const found = at(entity, text, place)
     if (found !== undefined) return one(23, found)
   }
   const alphanumeric = (c >= 0x30 && c <= 0x39) || (c >= 0x41 && c <= 0x5a) || (c >= 0x61 && c <= 0x7a)
-  const head = alphanumeric ? at(protocol, near, from) : undefined
+  const head = alphanumeric ? at(protocol, text, place) : undefined
   if (head !== undefined) return one(14, head)
   if (alphanumeric && place >= names.noneBefore) {
-    const named = at(email, near, from)
+    const named = at(email, text, place)
     if (named !== undefined) return one(4, named)
-    const site = at(host, near, from)
+    const site = at(host, text, place)
     if (site !== undefined) {
-      const path = at(urlPath, near, from + site.length)
+      const path = at(urlPath, text, place + site.length)
       if (path !== undefined) take(5, site + path)
       take(6, site)
       if (path !== undefined) take(18, path)
       return site.length + (path?.length ?? 0)
     }
-    names.noneBefore = place + at(part, near, from)!.length
+    names.noneBefore = place + at(part, text, place)!.length
   }
-  const power = at(scientific, near, from)
+  const power = at(scientific, text, place)
   if (power !== undefined) return one(7, power)
   const rooted = !alphanumeric && c < 0x80
-  const file = at(rooted ? rootedFile : relativeFile, near, from)
+  const file = at(rooted ? rootedFile : relativeFile, text, place)
   if (file !== undefined && (rooted || /[./]/.test(file))) return one(19, file)
   for (const [kind, expression] of [
     [8, version],
     [20, decimal],
     [21, signed],
   ] as const) {
-    const found = at(expression, near, from)
+    const found = at(expression, text, place)
     if (found !== undefined) return one(kind, found)
   }
-  const whole = at(compound, near, from)
-  if (whole !== undefined) return hyphenated(whole, near, from, take)
-  const single = at(word, near, from)
+  const whole = at(compound, text, place)
+  if (whole !== undefined) return hyphenated(whole, text, place, take)
+  const single = at(word, text, place)
   if (single !== undefined) return one(wordKind(single, [1, 2, 3]), single)
-  const digits = at(unsigned, near, from)
+  const digits = at(unsigned, text, place)
   if (digits !== undefined) return one(22, digits)
-  return one(12, at(blank, near, from)!)
+  return one(12, at(blank, text, place)!)
 }
 
 /** The whole, then its parts and the hyphens between them. A number after it has no sign: the hyphen is one more. */

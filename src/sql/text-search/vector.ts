@@ -6,11 +6,10 @@
 import { DbError } from '../../base/index.ts'
 import { type Jsonb, JsonNull, JsonObject } from '../types/json/jsonb.ts'
 import { formatNumeric, Numeric } from '../types/number/numeric.ts'
-import { utf8Length } from '../types/string/code-points.ts'
-import { maxLexeme, placeOf, type TsVector, vectorOf } from '../types/string/tsvector.ts'
+import { placeOf, type TsVector, vectorOf } from '../types/string/tsvector.ts'
 import type { TypeContext } from '../types/type.ts'
 import { type Configuration, configurationOf } from './dictionaries.ts'
-import { readTokens } from './tokens.ts'
+import { readShortTokens } from './tokens.ts'
 
 /** Calls `take` with the lexemes of a text; the answer is the last position, counted from `before`. */
 export function lexemesOf(
@@ -21,16 +20,9 @@ export function lexemesOf(
   context: TypeContext | undefined,
 ): number {
   let position = before
-  readTokens(text, (kind, token) => {
+  readShortTokens(text, context, (kind, token) => {
     const dictionary = configuration[kind]
     if (dictionary === undefined) return
-    if (token.length > maxLexeme / 3 && utf8Length(token) > maxLexeme) {
-      context?.notice?.('word is too long to be indexed', {
-        code: 'program_limit_exceeded',
-        detail: `Words longer than ${maxLexeme + 1} characters are ignored.`,
-      })
-      return
-    }
     const lexeme = dictionary(token)
     if (lexeme === null) return
     position++

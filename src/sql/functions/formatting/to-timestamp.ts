@@ -149,17 +149,18 @@ const datePatterns = /^(Y|I|C|MON|MM|D|W|J|RM|BC|B\.C\.)/
 const timePatterns = /^(HH|MI$|SS|MS$|US$|FF|AM|A\.M\.)/
 
 /** For .datetime(template): what the template has decides the type. */
-export function parseByTemplate(text: string, template: string, isStandard: boolean): TemplateResult {
+export function parseByTemplate(text: string, template: string): TemplateResult {
   const nodes = dateTemplate(template)
   const has = (pattern: RegExp) => nodes.some((node) => node.kind === 'pattern' && pattern.test(node.pattern))
   const hasDate = has(datePatterns)
   const hasTime = has(timePatterns)
   const hasZone = has(/^TZ/)
-  const { day, time, offset = 0 } = assemble(text, template, isStandard)
+  const { day, time, offset = 0 } = assemble(text, template, true)
   if (hasDate && hasTime) {
     if (hasZone) return { kind: 'timestamptz', value: checkTimestamp(microsOf(day, time - offset * 1e6)), offset }
     return { kind: 'timestamp', value: microsOf(day, time), offset: 0 }
   }
+  if (hasDate && hasZone) throw invalidFormat('datetime format is zoned but not timed')
   if (hasDate) return { kind: 'date', value: day, offset: 0 }
   if (!hasTime) throw invalidFormat('datetime format is not dated and not timed')
   if (hasZone) return { kind: 'timetz', value: new TimeTz(time, 0 - offset), offset }

@@ -79,7 +79,7 @@ function withOffset(text: string): string {
   return text.slice(0, -word.length) + offset
 }
 
-/** @param isSqlJson accepts zone abbreviations and OF, and requires an exact match of a template */
+/** @param isSqlJson accepts zone abbreviations and OF */
 export function readDateTime(
   text: string,
   template: string | undefined,
@@ -88,7 +88,7 @@ export function readDateTime(
 ): DateTimeItem {
   if (template !== undefined) {
     const known = isSqlJson ? template.replace(/("[^"]*")|OF/gi, (_, quoted = 'TZ') => quoted) : template
-    const { kind, value, offset } = parseByTemplate(text, known, isSqlJson)
+    const { kind, value, offset } = parseByTemplate(text, known)
     return new DateTimeItem(kind, value, show(kind, value, offset, context))
   }
   const written = isSqlJson ? withOffset(text) : text

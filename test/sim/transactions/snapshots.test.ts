@@ -122,6 +122,9 @@ test('a locking cursor goes on after rows of its join, or their keys, have chang
   assert.deepEqual(await column(reader, 'fetch 1 d'), [26])
   await writer.query('update account set id = 50 where id = 29')
   assert.deepEqual(await column(reader, 'fetch all d'), [27, 28, 50])
+  await reader.query('commit; begin; declare e cursor for select id from account where id >= 26 for update; fetch e')
+  await writer.query('update account set id = 51 where id = 50; insert into account values (40, 0)')
+  await assert.rejects(reader.query('fetch all e'), { code: '40001' })
 })
 
 for (const parallelCommits of [true, false])

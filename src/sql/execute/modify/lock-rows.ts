@@ -2,20 +2,21 @@
  * Locking the rows that a statement has found, for UPDATE, DELETE and SELECT … FOR UPDATE.
  *
  * Under READ COMMITTED, a row that changed after the snapshot is read again and the condition is tested again, as in
- * PostgreSQL. A join, or a row whose primary key changed, restarts the statement. Higher levels raise 40001.
+ * PostgreSQL. A join without a `JoinRecheck`, or a changed primary key, restarts the statement. Higher levels raise 40001.
  */
 
 import { DbError, END, knobs, ROW, type Step, storageOfKey, WAIT } from '../../../base/index.ts'
 import { OutOfLine } from '../../../encoding/index.ts'
-import { forKeyShare, keyText, rerunStatement } from '../../../transaction/index.ts'
+import { forKeyShare, rerunStatement } from '../../../transaction/index.ts'
 import { type Eval, type Execution, type NodeDescription, Operator, patiently } from '../execution.ts'
 import { foundHasLargeValues, LargeValueReader } from '../large-values.ts'
 import { Lookahead } from '../lookahead.ts'
 import type { RowDecoder } from '../scan/decoder.ts'
-import { settled } from '../settled.ts'
+import { resultIfSettled, settled } from '../settled.ts'
 import { requireRealRun } from '../speculation.ts'
 import type { TableAccess } from '../tables.ts'
 import { foundXmin } from '../version-columns.ts'
+import { MovedRowSearch } from './moved-row-search.ts'
 import { movedAt } from './moved-rows.ts'
 import { concurrent, latest, newest, retry } from './row-locks.ts'
 import type { Writing } from './row-writer.ts'
@@ -30,6 +31,25 @@ export interface Recheck {
   readonly condition: Eval | undefined
   /** Returns the register of `xmin`, if the statement reads it. */
   readonly xmin: () => number | undefined
+  /** Called before a restart for a changed primary key. */
+  readonly onMoved?: (at: number) => void
+}
+
+/** Tests a joined row again after its locked rows were refreshed. */
+export interface JoinRecheck {
+  readonly uses: ReadonlySet<number>
+  passes(x: Execution): Writing<boolean>
+}
+
+/** For a row whose conditions a `JoinRecheck` tests. */
+export const refreshOnly = (recheck: Recheck): Recheck => ({ ...recheck, single: true, condition: undefined })
+
+/** Returns a function that restores an operator's row. A join goes on from its registers, which a recheck overwrites. */
+export function savedRow({ r }: Execution, input: Operator): () => void {
+  const saved = Array.from(input.produced(), (register) => [register, r[register]] as const)
+  return () => {
+    for (const [register, value] of saved) r[register] = value
+  }
 }
 
 /** Locks a row the statement found, and brings the registers up to date. False: the row no longer qualifies. */
@@ -69,6 +89,7 @@ function* recheckLocked(
     )
   if (table.key.columns.length > 0 && (yield* movedAt(x, key, 'key')) > x.tx.snapshot) {
     if (x.tx.isolation !== 'read committed') throw concurrent('update')
+    recheck.onMoved?.(yield* movedAt(x, key, 'key'))
     x.tx.unlockSince(locks)
     throw rerunStatement
   }
@@ -118,10 +139,6 @@ export interface RowLock {
   readonly recheck: Recheck
 }
 
-function rowName(keys: readonly (Uint8Array | null)[]): string {
-  return keys.map((key) => (key ? `${key.length}:${keyText(key, 0, key.length)}` : '-')).join('')
-}
-
 export class LockRows extends Operator {
   readonly input: Operator
   readonly locks: readonly RowLock[]
@@ -130,11 +147,14 @@ export class LockRows extends Operator {
   #skipped = 0
   /** The rows that earlier runs skipped. It halves with each run. */
   #skippedBefore = 0
-  /** Under READ COMMITTED: the keys of the returned rows, and after `#resume` how often each row is still to be skipped. */
-  readonly #keys: (Uint8Array | null)[] = []
-  #repeats: Map<string, number> | undefined
+  /** Under READ COMMITTED, for a single table: the keys of the returned rows. */
+  #keys: Uint8Array[] | undefined
+  #movedAt = 0
+  #search: MovedRowSearch | undefined
+  readonly #join: JoinRecheck | undefined
+  #restore: (() => void) | undefined
 
-  constructor(input: Operator, locks: readonly RowLock[], clustered: boolean) {
+  constructor(input: Operator, locks: readonly RowLock[], join: JoinRecheck | undefined, clustered: boolean) {
     super()
     const quota = (): number =>
       locks.length * Math.min(knobs.prefetchWindowRows, Math.max(1, this.rowGoal - this.#returned))
@@ -142,7 +162,11 @@ export class LockRows extends Operator {
     this.input = clustered
       ? new Lookahead(input, { kind: 'lock', quota, extraRows, work: [(x) => this.#lock(x)] })
       : input
-    this.locks = locks
+    const onMoved = (at: number): void => {
+      this.#movedAt = at
+    }
+    this.locks = locks.map((lock) => ({ ...lock, recheck: { ...lock.recheck, onMoved } }))
+    this.#join = join
   }
   produces(): readonly number[] {
     return this.input.produces()
@@ -155,7 +179,7 @@ export class LockRows extends Operator {
     this.input.expect(rows + (this.locks.some((l) => l.policy === 'skip') ? knobs.spareLockCandidates : 0))
   }
   require(needed: ReadonlySet<number>): void {
-    this.input.require(new Set([...needed, ...this.locks.map((l) => l.key)]))
+    this.input.require(new Set([...needed, ...this.locks.map((l) => l.key), ...(this.#join?.uses ?? [])]))
   }
   open(x: Execution): void {
     for (const { policy } of this.locks)
@@ -163,25 +187,29 @@ export class LockRows extends Operator {
     this.#running = undefined
     this.#skippedBefore = Math.max(this.#skipped, this.#skippedBefore >> 1)
     this.#returned = this.#skipped = 0
-    this.#keys.length = 0
-    this.#repeats = undefined
+    this.#restore = this.#search = undefined
+    const isSingle = this.#join === undefined && this.locks[0].recheck.single
+    this.#keys = isSingle && x.tx.isolation === 'read committed' ? [] : undefined
     this.input.open(x)
   }
   next(x: Execution): Step {
     requireRealRun(x)
     for (;;) {
       if (this.#running === undefined) {
+        this.#restore?.()
+        this.#restore = undefined
         const step = this.input.next(x)
         if (step !== ROW) return step
-        if (this.#repeats !== undefined && this.#isRepeat(x, this.#repeats)) continue
-        this.#running = this.#lock(x)
+        this.#running = this.#search?.admit(x, x.r[this.locks[0].key], this.#lock(x)) ?? this.#lock(x)
       }
       let result: IteratorResult<Step, boolean>
       try {
         result = this.#running.next()
       } catch (error) {
         if (error !== rerunStatement || x.tx.run.rerunnable) throw error
-        this.#resume(x)
+        if (this.#keys === undefined || this.#search !== undefined) throw concurrent('update')
+        this.#search = new MovedRowSearch(this.#keys, this.#movedAt)
+        this.#running = this.#search.rescan(x, this.input, this.locks[0].key)
         continue
       }
       if (!result.done) return result.value
@@ -191,42 +219,28 @@ export class LockRows extends Operator {
         continue
       }
       this.#returned++
-      if (x.tx.isolation === 'read committed') for (const { key } of this.locks) this.#keys.push(x.r[key])
+      this.#keys?.push(x.r[this.locks[0].key])
       x.volatileCalls++
       return ROW
     }
   }
-  /** The client has rows already, so only the input restarts at a new snapshot. Returned rows are locked, and keep their keys. */
-  #resume(x: Execution): void {
-    const width = this.locks.length
-    this.#running = undefined
-    this.#repeats = new Map()
-    for (let at = 0; at < this.#keys.length; at += width) {
-      const name = rowName(this.#keys.slice(at, at + width))
-      this.#repeats.set(name, (this.#repeats.get(name) ?? 0) + 1)
-    }
-    this.input.close(x)
-    x.tx.startStatement('again')
-    this.input.open(x)
-  }
-  #isRepeat(x: Execution, repeats: Map<string, number>): boolean {
-    const name = rowName(this.locks.map(({ key }) => x.r[key]))
-    const left = repeats.get(name) ?? 0
-    if (left > 0) repeats.set(name, left - 1)
-    return left > 0
-  }
   *#lock(x: Execution): Writing<boolean> {
+    let hasChanged = false
     for (const l of this.locks) {
       const key: Uint8Array | null = x.r[l.key]
       // The missing side of an outer join has no row to lock.
       if (key === null || key === undefined) continue
-      if (!(yield* lockFound(x, key, l.mode, l.recheck, l.policy))) return false
+      const locking = lockFound(x, key, l.mode, l.recheck, l.policy)
+      const mayChange = this.#join !== undefined && resultIfSettled(locking) === undefined
+      if (mayChange && !hasChanged) this.#restore = savedRow(x, this.input)
+      if (!(yield* locking)) return false
+      if (mayChange) hasChanged ||= (yield* newest(x, key)) > x.tx.snapshot
     }
-    return true
+    return !hasChanged || (yield* this.#join!.passes(x))
   }
   close(x: Execution): void {
     this.#running?.return(false)
-    this.#keys.length = 0
+    this.#restore = this.#keys = this.#search = undefined
     this.#running = undefined
     this.input.close(x)
   }

@@ -1,14 +1,16 @@
 /**
  * MERGE: each row of the join goes to the first WHEN clause that fits it, whose operator writes it.
  *
- * Under READ COMMITTED a row that has changed since makes the statement begin anew: it may match otherwise.
+ * Under READ COMMITTED a target row that has changed is matched with its source row again. Without a recheck, the statement restarts.
  */
 import { DbError, ROW } from '../../../base/index.ts'
-import { rerunStatement } from '../../../transaction/index.ts'
+import { forNoKeyUpdate, forUpdate, rerunStatement } from '../../../transaction/index.ts'
 import { type Eval, type Execution, type NodeDescription, patiently } from '../execution.ts'
 import { relationOf } from '../scan/scan.ts'
+import { resultIfSettled } from '../settled.ts'
+import { type JoinRecheck, lockFound, type Recheck, savedRow } from './lock-rows.ts'
 import { changeOf, Modify, type ModifyOptions, type RowRule, requireRules, type WriteOptions } from './modify.ts'
-import { latest } from './row-locks.ts'
+import { latest, newest } from './row-locks.ts'
 import type { Writing } from './row-writer.ts'
 
 export interface MergeAction {
@@ -26,6 +28,7 @@ export interface MergeOptions extends WriteOptions {
   /** Register of the key of the target's row; NULL where there is none. */
   readonly key: number
   readonly actions: readonly MergeAction[]
+  readonly recheck: { readonly row: Recheck; readonly join: JoinRecheck } | undefined
   /** For RETURNING: the registers of MERGE_ACTION() and of the target row's presence. */
   readonly action: number | undefined
   readonly presence: number | undefined
@@ -34,9 +37,12 @@ export interface MergeOptions extends WriteOptions {
 const actionNames = { insert: 'INSERT', update: 'UPDATE', delete: 'DELETE' }
 
 export class Merge extends Modify<MergeOptions> {
-  *write(x: Execution): Writing<boolean> {
-    const { actions, key: register, writer, action, presence } = this.options
-    const key: Uint8Array | null = x.r[register] ?? null
+  write(x: Execution): Writing<boolean> {
+    return this.#merge(x, x.r[this.options.key] ?? null, this.options.recheck)
+  }
+
+  *#merge(x: Execution, key: Uint8Array | null, recheck?: MergeOptions['recheck']): Writing<boolean> {
+    const { actions, writer, action, presence } = this.options
     for (const { matched, condition, found, event, writer: operator } of actions) {
       if (matched !== (key !== null)) continue
       if (condition !== undefined && (yield* patiently(x, condition)) !== true) continue
@@ -46,6 +52,15 @@ export class Merge extends Modify<MergeOptions> {
         throw new DbError('cardinality_violation', 'MERGE command cannot affect row a second time', {
           hint: 'Ensure that not more than one source row matches any one target row.',
         })
+      if (key !== null && recheck !== undefined && writer.locks) {
+        const locking = lockFound(x, key, event === 'delete' ? forUpdate : forNoKeyUpdate, recheck.row)
+        if (resultIfSettled(locking) === undefined) {
+          this.restoreInput = savedRow(x, this.input)
+          if (!(yield* locking)) return yield* this.#merge(x, null)
+          if ((yield* newest(x, key)) > x.tx.snapshot)
+            return yield* this.#merge(x, (yield* recheck.join.passes(x)) ? key : null)
+        }
+      }
       if (action !== undefined) x.r[action] = actionNames[event!]
       if (presence !== undefined) x.r[presence] = true
       if (yield* operator.write(x)) return true

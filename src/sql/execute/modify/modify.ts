@@ -83,6 +83,8 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
   #returned = Number.POSITIVE_INFINITY
   /** The input; in a cluster, behind a Lookahead. */
   #rows: Operator
+  /** Set if `write` has replaced the input's row. */
+  protected restoreInput: (() => void) | undefined
 
   constructor(input: Operator, options: Options) {
     super()
@@ -106,6 +108,7 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
     const { triggers, expectedRows } = this.options
     this.#running = triggers === undefined ? undefined : this.#begin(x, triggers)
     this.#finished = this.#hasRow = false
+    this.restoreInput = undefined
     if (expectedRows !== undefined) x.tx.overlay.expectRows(expectedRows, x.tx.statement)
     this.#returned = Number.POSITIVE_INFINITY
     if (x.tx.isRemote() && this.#rows === this.input && this.options.writer?.locks !== false) {
@@ -138,6 +141,8 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
         this.#running = this.write(x)
       } else if (this.#running === undefined) {
         if ((this.#count & 255) === 255 && isBacklogged(x)) return WAIT
+        this.restoreInput?.()
+        this.restoreInput = undefined
         const step = this.#rows.next(x)
         if (step === END) this.#finish(x)
         if (step !== ROW) return step

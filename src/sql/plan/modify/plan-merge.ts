@@ -7,6 +7,7 @@ import { booleanType } from '../../bind/expression.ts'
 import { isPresent, rowKey, rowPresence, tableOidColumn } from '../../bind/scope.ts'
 import { conjunction } from '../../bind/view-target.ts'
 import type { Eval } from '../../execute/execution.ts'
+import { refreshOnly } from '../../execute/modify/lock-rows.ts'
 import { Merge, type MergeAction } from '../../execute/modify/merge.ts'
 import { type ChangeOptions, Delete, Insert, Update } from '../../execute/modify/modify.ts'
 import type { RowWriter } from '../../execute/modify/row-writer.ts'
@@ -17,6 +18,7 @@ import { type Member, membersOf, ownColumns } from '../paths/members.ts'
 import { type Planned, planFrom } from '../plan-query.ts'
 import { rowRules } from '../row-security.ts'
 import type { PlanScope } from '../scope.ts'
+import { planJoinRecheck } from './join-recheck.ts'
 import { type InsertInto, memberChange, partitionInsert } from './member-change-plan.ts'
 import {
   addReturnedUses,
@@ -94,7 +96,13 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
     rowRegisters,
     uses,
   }
-  const recheck = recheckOf(scope, modify.target, access)
+  // With NOT MATCHED BY SOURCE, a pair that no longer matches would need two actions.
+  const join = modify.merge!.some((clause) => clause.withoutSource)
+    ? undefined
+    : planJoinRecheck(scope, [{ scope, entry: modify.target }])
+  for (const register of join?.uses ?? []) uses.add(register)
+  const restarting = recheckOf(scope, modify.target, access)
+  const recheck = join === undefined ? restarting : refreshOnly(restarting)
   const actionOf = (clause: MergeClause): MergeAction => {
     const values = clause.values.map(on)
     const { columns, command } = clause
@@ -152,5 +160,16 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
   const actions = modify.merge!.map(actionOf)
   const action = actionRegister(scope)
   const presence = registerOf(scope, modify.target, rowPresence)
-  return { operator: new Merge(from.operator, { ...common, key, actions, action, presence }), outputs, rows: from.rows }
+  return {
+    operator: new Merge(from.operator, {
+      ...common,
+      key,
+      actions,
+      action,
+      presence,
+      recheck: join && { row: recheck, join },
+    }),
+    outputs,
+    rows: from.rows,
+  }
 }

@@ -5,10 +5,11 @@ import { checkLocking } from '../../bind/select.ts'
 import { systemRelation } from '../../catalog/system-schema.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import type { Operator } from '../../execute/execution.ts'
-import { LockRows, type RowLock } from '../../execute/modify/lock-rows.ts'
+import { LockRows, type RowLock, refreshOnly } from '../../execute/modify/lock-rows.ts'
 import type { Query } from '../../query.ts'
 import type { PlanScope } from '../scope.ts'
 import { viewQuery } from '../view.ts'
+import { type LockedEntry, planJoinRecheck } from './join-recheck.ts'
 import { recheckOf } from './plan-modify.ts'
 
 /** The query of an entry, with the locks that the query around asks for as its own. */
@@ -26,19 +27,27 @@ export function withLocks(scope: PlanScope, index: number, query: Query): Query 
 /** Must run after the joins are planned but before they are opened: it asks the scans for row keys. */
 export function planRowLocks(scope: PlanScope, input: Operator): Operator {
   scope.builder.unsteady++
-  const locks: RowLock[] = []
+  const locks: (RowLock & LockedEntry)[] = []
   for (const mark of scope.query.marks) {
     for (const entry of mark.entries) addLock(scope, entry, mark, locks)
   }
   scope.builder.hasLockingClause ||= locks.length > 0
-  return locks.length === 0 ? input : new LockRows(input, locks, scope.builder.clustered)
+  if (locks.length === 0) return input
+  const join = locks.every(({ recheck }) => recheck.single) ? undefined : planJoinRecheck(scope, locks)
+  const own = locks.map(({ key, mode, policy, recheck }) => ({
+    key,
+    mode,
+    policy,
+    recheck: join ? refreshOnly(recheck) : recheck,
+  }))
+  return new LockRows(input, own, join, scope.builder.clustered)
 }
 
 function addLock(
   scope: PlanScope,
   index: number,
   mark: { readonly strength: number; readonly policy: RowLock['policy'] },
-  locks: RowLock[],
+  locks: (RowLock & LockedEntry)[],
 ): void {
   const entry = scope.entry(index)
   const source = scope.source(index)
@@ -56,6 +65,8 @@ function addLock(
   requireCapability(access.descriptor, 'rowLocks', 'SELECT … FOR UPDATE')
   // After its lock was waited for, every column the plan reads must be fresh.
   locks.push({
+    scope,
+    entry: index,
     key: scope.register(index, rowKey),
     mode: mark.strength,
     policy: mark.policy,

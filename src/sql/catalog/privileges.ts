@@ -7,7 +7,7 @@
  * stand in lists by their ids, so that a new one never inherits what another of its name was granted; lists of older
  * catalogs have names. Superusers may do all.
  *
- * `m` is MAINTAIN, which owners have without an entry. GRANT ALL records it as `M`, which only pg_dump is shown, so that
+ * `m` is MAINTAIN, which owners have without an entry. GRANT ALL records it as `M`, which is mostly hidden, so that
  * programs for PostgreSQL 15 read the lists that they expect. `N` marks an owner from whom MAINTAIN was revoked.
  *
  * Not here: which rights a query needs (plan/query-privileges.ts), GRANT and REVOKE (ddl/access/grants.ts), has_table_privilege and its
@@ -106,7 +106,9 @@ export function shownAcl(catalog: Catalog, acl: readonly string[] | undefined, i
   const grants = parseAcl(catalog, acl).flatMap((grant) => {
     const rights = new Map(grant.rights)
     if (rights.delete('N') && rights.size === 0) return []
-    if (rights.delete('M') && isDump) rights.set('m', isGrantable(grant, 'm'))
+    // A role that cannot change rows must not seem unable to lock or refresh the relation.
+    if (rights.delete('M') && (isDump || ![...'wdD'].some((letter) => rights.has(letter))))
+      rights.set('m', isGrantable(grant, 'm'))
     return { ...grant, rights }
   })
   return formatAcl(grants, (oid) => quoted(roleName(catalog, oid)))

@@ -107,7 +107,7 @@ export const readFields: Readonly<Record<string, string>> = {
     funcname args agg_order agg_filter over:WindowDef agg_within_group agg_star agg_distinct func_variadic
     funcformat:CoercionForm`,
   FunctionParameter: 'name argType:TypeName mode:FunctionParameterMode defexpr',
-  GrantRoleStmt: 'granted_roles grantee_roles is_grant opt grantor:RoleSpec',
+  GrantRoleStmt: 'granted_roles grantee_roles is_grant opt grantor:RoleSpec behavior:DropBehavior',
   GrantStmt: `
     is_grant targtype:GrantTargetType objtype:ObjectType objects privileges grantees grant_option
     grantor:RoleSpec behavior:DropBehavior`,
@@ -246,8 +246,8 @@ export const ignoredFields: readonly { readonly reason: string; readonly fields:
     IndexStmt.tableSpace Constraint.indexspace ColumnDef.compression ColumnDef.storage_name`,
   },
   {
-    reason: 'Nothing depends on a domain constraint, a membership or a subscription, so CASCADE equals RESTRICT.',
-    fields: 'AlterDomainStmt.behavior GrantRoleStmt.behavior DropSubscriptionStmt.behavior',
+    reason: 'Nothing depends on a domain constraint or a subscription, so CASCADE equals RESTRICT.',
+    fields: 'AlterDomainStmt.behavior DropSubscriptionStmt.behavior',
   },
   {
     reason: 'Only plpgsql is accepted, which is built in.',

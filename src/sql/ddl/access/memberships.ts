@@ -101,7 +101,14 @@ export function addMember(session: DdlContext, oid: number, group: Group, option
 }
 
 /** @param only the options to revoke in place of the membership */
-export function removeMember(session: DdlContext, oid: number, group: Group, only?: Options, named?: number): void {
+export function removeMember(
+  session: DdlContext,
+  oid: number,
+  group: Group,
+  only?: Options,
+  named?: number,
+  cascade = false,
+): void {
   const { catalog } = session
   const member = catalog.role(oid)!
   if (!member.memberOf.includes(group.oid))
@@ -118,6 +125,37 @@ export function removeMember(session: DdlContext, oid: number, group: Group, onl
     )
   const rest = grants.flatMap((grant) => (!revoked.includes(grant) ? grant : only ? { ...grant, ...only } : []))
   session.change('role', oid, withGrants(member, group.oid, rest))
+  if (!member.adminOf?.includes(group.oid) || session.catalog.role(oid)!.adminOf?.includes(group.oid)) return
+  if (!cascade && dependentGrants(session.catalog, oid).some(({ role }) => role === group.oid))
+    throw new DbError('dependent_objects_still_exist', 'dependent privileges exist', {
+      hint: 'Use CASCADE to revoke them too.',
+    })
+  revokeGrantsBy(session, oid, group.oid)
+}
+
+/** Returns the memberships that depend on a grantor. Those of version 15 depend on none. */
+export function dependentGrants(catalog: Catalog, grantor: number): { member: RoleDescriptor; role: number }[] {
+  return [...catalog.roles()].flatMap((member) =>
+    member.memberOf.flatMap((role) => {
+      const grants = grantsIn(member, role)
+      return grants.some(hasOptions) && grants.some((grant) => grant.grantor === grantor) ? { member, role } : []
+    }),
+  )
+}
+
+/** Revokes a grantor's dependent grants, and those that depend on them. */
+export function revokeGrantsBy(session: DdlContext, grantor: number, group?: number): void {
+  for (const { member, role } of dependentGrants(session.catalog, grantor)) {
+    if (group !== undefined && role !== group) continue
+    const before = session.catalog.role(member.oid)!
+    const after = withGrants(
+      before,
+      role,
+      grantsIn(before, role).filter((grant) => grant.grantor !== grantor),
+    )
+    session.change('role', member.oid, after)
+    if (before.adminOf?.includes(role) && !after.adminOf?.includes(role)) revokeGrantsBy(session, member.oid, role)
+  }
 }
 
 /** Ends the memberships in a dropped role. The bootstrap superuser takes over its grants, since version 15 lets a grantor be dropped. */

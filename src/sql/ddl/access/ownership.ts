@@ -8,6 +8,7 @@
 import { DbError } from '../../../base/index.ts'
 import type { RelationDescriptor, RoleDescriptor } from '../../catalog/descriptors.ts'
 import { isConstructor } from '../../catalog/descriptors.ts'
+import { roleName } from '../../catalog/privileges.ts'
 import type { Command, CommandTable, DdlContext } from '../context.ts'
 import { catalogObject } from '../dependency/dependency-graph.ts'
 import { dropObjects } from '../dependency/drop-objects.ts'
@@ -16,6 +17,7 @@ import { dropPublication } from '../publication/publications.ts'
 import { removeStatistics, replaceStatistics, statisticsWords } from '../table/statistics.ts'
 import { hooksOf } from '../table-hooks.ts'
 import { mentions, ownedBy, withoutGrants } from './grants.ts'
+import { dependentGrants, revokeGrantsBy } from './memberships.ts'
 import { policyWords, withoutRole } from './policies.ts'
 import { roleOf } from './roles.ts'
 
@@ -101,11 +103,16 @@ function* dropOwned(session: DdlContext, node: any): Command {
   )
   for (const oid of roles) withoutRole(session, oid)
   for (const oid of roles) withoutGrants(session, session.catalog.role(oid)!)
+  for (const oid of roles) revokeGrantsBy(session, oid)
   return { tag: 'DROP OWNED' }
 }
 
 /** Raises dependent_objects_still_exist for a role that owns objects here, or was granted something. */
-export function refuseDependents(session: DdlContext, role: RoleDescriptor): void {
+export function refuseDependents(
+  session: DdlContext,
+  role: RoleDescriptor,
+  dropped: readonly (number | undefined)[],
+): void {
   const { catalog } = session
   const found: { readonly oid: number; readonly text: string }[] = []
   const granted = (acl: readonly string[] | undefined) => mentions(session, acl, role.oid)
@@ -134,6 +141,9 @@ export function refuseDependents(session: DdlContext, role: RoleDescriptor): voi
     if (r.defaultAcls?.some((d) => d.database === session.databaseOid && granted(d.acl)) && r.oid !== role.oid)
       found.push({ oid: r.oid, text: `privileges for default privileges on new objects of role ${r.name}` })
   const detail = found.sort((a, b) => a.oid - b.oid).map((f) => f.text)
+  for (const { member, role: group } of dependentGrants(catalog, role.oid))
+    if (!dropped.includes(member.oid) && !dropped.includes(group))
+      detail.push(`privileges for membership of role ${member.name} in role ${roleName(catalog, group)}`)
   for (const d of catalog.databases()) {
     if (d.oid === session.databaseOid || !session.database.knows(d.oid)) continue
     const other = session.database.catalog(d.oid)

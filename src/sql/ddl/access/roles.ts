@@ -207,6 +207,7 @@ export function renameRole(session: DdlContext, role: RoleDescriptor, to: string
 
 function* drop(session: DdlContext, node: any): Command {
   if (!mayCreateRoles(session)) throw refused('permission denied to drop role')
+  const dropped = (node.roles as any[]).map((r) => session.catalog.roleNamed(r.RoleSpec.rolename)?.oid)
   for (const r of node.roles as any[]) {
     const role = session.catalog.roleNamed(r.RoleSpec.rolename)
     if (role === undefined) {
@@ -222,7 +223,7 @@ function* drop(session: DdlContext, node: any): Command {
         'dependent_objects_still_exist',
         `cannot drop role ${role.name} because it is required by the database system`,
       )
-    refuseDependents(session, role)
+    refuseDependents(session, role, dropped)
     forgetRole(session, role.oid)
     session.change('role', role.oid, undefined)
   }
@@ -250,7 +251,7 @@ function* grantRole(session: DdlContext, node: any): Command {
     for (const r of node.grantee_roles as any[]) {
       const { oid } = roleOf(session, r.RoleSpec)
       if (node.is_grant) addMember(session, oid, group, options, grantor)
-      else removeMember(session, oid, group, options, grantor)
+      else removeMember(session, oid, group, options, grantor, node.behavior === 'DROP_CASCADE')
     }
   }
   return { tag: node.is_grant ? 'GRANT ROLE' : 'REVOKE ROLE' }

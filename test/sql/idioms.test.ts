@@ -64,9 +64,43 @@ for (const [name, start] of Object.entries(servers))
       }
     })
 
-    test('the size of a quorum table is unknown', async () => {
-      await a.query("create table reading (id int primary key) with (replication = 'quorum')")
-      assert.deepEqual(await column(a, "select pg_total_relation_size('reading')"), [null])
+    test('quorum and local tables have a size, which their database includes', async () => {
+      for (const mode of ['quorum', 'local']) {
+        await a.query(
+          `create table in_${mode} (${mode === 'local' ? '' : 'key text primary key, '}body text) with (replication = '${mode}')`,
+        )
+        const sizes = `select unnest(array[pg_total_relation_size('in_${mode}'), pg_database_size(current_database())])::int`
+        const before = (await column(a, sizes)) as number[]
+        await a.query(`insert into in_${mode} (${mode === 'local' ? '' : 'key, '}body)
+          select ${mode === 'local' ? '' : 'g, '}(select string_agg(md5(g || ' ' || j), '') from generate_series(1, 30) j) from generate_series(1, 300) g`)
+        await a.query('checkpoint')
+        const after = (await column(a, sizes)) as number[]
+        assert.ok(after[0] > before[0] + 100_000 && after[1] >= after[0], `${mode}: ${before} to ${after}`)
+      }
+    })
+
+    test("ranges of ctid up to the table's size cover each row once", async () => {
+      await a.query(`create table heap as select generate_series(1, ${name === 'standalone' ? 66_000 : 9}) n`)
+      await a.query('delete from heap where n <= (select max(n) - 5 from heap)')
+      await a.query('vacuum heap')
+      const covered = `select count(*)::int from heap, generate_series(1, pg_relation_size('heap') / current_setting('block_size')::int) p
+        where ctid >= format('(%s,0)', p - 1)::tid and ctid < format('(%s,0)', p)::tid`
+      assert.deepEqual(await column(a, covered), [5])
+    })
+
+    test('a value that is not known is refused', async () => {
+      await a.query('create table job (id int)')
+      for (const sql of [
+        'select xmax from job',
+        'delete from job where xmax = 0 returning xmax',
+        'select redo_lsn from pg_control_checkpoint()',
+        'select pg_control_system()',
+        'select to_json(c) from pg_control_init() c',
+      ])
+        assert.equal(await send(a, sql).ended, '0A000', sql)
+      assert.deepEqual(await column(a, 'select (pg_control_init()).database_block_size'), [16_384])
+      const identifier = await send(a, 'select system_identifier from pg_control_system()').ended
+      assert.equal(identifier, name === 'standalone' ? '0A000' : 'ok')
     })
 
     test('WHERE CURRENT OF fails if the row has moved to another key', async () => {

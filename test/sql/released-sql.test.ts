@@ -109,3 +109,58 @@ test("the manual's query finds the functions with ambiguous names", async () => 
     ['by_argument(integer)', 'by_variable()'],
   )
 })
+
+test('a statement that PostgreSQL rejects draws one warning', async (t) => {
+  const server = await startOurs()
+  const [client, other] = [new pg.Client(server.url), new pg.Client(server.url)]
+  t.after(() => Promise.all([client.end(), other.end()]).then(server.close))
+  await Promise.all([client.connect(), other.connect()])
+  const warnings: string[] = []
+  client.on('notice', ({ message }) => warnings.push(message!))
+  await client.query(`create table t (id int primary key, s varchar(5), x xid); create table holder (v t); create index part on t (s) where id > 0;
+    create table p (n int) partition by list (n); create table child (id int references t initially deferred); insert into t values (1);
+    create schema s; create sequence s.q; create table base (n int generated always as identity, m int); create table late (id int primary key deferrable);
+    create procedure noop(int) language sql as 'select 1'; alter table t cluster on t_pkey; analyze (verbose false) t`)
+  await other.query('create temp table heir () inherits (base)')
+  assert.deepEqual(warnings, [])
+  for (const sql of [
+    'alter table t alter s type varchar(9)',
+    'alter table t validate constraint t_pkey',
+    'alter table t cluster on part',
+    'create index on t (x)',
+    'alter table p set (fillfactor = 50)',
+    'create table p2 (n int) partition by list (n) with (fillfactor = 50)',
+    'alter sequence s.q owned by t.id',
+    'create sequence s.r owned by t.id',
+    'alter table base add k int',
+    'alter table base alter n set logged',
+    'insert into child values (1); truncate child',
+    'insert into child values (1); alter table child add n int',
+    'insert into child values (1); drop table child',
+    'set local search_path = pg_catalog, public; create table placed ()',
+    'create domain d as int check (value > 0) deferrable',
+    'create table sets (n setof int)',
+    'create sequence named sequence name other',
+    "create function e() returns int transform for type int language sql as 'select 7'",
+    'create aggregate f (int) (sfunc = int4pl, stype = int, hypothetical)',
+    'copy late to stdout (header *)',
+    'vacuum (thorough) t',
+    'reindex (thorough) table t',
+  ]) {
+    await client.query(sql)
+    assert.match(warnings.splice(0).join('\n'), /^.* PostgreSQL rejects it$/, sql)
+  }
+})
+
+test('a template is not copied if a plain oid may name one of its objects', async (t) => {
+  const server = await startOurs()
+  const client = new pg.Client(server.url)
+  t.after(() => client.end().then(server.close))
+  await client.connect()
+  await client.query("create table audit (one oid, many oid[]); insert into audit values (23, '{25}')")
+  await client.query('create database plain template lattice')
+  for (const values of ["'audit'::regclass, null", "null, array['audit'::regclass]"]) {
+    await client.query(`update audit set (one, many) = (${values})`)
+    await assert.rejects(client.query('create database stale template lattice'), { code: '0A000' })
+  }
+})

@@ -246,6 +246,17 @@ export class EngineMaps {
     void this.#engine.discard(old).catch(() => undefined)
   }
 
+  /** Estimates the size of those maps that exist. */
+  async bytesOf(names: readonly string[]): Promise<number> {
+    let bytes = 0
+    for (const number of await this.get(
+      names.map((name) => encoder.encode(name)),
+      this.#names,
+    ))
+      if (number) bytes += this.#engine.estimate(prefixSpan(spacePrefix(this.#prefix, getU32(number, 0)))).bytes
+    return bytes
+  }
+
   #spanOf(name: string): Span {
     return prefixSpan(spacePrefix(this.#prefix, this.#stored.get(name)!))
   }

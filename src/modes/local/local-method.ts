@@ -75,6 +75,8 @@ const localMethod: TableMethod = {
   service: (database, { events }) => events && new LocalService(database, events),
   estimateRows: (context, table) =>
     findParticipant(context, LocalSession)?.tables.countOf(storeName(context.catalog, table)),
+  estimateBytes: async (context, table, index) =>
+    index ? 0 : (findParticipant(context, LocalSession)?.tables.bytesOf(storeName(context.catalog, table)) ?? 0),
   checkModify: checkLocalChange,
   restore: localRestore,
   writer: (options, catalog) =>

@@ -104,6 +104,10 @@ export class LocalTables {
     return this.#stores.get(name)?.count
   }
 
+  bytesOf(name: string): Promise<number> {
+    return this.#events.bytesOf(name)
+  }
+
   /** A key that is above all that this node has made before. */
   newKey(): string {
     const bytes = new Uint8Array(ulidBytes)

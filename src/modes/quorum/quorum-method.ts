@@ -1,4 +1,6 @@
 /** The table method of quorum tables: leaderless replication with a consistency level per request. */
+
+import { indexSpace, rowSpace, tableSpan } from '../../replication/quorum/keys.ts'
 import { findParticipant } from '../../sql/execute/participant.ts'
 import { registerTableMethod, type TableMethod } from '../../sql/methods/table-method.ts'
 import { registerAdministration } from './administration.ts'
@@ -29,6 +31,13 @@ const quorumMethod: TableMethod = {
     const replicas = replicasOfTable(table)
     const nodes = replica?.ring(replicas)?.state.nodes.length ?? 1
     return Math.max(minEstimate, (replica?.tables.get(table.storage)?.rows ?? 0) * Math.max(1, nodes / replicas))
+  },
+  async estimateBytes(context, table, index) {
+    const replica = findParticipant(context, QuorumSession)?.quorum.node.replica
+    const replicas = replicasOfTable(table)
+    const nodes = replica?.ring(replicas)?.state.nodes.length ?? 1
+    const span = tableSpan(index ? indexSpace : rowSpace, replicas, (index ?? table).storage)
+    return (replica?.engine.estimate(span).bytes ?? 0) * Math.max(1, nodes / replicas)
   },
   paths: quorumPaths,
   consistency: quorumReport,

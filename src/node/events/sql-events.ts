@@ -6,6 +6,7 @@
  */
 import { logStreams } from '../../base/index.ts'
 import type { SqlEvents } from '../../database/index.ts'
+import type { EngineMaps } from '../../events/store/engine-map.ts'
 import type { Io } from '../../io/index.ts'
 import { checkName, type EventDatabase } from '../../wire/http/event-databases.ts'
 import type { OpenedCluster } from '../cluster/cluster.ts'
@@ -30,6 +31,7 @@ export class NodeSqlEvents implements SqlEvents {
   readonly #options: EventOptions
   readonly #cluster: OpenedCluster | undefined
   #databases: Promise<NodeEventDatabases> | undefined
+  #maps: EngineMaps | undefined
   #mesh: EventMesh | undefined
   #closed = false
 
@@ -63,6 +65,7 @@ export class NodeSqlEvents implements SqlEvents {
   async #open(): Promise<NodeEventDatabases> {
     const { openEventDatabases, openNodeMaps } = await import('./event-databases.ts')
     const maps = await openNodeMaps(this.#io, this.#opened.log, this.#opened.engine)
+    this.#maps = maps
     const databases = await openEventDatabases(this.#io, this.#opened, this.#options, maps)
     if (this.#cluster === undefined) return databases
     const { EventMesh } = await import('./event-mesh.ts')
@@ -70,6 +73,11 @@ export class NodeSqlEvents implements SqlEvents {
     databases.onReopened.add((name) => this.onReopened?.(name))
     if (!this.#closed) this.#mesh = new EventMesh(databases, maps, this.#cluster)
     return databases
+  }
+
+  async bytesOf(name: string): Promise<number> {
+    await this.databases()
+    return this.#maps!.bytesOf([`events/${name}`, `views/${name}`])
   }
 
   checkName(name: string): void {

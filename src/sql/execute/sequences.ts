@@ -291,6 +291,11 @@ export class Sequences {
     return range.next++
   }
 
+  /** An upper bound of the row ids that a standalone node has given a table. */
+  rowIdLimit(storage: number): number {
+    return Math.max(this.#rowIds.get(storage)?.limit ?? 0, Number(this.#stored.get(storage)?.value ?? 0n))
+  }
+
   #rowIdsOf(storage: number): { next: number; limit: number } {
     this.#recall(storage)
     let range = this.#rowIds.get(storage)

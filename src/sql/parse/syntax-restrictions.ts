@@ -8,11 +8,13 @@ type NodeOf<Type extends KeysOf<Node>> = Extract<Node, Record<Type, unknown>>[Ty
 /** Returns the SQL of the unsupported clause, if the node has one. */
 export type Restriction<T> = (node: T, database: string | undefined) => string | false | undefined
 
-function all<Type extends KeysOf<Node>>(type: Type, nodes: readonly (Node | undefined)[] = []): NodeOf<Type>[] {
+export type Restrictions = { readonly [Type in KeysOf<Node>]?: Restriction<NodeOf<Type>> }
+
+export function all<Type extends KeysOf<Node>>(type: Type, nodes: readonly (Node | undefined)[] = []): NodeOf<Type>[] {
   return nodes.flatMap((node) => (node !== undefined && type in node ? [node[type as never]] : []))
 }
 
-function option(
+export function option(
   nodes: readonly Node[] | undefined,
   test: (name: string, element: DefElem) => boolean,
 ): string | undefined {
@@ -20,12 +22,12 @@ function option(
   return found && `option "${found.defname}"`
 }
 
-function otherThan(nodes: readonly Node[] | undefined, known: readonly string[]): string | undefined {
+export function otherThan(nodes: readonly Node[] | undefined, known: readonly string[]): string | undefined {
   return option(nodes, (name) => !known.includes(name))
 }
 
 /** For commands that report or ignore misspelled options themselves. These names are valid in PostgreSQL. */
-function anyOf(nodes: readonly Node[] | undefined, unsupported: readonly string[]): string | undefined {
+export function anyOf(nodes: readonly Node[] | undefined, unsupported: readonly string[]): string | undefined {
   return option(nodes, (name) => unsupported.includes(name))
 }
 
@@ -74,7 +76,7 @@ function objectName(object: Node | undefined, type: string | undefined, database
   return qualified(tableMembers.test(type!) ? parts?.slice(0, -1) : parts, database)
 }
 
-export const restrictions: { readonly [Type in KeysOf<Node>]?: Restriction<NodeOf<Type>> } = {
+export const restrictions: Restrictions = {
   AlterDomainStmt: ({ typeName }, database) => qualified(typeName, database),
   AlterEnumStmt: ({ typeName }, database) => qualified(typeName, database),
   AlterFunctionStmt: ({ actions }) => otherThan(actions, functionOptions),

@@ -30,6 +30,12 @@ export interface TablePlanner extends TableTraits {
   /** A materialized view that keeps reading its sources, so its owner must keep the privileges on them. */
   readonly readsSources?: boolean
   estimateRows(context: EstimateContext, table: RelationDescriptor): number | undefined
+  /** Estimates one copy of a table or its index, if they lie outside the transactional store. */
+  estimateBytes?(
+    context: Omit<EstimateContext, 'storedRows'>,
+    table: RelationDescriptor,
+    index?: RelationDescriptor,
+  ): Promise<number>
   paths(request: ScanRequest): Path[]
   /** Returns a condition that hides stored rows from every statement. `entry` is the table's place in the query. */
   visibleRows?(table: RelationDescriptor, entry: number, builder: PlanBuilder): Expr | undefined

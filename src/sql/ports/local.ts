@@ -25,6 +25,8 @@ export interface SqlEvents {
   onReopened?: (name: string) => void
   /** Calls `done` once another node has the database's present events, or at once without a cluster. One call per id. */
   whenReplicated(name: string, id: string, done: () => void): void
+  /** Estimates the size of an event database and its views. */
+  bytesOf(name: string): Promise<number>
   /** All event databases, for backups. */
   databases(): Promise<EventStores>
 }

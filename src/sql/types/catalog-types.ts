@@ -94,14 +94,18 @@ export class TidType extends BaseType {
   }
 }
 
+export const rowIdsPerPage = 0xffff
+/** Format: a cluster's row ids are sparse and begin here. Their pages would lie beyond any table's size, so they show as keys. */
+const firstClusterRowId = 2 ** 35
+
 /** The place of a row, out of its key: the storage's number and what tells it from the storage's other rows. */
 export function tidOf(key: Uint8Array): string {
   const { length } = key
   if (length === 12) {
     const id = (readI32(key, 4) >>> 0) * 0x1_0000_0000 + (readI32(key, 8) >>> 0)
     // No row has offset 0, where the inclusive ranges of parallel readers meet.
-    const block = Math.floor((id - 1) / 0xffff)
-    if (id > 0 && block < 0xffffffff) return `(${block},${id - block * 0xffff})`
+    const block = Math.floor((id - 1) / rowIdsPerPage)
+    if (id > 0 && id < firstClusterRowId) return `(${block},${id - block * rowIdsPerPage})`
   }
   return `(${formatHex(key.subarray(4))})`
 }

@@ -31,9 +31,9 @@ insert into car values (10, 3), (11, 3) on conflict (id) do update set km = 3 wh
 
 insert into car values (10, 4), (9001, 4), (11, 4) on conflict (id) do update set km = 4 returning id, xmax = 0, xmax::text::int > 0
 
-update car set km = 5 where id = 20 returning xmax; delete from car where id in (21, 22) and xmax = 0 returning xmax = 0
+update car set km = 5 where id = 20 returning xmax; delete from car where id in (21, 22) returning xmax = 0
 
-select g, c.xmax, c.xmin is null from generate_series(20, 23) g left join car c on c.id = g order by 1
+select g, c.xmin is null from generate_series(20, 23) g left join car c on c.id = g order by 1
 
 create table plain (n int, s text); insert into plain values (1, 'a') returning xmax, xmin::text::bigint = txid_current() % 4294967296
 

@@ -9,6 +9,7 @@ import { ancestorsOf } from '../../catalog/partitions.ts'
 import { hasPart, isObjectName, storedContext } from '../../catalog/stored-constants.ts'
 import { CatalogTypes } from '../../catalog/type-lookup.ts'
 import { TableAccess } from '../../execute/tables.ts'
+import { oidOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { DdlContext } from '../context.ts'
 
@@ -55,6 +56,35 @@ export function rowTranslator(
           },
         )
       view.setUint32(layout.offsets[access.positionsOf[layout.id][number - 1]], oids.get(value)!)
+    }
+    return row
+  }
+}
+
+/** A plain oid may name a copied object or be any number, so it can be neither kept nor replaced. The result only checks rows. */
+export function plainOidCheck(
+  session: DdlContext,
+  catalog: Catalog,
+  table: RelationDescriptor,
+  oids: ReadonlyMap<number, number>,
+): RowTranslator | undefined {
+  if (table.relkind !== 'r' && table.relkind !== 'm') return undefined
+  const types = new CatalogTypes(() => catalog)
+  const columns = table.columns.filter((c) => !c.dropped && hasPart(types, c.type, ({ oid }) => oid === oidOid))
+  if (columns.length === 0) return undefined
+  const context = storedContext({ ...session.types, types })
+  const access = new TableAccess(catalog, table, types, { parse: () => null })
+  const mayName = (type: Type, value: Value): boolean =>
+    value instanceof OutOfLine || (type.format(value, context).match(/\d+/g) ?? []).some((n) => oids.has(Number(n)))
+  return (row) => {
+    const view = new DataView(row.buffer, row.byteOffset, row.length)
+    for (const { number, name } of columns) {
+      const value = access.read(number, row, view, 0)
+      if (value !== null && mayName(access.types[number - 1], value))
+        throw new DbError('feature_not_supported', `cannot copy the OIDs in column "${name}" of "${table.name}"`, {
+          detail: 'A value may name an object that has another OID in the copy.',
+          hint: 'Change the type to regclass or a similar one for references, or to bigint for numbers.',
+        })
     }
     return row
   }

@@ -20,7 +20,7 @@ import { firstUserOid, oidOid } from '../../types/oids.ts'
 import type { TypeContext } from '../../types/type.ts'
 import { type DdlContext, lockRelation, Outdated } from '../context.ts'
 import { hooksOf } from '../table-hooks.ts'
-import { type RowTranslator, rowTranslator } from './copied-references.ts'
+import { plainOidCheck, type RowTranslator, rowTranslator } from './copied-references.ts'
 
 /** Where descriptors and bound trees name objects by their oids; other numbers may look the same. */
 const naming = new Set(
@@ -89,7 +89,12 @@ export function* copyDatabase(session: DdlContext, source: number, target: numbe
     yield* session.database.sequences.copy(session, descriptor, to)
     // An index of the table's own key has the table's storage.
     if (descriptor.relkind !== 'i' || !sharesStorage(catalog, descriptor))
-      yield* copyRows(session, descriptor.storage, to, rowTranslator(session, locked, descriptor, oids))
+      yield* copyRows(
+        session,
+        descriptor.storage,
+        to,
+        [plainOidCheck, rowTranslator].flatMap((make) => make(session, locked, descriptor, oids) ?? []),
+      )
   }
 }
 
@@ -168,7 +173,7 @@ function* copyRows(
   session: DdlContext,
   from: number,
   to: number,
-  translate?: RowTranslator,
+  translators: readonly RowTranslator[],
 ): Generator<Step, void, void> {
   const tx = session.transaction()
   const cursor = tx.cursor(storageSpan(from))
@@ -191,8 +196,8 @@ function* copyRows(
         if (length > key.length) key = Buffer.alloc(length * 2)
         key.set(bytes.subarray(b.keyStart[i], b.keyEnd[i]))
         key.writeUInt32BE(to)
-        const stored = bytes.subarray(b.valueStart[i], b.valueEnd[i])
-        const value = translate && key[4] !== largeValueMark ? translate(stored) : stored
+        let value = bytes.subarray(b.valueStart[i], b.valueEnd[i])
+        if (key[4] !== largeValueMark) for (const translate of translators) value = translate(value)
         if (!tx.append(key, length, value, value.length)) tx.put(key.subarray(0, length), value)
       }
     }

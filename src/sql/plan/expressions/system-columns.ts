@@ -9,6 +9,7 @@ import { ownVersion, xmaxColumn, xminColumn } from '../../execute/version-column
 import type { FunctionCode } from '../../functions/function.ts'
 import type { Func, Var } from '../../query.ts'
 import { formatHex } from '../../types/string/bytea.ts'
+import { addColumns } from '../modify/carried-columns.ts'
 import type { PlanScope } from '../scope.ts'
 import type { Collector, Node } from './compile.ts'
 
@@ -26,7 +27,12 @@ export function versionColumn(scope: PlanScope, { entry, column }: Var, stored: 
   )
   if (table === undefined) return stored
   requireCapability(table, 'xmin', name)
-  if (column === xmaxColumn) return stored
+  if (column === xmaxColumn) {
+    if (isReturnedXmax(scope, entry)) return stored
+    throw new DbError('feature_not_supported', `${name} is supported only in RETURNING`, {
+      hint: 'Rows do not record their locks. Find unlocked rows with FOR UPDATE SKIP LOCKED, and waits in pg_locks.',
+    })
+  }
   requireOrderingThread()
   c.suspends = true
   return {
@@ -38,6 +44,15 @@ export function versionColumn(scope: PlanScope, { entry, column }: Var, stored: 
       return toXid(transactionIdOf(x.session).get(x))
     },
   }
+}
+
+/** Only the `xmax` of a row that the statement has written is known. */
+function isReturnedXmax({ query }: PlanScope, entry: number): boolean {
+  const { modify, where, from, targets } = query
+  if (modify === undefined || (entry !== modify.target && query.entries[entry].kind !== 'returned')) return false
+  const read = new Set<number>()
+  addColumns([where, from, targets, modify.conflict, modify.merge], read)
+  return !read.has(xmaxColumn)
 }
 
 /** Returns the code of `ctid` for a table outside the transactional store, whose keys do not begin with a storage id. */

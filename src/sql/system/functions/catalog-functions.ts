@@ -11,7 +11,6 @@ import { ParameterTypes } from '../../bind/context.ts'
 import { formatType, quoteIdentifier } from '../../bind/type-name.ts'
 import { collationName } from '../../catalog/collations.ts'
 import { numberOfAttnum } from '../../catalog/column-order.ts'
-import type { DatabaseDescriptor, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { schemaOfFact } from '../../catalog/extensions.ts'
 import { type Fact, factsOf } from '../../catalog/facts.ts'
 import {
@@ -30,7 +29,6 @@ import { predefinedRoles } from '../../catalog/privileges.ts'
 import { isPublishable, replicaIdentityIndex } from '../../catalog/publications.ts'
 import { isSearchObjectVisible, searchObject } from '../../catalog/search-objects.ts'
 import { systemRelation } from '../../catalog/system-schema.ts'
-import { supports } from '../../catalog/table-traits.ts'
 import { statisticsVisible } from '../../ddl/table/statistics.ts'
 import { sharedTableHooks } from '../../ddl/table-hooks.ts'
 import {
@@ -51,9 +49,8 @@ import {
 import { deparse } from '../../deparse/expression.ts'
 import { partitionConstraint, partitionKey } from '../../deparse/partitions.ts'
 import { suspendOn } from '../../execute/awaited.ts'
-import { storageSpan } from '../../execute/tables.ts'
 import { aggregateRow, functionByOid, registerCode } from '../../functions/registry.ts'
-import type { CatalogAccess, DdlContext, NodeAccess } from '../../session/contexts.ts'
+import type { CatalogAccess, DdlContext } from '../../session/contexts.ts'
 import { splitName } from '../../session/reg-names.ts'
 import { sessionOf } from '../../session/session-lookup.ts'
 import { SqlRecord } from '../../types/container/record.ts'
@@ -64,6 +61,7 @@ import { commentOn } from '../views/cluster.ts'
 import { systemKeyDefinition } from '../views/constraints.ts'
 import { derivedOid } from '../views/relations.ts'
 import { sessionFunction } from './session-functions.ts'
+import { registerSizeFunctions } from './size-functions.ts'
 
 const contextOf = (s: DdlContext) => s.bindContext('', new ParameterTypes([], false))
 
@@ -408,57 +406,8 @@ function comments(): void {
   )
 }
 
-/** Bytes of a relation by the engine's estimate. */
-function bytesOf(s: CatalogAccess & NodeAccess, r: RelationDescriptor | undefined, catalog = s.catalog): number {
-  if (r === undefined || r.storage === 0 || r.relkind === 'v' || r.relkind === 'c') return 0
-  // A table that is stored in the order of its primary key shares the key's storage.
-  if (r.index !== undefined && catalog.relation(r.index.table)?.storage === r.storage) return 0
-  return (s.database.cluster ?? s.database.store.engine).estimate(storageSpan(r.storage)).bytes
-}
-
-const readAllStats = 3375
-
 function sizes(): void {
-  const indexBytes = (s: DdlContext, r: RelationDescriptor | undefined) =>
-    (r?.indexes ?? []).reduce((n, i) => n + bytesOf(s, s.catalog.relation(i)), 0)
-  const known = (s: DdlContext, oid: number, size: (r: RelationDescriptor | undefined) => number): Value => {
-    const r = s.catalog.relation(oid)
-    // The estimate covers only the transactional store.
-    if (r?.relkind === 'r' && r.storage !== 0 && !supports(r, 'changeFeed')) return null
-    return r === undefined && systemRelation(oid) === undefined ? null : size(r)
-  }
-  sessionFunction('pg_relation_size(regclass)', (s, oid: number) => known(s, oid, (r) => bytesOf(s, r)))
-  sessionFunction('pg_relation_size', (s, oid: number, fork: string) =>
-    known(s, oid, (r) => (fork === 'main' ? bytesOf(s, r) : 0)),
-  )
-  sessionFunction('pg_table_size', (s, oid: number) => known(s, oid, (r) => bytesOf(s, r)))
-  sessionFunction('pg_indexes_size', (s, oid: number) => known(s, oid, (r) => indexBytes(s, r)))
-  sessionFunction('pg_total_relation_size', (s, oid: number) => known(s, oid, (r) => bytesOf(s, r) + indexBytes(s, r)))
-  const database = (s: DdlContext, oid: number): number => {
-    const catalog = oid === s.databaseOid ? s.catalog : s.database.knows(oid) ? s.database.catalog(oid) : undefined
-    return catalog?.all('relation').reduce((sum, r) => sum + bytesOf(s, r, catalog), 0) ?? 0
-  }
-  const permitted = (s: DdlContext, { oid, name, owner, acl }: DatabaseDescriptor): number => {
-    if (s.rights.may({ kind: 'database', owner, acl }, 'c') || s.rights.roles.has(readAllStats)) return database(s, oid)
-    throw new DbError('insufficient_privilege', `permission denied for database ${name}`)
-  }
-  sessionFunction('pg_database_size_oid', (s, oid: number) => {
-    const d = s.catalog.database(oid)
-    return d === undefined ? null : permitted(s, d)
-  })
-  sessionFunction('pg_database_size_name', (s, name: string) => {
-    const d = s.catalog.databaseNamed(name)
-    if (d === undefined) throw new DbError('invalid_catalog_name', `database "${name}" does not exist`)
-    return permitted(s, d)
-  })
-  for (const source of ['pg_tablespace_size_oid', 'pg_tablespace_size_name'])
-    sessionFunction(source, (s, space: number | string) => {
-      if (space === 1663 || space === 'pg_default')
-        return s.catalog.all('database').reduce((sum, { oid }) => sum + database(s, oid), 0)
-      if (space === 1664 || space === 'pg_global') return 0
-      if (typeof space === 'number') return null
-      throw new DbError('undefined_object', `tablespace "${space}" does not exist`)
-    })
+  registerSizeFunctions()
   sessionFunction('pg_tablespace_location', () => '')
   sessionFunction('pg_relation_filenode', (s, oid: number) => s.catalog.relation(oid)?.storage || null)
   sessionFunction('pg_relation_filepath', () => null)

@@ -12,6 +12,7 @@ import { SqlRecord } from '../../types/container/record.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
 import { sessionFunction } from './session-functions.ts'
+import { pageBytes } from './size-functions.ts'
 
 type Lsn = number | bigint
 const numericOid = 1700
@@ -76,6 +77,43 @@ function logPositions(): void {
   })
 }
 
+/** The columns of the pg_control functions that have a value here. There is no control file, and only one timeline. */
+function controlValues({ database }: WorkerContext): Readonly<Record<string, Value>> {
+  const cluster = database.cluster?.store.clusterId
+  return {
+    system_identifier: cluster && canonical(createHash('sha1').update(cluster).digest().readBigUInt64BE() >> 1n),
+    // PostgreSQL 15's, like the catalogs.
+    catalog_version_no: 202_209_061,
+    timeline_id: 1,
+    prev_timeline_id: 1,
+    database_block_size: pageBytes,
+    max_identifier_length: 64,
+    max_index_columns: 32,
+    backup_start_lsn: 0,
+    backup_end_lsn: 0,
+    end_of_backup_record_required: false,
+    ...(database.inRecovery ? {} : { min_recovery_end_lsn: 0, min_recovery_end_timeline: 0 }),
+  }
+}
+
+/** Tools select single columns, so only reading a column without a value fails. */
+function controlFunctions(): void {
+  for (const source of ['pg_control_system', 'pg_control_checkpoint', 'pg_control_recovery', 'pg_control_init'])
+    sessionFunction(source, (session) => {
+      const known = controlValues(session)
+      const record = recordOf(source)((name) => known[name])
+      for (const [i, name] of record.names!.entries()) {
+        const get = (): never => {
+          throw new DbError('feature_not_supported', `column "${name}" of ${source}() is not supported`, {
+            hint: 'There is no control file. Select only the columns that COMPAT.md lists.',
+          })
+        }
+        if (known[name] === undefined) Object.defineProperty(record.values, i, { get })
+      }
+      return record
+    })
+}
+
 /** The splitmix32 sequence, as fractions of 1. */
 function seeded(seed: number): () => number {
   let state = createHash('sha1').update(String(seed)).digest().readInt32BE()
@@ -114,10 +152,5 @@ export function registerServerFunctions(): void {
   sessionFunction('oidvectortypes', ({ types }, oids: SqlArray) =>
     oids.items.map((oid) => types.names.display('regtype', oid)).join(', '),
   )
-  // There is no control file. Tools read the timeline, which is always the first.
-  for (const source of ['pg_control_system', 'pg_control_checkpoint', 'pg_control_recovery', 'pg_control_init'])
-    registerCode(source, () => {
-      const record = recordOf(source)
-      return () => record((name) => (name.endsWith('timeline_id') ? 1 : null))
-    })
+  controlFunctions()
 }

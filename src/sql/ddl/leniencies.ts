@@ -1,0 +1,123 @@
+/** DDL that PostgreSQL rejects for the state of the catalog. Earlier releases accepted it and its results are right, so it only draws a warning. */
+import type { AlterTableCmd, Node, RangeVar } from '@pgsql/types'
+import type { Catalog } from '../catalog/catalog.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { creationSchemaName, findRelation, isForeignTemporary } from '../catalog/names.ts'
+import { leniency } from '../parse/lenient-syntax.ts'
+import { all, anyOf } from '../parse/syntax-restrictions.ts'
+import type { Command, DdlContext } from './context.ts'
+import { holdersOf } from './table/stored-rows.ts'
+
+type Finding = string | false | undefined
+
+/** They have an order here, and no B-tree operator class in PostgreSQL. */
+const unorderedTypes: ReadonlySet<string> = new Set([
+  'xid',
+  'cid',
+  'aclitem',
+  'refcursor',
+  'pg_snapshot',
+  'txid_snapshot',
+])
+const recursingActions = /^AT_((Add|Drop)Column|AlterColumnType|ColumnDefault|(Set|Drop)NotNull)$/
+
+function named({ names }: DdlContext, { schemaname, relname }: RangeVar): RelationDescriptor[] {
+  const relation = findRelation(names, schemaname, relname!)
+  return relation === undefined ? [] : [relation]
+}
+
+function ofAction(session: DdlContext, table: RelationDescriptor, { subtype, name, def }: AlterTableCmd): Finding {
+  const { catalog } = session
+  const index = catalog.relationNamed(table.schema, name ?? '')?.index
+  switch (subtype) {
+    case 'AT_ValidateConstraint':
+      return table.constraints.some((c) => c.name === name && 'pux'.includes(c.type)) && 'VALIDATE CONSTRAINT on a key'
+    case 'AT_ClusterOn':
+      return (
+        (table.partitioning ?? index?.predicate ?? !/^(btree|gist)$/.test(index?.method ?? '')) &&
+        `CLUSTER ON "${name}"`
+      )
+    case 'AT_ReplicaIdentity': {
+      const [identity] = all('ReplicaIdentityStmt', [def])
+      return table.constraints.some((c) => c.name === identity.name && c.deferrable) && 'a deferrable replica identity'
+    }
+    case 'AT_SetRelOptions':
+      return table.partitioning && anyOf(all('List', [def])[0].items, ['fillfactor'])?.concat(' of a partitioned table')
+    case 'AT_AlterColumnType':
+      return holdersOf(session, table).length > 0 && 'a type change in a row type that another table stores'
+    default:
+      return undefined
+  }
+}
+
+function hasPendingChecks({ deferred }: DdlContext, { constraints, triggers = [] }: RelationDescriptor): boolean {
+  return [...constraints.flatMap((c) => (c.type === 'f' ? c.oid : [])), ...triggers].some((oid) =>
+    deferred.isPending(oid),
+  )
+}
+
+function* beforeCommand(session: DdlContext, node: Node): Iterable<Finding> {
+  const dropped = all('DropStmt', [node]).flatMap((drop) =>
+    drop.removeType === 'OBJECT_TABLE' ? all('List', drop.objects) : [],
+  )
+  const [alter] = all('AlterTableStmt', [node])
+  const tables = [
+    ...(alter ? [alter.relation!] : []),
+    ...all('TruncateStmt', [node]).flatMap(({ relations }) => all('RangeVar', relations)),
+    ...dropped
+      .map(({ items }) => all('String', items))
+      .map((parts) => ({ schemaname: parts.at(-2)?.sval, relname: parts.at(-1)!.sval })),
+  ].flatMap((name) => named(session, name))
+  for (const table of tables) {
+    yield hasPendingChecks(session, table) && `DDL on "${table.name}", which has pending trigger events,`
+    for (const action of all('AlterTableCmd', alter?.cmds)) {
+      yield ofAction(session, table, action)
+      if (alter.relation!.inh && recursingActions.test(action.subtype!))
+        yield table.heirs?.some((oid) => isForeignTemporary(session.names, session.catalog.relationOf(oid))) &&
+          "altering another session's temporary child table"
+    }
+  }
+}
+
+function* ofRelation({ catalog, types }: DdlContext, before: Catalog, relation: RelationDescriptor): Iterable<Finding> {
+  const old = before.relation(relation.oid)
+  if (old === undefined && relation.index?.method === 'btree')
+    for (const { name } of relation.columns.map((c) => types.types.type(c.type)))
+      yield unorderedTypes.has(name) && `a B-tree index on type ${name}`
+  const table = catalog.relation(relation.sequence?.ownedTable ?? 0)
+  if (
+    table !== undefined &&
+    table.oid !== old?.sequence?.ownedTable &&
+    (old !== undefined || table.schema !== relation.schema)
+  )
+    yield (table.schema !== relation.schema || table.owner !== relation.owner) &&
+      'a sequence owned by a table of another schema or owner'
+}
+
+/** PostgreSQL would try to create the relation in the system schema. */
+function skipsCatalog({ names }: DdlContext, node: Node): boolean {
+  const [name] = [
+    ...all('CreateStmt', [node]).map(({ relation }) => relation),
+    ...all('CreateSeqStmt', [node]).map(({ sequence }) => sequence),
+    ...all('ViewStmt', [node]).map(({ view }) => view),
+    ...all('CreateTableAsStmt', [node]).map(({ into }) => into!.rel),
+  ]
+  if (name === undefined || name.schemaname !== undefined || name.relpersistence === 't') return false
+  const at = names.searchPath.indexOf('pg_catalog')
+  return at >= 0 && creationSchemaName({ ...names, searchPath: names.searchPath.slice(0, at) }) === undefined
+}
+
+/** Runs a command, and warns if it succeeds. */
+export function* withLeniencyWarnings(session: DdlContext, node: Node, command: Command): Command {
+  const { catalog } = session
+  const earlier = session.catalogWriter.changes.length
+  const findings = new Set(beforeCommand(session, node))
+  const result = yield* command
+  findings.add(skipsCatalog(session, node) && 'creating a relation with pg_catalog first in search_path')
+  for (const { descriptor } of session.catalogWriter.changes.slice(earlier)) {
+    const relation = descriptor?.kind === 'relation' ? session.catalog.relation(descriptor.oid) : undefined
+    for (const finding of relation ? ofRelation(session, catalog, relation) : []) findings.add(finding)
+  }
+  for (const finding of findings) if (finding) session.notice(leniency(finding), 'WARNING')
+  return result
+}

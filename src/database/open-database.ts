@@ -27,6 +27,7 @@ import { Scrub } from '../operations/placement/scrub.ts'
 import { AutoAnalyze } from '../sql/background/auto-analyze.ts'
 import { DefinitionRepair } from '../sql/background/definition-repair.ts'
 import { tableCompression } from '../sql/background/table-compression.ts'
+import { TemporaryDependents } from '../sql/background/temporary-dependents.ts'
 import { utilityFields, utilityPortal } from '../sql/commands/dispatch.ts'
 import { endTemporaryTables } from '../sql/commands/on-commit.ts'
 import { endWithin } from '../sql/commands/transaction-commands.ts'
@@ -81,6 +82,7 @@ export async function openDatabase(
       (opened) => new SignalLog(opened),
       (opened) => new AutoAnalyze(opened),
       (opened) => new DefinitionRepair(opened),
+      (opened) => new TemporaryDependents(opened),
       (opened) => new Reclaimer(opened),
       (opened) => new TimeSeriesService(opened),
       tableCompression,

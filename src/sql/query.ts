@@ -398,6 +398,8 @@ export type Entry = EntryCommon &
         /** Without the rows of tables that inherit from it. */
         readonly only?: boolean
         readonly sample?: Sample
+        /** In a rule's action: the original statement updates these rows, so its UPDATE policies apply. Never stored. */
+        readonly isUpdated?: true
       }
     | {
         readonly kind: 'subquery'

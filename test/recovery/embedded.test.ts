@@ -200,7 +200,11 @@ test("a restored database's regclass values name its own tables", async () => {
   const restore = (as: string) =>
     db.query('select lattice_restore($1, $2)', [to, JSON.stringify({ database: 'lattice', as })])
   await db.script(`create table t (n int); create table audit (id int primary key, target regclass, body text);
-    insert into audit values (1, 't', repeat('x', 100000)), (2, 'pg_class', ''), (3, null, '')`)
+    insert into audit values (1, 't', repeat('x', 100000)), (2, 'pg_class', ''), (3, null, '');
+    create table ring (id int primary key, target regclass, others regclass[]) with (replication = quorum);
+    create table events (target regclass) with (replication = local)`)
+  await db.script("insert into ring values (1, 't'); insert into events values ('t')")
+  await db.query("update ring set others = '{audit}' where id = 1")
   await db.backup(to)
   await restore('copy')
   await db.query('create index on audit (target)')
@@ -210,4 +214,5 @@ test("a restored database's regclass values name its own tables", async () => {
   await using copy = await open(directory, { database: 'copy' })
   const rows = await column(copy, "select concat(target, ' ', length(body)) from audit order by id")
   assert.deepEqual(rows, ['t 100000', 'pg_class 0', ' 0'])
+  assert.deepEqual(await column(copy, 'select concat(r, e.target) from ring r, events e'), ['(1,t,{audit})t'])
 })

@@ -115,6 +115,8 @@ export const serviceKnobs = {
   streamFlushRows: threshold(4096, 2),
   /** Size at which a transaction starts another outbox entry. */
   streamEntryBytes: threshold(64 * 1024, 128),
+  /** Assigned cells of added columns that a transaction records one by one. */
+  maxAssignedCells: threshold(10_000, 4),
   /** Key ranges in one request for a stream peer's checkpoint. */
   maxCheckpointRanges: threshold(32, 1),
   /** Stream messages that are applied in one transaction. Small batches hold few locks. */
@@ -183,6 +185,7 @@ export const serviceKnobs = {
 
 export const serviceProbes = [
   'lockAffinityFound',
+  'assignedWholeColumn',
   'copyPiece',
   'copyRestarted',
   'copyResumed',

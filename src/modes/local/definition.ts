@@ -188,6 +188,7 @@ const recreate = 'Create another table and fill it with INSERT … SELECT.'
 
 /** Events never change, so a migration must leave the old ones readable as they are. */
 export const localMigrations = {
+  storesNames: true,
   droppingColumn(session, table, { name, number }) {
     if (number === keyColumn(table).number)
       throw refused(`dropping the key column is not supported on local table "${table.name}"`, recreate)

@@ -23,7 +23,7 @@ import { compile, typeOf } from '../../sql/plan/expressions/compile.ts'
 import type { PlanScope } from '../../sql/plan/scope.ts'
 import { isPortable, plainTypes } from '../../sql/plan/shipped-expressions.ts'
 import type { Aggregate, Query } from '../../sql/query.ts'
-import { plainContext, type Type, type TypeContext, type Value } from '../../sql/types/type.ts'
+import { portableContext, type Type, type TypeContext, type Value } from '../../sql/types/type.ts'
 import { isLocalTable, isMerging, keyColumn } from './local-table.ts'
 import { RowJson } from './row-json.ts'
 
@@ -175,7 +175,7 @@ function planned(scope: PlanScope, table: RelationDescriptor, columns: readonly 
     groups,
     calls,
     outputs,
-    plain: plainContext(x.types),
+    plain: portableContext(x.types),
   }
 }
 

@@ -20,7 +20,7 @@ import {
   type Writing,
 } from '../../sql/execute/modify/row-writer.ts'
 import type { SqlArray } from '../../sql/types/container/array.ts'
-import { plainContext, type Type, type Value } from '../../sql/types/type.ts'
+import { portableContext, type Type, type Value } from '../../sql/types/type.ts'
 import { hasSpellings, keySpellings } from './key-spellings.ts'
 import { requireLocal } from './local-session.ts'
 import { isMerging, keyColumn, memberName, mergeKind, registerGroups } from './local-table.ts'
@@ -86,7 +86,7 @@ export class LocalRowWriter extends RowWriter {
 
   /** The text of the key. */
   override keyOf(x: Execution, values: readonly Value[]): Uint8Array {
-    const text = this.#keyType.format(values[this.#key.number - 1], plainContext(x.types))
+    const text = this.#keyType.format(values[this.#key.number - 1], portableContext(x.types))
     if (text.length <= longestRowKey) return encoder.encode(text)
     throw new DbError('program_limit_exceeded', `a key of ${text.length} characters is too long for a local table`, {
       hint: `Use at most ${longestRowKey} characters.`,

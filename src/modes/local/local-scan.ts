@@ -9,7 +9,7 @@ import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import type { Column, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../../sql/execute/execution.ts'
 import type { Condition } from '../../sql/execute/operators/basic.ts'
-import { plainContext, type Type, type TypeContext, type Value } from '../../sql/types/type.ts'
+import { portableContext, type Type, type TypeContext, type Value } from '../../sql/types/type.ts'
 import type { LocalSession } from './local-session.ts'
 import { requireLocal } from './local-session.ts'
 import { isContinuousView, isMerging } from './local-table.ts'
@@ -108,7 +108,7 @@ export class LocalScan extends Operator {
     if (this.#jsonTypes !== x.types) this.#json = undefined
     this.#jsonTypes = x.types
     this.#json ??= new RowJson(table, x.types, key?.column)
-    const plain = plainContext(x.types)
+    const plain = portableContext(x.types)
     const wanted = keys?.values(x).filter((v) => v !== null)
     const texts = wanted && [...new Set(wanted.flatMap((v) => storedText(key!, v, plain)))]
     this.#started = true

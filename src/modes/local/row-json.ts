@@ -14,7 +14,7 @@ import type { SqlArray } from '../../sql/types/container/array.ts'
 import { parseJson } from '../../sql/types/json/json-parser.ts'
 import { quoteJson } from '../../sql/types/json/jsonb.ts'
 import { hstoreOid } from '../../sql/types/oids.ts'
-import { plainContext, type Type, type TypeContext, type Value } from '../../sql/types/type.ts'
+import { portableContext, type Type, type TypeContext, type Value } from '../../sql/types/type.ts'
 import { fromExactJson, toExactJson, withoutDomains } from './exact-json.ts'
 import { isMerging, memberName } from './local-table.ts'
 
@@ -49,7 +49,7 @@ export class RowJson {
 
   /** @param without the key, which is not a member */
   constructor(table: RelationDescriptor, types: TypeContext, without: Column | undefined) {
-    this.#context = plainContext(types)
+    this.#context = portableContext(types)
     this.#writesNulls = isMerging(table) && table.layouts.length > 1
     this.#members = table.columns.map((column) => {
       if (column.dropped || column === without) return undefined

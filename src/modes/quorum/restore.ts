@@ -27,9 +27,10 @@ import {
 } from '../../replication/quorum/index.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import type { TableRestore, TableRestorer } from '../../sql/methods/table-restorer.ts'
-import type { NodeAccess, TransactionAccess } from '../../sql/session/contexts.ts'
+import type { DdlContext } from '../../sql/session/contexts.ts'
 import { quorumSession } from './quorum-session.ts'
 import { replicasOfTable } from './quorum-table.ts'
+import { type RecordTranslator, recordTranslator } from './restored-references.ts'
 
 /** The heap that a merged record needs besides its bytes. */
 const recordOverhead = 256
@@ -44,10 +45,13 @@ export const quorumRestore: TableRestorer['restore'] = {
   copyRows: (session, restore) => awaited(session, copyRows(session, restore)),
 }
 
-async function copyRows(session: TransactionAccess & NodeAccess, restore: TableRestore): Promise<void> {
+async function copyRows(session: DdlContext, restore: TableRestore): Promise<void> {
   const { quorum } = quorumSession(session)
   const { io } = session.database
   for (const table of restore.relations) await quorum.loadRing(replicasOfTable(table))
+  const translators = new Map(
+    restore.relations.map((table) => [table.storage, recordTranslator(session.types, restore, table)]),
+  )
   for (const { slices, steps } of await planPasses(restore, io.tasks.heapBytes / 8)) {
     const records: Records = new Map()
     for await (const { bytes, until } of readSteps(restore.repository, steps, ['quorum'])) {
@@ -58,7 +62,7 @@ async function copyRows(session: TransactionAccess & NodeAccess, restore: TableR
       }
       await restore.progress(0)
     }
-    for (const { mutations, rows } of liveRows(records, restore.storages, io.clock.wallMicros())) {
+    for (const { mutations, rows } of liveRows(records, restore.storages, translators, io.clock.wallMicros())) {
       await quorum.node.writes.write(mutations, 'quorum', 0)
       await restore.progress(rows)
     }
@@ -98,7 +102,12 @@ async function planPasses({ repository, plan, relations, progress }: TableRestor
   }))
 }
 
-function* liveRows(records: Records, storages: ReadonlyMap<number, number>, nowMicros: number) {
+function* liveRows(
+  records: Records,
+  storages: ReadonlyMap<number, number>,
+  translators: ReadonlyMap<number, RecordTranslator | undefined>,
+  nowMicros: number,
+) {
   let batch = { mutations: [] as Mutation[], rows: 0 }
   for (const [name, bytes] of records) {
     const key = Buffer.from(name, 'latin1')
@@ -107,9 +116,10 @@ function* liveRows(records: Records, storages: ReadonlyMap<number, number>, nowM
     const partition = partitionKeyOf(key)
     const ranges = decodeRecord((partition && records.get(keyName(partition))) ?? noBytes).parts
     if (isCovered(ranges, key, record)) continue
+    const row = translators.get(tableOf(key))?.(record) ?? record
     key.set(tableSpan(rowSpace, replicasOf(key), storages.get(tableOf(key))!).start)
-    batch.mutations.push(insertion(key, record.cells, record.expires && record.expires - nowMicros))
-    if (record.parts.length > 0) batch.mutations.push(updateOf(key, record))
+    batch.mutations.push(insertion(key, row.cells!, record.expires && record.expires - nowMicros))
+    if (row.parts.length > 0) batch.mutations.push(updateOf(key, row))
     batch.rows++
     if (batch.mutations.length < knobs.quorumRestoreMutations) continue
     yield batch

@@ -1,8 +1,12 @@
 /** Recognizes the UPDATE that fills empty columns. Each peer may run it, so it must not supersede other peers' writes. */
+
+import { forEachChild } from '../../sql/bind/scope.ts'
+import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { Execution } from '../../sql/execute/execution.ts'
 import { RowWriter, type WriterOptions, type Writing } from '../../sql/execute/modify/row-writer.ts'
 import { operatorByOid } from '../../sql/functions/registry.ts'
 import type { Expr, Query } from '../../sql/query.ts'
+import { historyOf } from './column-history.ts'
 import { streamSession } from './stream-session.ts'
 
 const conjuncts = (e: Expr): Expr[] => (e.kind === 'and' ? e.args.flatMap(conjuncts) : [e])
@@ -25,6 +29,22 @@ function isBackfill({ command, modify, where }: Query, key: readonly number[]): 
   )
 }
 
+/** Returns the added columns that a statement updates without reading them: `SET c = coalesce($1, c)` may mean no change. */
+function overwrittenColumns(table: RelationDescriptor, { command, modify, targets }: Query): number[] {
+  const added = historyOf(table).flatMap(([name, change]) => (change === 'added' ? name : []))
+  const reads = (e: Expr, column: number): boolean => {
+    let found = e.kind === 'var' && e.entry === modify!.target && e.column === column
+    forEachChild(e, (child) => void (found ||= reads(child, column)))
+    return found
+  }
+  const own =
+    command === 'update' ? { columns: modify!.columns, values: targets.map(({ expr }) => expr) } : modify!.conflict
+  return (modify!.merge?.filter((clause) => clause.command === 'update') ?? (own ? [own] : [])).flatMap(
+    ({ columns, values }) =>
+      columns.filter((column, i) => added.includes(table.columns[column - 1].name) && !reads(values[i], column)),
+  )
+}
+
 /** The columns that a transaction's statements have assigned in one table. Complete only for a table with triggers. */
 export interface Assignments {
   readonly all: Set<number>
@@ -34,15 +54,21 @@ export interface Assignments {
 class RecordingWriter extends RowWriter {
   readonly #columns: readonly number[]
   readonly #isBackfill: boolean
+  readonly #overwritten: readonly number[]
 
-  constructor(options: WriterOptions, columns: readonly number[], isBackfill: boolean) {
+  constructor(options: WriterOptions, columns: readonly number[], isBackfill: boolean, overwritten: readonly number[]) {
     super(options)
+    this.#overwritten = overwritten
     this.#columns = columns
     this.#isBackfill = isBackfill
   }
 
   override update(...args: Parameters<RowWriter['update']>): Writing {
-    this.#record(args[0])
+    const [x, key, , , assigned] = args
+    this.#record(x)
+    for (const column of this.#overwritten)
+      if (assigned?.includes(column) ?? true)
+        streamSession(x.session).assignedCells.add(this.options.access.descriptor.oid, column, key)
     return super.update(...args)
   }
 
@@ -66,11 +92,13 @@ class RecordingWriter extends RowWriter {
 export function streamWriter(options: WriterOptions, query: Query | undefined): RowWriter {
   const { keyColumns, descriptor } = options.access
   const fills = query !== undefined && isBackfill(query, keyColumns)
-  if (!fills && !descriptor.triggers?.length) return new RowWriter(options)
+  const overwritten = query?.modify === undefined || fills ? [] : overwrittenColumns(descriptor, query)
+  if (!fills && overwritten.length === 0 && !descriptor.triggers?.length) return new RowWriter(options)
   const keepsRows = query?.command === 'update' && !query.modify!.columns.some((number) => keyColumns.includes(number))
   return new RecordingWriter(
     options,
     keepsRows ? query.modify!.columns : descriptor.columns.map(({ number }) => number),
     fills,
+    overwritten,
   )
 }

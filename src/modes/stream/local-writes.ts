@@ -22,6 +22,7 @@ import type { Value } from '../../sql/types/type.ts'
 import type { Found } from '../../storage/index.ts'
 import { putOutboxEntry, type Transaction } from '../../transaction/index.ts'
 import type { ChangeSink, Publisher } from '../replicate/publisher.ts'
+import type { AssignedCells } from './assigned-cells.ts'
 import { type StreamTable, versionSpaces } from './stream-table.ts'
 import { carriedPart, completedState, shownRow } from './version-fitting.ts'
 
@@ -56,6 +57,7 @@ export class LocalWrites implements ChangeSink {
   readonly #restored: boolean
   readonly #entry: ByteWriter
   readonly #migration: Migration | undefined
+  readonly #assigned: AssignedCells | undefined
 
   /** @param entry a buffer that nobody else uses until `flush` */
   constructor(
@@ -65,7 +67,9 @@ export class LocalWrites implements ChangeSink {
     entry: ByteWriter,
     restored: boolean,
     migration?: Migration,
+    assigned?: AssignedCells,
   ) {
+    this.#assigned = assigned
     this.#migration = migration
     this.access = table.access
     this.#table = table
@@ -112,7 +116,13 @@ export class LocalWrites implements ChangeSink {
       (!isMerged || migration.added.includes(name)) &&
       cells.get(name)?.form === undefined &&
       cells.get(name)?.text === row.texts[i]
-    const changed = row.columns.filter((name, i) => row.texts[i] !== old.texts[i] && !isCopied(name, i))
+    const isConfirmed = (name: string, i: number): boolean =>
+      (cells.get(name)?.source ?? cells.get(name)?.form) !== undefined &&
+      !migration?.added.includes(name) &&
+      this.#assigned?.has(table.descriptor.oid, table.numbers[i], key) === true
+    const changed = row.columns.filter(
+      (name, i) => (row.texts[i] !== old.texts[i] || isConfirmed(name, i)) && !isCopied(name, i),
+    )
     const isFill = (name: string): boolean =>
       migration!.added.includes(name) ||
       migration!.triggered.includes(name) ||

@@ -11,6 +11,7 @@ import { findParticipant, type Participating, type TransactionParticipant } from
 import type { CallContext, DdlContext, Planning } from '../../sql/session/contexts.ts'
 import type { OwnedTransaction, Transaction } from '../../transaction/index.ts'
 import { Publisher, writtenTables } from '../replicate/publisher.ts'
+import { AssignedCells } from './assigned-cells.ts'
 import type { Assignments } from './backfill.ts'
 import { LocalWrites, type Migration } from './local-writes.ts'
 import { keepPeerValues, repeatDeletions } from './migration.ts'
@@ -32,6 +33,7 @@ export class StreamSession implements TransactionParticipant {
   /** Tables that its only command has rewritten. That changes no version. */
   readonly converted = new Set<number>()
   readonly assignments = new Map<number, Assignments>()
+  readonly assignedCells = new AssignedCells()
   readonly #session: CallContext & Planning
   #entry: ByteWriter | undefined
   #written: readonly RelationDescriptor[] | undefined
@@ -105,10 +107,11 @@ export class StreamSession implements TransactionParticipant {
   }
 
   savepoint(): number {
-    return 0
+    return this.assignedCells.count
   }
 
-  rollbackTo(): void {
+  rollbackTo(mark: number): void {
+    this.assignedCells.truncate(mark)
     this.#reading = undefined
   }
 
@@ -159,6 +162,7 @@ export class StreamSession implements TransactionParticipant {
         this.#entry,
         this.restored.has(descriptor.oid),
         migration,
+        this.assignedCells,
       )
       yield* this.#publisher.publish(sink)
       sink.flush()
@@ -241,6 +245,7 @@ export class StreamSession implements TransactionParticipant {
     if (this.restored.size > 0) this.restored.clear()
     if (this.#published.length > 0) this.#published = []
     if (this.#entry !== undefined && this.#entry.buffer.length > 16 * entryCapacity) this.#entry = undefined
+    this.assignedCells.truncate(0)
     this.onlyMerged = false
     this.blocker = this.#written = this.#publishing = this.#replicating = this.#reading = undefined
   }

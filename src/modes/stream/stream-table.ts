@@ -23,7 +23,7 @@ import { optionOf } from '../../sql/catalog/table-traits.ts'
 import type { TableAccess } from '../../sql/execute/tables.ts'
 import type { NodeAccess, Planning } from '../../sql/session/contexts.ts'
 import { isCoreOid } from '../../sql/types/oids.ts'
-import { plainContext, type TypeContext, type Value } from '../../sql/types/type.ts'
+import { portableContext, type TypeContext, type Value } from '../../sql/types/type.ts'
 import type { Span } from '../../storage/index.ts'
 import type { Transaction } from '../../transaction/index.ts'
 import { formOf, type HistoryEntry, historyOf, labelsOf } from './column-history.ts'
@@ -98,7 +98,7 @@ export class StreamTable {
     const columns = descriptor.columns.filter((column) => !column.dropped && column.generated === undefined)
     this.access = access
     this.descriptor = descriptor
-    this.context = plainContext(session.types)
+    this.context = portableContext(session.types)
     this.numbers = columns.map(({ number }) => number)
     this.catalog = session.catalog
     this.history = historyOf(descriptor)

@@ -163,7 +163,7 @@ function* define(session: DdlContext, { record }: Job, source: RestoreSource, ba
       const translate = rowTranslator(session, backup, d, oids, fullRestoreHint)
       if (translate !== undefined) translators.set(d.storage, translate)
     }
-    return { objects, storages, translators }
+    return { objects, storages, translators, oids: tableName === undefined ? oids : undefined }
   }
   if (tableName === undefined) {
     if (Buffer.byteLength(as) > 63) throw new DbError('name_too_long', `the name "${as}" is longer than 63 bytes`)
@@ -194,11 +194,12 @@ interface Copy extends Awaited<ReturnType<typeof readDefinitions>> {
   readonly storages: ReadonlyMap<number, number>
   /** By the backup's storage id. */
   readonly translators: ReadonlyMap<number, RowTranslator>
+  readonly oids: ReadonlyMap<number, number> | undefined
   readonly isForeign: boolean
 }
 
 function* copyRows(session: DdlContext, job: Job, source: RestoreSource, copy: Copy): Steps {
-  const { backup, counters, objects, storages } = copy
+  const { backup, counters, objects, storages, oids } = copy
   const tx = session.transaction()
   const keyless = objects.flatMap(({ descriptor: d }) =>
     d.kind === 'relation' && hasRowIds(backup, d) ? d.storage : [],
@@ -251,5 +252,5 @@ function* copyRows(session: DdlContext, job: Job, source: RestoreSource, copy: C
   }
   const all = objects.flatMap(({ descriptor }) => (descriptor.kind === 'relation' ? descriptor : []))
   for (const [{ restore }, relations] of Map.groupBy(all, (relation) => tableRestorers.of(relation)))
-    if (restore?.copyRows) yield* restore.copyRows(session, { ...source, backup, relations, storages, progress })
+    if (restore?.copyRows) yield* restore.copyRows(session, { ...source, backup, relations, storages, oids, progress })
 }

@@ -36,6 +36,7 @@ import { bindAssignedValues, bindSelect, bindWhere, emptyQuery } from './select.
 import { target as makeTarget, spread } from './target.ts'
 import { formatType } from './type-name.ts'
 import { alwaysDefault, readsSequences } from './values-defaults.ts'
+import { refuseCycle } from './view-cycles.ts'
 import {
   conjunction,
   hasInstead,
@@ -143,6 +144,7 @@ export function addTarget(
 export function openTarget(context: BindContext, view: RelationDescriptor, event: ViewEvent): OpenedView | undefined {
   const { catalog } = context.names
   if (hasInstead(catalog, view, event) || hasInsteadRule(context, view, event)) return undefined
+  refuseCycle(catalog, view)
   const rules = rulesFor(context, view, event)
   const reason = rules.some((r) => r.instead)
     ? 'Views with conditional DO INSTEAD rules are not automatically updatable.'

@@ -266,11 +266,11 @@ class Row {
     const offset: Expr | undefined =
       barriers.length === 0 ? undefined : { kind: 'const', text: '0', type: int8Oid, typmod: -1 }
     const targets = wanted.map((w) => w.target)
-    const { hasSrf } = this.#query
+    const { hasSrf, command, modify } = this.#query
     const rows: Query = {
       ...emptyQuery(),
       ctes,
-      entries,
+      entries: entries.map((e, i) => (command === 'update' && i === modify.target ? { ...e, isUpdated: true } : e)),
       from,
       where: conjunction(conditions),
       targets,

@@ -18,6 +18,7 @@ import type { Entry, Expr, FromNode } from '../query.ts'
 import { boolOid } from '../types/oids.ts'
 import { relationColumns } from './from.ts'
 import { isQuery, raise, repeated } from './scope.ts'
+import { readsItself } from './view-cycles.ts'
 
 export type ViewEvent = 'insert' | 'update' | 'delete'
 
@@ -76,6 +77,8 @@ export function notUpdatable(view: RelationDescriptor, event: ViewEvent, detail:
 export function obstacle(catalog: Catalog, view: RelationDescriptor, event: ViewEvent = 'insert'): string | undefined {
   const own = ownObstacle(catalog, view, event)
   const below = own === undefined ? viewedRelation(catalog, view) : undefined
+  if (below !== undefined && readsItself(catalog, view))
+    return 'Views that read themselves are not automatically updatable.'
   return below?.relkind === 'v' && !hasInstead(catalog, below, event) ? obstacle(catalog, below, event) : own
 }
 

@@ -1,7 +1,7 @@
 /** PREPARE, EXECUTE, DEALLOCATE, DISCARD. */
 
 import { DbError, type Step } from '../../base/index.ts'
-import { catalogObject } from '../ddl/dependency/dependency-graph.ts'
+import { catalogObject, DependencyGraph } from '../ddl/dependency/dependency-graph.ts'
 import { dropObjects } from '../ddl/dependency/drop-objects.ts'
 import type { CommandContext, WorkerContext } from '../session/contexts.ts'
 import type { CommandTable } from '../session/portals/utility-portal.ts'
@@ -86,12 +86,9 @@ function* discard(session: WorkerContext, node: any): Command {
 
 /** They are gone when the command answers, or with the transaction block. */
 function* dropTemporaryTables(session: WorkerContext): Generator<Step, void, void> {
-  const own = session.catalog.inSchema('relation', session.temporarySchema).filter((r) => r.relkind !== 'i')
-  yield* dropObjects(
-    session,
-    own.map((r) => catalogObject(r.relkind === 'c' ? session.catalog.type(r.rowType)! : r)),
-    'silent',
-  )
+  const schema = session.catalog.schema(session.temporarySchema)
+  const own = schema && new DependencyGraph(session.catalog).dependentsOf(catalogObject(schema))
+  yield* dropObjects(session, own ?? [], 'silent')
   if (session.block.isExplicit) return
   yield* committed(session)
   session.dropTemporary()

@@ -21,6 +21,7 @@ import { operatorCommands } from './routine/operators.ts'
 import { ruleCommands } from './routine/rules.ts'
 import { triggerCommands } from './routine/triggers.ts'
 import { sequenceCommands } from './sequences.ts'
+import { guardingRenames } from './stored-names.ts'
 import { alterTableCommands } from './table/alter-table.ts'
 import { invalidationCommands } from './table/invalidate-constraints.ts'
 import { statisticsCommands } from './table/statistics.ts'
@@ -29,7 +30,7 @@ import { textSearchCommands } from './text-search.ts'
 import { typeCommands } from './type/types.ts'
 import { viewCommands } from './views.ts'
 
-export const ddlCommands: CommandTable = {
+export const ddlCommands: CommandTable = guardingRenames({
   ...tableCommands,
   ...indexCommands,
   ...sequenceCommands,
@@ -57,4 +58,4 @@ export const ddlCommands: CommandTable = {
   ...collationCommands,
   ...textSearchCommands,
   ...invalidationCommands,
-}
+})

@@ -162,6 +162,8 @@ function* rename(session: DdlContext, node: any): Command {
     case 'OBJECT_DOMCONSTRAINT': {
       const type = ownType(session, nameParts(node.object.List.items))
       if (namesNotNull(type, node.subname)) nameNotNull(session, type, to)
+      else if (!type.checks?.some((c) => c.name === node.subname))
+        throw new DbError('undefined_object', `constraint "${node.subname}" for domain ${type.name} does not exist`)
       else
         session.change('type', type.oid, {
           ...type,
@@ -305,18 +307,9 @@ function* renameColumn(
     c.number === column ? { ...withNotNullName(session, table, c), name: to } : c,
   )
   saved(session, adapted({ ...table, columns }, 'column renamed'))
-  renameIndexColumns(session, table, column, to)
   for (const part of table.partitioning?.parts ?? []) {
     yield* lockRelation(session, part)
     yield* renameColumn(session, session.catalog.relationOf(part), column, to)
-  }
-}
-
-function renameIndexColumns(session: DdlContext, table: RelationDescriptor, column: number, to: string): void {
-  for (const oid of table.indexes) {
-    const index = session.catalog.relationOf(oid)
-    const at = index.index!.columns.findIndex((c) => c.column === column)
-    if (at >= 0) saved(session, { ...index, columns: index.columns.map((c, i) => (i === at ? { ...c, name: to } : c)) })
   }
 }
 
@@ -421,7 +414,9 @@ function* setOwner(session: DdlContext, node: any): Command {
     case 'OBJECT_DOMAIN': {
       const type = ownType(session, nameParts(node.object.List.items))
       requireNewOwner(session, owner, type.schema)
-      session.change('type', type.oid, ownedBy(session, type, owner))
+      const fields = session.catalog.relation(type.relation ?? 0)
+      if (fields?.relkind === 'c') giveRelation(session, fields, owner)
+      else session.change('type', type.oid, ownedBy(session, type, owner))
       break
     }
     case 'OBJECT_FUNCTION':

@@ -206,10 +206,26 @@ export function alterSequence(session: DdlContext, relation: RelationDescriptor,
     relation.sequence.type,
     relation.sequence,
   )
-  let next: RelationDescriptor = { ...relation, sequence: info }
+  const { start, restart: first = start } = relation.sequence
+  // START applies to later restarts only, also if the sequence is still unused.
+  const keepsFirst = info.start !== start && BigInt(first) >= BigInt(info.min) && BigInt(first) <= BigInt(info.max)
+  let next: RelationDescriptor = { ...relation, sequence: keepsFirst ? { ...info, restart: first } : info }
+  if (restart === undefined) requireWithinLimits(session, relation, info)
   if (restart !== undefined)
     next = restarted(session, next, restart.DefElem.arg === undefined ? info.start : numberOf(restart.DefElem.arg))
   session.change('relation', relation.oid, next)
+}
+
+/** A dump sets the present value, which must stay valid. In a cluster, other nodes may be further than this one knows. */
+function requireWithinLimits(session: DdlContext, relation: RelationDescriptor, { min, max }: SequenceInfo): void {
+  const before = relation.sequence!
+  if (min === before.min && max === before.max) return
+  const { last } = session.sequences.current(relation)
+  const [isExact, ascends] = [session.database.cluster === undefined, BigInt(before.increment) > 0n]
+  if (last > BigInt(max) && (isExact || ascends))
+    throw new DbError('invalid_parameter_value', `RESTART value (${last}) cannot be greater than MAXVALUE (${max})`)
+  if (last < BigInt(min) && (isExact || !ascends))
+    throw new DbError('invalid_parameter_value', `RESTART value (${last}) cannot be less than MINVALUE (${min})`)
 }
 
 /** The sequence with new storage that begins at a value. */

@@ -72,6 +72,8 @@ export interface ValueChange {
 type Options = RelationDescriptor['options']
 
 export interface TableDefiner extends TableTraits, TableHooks {
+  /** Its rows hold reg* values as names. */
+  readonly storesNames?: boolean
   /** Validates the result of an ALTER TABLE action. */
   altered?(session: DdlContext, table: RelationDescriptor, action: AlterTableCmd): void
   /** Validates the new increment of a sequence that a column owns. */

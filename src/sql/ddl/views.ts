@@ -17,7 +17,7 @@ import { Execution, suspended } from '../execute/execution.ts'
 import { Movable } from '../execute/operators/movable.ts'
 import type { Node } from '../parse/parser.ts'
 import { locksFor } from '../plan/partition-reach.ts'
-import { makePlan } from '../plan/plan.ts'
+import { lockList, makePlan } from '../plan/plan.ts'
 import type { Query, Target } from '../query.ts'
 import type { Variables } from '../session/modules.ts'
 import { relyOnWritten } from '../session/portals/plan-locks.ts'
@@ -46,7 +46,7 @@ import { saved } from './table/constraints.ts'
 import { replacedStoragesOf } from './table/older-snapshots.ts'
 import { emptyTable, newTable } from './table/tables.ts'
 import { sharedTableHooks, storageReplaced, tableCreated, tableDefiners } from './table-hooks.ts'
-import type { RowSink } from './view-difference.ts'
+import { type RowSink, ViewDifference } from './view-difference.ts'
 import { refreshInPlace } from './view-refresh.ts'
 
 type Steps = Generator<Step, void, void>
@@ -132,6 +132,7 @@ function* createView(session: DdlContext, node: any, text: string): Command {
   const option = { LOCAL_CHECK_OPTION: 'local', CASCADED_CHECK_OPTION: 'cascaded' }[node.withCheckOption as string]
   const options = [...optionsOf(node), ...(option === undefined ? [] : [`check_option=${option}`])]
   checkParameters(options, 'view')
+  warnOfWrites(session, name, query)
   const aliases = ((node.aliases ?? []) as any[]).map((a) => a.String.sval)
   const columns = columnsOf(session, query, aliases, 'CREATE VIEW specifies more column names than columns')
   const before = session.catalog.relationNamed(schema.oid, name)
@@ -171,13 +172,20 @@ function* createView(session: DdlContext, node: any, text: string): Command {
   return { tag }
 }
 
-function saveView(session: DdlContext, view: RelationDescriptor): void {
+export function saveView(session: DdlContext, view: RelationDescriptor): void {
   const reason = checkOption(view) === 'NONE' ? undefined : ownObstacle(session.catalog, view)
   if (reason !== undefined)
     throw new DbError('feature_not_supported', 'WITH CHECK OPTION is supported only on automatically updatable views', {
       hint: reason,
     })
   saved(session, view)
+}
+
+function warnOfWrites(session: DdlContext, name: string, query: Query): void {
+  if (query.ctes.some((cte) => cte.query.modify !== undefined))
+    session.notice(`the query of "${name}" modifies data each time it runs`, 'WARNING', {
+      detail: 'PostgreSQL rejects that.',
+    })
 }
 
 /** A view lives no longer than what it reads. */
@@ -253,6 +261,7 @@ function* createTableAs(session: DdlContext, node: any, text: string, bound?: Va
     })
   if (materialized && readsTemporary(session, query))
     throw new DbError('feature_not_supported', 'materialized views must not use temporary tables or views')
+  if (materialized) warnOfWrites(session, name, query)
   const oid = session.newOid()
   let table = newTable(session, oid, name, schema.oid, columns, temporary, {
     ...into,
@@ -353,13 +362,37 @@ function* refresh(session: DdlContext, node: any, text: string): Command {
   if (node.concurrent && !node.skipData && !view.unpopulated && hasKey) {
     const run = (sink: RowSink) => runQuery(session, view.view!, sent(node, text), () => sink)
     yield* refreshInPlace(session, access, run, () => rowsInto(session, session.catalog.relationOf(view.oid)))
-  } else {
+  } else if (!node.skipData && mayReadItself(session, view)) yield* refreshThroughSpool(session, view, sent(node, text))
+  else {
     yield* replaceStorage(session, view, node.skipData === true)
     if (!node.skipData) yield* fill(session, session.catalog.relationOf(view.oid), view.view!, sent(node, text))
     // Readers use the old storage until here.
     yield* lockRelation(session, view.oid)
   }
   return { tag: 'REFRESH MATERIALIZED VIEW' }
+}
+
+/** A function, a policy or a replaced view can lead a materialized view's query back to it. */
+function mayReadItself({ catalog }: DdlContext, view: RelationDescriptor): boolean {
+  const below = lockList(view.view!, catalog).locks.map(({ key }) => catalog.relationOf(Number(key)))
+  const { functions } = usesOf([view.view, below.map((relation) => relation.view)], undefined)
+  return (
+    below.some(({ oid, rowSecurity }) => oid === view.oid || rowSecurity) ||
+    [...functions].some((oid) => catalog.function(oid) !== undefined)
+  )
+}
+
+/** Computes the whole result while the view still has its old rows. */
+function* refreshThroughSpool(session: DdlContext, view: RelationDescriptor, source: Source): Steps {
+  const result = new ViewDifference(session, session.tables.access(session.catalog, view))
+  try {
+    yield* asOwner(session, view.owner, () => runQuery(session, view.view!, source, () => result.add))
+    yield* replaceStorage(session, view, false)
+    yield* asOwner(session, view.owner, () => result.replay(rowsInto(session, session.catalog.relationOf(view.oid))))
+  } finally {
+    result.close()
+  }
+  yield* lockRelation(session, view.oid)
 }
 
 function* replaceStorage(session: DdlContext, view: RelationDescriptor, unpopulated: boolean): Steps {

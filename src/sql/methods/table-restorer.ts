@@ -19,6 +19,8 @@ export interface TableRestore extends RestoreSource {
   readonly relations: readonly RelationDescriptor[]
   /** Maps the backup's storage ids to the new ones. */
   readonly storages: ReadonlyMap<number, number>
+  /** Maps the backup's OIDs to the new ones. Undefined for a single table, whose rows still name the objects around it. */
+  readonly oids: ReadonlyMap<number, number> | undefined
   /** Reports further rows. Throws if the job was cancelled. */
   progress(rows: number): Promise<void>
 }

@@ -201,6 +201,8 @@ export function lockList(
   }
   /** Sub-queries and views whose rows a query around them locks. */
   const lockedWhole = new Set<Query>()
+  /** The views being visited, which may form a cycle. */
+  const openViews = new Set<number>()
   const visitQuery = (q: Query): void => {
     q.entries.forEach((e: Entry, i) => {
       if (e.kind === 'join' && e.view !== undefined) guard(e.view.relation)
@@ -220,10 +222,12 @@ export function lockList(
         for (const { using, check } of relation.policies ?? [])
           for (const test of [using, check]) if (test !== undefined) visitExpr(test)
       }
-      if (relation?.view === undefined) return
+      if (relation?.view === undefined || openViews.has(e.relation)) return
       if (catalog.role(relation.owner)?.superuser !== true) guarded = true
       if (locked) lockedWhole.add(relation.view)
+      openViews.add(e.relation)
       visitQuery(relation.view)
+      openViews.delete(e.relation)
     })
     if (q.modify !== undefined) foreignKeysOf(q, q.modify.relation)
     forEachQueryExpr(q, visitExpr)

@@ -14,6 +14,7 @@
 import { DbError } from '../../base/index.ts'
 import { spend } from '../bind/effort.ts'
 import { forEachChild, forEachQueryExpr, isTargetVersion, rowCtid, rowKey } from '../bind/scope.ts'
+import { refuseCycle } from '../bind/view-cycles.ts'
 import { isInvoker, openView, type ViewEvent } from '../bind/view-target.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { FunctionDescriptor, RelationDescriptor } from '../catalog/descriptors.ts'
@@ -179,6 +180,7 @@ class Check {
 
   /** Goes on with what a view reads, as its owner. */
   #open({ relation: view, rights }: Need, locked: boolean, through?: Through): void {
+    refuseCycle(rights.catalog, view)
     const owner = rights.catalog.role(view.owner)
     const invokes = owner === undefined || isInvoker(view)
     const reader = invokes ? this.#rights : new Rights(rights.catalog, owner)

@@ -14,6 +14,7 @@ import { DbError } from '../../base/index.ts'
 import { functionRow } from '../bind/calls.ts'
 import { contains } from '../bind/function-call.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
+import { refuseCycle } from '../bind/view-cycles.ts'
 import { isInvoker, openView, substitute, type ViewEvent } from '../bind/view-target.ts'
 import type { Policy, RelationDescriptor } from '../catalog/descriptors.ts'
 import { isSecured, Rights } from '../catalog/privileges.ts'
@@ -91,6 +92,7 @@ function checkTests(scope: PlanScope, rights: Rights, table: RelationDescriptor,
   const visitQuery = (query: Query, reader: Rights): void => {
     for (const e of query.entries) {
       const inner = e.kind === 'relation' ? rights.catalog.relation(e.relation) : undefined
+      if (inner !== undefined) refuseCycle(rights.catalog, inner)
       if (inner?.relkind === 'v' && inner.view !== undefined) visitQuery(inner.view, viewReader(scope, inner))
       if (inner === undefined || !isSecured(reader, inner)) continue
       const subqueries = rulesFor(reader, inner, 'r', false).filter((r) => contains(r.test, 'sublink'))
@@ -170,7 +172,7 @@ export function rowConditions(scope: PlanScope, entry: number, table: RelationDe
   const commands: Command[] = []
   if (isTarget && command === 'update') commands.push('w')
   else if (isTarget && command === 'delete') commands.push('d')
-  else if (marks.some((m) => m.entries.includes(entry))) commands.push('w')
+  else if ('isUpdated' in scope.query.entries[entry] || marks.some((m) => m.entries.includes(entry))) commands.push('w')
   if (!isTarget || command === 'merge' || readsTarget(scope.query)) commands.push('r')
   const tests = commands.flatMap((c) => rulesFor(rights, table, c, false).map((r) => r.test))
   checkTests(scope, rights, table, tests)

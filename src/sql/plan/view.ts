@@ -1,4 +1,6 @@
 /** The query behind a view: a user's, or a built-in one of information_schema. */
+
+import { refuseCycle } from '../bind/view-cycles.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
 import type { Query } from '../query.ts'
 import type { PlanScope } from './scope.ts'
@@ -9,5 +11,7 @@ export function viewQuery(scope: PlanScope, relation: number): Query | undefined
   if (system !== undefined) return system.descriptor.view
   const { catalog } = scope.builder.context.names
   const descriptor = catalog.relation(relation)
-  return descriptor?.relkind === 'v' ? withVirtualValues(catalog, descriptor.view!) : undefined
+  if (descriptor?.relkind !== 'v') return undefined
+  refuseCycle(catalog, descriptor)
+  return withVirtualValues(catalog, descriptor.view!)
 }

@@ -4,7 +4,7 @@ import type { Step } from '../../base/index.ts'
 import type { JobKinds } from '../../jobs/index.ts'
 import type { ParameterTypes } from '../bind/context.ts'
 import type { Catalog, Change } from '../catalog/catalog.ts'
-import type { FunctionDescriptor } from '../catalog/descriptors.ts'
+import type { FunctionDescriptor, SchemaDescriptor } from '../catalog/descriptors.ts'
 import type { Execution } from '../execute/execution.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
 import type { TransactionParticipant } from '../execute/participant.ts'
@@ -31,6 +31,10 @@ export interface DatabaseService {
   catalogChanged?(before: Catalog, database: number, changes: readonly Change[]): void
   /** Runs after a change to the objects that all databases share. */
   sharedChanged?(): void
+  /** Returns true if the service will drop this temporary schema of an ended session. */
+  takesTemporary?(database: number, schema: SchemaDescriptor): boolean
+  /** Whether a new session must not get the process id, because an ended one's temporary schema still has it. */
+  reservesProcess?(processId: number): boolean
   storageDropped?(storage: number): void
   /** Runs at shutdown, while the catalog is still synchronized. */
   stop?(): Promise<void>

@@ -4,7 +4,7 @@ import { CatalogTypes } from '../catalog/type-lookup.ts'
 import { isoStyle } from '../types/datetime/date-styles.ts'
 import type { TypeContext } from '../types/type.ts'
 import type { QueryContext, StatementLifecycle } from './contexts.ts'
-import { RegNames } from './reg-names.ts'
+import { catalogNames } from './portable-names.ts'
 import { toldOnce } from './statements/notice-once.ts'
 
 export const microsTo2000 = 946_684_800_000_000
@@ -46,7 +46,7 @@ export function typeContextOf(session: QueryContext & StatementLifecycle): TypeC
       checkInterrupt: () => session.timeout.check(),
       remainingMs: () => session.timeout.remainingMs(),
     },
-    names: new RegNames(session),
+    names: catalogNames(session),
     types: new CatalogTypes(() => session.catalog),
   }
 }

@@ -84,6 +84,8 @@ export interface CatalogNames {
   lookup(kind: RegKind, text: string): number
   display(kind: RegKind, oid: number): string
   searchObjects?(): SearchObjects
+  /** Returns the names as every session sees them, whatever its search path and privileges. */
+  portable?(): CatalogNames
 }
 
 export interface SearchConfiguration {
@@ -199,4 +201,18 @@ export function plainContext(types: TypeContext): TypeContext {
     extraFloatDigits: 3,
     byteaOutput: 'hex',
   }
+}
+
+/** Like `plainContext`, for text that other sessions and databases read. */
+export function portableContext(types: TypeContext): TypeContext {
+  const portable = (): CatalogNames => types.names.portable?.() ?? types.names
+  const lookup = (kind: RegKind, text: string): number => {
+    try {
+      return portable().lookup(kind, text)
+    } catch {
+      // Releases up to 0.2.0 wrote names by the writer's search path.
+      return types.names.lookup(kind, text)
+    }
+  }
+  return { ...plainContext(types), names: { lookup, display: (kind, oid) => portable().display(kind, oid) } }
 }

@@ -1,6 +1,13 @@
 /** Runs a migration history on LatticeDB and on PostgreSQL, and compares them after each step and after a restore. */
 import { Draw } from '../differential/random.ts'
-import { acceptedHere, failsEarlier, lostByRelease, refusedHere } from './allowed-differences.ts'
+import {
+  acceptedHere,
+  comparedType,
+  failsEarlier,
+  isSameFailure,
+  lostByRelease,
+  refusedHere,
+} from './allowed-differences.ts'
 import { Connections, type Outcome, type Role } from './connections.ts'
 import { namesIn, Reach } from './reach.ts'
 import { hasDerivedName, Schema, type SchemaObject } from './schema.ts'
@@ -20,7 +27,7 @@ class Difference extends Error {
 }
 
 function requireSame(phase: string, subject: string, ours: Outcome, theirs: Outcome): void {
-  if ((ours.text === theirs.text || failsEarlier(theirs)) && ours.error?.code !== 'XX000') return
+  if (ours.text === theirs.text ? isSameFailure(ours, theirs) : failsEarlier(theirs) && ours.error === undefined) return
   const shown = ({ error, text }: Outcome, other: Outcome): string =>
     error?.message ??
     text
@@ -34,7 +41,8 @@ function requireSame(phase: string, subject: string, ours: Outcome, theirs: Outc
   )
 }
 
-function listed({ objects }: Schema): Outcome {
+function listed(schema: Schema): Outcome {
+  const objects = schema.objects.map((o) => ({ ...o, type: comparedType(schema, o) }))
   const line = (o: SchemaObject): string => Object.values(hasDerivedName(o) ? { ...o, name: '' } : o).join(' ')
   return {
     text: [
@@ -163,15 +171,20 @@ export class Histories implements AsyncDisposable {
     }
   }
 
-  /** PostgreSQL retypes a field without converting the rows in stored definitions, and may then crash. */
+  /**
+   * PostgreSQL retypes a field without converting the rows in stored definitions, and may then crash. They also show a new
+   * column's default, but only until their table is rewritten.
+   */
   async #misreadsConstants(step: string): Promise<boolean> {
-    const relation = /^alter (?:table|type) (?:only )?(\S+) alter (?:attribute )?\w+ type /.exec(step)?.[1]
+    const relation = (/^alter (?:table|type) (?:only )?(\S+) alter (?:attribute )?\w+ type /.exec(step) ??
+      /^alter table (?:only )?(\S+) .*\badd \w+ (\S+\.y\d|[^;]* default )/.exec(step))?.[1]
     if (relation === undefined) return false
     const client = await this.#theirs.client('postgres')
     const users = `select from pg_depend join pg_type t on refobjid in (t.oid, typarray) left join pg_proc p on p.oid = objid
       where (typrelid = to_regclass($1) or typrelid in (select inhrelid from pg_inherits where inhparent = to_regclass($1)))
-        and deptype = 'n' and (p.oid is null or prosqlbody is not null)`
-    return (await client.query(users, [relation])).rowCount! > 0
+        and deptype = 'n' and (p.oid is null or prosqlbody is not null)
+        and ($2 or (p.oid is null and objsubid = 0) or prosqlbody::text like '%:consttype ' || refobjid || ' %')`
+    return (await client.query(users, [relation, step.includes(' type ')])).rowCount! > 0
   }
 
   /** Leaves the step's transaction open, with its deferred checks made. */
@@ -192,8 +205,8 @@ export class Histories implements AsyncDisposable {
     this.counts[isSkipped || isRefused ? 'allowed' : ours.error ? 'failed' : 'succeeded']++
     if (!isSkipped && !isRefused) requireSame('step', step, ours, theirs)
     if (ours.error || !/^(create|alter|drop)/.test(step)) return !ours.error
-    // PostgreSQL's cached plans of function bodies outlive a renamed label or type, unlike those of a new session.
-    if (/^alter (type|domain|routine|schema)/.test(step))
+    // PostgreSQL's cached plans of function bodies outlive a renamed or dropped label, type or field, unlike those of a new session.
+    if (/^alter (type|domain|routine|schema)|\b(drop|rename) /.test(step))
       for (const reader of ['app_owner', 'app_user'] as const) await this.#theirs.run(reader, 'discard plans')
     this.#reach.add(step)
     this.#schema = await this.#theirs.schema()

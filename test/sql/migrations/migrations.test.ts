@@ -2,12 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { needsPostgres, startSource } from '../../recovery/postgres-source.ts'
+import { scaled } from '../../scale.ts'
 import { Histories } from './history.ts'
 import { shrink } from './shrink.ts'
 import { targets } from './targets.ts'
 
 const first = Number(process.env.SEED ?? 1)
-const counts = { standalone: 12, cluster: 1, upgrade: 1 }
+const counts = { standalone: scaled(12, 200), cluster: scaled(1, 20), upgrade: scaled(1, 20) }
 
 for (const name of ['standalone', 'cluster', 'upgrade'] as const)
   test(`${name}: migration histories equal PostgreSQL`, needsPostgres, async () => {

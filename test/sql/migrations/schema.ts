@@ -29,7 +29,7 @@ export const schemaQuery = `
   union all select 'policy', polname::text, polrelid::regclass::text, '', '', 0 from pg_policy
   union all select 'rule', rulename::text, ev_class::regclass::text, '', '', 0 from pg_rewrite where oid >= 16384 and rulename <> '_RETURN'
   union all select 'trigger', tgname::text, tgrelid::regclass::text, '', '', 0 from pg_trigger where not tgisinternal and tgparentid = 0
-  union all select case typtype when 'e' then 'enum' when 'd' then 'domain' else 'range' end, oid::regtype::text, '', typbasetype::regtype::text, '', 0
+  union all select case typtype when 'e' then 'enum' when 'd' then 'domain' else 'range' end, oid::regtype::text, '', format_type(typbasetype, typtypmod), '', 0
     from pg_type where oid >= 16384 and typtype in ('e', 'd', 'r')
   union all select 'label', enumlabel::text, enumtypid::regtype::text, '', '', enumsortorder from pg_enum
   union all select 'function', pronamespace::regnamespace || '.' || proname, '', oidvectortypes(proargtypes), prorettype::regtype::text, 0

@@ -1,5 +1,6 @@
 /** Draws the next step of a migration history. */
 import { insert, merge, query, write } from './queries.ts'
+import { loneForms, recipeForms } from './recipe-steps.ts'
 import { routineForms } from './routine-steps.ts'
 import { bare, hasDerivedName } from './schema.ts'
 import { createTable, tableForms } from './table-steps.ts'
@@ -180,10 +181,11 @@ const writeForms: readonly Form[] = [
   [3, (w) => `${w.maybe(asUser)}${query(w)}`],
 ]
 
-const migrationForms = [...tableForms, ...routineForms, ...typeForms, ...viewForms, ...objectForms]
+const migrationForms = [...tableForms, ...routineForms, ...typeForms, ...viewForms, ...objectForms, ...recipeForms]
 const allForms: readonly Form[] = [
   ...migrationForms,
   ...writeForms,
+  ...loneForms,
   [2, () => restart],
   [3, (w) => `${drawFrom(w, migrationForms)}; ${drawFrom(w, writeForms).replace(asUser, '')}`],
   [3, (w) => `${drawFrom(w, migrationForms)}; select * from ${w.relation()}; select 1 / 0`],
@@ -205,8 +207,13 @@ export function drawStep(w: Writer): string {
   return drawFrom(w, w.schema.all('r p').length < 2 ? [[20, createTable], ...typeForms] : allForms)
 }
 
-/** PostgreSQL 15 lacks SET EXPRESSION, so it gets the column with its final expression. LatticeDB checks a quoted body when it runs. */
+/**
+ * PostgreSQL runs each step in a transaction. Version 15 lacks SET EXPRESSION, so it gets the column with its final expression.
+ * LatticeDB only warns of a mistake in a quoted body.
+ */
 export const forPostgres = (step: string): string =>
   step
+    .replace(/^vacuum full/, 'lock')
+    .replace('index concurrently', 'index')
     .replace(/^(?=create function .* language sql)/, 'set local check_function_bodies = off; ')
     .replace(/\(0\) stored; alter table \S+ alter \w+ set expression as (.*?\))(?=; |$)/, '$1 stored')

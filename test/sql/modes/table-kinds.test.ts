@@ -203,3 +203,16 @@ test('a node that crashes as a continuous view is replaced never shows the old o
     assert.deepEqual(await run('select max from m'), [[String(2000 + n)]])
   }
 })
+
+test('the object names in a local table keep their meaning', async (t) => {
+  const { expect } = await start(t)
+  await expect(`create schema app; create table app.a (); create table a (); create role ann;
+    create table t (id int primary key, v regclass[]) ${merging}; grant select on t to ann`)
+  await expect("set search_path = app, public; insert into t values (1, '{a,public.a}')")
+  await expect('set role ann; select v::text from t', '{app.a,a}')
+  await expect('set search_path = app, public; select v::text from t', '{a,public.a}')
+  for (const change of ['table a rename to b', 'schema app rename to old']) await expect(`alter ${change}`, '0A000')
+  await expect("update t set v = '{app.a}'")
+  await expect('alter table a rename to b')
+  await expect('alter table app.a set schema public', '0A000')
+})

@@ -161,3 +161,21 @@ test(
     await world.expect(a, all, ['1 5'])
   }),
 )
+
+test(
+  'a later backfill keeps a cell that was set to the value that it showed',
+  scenario(async (world) => {
+    const [a, b] = await world.peers('ab', table('cents int'))
+    const migration = `${add} default 'new'; ${fill}`
+    await a.rows(migration)
+    await b.rows('insert into t select generate_series(1, 4), 0')
+    await world.expect(a, 'select count(*) from t', ['4'])
+    await a.rows(`begin; update t set status = 'new' where id = 1; update t set status = coalesce(null, status) where id = 2;
+      savepoint s; update t set status = 'new' where id = 3; rollback to s;
+      insert into t values (4) on conflict (id) do update set status = excluded.status; update t set cents = 1; commit`)
+    await world.expect(b, 'select sum(cents) from t', ['4'])
+    await b.rows(migration)
+    await world.sleep(10_000)
+    await world.expect([a, b], all, ['1 1 new', '2 1 open', '3 1 open', '4 1 new'])
+  }),
+)

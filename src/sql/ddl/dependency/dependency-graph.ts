@@ -8,9 +8,10 @@ import {
 } from '../../bind/object-dependencies.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { definitionKinds, rowTypesOf } from '../../catalog/derived-parts.ts'
-import type { Descriptor, ExtensionDescriptor } from '../../catalog/descriptors.ts'
+import type { Descriptor, ExtensionDescriptor, IndexColumn } from '../../catalog/descriptors.ts'
 import { extensionOf } from '../../catalog/extensions.ts'
 import { pgCatalog } from '../../catalog/names.ts'
+import { CatalogTypes } from '../../catalog/type-lookup.ts'
 import { referencesToRows } from '../../execute/constraints/foreign-keys.ts'
 import { readByKey } from '../../execute/modify/partition-router.ts'
 import { builtinTypes } from '../../types/registry.ts'
@@ -54,7 +55,7 @@ export class DependencyGraph {
   dependentsOf(object: CatalogObject): Dependent[] {
     const { kind, oid, column, holder } = object
     if (kind === 'default') return []
-    if (holder?.kind === 'extension') return this.#membersOf(holder)
+    if (holder?.kind === 'extension') return [...this.#membersOf(holder), ...this.#scalarIndexes(holder)]
     const catalog = this.#catalog
     const table = holder?.kind === 'relation' ? holder : undefined
     // A field names only its row type, and a grouped query only the table of its key.
@@ -107,6 +108,20 @@ export class DependencyGraph {
     const isKey = kind === 'relation' && holder.partitioning && readByKey(holder).includes(column ?? 0)
     if (kind === 'query' || isKey) whole = catalogObject(holder)
     return whole.kind === source.kind && whole.oid === source.oid && whole.column === source.column ? [] : [whole]
+  }
+
+  /** btree_gist and btree_gin provide the default classes of scalar types, which have no OIDs here. */
+  #scalarIndexes(extension: ExtensionDescriptor): Dependent[] {
+    if (!extension.name.startsWith('btree_')) return []
+    const types = new CatalogTypes(() => this.#catalog)
+    const needsClass = ({ opclass, type }: IndexColumn): boolean =>
+      !opclass &&
+      ('BDEINSTV'.includes(types.type(type).category) || /^(uuid|bytea|macaddr)/.test(types.type(type).name))
+    return this.#catalog
+      .all('relation')
+      .filter(({ index }) => extension.name === `btree_${index?.method}` && index!.columns.some(needsClass))
+      .flatMap((index) => this.#wholeOf(catalogObject(extension), catalogObject(index)))
+      .map((whole) => ({ ...whole, isAutomatic: false }))
   }
 
   /** Of the built-in members, only those in use are listed. */

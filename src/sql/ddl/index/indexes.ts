@@ -163,6 +163,11 @@ export function columnNames(
   return names
 }
 
+/** The names from which a copy of the index gets its own. As in PostgreSQL, key columns keep theirs when the table's are renamed. */
+export function originalNames(table: RelationDescriptor, { columns, index }: RelationDescriptor): string[] {
+  return columnNames(table, index!).map((name, i) => columns[i]?.name ?? name)
+}
+
 export function indexDescriptor(
   table: RelationDescriptor,
   { oid, storage, name }: Pick<RelationDescriptor, 'oid' | 'storage' | 'name'>,

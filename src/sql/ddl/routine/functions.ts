@@ -27,7 +27,7 @@ import { stripped } from '../table/columns.ts'
 import { placeOf } from '../type/types.ts'
 import { ownRoutine, type RoutineKind, wordOf } from './routines.ts'
 import { requireSettled, requireUsableTypes } from './signatures.ts'
-import { bindBody } from './sql-body.ts'
+import { bindBody, warnOfQuotedBody } from './sql-body.ts'
 
 export const functionCommands: CommandTable = {
   CreateFunctionStmt: { transactional: 'inside', writes: true, run: create },
@@ -120,6 +120,7 @@ function* create(session: DdlContext, node: any, text: string): Command {
   }
   const sqlBody = node.sql_body && bindBody(session, descriptor, node.sql_body, text)
   session.change('function', oid, { ...descriptor, sqlBody })
+  if (session.settings.on('check_function_bodies') && !sqlBody) warnOfQuotedBody(session, descriptor)
   return { tag }
 }
 

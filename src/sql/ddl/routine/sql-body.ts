@@ -16,6 +16,7 @@ import { liveColumns } from '../../catalog/column-order.ts'
 import { type FunctionDescriptor, inputsOf, type SqlBody } from '../../catalog/descriptors.ts'
 import type { Node } from '../../parse/parser.ts'
 import { describe } from '../../parse/statement-names.ts'
+import { bindQuotedBody, isProcedural } from '../../plan/expressions/routine.ts'
 import type { Expr, Query } from '../../query.ts'
 import { isQuery } from '../../session/statements/statements.ts'
 import { recordOid, voidOid } from '../../types/oids.ts'
@@ -47,6 +48,22 @@ export function bindBody(session: DdlContext, f: FunctionDescriptor, node: any, 
   return {
     expression: true,
     statements: [{ ...query, targets: query.targets.map((t) => ({ ...t, name: '?column?' })) }],
+  }
+}
+
+/** PostgreSQL rejects a quoted body with a mistake. Earlier releases accepted it, and it works once its objects exist. */
+export function warnOfQuotedBody(session: DdlContext, f: FunctionDescriptor): void {
+  if (isProcedural(f) || f.args.some((a) => isPolymorphic(a.type))) return
+  const context = session.bindContext(f.body, new ParameterTypes([], false))
+  try {
+    checkResult(context, f, bindQuotedBody(context, f).at(-1))
+  } catch (error) {
+    if (!(error instanceof DbError) || /^(08|40|5[378]|XX)/.test(error.sqlstate)) throw error
+    session.notice(`the body of "${f.name}" is invalid: ${error.message}`, 'WARNING', {
+      code: error.code,
+      detail: error.detail,
+      hint: 'Calls fail until this is corrected. SET check_function_bodies = off skips the check.',
+    })
   }
 }
 

@@ -28,7 +28,7 @@ import {
   queueForForeignKeys,
 } from '../context.ts'
 import { catalogObject } from '../dependency/dependency-graph.ts'
-import { dropDependents, dropIndex } from '../dependency/drop-objects.ts'
+import { dropDependents, dropIndex, dropObjects } from '../dependency/drop-objects.ts'
 import { containsNull, isEmpty, rewriteTable } from '../index/indexes.ts'
 import { requireNoMember } from '../publication/publication-dependents.ts'
 import { enableRule } from '../routine/rules.ts'
@@ -36,6 +36,8 @@ import { enableTriggers } from '../routine/triggers.ts'
 import { alterSequence } from '../sequences.ts'
 import { changedOptions, kindOf } from '../storage-parameters.ts'
 import { columnsChanged, hooksOf, interceptAlter, tableDefiners } from '../table-hooks.ts'
+import { saveView } from '../views.ts'
+import { inOrder } from './action-order.ts'
 import { alterConstraint } from './alter-constraint.ts'
 import { inheritedColumns } from './column-dependents.ts'
 import { alterTypes, checkForeignKeys } from './column-type.ts'
@@ -128,21 +130,6 @@ export function* alterRelation(session: DdlContext, node: any): Command {
       retyped.map((cmd) => cmd.name),
     )
   return { tag }
-}
-
-/** As in PostgreSQL what is dropped goes first, however it is written; then types change, as one action that has them `together`. */
-function inOrder(cmds: readonly any[], retyped: readonly any[]): any[] {
-  const using = JSON.stringify(retyped.map((cmd) => cmd.def.ColumnDef.raw_default))
-  const turn = ({ subtype, name, def }: any): number => {
-    // A column that a USING may read stays until then.
-    if (subtype === 'AT_DropColumn') return using.includes(JSON.stringify({ sval: name })) ? 2 : 0
-    if (subtype === 'AT_ColumnDefault') return def === undefined ? 0 : 3
-    if (subtype === 'AT_AlterColumnType') return 1
-    return /^AT_Drop(Constraint|NotNull|Identity|Expression)$/.test(subtype) ? 0 : 3
-  }
-  const actions = cmds.filter((cmd) => !retyped.includes(cmd))
-  if (retyped.length > 0) actions.push({ ...retyped[0], together: retyped })
-  return actions.sort((a, b) => turn(a) - turn(b))
 }
 
 /** What is changed of a table changes in its partitions, and in those that inherit from it. */
@@ -295,7 +282,7 @@ function* action(session: DdlContext, oid: number, cmd: any, recurses = false): 
     case 'AT_SetIdentity':
       return setIdentity(session, table, cmd)
     case 'AT_DropIdentity':
-      return dropIdentity(session, table, cmd)
+      return yield* dropIdentity(session, table, cmd)
     case 'AT_SetExpression':
       return yield* setExpression(session, table, cmd)
     case 'AT_DropExpression':
@@ -552,6 +539,7 @@ export function* removeColumn(
   yield* withoutField(session, session.catalog.relationOf(table.oid), column, () =>
     saved(session, { ...withoutColumn(session, table, column), ...(options && { options }) }),
   )
+  if (session.catalog.comment(table.oid, column.number)) session.change('comment', table.oid, undefined, column.number)
   yield* columnsChanged(session, table.oid)
   yield* renewHolders(session, table.oid)
 }
@@ -637,7 +625,7 @@ function setIdentity(session: DdlContext, table: RelationDescriptor, cmd: any): 
   }
 }
 
-function dropIdentity(session: DdlContext, table: RelationDescriptor, cmd: any): void {
+function* dropIdentity(session: DdlContext, table: RelationDescriptor, cmd: any): Generator<Step, void, void> {
   const column = columnNamed(table, cmd.name)
   if (column.identitySequence === undefined) {
     if (!cmd.missing_ok)
@@ -650,14 +638,12 @@ function dropIdentity(session: DdlContext, table: RelationDescriptor, cmd: any):
   }
   const sequence = session.catalog.relation(column.identitySequence)
   replaceColumn(session, table.oid, { ...column, identity: undefined, identitySequence: undefined })
-  if (sequence !== undefined) {
-    session.catalogWriter.dropStorage(sequence.storage)
-    session.change('relation', sequence.oid, undefined)
-  }
+  if (sequence?.sequence?.ownedTable === table.oid) yield* dropObjects(session, [catalogObject(sequence)], false)
 }
 
 function* setOptions(session: DdlContext, table: RelationDescriptor, cmd: any): Generator<Step, void, void> {
   const next = saved(session, { ...table, options: changedOptions(table.options, cmd, kindOf(table)) })
+  if (next.relkind === 'v') saveView(session, next)
   yield* adaptPrimaryKey(session, next)
   const event = cmd.subtype === 'AT_SetRelOptions' ? 'optionsSet' : 'optionsReset'
   for (const hooks of hooksOf(next)) if (hooks[event]) yield* hooks[event](session, next, table)
@@ -719,6 +705,7 @@ function* dropConstraint(
   if (c.type !== 'c' && c.type !== 'f')
     yield* dropDependents(session, [{ kind: 'constraint', oid: c.oid, holder: table }], cascade)
   const now = session.catalog.relationOf(table.oid)
+  if (session.catalog.comment(c.oid)) session.change('comment', c.oid, undefined)
   if (c.type === 'p') yield* dropPrimary(session, now, c)
   else removeConstraint(session, table.oid, c.oid)
 }

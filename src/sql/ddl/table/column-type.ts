@@ -34,7 +34,7 @@ import {
 } from '../context.ts'
 import { type CatalogObject, catalogObject, DependencyGraph } from '../dependency/dependency-graph.ts'
 import { describeObject } from '../dependency/object-names.ts'
-import { indexColumn } from '../index/indexes.ts'
+import { columnNames, indexColumn } from '../index/indexes.ts'
 import { requireUnpublished } from '../publication/publication-dependents.ts'
 import { alterSequence } from '../sequences.ts'
 import { convertingValues } from '../table-hooks.ts'
@@ -192,6 +192,8 @@ function retyping(session: DdlContext, table: RelationDescriptor, cmd: any): Ret
     default: refitted(column.default, 'default'),
     generated: refitted(column.generated, 'generation expression'),
     missing,
+    storage: undefined,
+    compression: undefined,
   }
   return { column: changed, valuesStay, value: rowsStay ? undefined : stripped(session, expr) }
 }
@@ -307,7 +309,15 @@ function retypeDependents(
       : info.predicate
     if (predicate !== info.predicate)
       requireImmutable(context, predicate!, 'functions in index predicate must be marked IMMUTABLE')
-    const own = index.columns.map((c, i) => ({ ...c, type: columns[i].type, typmod: columns[i].typmod }))
+    // PostgreSQL creates an affected index again, with the present names.
+    const isAffected = predicate !== info.predicate || columns.some((c, i) => c !== info.columns[i])
+    const names = isAffected ? columnNames(after, info) : []
+    const own = index.columns.map((c, i) => ({
+      ...c,
+      name: names[i] ?? c.name,
+      type: columns[i].type,
+      typmod: columns[i].typmod,
+    }))
     session.change('relation', oid, { ...index, columns: own, index: { ...info, columns, predicate } })
   }
   const constraints = before.constraints.map((c) =>

@@ -232,7 +232,13 @@ export function requireIdentityType(type: number): void {
     throw new DbError('invalid_parameter_value', 'identity column type must be smallint, integer, or bigint')
 }
 
-export function identityColumn(session: DdlContext, place: Place, column: Column, constraint: any): Column {
+export function identityColumn(
+  session: DdlContext,
+  place: Place,
+  column: Column,
+  constraint: any,
+  like?: SequenceInfo,
+): Column {
   requireIdentityType(column.type)
   const options = (constraint.options ?? []) as any[]
   const named = options.find((o) => o.DefElem.defname === 'sequence_name')?.DefElem.arg.List.items
@@ -246,6 +252,7 @@ export function identityColumn(session: DdlContext, place: Place, column: Column
       options.filter((o) => o.DefElem.defname !== 'sequence_name'),
       column.type,
     ),
+    ...(like && { ...like, restart: undefined }),
     ownedTable: place.table,
     ownedColumn: column.number,
     identity: true,

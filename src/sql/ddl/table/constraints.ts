@@ -77,6 +77,8 @@ export interface WrittenConstraint {
   readonly column: Column | undefined
   /** Replaces `key` at the end of a generated name. */
   readonly label?: string
+  /** Replaces the names of the key's columns in a generated name. */
+  readonly words?: readonly string[]
 }
 
 /** The table with the constraint added; indexes are created (and filled when the table has rows). */
@@ -190,7 +192,7 @@ function* addKey(
   const include = ((node.including ?? []) as any[]).map((k) => columnNamed(relation, k.String.sval).number)
   const parts = primary
     ? [relation.name]
-    : [relation.name, ...columnNames, ...include.map((n) => relation.columns[n - 1].name)]
+    : [relation.name, ...(written.words ?? columnNames), ...include.map((n) => relation.columns[n - 1].name)]
   const name = names.take(node.conname, parts, primary ? 'pkey' : (written.label ?? 'key'), true)
 
   let table = relation
@@ -252,7 +254,8 @@ export function keyLike(session: DdlContext, table: RelationDescriptor, key: Con
     deferrable: key.deferrable,
     initdeferred: key.deferred,
   }
-  return { node, column: undefined, label: withoutOverlaps && 'excl' }
+  const words = session.catalog.relationOf(key.index!).columns.map((c) => c.name)
+  return { node, column: undefined, words, label: withoutOverlaps && 'excl' }
 }
 
 /** The index that ADD CONSTRAINT … USING INDEX names. Raises what PostgreSQL does of one that cannot stand for a key. */

@@ -25,6 +25,7 @@ import {
 } from '../../catalog/inheritance.ts'
 import { passesOnNotNull, rejectsNull } from '../../catalog/not-null.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
+import { requireTypeUsage } from '../access/privileges.ts'
 import { contextOf, type DdlContext, lockRelation, openRelation } from '../context.ts'
 import { refuseRowTransitions } from '../routine/triggers.ts'
 import { refuseDerived } from './alter-constraint.ts'
@@ -149,7 +150,7 @@ export class NewColumns {
         const base = {
           number,
           name,
-          type,
+          type: requireTypeUsage(this.#session, type),
           typmod,
           ...notNull,
           virtual,

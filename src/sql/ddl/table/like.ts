@@ -13,7 +13,7 @@ import type { Expr } from '../../query.ts'
 import { requireRight, requireTypeUsage } from '../access/privileges.ts'
 import { contextOf, type DdlContext, freeName } from '../context.ts'
 import { createExclusion } from '../index/exclusion.ts'
-import { columnNames, createIndex } from '../index/indexes.ts'
+import { createIndex, originalNames } from '../index/indexes.ts'
 import { identityColumn, type Place } from './columns.ts'
 import { keyLike, saved } from './constraints.ts'
 import type { NewColumns } from './inheritance.ts'
@@ -69,7 +69,13 @@ export function likeColumns(session: DdlContext, place: Place, clause: any, colu
     }
     columns.add(
       has(including.identity) && c.identity !== undefined
-        ? identityColumn(session, place, column, { generated_when: c.identity })
+        ? identityColumn(
+            session,
+            place,
+            column,
+            { generated_when: c.identity },
+            session.catalog.relation(c.identitySequence ?? 0)?.sequence,
+          )
         : column,
     )
   }
@@ -89,7 +95,7 @@ export function likeChecks(session: DdlContext, table: RelationDescriptor, like:
     .filter((c) => c.type === 'c')
     .map((c) => ({
       ...c,
-      oid: session.newOid(),
+      oid: withComment(session, like, c.oid, session.newOid()),
       columns: c.columns.map((n) => numbers.get(n)!),
       check: moved(like, c.check!),
       validated: !c.notEnforced,
@@ -99,16 +105,27 @@ export function likeChecks(session: DdlContext, table: RelationDescriptor, like:
   return saved(session, { ...table, constraints: [...table.constraints, ...checks] })
 }
 
+/** Copies the comment of a constraint or an index if the clause includes comments. Returns `oid`. */
+function withComment(session: DdlContext, { options }: Like, from: number, oid: number): number {
+  const comment = session.catalog.comment(from)
+  if (comment !== undefined && options & including.comments) session.change('comment', oid, { ...comment, oid })
+  return oid
+}
+
 /** Keys, indexes and statistics objects get names of their own. */
 export function* likeIndexes(session: DdlContext, oid: number, like: Like): Generator<Step, void, void> {
   const { source, options, numbers } = like
   if (options & including.statistics) likeStatistics(session, session.catalog.relationOf(oid), source, numbers)
   if (!(options & including.indexes)) return
-  for (const index of source.indexes.map((i) => session.catalog.relationOf(i).index!)) {
+  for (const original of source.indexes.map((i) => session.catalog.relationOf(i))) {
+    const index = original.index!
+    const copyComment = (): number =>
+      withComment(session, like, original.oid, session.catalog.relationOf(oid).indexes.at(-1)!)
     const table = session.catalog.relationOf(oid)
     const constraint = source.constraints.find((c) => c.oid === index.constraint)
     if (constraint !== undefined && declaredType(session.catalog, constraint) !== 'x') {
       yield* addConstraints(session, table, [keyLike(session, source, constraint)])
+      copyComment()
       continue
     }
     const info: IndexInfo = {
@@ -121,12 +138,11 @@ export function* likeIndexes(session: DdlContext, oid: number, like: Like): Gene
       predicate: index.predicate === undefined ? undefined : moved(like, index.predicate),
       partOf: undefined,
     }
-    const names = columnNames(table, info)
+    const names = originalNames(source, original)
     if (constraint !== undefined) {
       const name = freeName(session, table.schema, [table.name, ...names], 'excl')
       yield* createExclusion(session, table, name, info, constraint)
-      continue
-    }
-    yield* createIndex(session, table, freeName(session, table.schema, [table.name, ...names], 'idx'), info)
+    } else yield* createIndex(session, table, freeName(session, table.schema, [table.name, ...names], 'idx'), info)
+    copyComment()
   }
 }

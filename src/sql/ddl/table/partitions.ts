@@ -44,7 +44,7 @@ import {
   tableFields,
 } from '../context.ts'
 import { renumberLike } from '../database/oid-remapping.ts'
-import { columnNames, createIndex, forEachRow } from '../index/indexes.ts'
+import { createIndex, forEachRow, originalNames } from '../index/indexes.ts'
 import { refuseRowTransitions } from '../routine/triggers.ts'
 import { addAndCheck } from './alter-table.ts'
 import { bindDefault, bindGenerated, refuseNestedGeneration, stripped } from './columns.ts'
@@ -518,7 +518,7 @@ function* alignIndex(session: DdlContext, { oid: of, index: info }: RelationDesc
   const alike = own.find((i) => i.index!.partOf === undefined && shapeOf(i.index!) === shapeOf(info!))
   if (alike !== undefined) return markIndex(session, alike.oid, of)
   if (info!.unique && part.partitioning !== undefined) requireKeyColumns(part, info!, 'UNIQUE')
-  const names = columnNames(part, info!)
+  const names = originalNames(part, session.catalog.relationOf(of))
   const name = freeName(session, part.schema, [part.name, ...names], 'idx')
   yield* createIndex(session, part, name, { ...info!, table: oid, partOf: of })
 }

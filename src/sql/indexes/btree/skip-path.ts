@@ -67,7 +67,9 @@ export function skipPath(index: IndexAccess, request: IndexRequest): Path | unde
       }
     }
     const { details, ...node } = keyScanDescription(index.descriptor.name, conjunctionText(used.map(boundText)))
-    const names = skipped.map((i) => index.descriptor.columns[i].name)
+    const names = skipped.map(
+      (i) => (access.descriptor.columns[index.info.columns[i].column - 1] ?? index.descriptor.columns[i]).name,
+    )
     return new SkipScan(index, index.codec === access.key, bind, {
       ...node,
       details: [...details!, ['Skipped Columns', names]],

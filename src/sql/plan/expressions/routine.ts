@@ -75,7 +75,7 @@ function bodyOf(f: FunctionDescriptor): readonly Node[] {
 }
 
 /** Whether the session's routines run the function: what it does is not all queries, which are planned here. */
-function isProcedural(f: FunctionDescriptor): boolean {
+export function isProcedural(f: FunctionDescriptor): boolean {
   if (f.language === 'plpgsql') return true
   return f.language === 'sql' && f.sqlBody === undefined && !bodyOf(f).every(isQueryNode)
 }
@@ -139,6 +139,12 @@ class Body {
     this.#catalog = catalog
     if (this.statements.some((s) => s.builder.reuse === 'never')) this.#builder.reuse = 'never'
   }
+}
+
+/** Binds the quoted body of a function that is not procedural. */
+export function bindQuotedBody(outer: BindContext, f: FunctionDescriptor): Query[] {
+  const context = bodyContext(outer, outer.names.catalog, f)
+  return bodyOf(f).map((node) => bindStatement(context, node))
 }
 
 function bodyContext(outer: BindContext, catalog: Catalog, f: FunctionDescriptor): BindContext {

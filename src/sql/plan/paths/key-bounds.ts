@@ -286,6 +286,8 @@ function followsFromBound(rel: Rel, p: Expr, c: Condition): boolean {
   const [first] = p.kind === 'func' ? p.args : p.kind === 'anyall' ? [p.left] : 'arg' in p ? [p.arg] : [p]
   const column = first && bare(first)
   if (column?.kind !== 'var' || column.column <= 0) return false
+  // A child table's own column is not among its parent's.
+  if (column.column > rel.scope.entry(rel.entry).columns.length) return false
   if (p.kind === 'isnull')
     return p.negated && !p.row && strictOperands(c.scope, c.expr).some((e) => isColumn(rel, c.scope, e, column.column))
   // Only where equal values are the same: 1.0 and 1.00 can be told apart.

@@ -398,11 +398,13 @@ export class Database implements SqlDatabase {
         await new Promise<void>((done) => this.dropTemporary(database, oid, done))
   }
 
-  /** Drops a session's schema with all that is in it or hangs on that. Nobody else uses it: there is no transaction. */
+  /** Drops a session's temporary schema. That needs no transaction unless other objects depend on it. */
   dropTemporary(database: number, schema: number, done = () => {}): void {
     // A session may outlast the node's stop by its commit.
     if (this.#closed) return
     const catalog = this.#catalogs.get(database) ?? Catalog.empty(database)
+    const ended = catalog.schema(schema)
+    if (ended && this.services.some((service) => service.takesTemporary?.(database, ended))) return void done()
     const inside = (['relation', 'type', 'function'] as const).flatMap((kind) => catalog.inSchema(kind, schema))
     const relations = inside.filter((d) => d.kind === 'relation')
     const parts = relations.flatMap((r) => [...catalog.triggersOf(r.oid), catalog.statistics(r.oid) ?? []].flat())
@@ -427,7 +429,7 @@ export class Database implements SqlDatabase {
     const base = slotOfNode(this.cluster?.nodeId ?? 0) * processesPerSlot
     for (;;) {
       const pid = base + this.#processIds.next()
-      if (!this.sessions.has(pid)) return pid
+      if (!this.sessions.has(pid) && !this.services.some((service) => service.reservesProcess?.(pid))) return pid
     }
   }
 

@@ -80,6 +80,7 @@ export class PlanContext implements PlanBorrower {
       names: {
         lookup: (kind, text) => this.session.types.names.lookup(kind, text),
         display: (kind, oid) => this.session.types.names.display(kind, oid),
+        portable: () => this.session.types.names.portable!(),
         searchObjects: () => this.session.types.names.searchObjects!(),
       },
       types: { type: (oid, collation) => this.source.types.types.type(oid, collation) },

@@ -138,6 +138,8 @@ function* descriptions(s: CatalogAccess, shared: boolean, from = everything(s.ca
   }
   for (const c of from.of('comment')) {
     if (sharedClasses.has(c.classOid) !== shared) continue
+    // Releases up to 0.2.0 kept the comment of a dropped column.
+    if (s.catalog.relation(c.oid)?.columns[c.sub - 1]?.dropped) continue
     yield {
       objoid: c.oid,
       classoid: c.classOid,

@@ -1,0 +1,41 @@
+/** Definitions that outlive or precede the objects that they use. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import pg from 'pg'
+import { simCluster } from '../../../src/testing/index.ts'
+import { startOurs } from '../../clients/server.ts'
+
+for (const nodes of [1, 3])
+  for (const end of ['closes', 'crashes'])
+    test(`the dependents of temporary objects go when their session ${end}, on ${nodes} nodes`, async () => {
+      await using cluster = await simCluster({ nodes, seed: 1 })
+      const first = new pg.Client({ user: 'lattice', stream: () => cluster.socket(nodes) }).on('error', () => {})
+      await first.connect()
+      await first.query(`create temp table scratch (n serial); create function total() returns bigint return (select count(*) from scratch);
+        create table kept (id int default nextval('scratch_n_seq'), row scratch); insert into kept values (7, '(1)')`)
+      if (end === 'closes') await first.end()
+      else {
+        await cluster.crash(nodes)
+        await cluster.restart(nodes)
+      }
+      const db = cluster.connect(nodes)
+      await db.query('select pg_sleep(10)')
+      await assert.rejects(db.query('select total()'), { sqlstate: '42883' })
+      await db.script('create temp table scratch (); insert into kept default values')
+      assert.deepEqual((await db.query('table kept order by id')).rows, [{ id: 7 }, { id: null }])
+    })
+
+test('a quoted SQL body with a mistake is accepted with a warning', async (t) => {
+  const { url, close } = await startOurs(undefined)
+  const codes: unknown[] = []
+  const client = new pg.Client(url).on('notice', ({ code }) => codes.push(code))
+  await client.connect()
+  t.after(() => client.end().then(close))
+  await client.query(`create function early() returns int language sql as 'select n from later';
+    create function mistyped() returns int language sql as 'select now()';
+    create function down(n int) returns int language sql as 'select case when n > 0 then down(n - 1) end';
+    set check_function_bodies = off; create function restored() returns int language sql as 'select n from later';
+    create table later as select 1 as n`)
+  assert.deepEqual(codes, ['42P01', '42P13'])
+  assert.deepEqual((await client.query('select early()')).rows, [{ early: 1 }])
+})

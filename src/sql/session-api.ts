@@ -26,6 +26,8 @@ export interface SqlDatabase {
   maxConnections: number
   /** Raises invalid_catalog_name, invalid_authorization_specification, too_many_connections. */
   connect(options: ConnectOptions): SqlSession
+  /** Returns a promise if other nodes must be asked whether a new session may stay. It rejects with too_many_connections. */
+  admit?(session: SqlSession): Promise<void> | undefined
   /** The stored SCRAM verifier of a role ("SCRAM-SHA-256$…" as in pg_authid.rolpassword), undefined without password or role. */
   verifier(user: string): string | undefined
   /** Identifies a role that may log in. A new role of the same name has another. */
@@ -90,6 +92,7 @@ export interface SqlSession {
   /** Both are signed 32-bit integers, as the protocol's messages carry them. */
   readonly processId: number
   readonly secretKey: number
+  readonly startupWarnings?: readonly DbError[]
   /** Settings to report at start, in order (server_version, client_encoding, DateStyle, TimeZone, …). */
   reported(): Iterable<readonly [name: string, value: string]>
   /** Reports the commit token and the session's state, if they have changed. Call before each ReadyForQuery. */

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import pg from 'pg'
 import { formats, lastRelease } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
 import { startOurs } from '../clients/server.ts'
@@ -70,3 +71,25 @@ test('definitions keep the released format until the upgrade is finalized, and a
   await until('the repair', 60_000, async () => (await rowsAt(url, "select pg_get_viewdef('taxes') !~ '19'"))[0][0])
   assert.deepEqual(await rowsAt(url, `${newRate}; table taxes`), [[120]])
 })
+
+for (const name of fixtureNames('stems'))
+  test(`${name}: outdated stems and ignored defaults are reported`, async (t) => {
+    const directory = mkdtempSync(join(tmpdir(), 'lattice-stems-'))
+    writeDirectory(directory, loadFixture(name, 'stems'))
+    const server = await startOurs(directory)
+    const client = new pg.Client(server.url)
+    t.after(() =>
+      client
+        .end()
+        .then(server.close)
+        .then(() => rmSync(directory, { recursive: true })),
+    )
+    const warnings: unknown[] = []
+    await client.on('notice', ({ code }) => warnings.push(code)).connect()
+    const value = async (sql: string) => Object.values((await client.query(sql)).rows[0])[0]
+    assert.deepEqual([warnings, await value('show array_nulls')], [name === '0.2.0' ? ['0A000'] : [], 'on'])
+    assert.equal(await value(problems), name === '0.2.0' ? 'relation lattice.public.french' : null)
+    await client.query('reindex index french; update post set body = body; set enable_seqscan = off')
+    assert.equal(await value("select words from post where to_tsvector('french', body) @@ 'ambigu'"), "'ambigu':1")
+    assert.equal(await value(problems), null)
+  })

@@ -145,6 +145,12 @@ test('a statement that PostgreSQL rejects draws one warning', async (t) => {
     'create aggregate f (int) (sfunc = int4pl, stype = int, hypothetical)',
     'copy late to stdout (header *)',
     'vacuum (thorough) t',
+    'call noop(1 order by 1)',
+    'insert into late values (1) on conflict (id) do nothing',
+    'insert into late values (1) on conflict do nothing',
+    'create rule r as on update to t do nothing; alter table t disable rule r; insert into t values (1) on conflict do nothing',
+    'create view v as select n, m, m as again from base; alter view v alter again set default 1; insert into v (m) values (2)',
+    'update v set n = default where false',
     'reindex (thorough) table t',
   ]) {
     await client.query(sql)

@@ -42,6 +42,7 @@ const runsAs: Readonly<Record<string, 'owner' | 'caller' | 'none'>> = {
   'IndexColumn.pivots': 'none',
   'IndexInfo.postingLists': 'none',
   'IndexInfo.predicate': 'owner',
+  'IndexInfo.snowball2': 'none',
   'IndexInfo.withoutOverlaps': 'none',
   'MembershipGrant.admin': 'none',
   'MembershipGrant.grantor': 'none',

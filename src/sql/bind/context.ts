@@ -7,6 +7,7 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { FunctionDescriptor, RelationDescriptor } from '../catalog/descriptors.ts'
 import type { NameScope } from '../catalog/names.ts'
 import { checkSyntax } from '../parse/check-syntax.ts'
+import { leniency } from '../parse/lenient-syntax.ts'
 import { characterPosition, type Node } from '../parse/parser.ts'
 import type { FragmentHosts, SqlCluster } from '../ports/cluster.ts'
 import type { Expr } from '../query.ts'
@@ -160,8 +161,10 @@ export function errorAt(context: BindContext, at: number | undefined, error: DbE
 }
 
 /** Throws feature_not_supported for any part of a statement that the binder would not read. */
-export function requireSupported({ names: { catalog }, text }: BindContext, statement: Node): void {
-  checkSyntax(statement, catalog.database(catalog.databaseOid)?.name, text)
+export function requireSupported(context: BindContext, statement: Node): void {
+  const { catalog } = context.names
+  for (const clause of checkSyntax(statement, catalog.database(catalog.databaseOid)?.name, context.text))
+    context.notice(leniency(clause), 'WARNING')
 }
 
 /** Where bound expressions begin in the text. Beside them: what an expression means does not depend on it. */

@@ -19,6 +19,7 @@ import { nullOf } from '../catalog/derived-parts.ts'
 import type { Column, RelationDescriptor, TypeDescriptor } from '../catalog/descriptors.ts'
 import { refuseForeignTemporary } from '../catalog/names.ts'
 import { withStoredConstants } from '../catalog/stored-constants.ts'
+import { leniency } from '../parse/lenient-syntax.ts'
 import type { Conflict, Expr, FromNode, Modify, Query, Target } from '../query.ts'
 import * as oid from '../types/oids.ts'
 import { assignPart, completed, noDefault, partOf } from './assign-part.ts'
@@ -254,7 +255,13 @@ export function bindInsert(context: BindContext, parent: QueryScope | undefined,
   })
   // A view's own defaults come before the table's.
   for (const [column, value] of view?.defaults ?? []) {
-    if (used.includes(column.number)) continue
+    if (used.includes(column.number)) {
+      const isUnfilled = (c: Column): boolean =>
+        c.default !== undefined && !columns.includes(c) && tableColumn(view!, c) === column
+      if (into.named.columns.some(isUnfilled))
+        context.notice(leniency(`a view's default for "${column.name}" beside a value`), 'WARNING')
+      continue
+    }
     // Earlier releases accepted a view's default for stored and identity columns.
     if (column.virtual) checkAssignable(column, overriding)
     if (column.generated ?? (column.identity === 'a' && !overriding))
@@ -264,6 +271,10 @@ export function bindInsert(context: BindContext, parent: QueryScope | undefined,
   }
   showTarget(scope, into)
   const conflict = stmt.onConflictClause ? bindConflict(scope, into, stmt.onConflictClause) : undefined
+  const isArbiter = (index: number): boolean =>
+    !stmt.onConflictClause?.infer || conflict?.indexes?.includes(index) === true
+  if (conflict !== undefined && relation.constraints.some((c) => c.type === 'p' && c.deferrable && isArbiter(c.index!)))
+    context.notice(leniency('ON CONFLICT on a deferrable primary key'), 'WARNING')
   const modify: Modify = {
     target: 0,
     relation: relation.oid,
@@ -618,6 +629,8 @@ export function bindAssignments(scope: QueryScope, written: Written, nodes: read
     const takesViewDefault = written.view !== undefined && (column.virtual || scope.isMerge)
     checkUpdatable(column, value === 'default' && !takesViewDefault)
     if (value === 'default') {
+      if (written.view !== undefined && (column.generated ?? column.identity === 'a'))
+        scope.context.notice(leniency(`DEFAULT for the generated column "${column.name}" through a view`), 'WARNING')
       if (res.indirection) throw noDefault(scope, { ResTarget: res } as Node)
       if (column.generated !== undefined && !scope.context.isStored) return
       columns.push(column.number)

@@ -19,6 +19,7 @@ import {
   typeIn,
   typeVisible,
 } from '../catalog/names.ts'
+import { isBareName } from '../functions/string/quote.ts'
 import { maxDimensions } from '../types/extensions/float-vector.ts'
 import { packNumericTypmod } from '../types/number/numeric-type.ts'
 import * as oid from '../types/oids.ts'
@@ -303,5 +304,5 @@ const reserved = new Set(
 )
 
 export function quoteIdentifier(name: string): string {
-  return /^[a-z_][a-z0-9_]*$/.test(name) && !reserved.has(name) ? name : `"${name.replaceAll('"', '""')}"`
+  return isBareName(name) && !reserved.has(name) ? name : `"${name.replaceAll('"', '""')}"`
 }

@@ -240,6 +240,8 @@ export interface IndexInfo {
   readonly version?: 2
   /** Set by the build of an inverted index that has stored posting lists. */
   readonly postingLists?: true
+  /** See index-stems.ts. */
+  readonly snowball2?: true
   readonly constraint?: number
   /** CLUSTER ON and REPLICA IDENTITY USING INDEX have named it. */
   readonly clustered?: boolean

@@ -1,12 +1,13 @@
 /** VACUUM, ANALYZE, CHECKPOINT, REINDEX: work on tables that changes no rows. */
 
 import type { DefElem } from '@pgsql/types'
-import { DbError, type Step } from '../../base/index.ts'
+import { DbError, type Step, since } from '../../base/index.ts'
 import { sleep, waitAtMost } from '../../io/index.ts'
 import { diskFull } from '../../storage/index.ts'
 import { accessExclusive, share, shareUpdateExclusive } from '../../transaction/index.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { withStemMark } from '../catalog/index-stems.ts'
 import { withParts } from '../catalog/partitions.ts'
 import { replicationOf, supports } from '../catalog/table-traits.ts'
 import { requireMaintain } from '../ddl/access/privileges.ts'
@@ -221,7 +222,8 @@ function* reindex(session: DdlContext, node: any): Command {
     }
     yield* lockRelation(session, table.oid, share, catalog)
     session.catalogWriter.dropStorage(index.storage)
-    session.change('relation', oid, { ...index, storage: session.newOid() })
+    const info = withStemMark(index.index!, session.database.store.versionGate.allows(since.latestDefinitions))
+    session.change('relation', oid, { ...index, storage: session.newOid(), index: info })
     yield* storageReplaced(session, [table])
     yield* fillIndex(session, table, table, oid)
   }

@@ -161,7 +161,7 @@ function exclusionText(s: DeparseContext, r: RelationDescriptor, index: IndexInf
   const columns = index.columns.map(
     (c, i) => `${keyColumn(s, r, c, pretty)}${operatorClassText(s, c, index.method)} WITH ${index.exclusion![i]}`,
   )
-  const out = `EXCLUDE USING ${index.method} (${columns.join(', ')})`
+  const out = `EXCLUDE USING ${quoteIdentifier(index.method)} (${columns.join(', ')})`
   const included = index.include.length > 0 ? ` INCLUDE (${columnList(r, index.include)})` : ''
   if (index.predicate === undefined) return out + included
   return `${out}${included} WHERE (${deparse(deparserOver(s, r, pretty), index.predicate)})`
@@ -227,7 +227,7 @@ export function indexDefinition(s: DeparseContext, oid: number, column: number, 
   })
   const context = s.bindContext('', new ParameterTypes([], false))
   const on = pretty ? relationName({ context }, table.oid) : qualifiedName(s, table)
-  let out = `CREATE ${index.unique || index.deferrable || index.withoutOverlaps ? 'UNIQUE ' : ''}INDEX ${quoteIdentifier(r.name)} ON ${table.partitioning === undefined ? '' : 'ONLY '}${on} USING ${index.method} (${columns.join(', ')})`
+  let out = `CREATE ${index.unique || index.deferrable || index.withoutOverlaps ? 'UNIQUE ' : ''}INDEX ${quoteIdentifier(r.name)} ON ${table.partitioning === undefined ? '' : 'ONLY '}${on} USING ${quoteIdentifier(index.method)} (${columns.join(', ')})`
   if (index.include.length > 0) out += ` INCLUDE (${columnList(table, index.include)})`
   if (index.nullsNotDistinct) out += ' NULLS NOT DISTINCT'
   if (r.options !== undefined && r.options.length > 0) out += ` WITH (${r.options.map(optionText).join(', ')})`

@@ -40,7 +40,9 @@ const pureKinds: ReadonlySet<Expr['kind']> = new Set([
 ])
 
 function volatilityOf(context: BindContext, func: number): string | undefined {
-  return func < firstUserOid ? functionRow(context, func)?.volatility : undefined
+  const row = func < firstUserOid ? functionRow(context, func) : undefined
+  // Other nodes have the default settings.
+  return row?.source === 'quote_ident' && context.types.quotesAllIdentifiers ? 's' : row?.volatility
 }
 
 /** Whether the gateway can evaluate it before the query starts. */

@@ -9,9 +9,10 @@ import { findRelation, relationVisible, schemaName, schemaNamed, schemaOfFunctio
 import { operatorRow, schemaOfOperator } from '../catalog/operators.ts'
 import { isSearchObjectVisible, searchObject, searchObjectNamed } from '../catalog/search-objects.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
+import { withQuoting } from '../functions/string/quote.ts'
 import { parse } from '../parse/parser.ts'
 import { truncateName } from '../types/string/text.ts'
-import type { CatalogNames, RegKind, SearchObjects } from '../types/type.ts'
+import type { CatalogNames, RegKind, SearchObjects, TypeContext } from '../types/type.ts'
 import type { Planning } from './contexts.ts'
 
 export class RegNames implements CatalogNames {
@@ -91,7 +92,8 @@ export class RegNames implements CatalogNames {
     return exact.oid
   }
 
-  display(kind: RegKind, oid: number): string {
+  display(kind: RegKind, oid: number, output?: TypeContext): string {
+    if (output?.quotesAllIdentifiers) return withQuoting(output, () => this.display(kind, oid))
     const { names } = this.#session
     const context = this.#context
     switch (kind) {

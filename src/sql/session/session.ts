@@ -116,6 +116,7 @@ export class Session implements SqlSession, CommandContext {
   readonly repetition = new Repetition(this)
   events: SessionEvents = { notice: () => {}, parameter: () => {}, notification: () => {}, terminate: () => {} }
   readonly block: TransactionBlock
+  readonly startupWarnings: readonly DbError[]
   readonly cachedSettings: CachedSettings = new CachedSettings(this)
   readonly timeout: StatementTimeout = new StatementTimeout(this)
   readonly latestStatement: LatestStatement = new LatestStatement(this)
@@ -183,7 +184,7 @@ export class Session implements SqlSession, CommandContext {
     this.participants = database.services.flatMap((service) => service.participant?.(this) ?? [])
     bindSession(this.types, { session: this })
     this.cachedSettings.read()
-    initializeSettings(this)
+    this.startupWarnings = initializeSettings(this)
   }
 
   // ---- what running statements ask
@@ -357,6 +358,9 @@ export class Session implements SqlSession, CommandContext {
         break
       case asOfSetting:
         this.asOf.select(value)
+        break
+      case 'quote_all_identifiers':
+        this.systemRows.clear()
         break
       case 'search_path':
         this.#names = undefined

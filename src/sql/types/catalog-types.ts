@@ -31,7 +31,7 @@ export class RegType extends UnsignedType {
 
   override format(value: number, context?: TypeContext): string {
     if (value === 0 && this.name.startsWith('regoper')) return '0'
-    return value === 0 ? '-' : context!.names.display(this.name as RegKind, value)
+    return value === 0 ? '-' : context!.names.display(this.name as RegKind, value, context)
   }
 
   override writeText(value: number, out: ByteWriter, context?: TypeContext): void {

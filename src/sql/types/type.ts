@@ -49,6 +49,7 @@ export interface TypeContext {
   intervalStyle: 'postgres' | 'postgres_verbose' | 'sql_standard' | 'iso_8601'
   extraFloatDigits: number
   byteaOutput: 'hex' | 'escape'
+  quotesAllIdentifiers?: boolean
   /** default_text_search_config; undefined: pg_catalog.english. */
   textSearchConfig?: string
   /** pg_trgm.similarity_threshold, word_similarity_threshold, strict_word_similarity_threshold; undefined: the usual ones. */
@@ -82,7 +83,8 @@ export interface TypeContext {
 /** What the reg* types ask of the catalog. `lookup` raises undefined_table and the like; `display` quotes and qualifies. */
 export interface CatalogNames {
   lookup(kind: RegKind, text: string): number
-  display(kind: RegKind, oid: number): string
+  /** @param context given for a value's output, which follows its settings */
+  display(kind: RegKind, oid: number, context?: TypeContext): string
   searchObjects?(): SearchObjects
   /** Returns the names as every session sees them, whatever its search path and privileges. */
   portable?(): CatalogNames
@@ -200,6 +202,7 @@ export function plainContext(types: TypeContext): TypeContext {
     intervalStyle: 'postgres',
     extraFloatDigits: 3,
     byteaOutput: 'hex',
+    quotesAllIdentifiers: false,
   }
 }
 

@@ -138,6 +138,7 @@ export class Conversation implements RowSink, SessionEvents {
     const out = this.#outbox.writer
     for (const [name, value] of this.#session.reported()) messages.writeParameterStatus(out, name, value)
     this.#session.reportChanges?.(this.#report)
+    for (const warning of this.#session.startupWarnings ?? []) messages.writeNotice(out, 'WARNING', warning)
     messages.writeBackendKey(out, this.#session.processId, this.#session.secretKey)
     messages.writeReady(out, this.#session.status)
   }

@@ -78,6 +78,7 @@ const effective: Readonly<Record<string, string>> = {
   'pg_trgm.similarity_threshold': '',
   'pg_trgm.strict_word_similarity_threshold': '',
   'pg_trgm.word_similarity_threshold': '',
+  quote_all_identifiers: 'Not in EXPLAIN or messages',
   row_security: '',
   restrict_nonsystem_relation_kind:
     'The value that pg_dump sets selects the [catalog for dumps](../../COMPAT.md#dumps). It restricts nothing',

@@ -14,6 +14,7 @@ import { collationNamed, isNondeterministic } from '../../catalog/collations.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { schemaOfFact } from '../../catalog/extensions.ts'
 import { withLayouts } from '../../catalog/index-layout.ts'
+import { withStemMark } from '../../catalog/index-stems.ts'
 import { replicationOf, requireCapability } from '../../catalog/table-traits.ts'
 import { classInput } from '../../catalog/type-lookup.ts'
 import { immediateChecks, runChecks } from '../../execute/constraints/checks.ts'
@@ -691,7 +692,10 @@ function laidOut(session: DdlContext, table: RelationDescriptor, info: IndexInfo
       },
     )
   const isAvailable = session.database.store.versionGate.allows(since.indexLayouts) && replication === 'consensus'
-  return { ...info, columns: withLayouts(session.catalog, info, isAvailable) }
+  return withStemMark(
+    { ...info, columns: withLayouts(session.catalog, info, isAvailable) },
+    session.database.store.versionGate.allows(since.latestDefinitions),
+  )
 }
 
 /** Returns 2 if that version selects another index method than the first release's. */

@@ -12,6 +12,7 @@ function withAncestors({ session }: Execution, table: RelationDescriptor): Relat
 /** @param columns their numbers, with 0 for an expression, which needs SELECT on the whole table */
 export function mayReadColumns(x: Execution, table: RelationDescriptor, columns: readonly number[]): boolean {
   const { rights } = x.session
+  if (hidesRows(x, table)) return false
   return withAncestors(x, table).some(
     (one) =>
       rights.mayWith(one, 'r') ||

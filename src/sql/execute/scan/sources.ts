@@ -4,6 +4,7 @@ import { hash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { DbError, END, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { type ColumnBound, type Rows, systemRelation } from '../../catalog/system-schema.ts'
+import { withQuoting } from '../../functions/string/quote.ts'
 import { SqlArray } from '../../types/container/array.ts'
 import { requireShape, type SqlRecord } from '../../types/container/record.ts'
 import type { Type, Value } from '../../types/type.ts'
@@ -140,7 +141,7 @@ export class SystemScan extends Operator {
     const { lookup } = this
     const bounds = this.bounds.map((bound) => ({ ...bound, value: bound.value(x) }))
     const value = lookup?.value(x)
-    const parts = systemRows(x, this.relation, bounds).map((rows) => {
+    const parts = withQuoting(x.types, () => systemRows(x, this.relation, bounds)).map((rows) => {
       let fewest = lookup === undefined ? rows : indexed(rows, lookup.column, lookup.type, value)
       // The reader may return all rows, and a nested loop must not test them all each time.
       for (const { key, value: wanted } of bounds) {

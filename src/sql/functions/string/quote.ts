@@ -6,6 +6,7 @@
 
 import pgKeywords from '../../catalog/data/pg_keywords.json' with { type: 'json' }
 import { catalogCells } from '../../types/catalog-table.ts'
+import type { TypeContext } from '../../types/type.ts'
 import { replaceText } from './text-builder.ts'
 
 /** Words that need quotes as identifiers: all keywords but the unreserved ones, and the one that PostgreSQL 16 reserves. */
@@ -15,8 +16,24 @@ for (const line of pgKeywords.rows) {
   if (category !== 'U') keywords.add(word!)
 }
 
+let quotesAll = false
+
+/** Runs synchronous code that writes names for a user, under the session's quote_all_identifiers. */
+export function withQuoting<T>({ quotesAllIdentifiers = false }: TypeContext, write: () => T): T {
+  const before = quotesAll
+  quotesAll = quotesAllIdentifiers
+  try {
+    return write()
+  } finally {
+    quotesAll = before
+  }
+}
+
+/** Whether a name that is no keyword can stand without quotes. */
+export const isBareName = (name: string): boolean => !quotesAll && /^[a-z_][a-z0-9_]*$/.test(name)
+
 export function quoteIdentifier(name: string): string {
-  return /^[a-z_][a-z0-9_]*$/.test(name) && !keywords.has(name) ? name : `"${replaceText(name, '"', '""')}"`
+  return isBareName(name) && !keywords.has(name) ? name : `"${replaceText(name, '"', '""')}"`
 }
 
 /** With backslashes it becomes an escape string, E'…'. */

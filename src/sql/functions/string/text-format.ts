@@ -9,7 +9,7 @@ import { codePointLength } from '../../types/string/code-points.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
 import type { CallSite, FunctionMaker } from '../function.ts'
 import { networkCode } from '../network.ts'
-import { quoteIdentifier, quoteLiteral } from './quote.ts'
+import { quoteIdentifier, quoteLiteral, withQuoting } from './quote.ts'
 
 type Formatter = (value: Value) => string
 
@@ -82,7 +82,7 @@ const format: FunctionMaker = (site, context) => {
   return (...args) => {
     const template = args[0] as string | null
     if (template === null) return null
-    return fill(template, list(args) ?? [])
+    return withQuoting(context, () => fill(template, list(args) ?? []))
   }
 }
 

@@ -8,8 +8,9 @@ import { charge, DbError, reserve } from '../../../base/index.ts'
 import { codePointLength, isPlain, slicePoints, unitIndex, utf8Length } from '../../types/string/code-points.ts'
 import { lowerCase, upperCase } from '../../types/string/letter-case.ts'
 import { trimBlanks, truncateName } from '../../types/string/text.ts'
+import type { TypeContext } from '../../types/type.ts'
 import type { FunctionCode } from '../function.ts'
-import { quoteIdentifier, quoteLiteral } from './quote.ts'
+import { quoteIdentifier, quoteLiteral, withQuoting } from './quote.ts'
 import { countOf, replaceText, TextBuilder } from './text-builder.ts'
 
 /** The longest string of the runtime; PostgreSQL's limit is about twice that. */
@@ -273,7 +274,7 @@ export const textCode: Record<string, FunctionCode> = {
   to_hex32: (a: number) => hexadecimal(a, 32),
   to_hex64: (a: number | bigint) => hexadecimal(a, 64),
   nameconcatoid: (a: string, oid: number) => `${truncateName(a).slice(0, 63 - 1 - String(oid).length)}_${oid}`,
-  quote_ident: quoteIdentifier,
+  quote_ident: (name: string, context: TypeContext) => withQuoting(context, () => quoteIdentifier(name)),
   quote_literal: quoteLiteral,
   quote_nullable: (a: string | null) => (a === null ? 'NULL' : quoteLiteral(a)),
 }

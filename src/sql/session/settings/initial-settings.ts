@@ -1,15 +1,18 @@
 /** A new session's settings: those of ALTER SYSTEM, the defaults of the database and the role, then the client's startup parameters. */
 
+import { DbError } from '../../../base/index.ts'
 import type { CallContext } from '../contexts.ts'
 import { maySettleAs, requireSettable } from './roles.ts'
-import { requireImplemented, settingFacts } from './settings.ts'
+import { isImplemented, requireImplemented, settingFacts } from './settings.ts'
 import { startupOptions } from './startup-options.ts'
 import { SystemSettings } from './system-settings.ts'
 
-export function initializeSettings(session: CallContext): void {
+/** Returns a warning for each stored default that cannot take effect. */
+export function initializeSettings(session: CallContext): DbError[] {
+  const warnings: DbError[] = []
   const { options, databaseOid, role } = session
   session.database.service(SystemSettings).applyTo(session)
-  if (options.isCopy) return
+  if (options.isCopy) return warnings
   session.settings.initialize('session_authorization', options.user)
   const locale = session.database.catalog(databaseOid).database(databaseOid)?.locale
   if (locale?.provider === 'c')
@@ -23,10 +26,18 @@ export function initializeSettings(session: CallContext): void {
   ]) {
     for (const text of session.catalog.setting(of, where)?.values ?? []) {
       const [, name, value] = /^(.*?)=(.*)$/s.exec(text)!
-      // Earlier releases stored any text for this setting.
-      if (name === 'plpgsql.variable_conflict' && !settingFacts.get(name)!.values.includes(value.toLowerCase()))
-        continue
-      if (maySettleAs(session, name, value)) session.settings.initialize(name, value)
+      // Earlier releases stored these. An error would lock the role out.
+      const isUnknown =
+        name === 'plpgsql.variable_conflict' && !settingFacts.get(name)!.values.includes(value.toLowerCase())
+      if (isUnknown || !isImplemented(name, value)) {
+        const hint = `Remove it with ALTER ROLE or ALTER DATABASE … RESET ${name}.`
+        warnings.push(
+          new DbError('feature_not_supported', `the default ${name} = ${value} is not supported, and is ignored`, {
+            hint,
+          }),
+        )
+        session.database.io.log.warn('default-setting-ignored', { user: options.user, name, hint })
+      } else if (maySettleAs(session, name, value)) session.settings.initialize(name, value)
     }
   }
   for (const [name, value] of options.parameters) {
@@ -36,4 +47,5 @@ export function initializeSettings(session: CallContext): void {
       session.settings.initialize(n, v)
     }
   }
+  return warnings
 }

@@ -577,10 +577,14 @@ export function checkSetting(name: string, value: string, current?: string): str
 /** Settings whose other values would change results in PostgreSQL. */
 const fixedAtDefault = new Set(['array_nulls', 'transform_null_equals', 'timezone_abbreviations', 'exit_on_error'])
 
-export function requireImplemented(name: string, value: string): void {
+export function isImplemented(name: string, value: string): boolean {
   const key = name.toLowerCase()
-  if (!fixedAtDefault.has(key) || ['Default', facts.get(key)!.boot].includes(validate(name, value))) return
-  throw new DbError('feature_not_supported', `${key} = ${value} is not supported`, {
+  return !fixedAtDefault.has(key) || ['Default', facts.get(key)!.boot].includes(validate(name, value))
+}
+
+export function requireImplemented(name: string, value: string): void {
+  if (isImplemented(name, value)) return
+  throw new DbError('feature_not_supported', `${name.toLowerCase()} = ${value} is not supported`, {
     hint: 'Leave the setting at its default.',
   })
 }

@@ -26,6 +26,9 @@ export function settleTypes(context: TypeContext, name: string, value: string): 
     case 'lc_time':
       context.otherLocales = { ...context.otherLocales, [name]: isKnownLocale(value) ? undefined : value }
       break
+    case 'quote_all_identifiers':
+      context.quotesAllIdentifiers = value === 'on'
+      break
     case 'bytea_output':
       context.byteaOutput = value as TypeContext['byteaOutput']
       break

@@ -10,6 +10,7 @@ const planSettings = new Set([
   'IntervalStyle',
   'extra_float_digits',
   'bytea_output',
+  'quote_all_identifiers',
   'lattice.plan_cache',
   'lattice.batch_rows',
   'lattice.compile_threshold',

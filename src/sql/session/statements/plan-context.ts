@@ -14,6 +14,7 @@ const settings = [
   'intervalStyle',
   'extraFloatDigits',
   'byteaOutput',
+  'quotesAllIdentifiers',
   'otherLocales',
   'textSearchConfig',
   'trigramThresholds',
@@ -79,7 +80,7 @@ export class PlanContext implements PlanBorrower {
       },
       names: {
         lookup: (kind, text) => this.session.types.names.lookup(kind, text),
-        display: (kind, oid) => this.session.types.names.display(kind, oid),
+        display: (kind, oid, output) => this.session.types.names.display(kind, oid, output),
         portable: () => this.session.types.names.portable!(),
         searchObjects: () => this.session.types.names.searchObjects!(),
       },

@@ -50,6 +50,7 @@ import { deparse } from '../../deparse/expression.ts'
 import { partitionConstraint, partitionKey } from '../../deparse/partitions.ts'
 import { suspendOn } from '../../execute/awaited.ts'
 import { aggregateRow, functionByOid, registerCode } from '../../functions/registry.ts'
+import { withQuoting } from '../../functions/string/quote.ts'
 import type { CatalogAccess, DdlContext } from '../../session/contexts.ts'
 import { splitName } from '../../session/reg-names.ts'
 import { sessionOf } from '../../session/session-lookup.ts'
@@ -62,6 +63,9 @@ import { systemKeyDefinition } from '../views/constraints.ts'
 import { derivedOid } from '../views/relations.ts'
 import { sessionFunction } from './session-functions.ts'
 import { registerSizeFunctions } from './size-functions.ts'
+
+const catalogFunction: typeof sessionFunction = (source, code) =>
+  sessionFunction(source, (s, ...args) => withQuoting(s.types, () => code(s, ...args)))
 
 const contextOf = (s: DdlContext) => s.bindContext('', new ParameterTypes([], false))
 
@@ -100,19 +104,19 @@ function definitions(): void {
     ['_ext', true],
   ] as const) {
     const flag = (given: boolean | undefined) => (pretty ? given === true : false)
-    sessionFunction(`pg_get_expr${suffix}`, (s, tree: string, relation: number, p?: boolean) =>
+    catalogFunction(`pg_get_expr${suffix}`, (s, tree: string, relation: number, p?: boolean) =>
       expressionText(s, tree, relation, flag(p)),
     )
-    sessionFunction(
+    catalogFunction(
       `pg_get_constraintdef${suffix}`,
       (s, oid: number, p?: boolean) => constraintDefinition(s, oid, flag(p)) ?? systemKeyDefinition(oid) ?? null,
     )
-    sessionFunction(`pg_get_viewdef${suffix}`, (s, oid: number, p?: boolean) => dumpedDefinition(s, oid, flag(p)))
-    sessionFunction(
+    catalogFunction(`pg_get_viewdef${suffix}`, (s, oid: number, p?: boolean) => dumpedDefinition(s, oid, flag(p)))
+    catalogFunction(
       `pg_get_viewdef_name${suffix}`,
       (s, name: string, p?: boolean) => viewDefinition(s, s.types.names.lookup('regclass', name), flag(p)) ?? null,
     )
-    sessionFunction(`pg_get_ruledef${suffix}`, (s, oid: number, p?: boolean) => {
+    catalogFunction(`pg_get_ruledef${suffix}`, (s, oid: number, p?: boolean) => {
       for (const r of s.catalog.relations()) {
         if (r.view !== undefined && derivedOid(r.oid, 0) === oid) return ruleDefinition(s, r, flag(p))
         const rule = r.rules?.find((x) => x.oid === oid)
@@ -120,7 +124,7 @@ function definitions(): void {
       }
       return null
     })
-    sessionFunction(`pg_get_triggerdef${suffix}`, (s, oid: number, p?: boolean) => {
+    catalogFunction(`pg_get_triggerdef${suffix}`, (s, oid: number, p?: boolean) => {
       const t =
         s.catalog.trigger(oid) ??
         s.catalog
@@ -130,32 +134,32 @@ function definitions(): void {
       return t === undefined ? null : triggerDefinition(s, t, flag(p))
     })
   }
-  sessionFunction('pg_get_viewdef_wrap', (s, oid: number) => viewDefinition(s, oid, true) ?? null)
-  sessionFunction('pg_get_indexdef', (s, oid: number) => indexDefinition(s, oid, 0, false) ?? null)
-  sessionFunction(
+  catalogFunction('pg_get_viewdef_wrap', (s, oid: number) => viewDefinition(s, oid, true) ?? null)
+  catalogFunction('pg_get_indexdef', (s, oid: number) => indexDefinition(s, oid, 0, false) ?? null)
+  catalogFunction(
     'pg_get_indexdef_ext',
     (s, oid: number, column: number, pretty: boolean) => indexDefinition(s, oid, column, pretty) ?? null,
   )
-  sessionFunction('pg_get_partkeydef', (s, oid: number) => {
+  catalogFunction('pg_get_partkeydef', (s, oid: number) => {
     const table = s.catalog.relation(oid)
     return table === undefined ? null : partitionKey(s, table)
   })
-  sessionFunction('pg_get_partition_constraintdef', (s, oid: number) => {
+  catalogFunction('pg_get_partition_constraintdef', (s, oid: number) => {
     const table = s.catalog.relation(oid)
     return table === undefined ? null : partitionConstraint(s, table)
   })
   const statistics = (s: DdlContext, oid: number) =>
     [...s.catalog.statisticsObjects()].find(({ object }) => object.oid === oid)
-  sessionFunction('pg_get_statisticsobjdef', (s, oid: number) => {
+  catalogFunction('pg_get_statisticsobjdef', (s, oid: number) => {
     const found = statistics(s, oid)
     return found === undefined ? null : statisticsDefinition(s, found)
   })
-  sessionFunction('pg_get_statisticsobjdef_columns', (s, oid: number) => {
+  catalogFunction('pg_get_statisticsobjdef_columns', (s, oid: number) => {
     const found = statistics(s, oid)
     return found === undefined ? null : columnList(found.table, found.object.columns)
   })
   // They are of columns only.
-  sessionFunction('pg_get_statisticsobjdef_expressions', () => null)
+  catalogFunction('pg_get_statisticsobjdef_expressions', () => null)
 }
 
 let procFacts: Map<string, Fact> | undefined
@@ -194,30 +198,30 @@ function builtinArguments(s: DdlContext, oid: number, defaults: boolean): string
 }
 
 function functions(): void {
-  sessionFunction('pg_get_function_arguments', (s, oid: number) => {
+  catalogFunction('pg_get_function_arguments', (s, oid: number) => {
     const f = s.catalog.function(oid)
     if (f !== undefined) return functionArguments(s, f, false)
     return builtinArguments(s, oid, true)
   })
-  sessionFunction('pg_get_function_identity_arguments', (s, oid: number) => {
+  catalogFunction('pg_get_function_identity_arguments', (s, oid: number) => {
     const f = s.catalog.function(oid)
     return f !== undefined ? functionArguments(s, f, true) : builtinArguments(s, oid, false)
   })
-  sessionFunction('pg_get_function_result', (s, oid: number) => {
+  catalogFunction('pg_get_function_result', (s, oid: number) => {
     const f = s.catalog.function(oid)
     if (f !== undefined) return functionResult(s, f)
     const row = functionByOid(oid)
     return row === undefined ? null : `${row.returnsSet ? 'SETOF ' : ''}${formatType(contextOf(s), row.result, -2)}`
   })
-  sessionFunction('pg_get_functiondef', (s, oid: number) => {
+  catalogFunction('pg_get_functiondef', (s, oid: number) => {
     const f = s.catalog.function(oid)
     return f === undefined ? null : functionDefinition(s, f)
   })
-  sessionFunction('pg_get_function_sqlbody', (s, oid: number) => {
+  catalogFunction('pg_get_function_sqlbody', (s, oid: number) => {
     const f = s.catalog.function(oid)
     return f === undefined ? null : sqlBodyText(s, f)
   })
-  sessionFunction('pg_get_function_arg_default', (s, oid: number, n: number) => {
+  catalogFunction('pg_get_function_arg_default', (s, oid: number, n: number) => {
     const a = s.catalog.function(oid)?.args[n - 1]
     return a?.default === undefined ? null : deparse(deparserOver(s, undefined, false), a.default)
   })
@@ -296,25 +300,25 @@ function names(): void {
   registerCode('format_type', () => (type: number | null, typmod: number | null, types: TypeContext) => {
     if (type === null) return null
     const s = sessionOf(types)
-    return formatType(contextOf(s), type, typmod ?? -2)
+    return withQuoting(types, () => formatType(contextOf(s), type, typmod ?? -2))
   })
-  sessionFunction(
+  catalogFunction(
     'pg_get_userbyid',
     (s, oid: number) => s.catalog.role(oid)?.name ?? predefinedRoles.get(oid) ?? `unknown (OID=${oid})`,
   )
-  sessionFunction('PG_encoding_to_char', (_s, encoding: number) => encodings[encoding] ?? '')
-  sessionFunction('PG_char_to_encoding', (_s, name: string) => {
+  catalogFunction('PG_encoding_to_char', (_s, encoding: number) => encodings[encoding] ?? '')
+  catalogFunction('PG_char_to_encoding', (_s, name: string) => {
     const plain = name.toUpperCase().replaceAll(/[^A-Z0-9]/g, '')
     return encodings.findIndex((e) => e.replaceAll('_', '') === (plain === 'UNICODE' ? 'UTF8' : plain))
   })
-  sessionFunction('pg_client_encoding', (s) => s.settings.get('client_encoding'))
-  sessionFunction('getdatabaseencoding', () => 'UTF8')
-  sessionFunction('pg_encoding_max_length_sql', (_s, encoding: number) =>
+  catalogFunction('pg_client_encoding', (s) => s.settings.get('client_encoding'))
+  catalogFunction('getdatabaseencoding', () => 'UTF8')
+  catalogFunction('pg_encoding_max_length_sql', (_s, encoding: number) =>
     encodings[encoding] === undefined
       ? null
       : 2 + multibyteEncodings.findIndex((names) => names.test(encodings[encoding])),
   )
-  sessionFunction('text_regclass', (s, text: string) => s.types.names.lookup('regclass', text))
+  catalogFunction('text_regclass', (s, text: string) => s.types.names.lookup('regclass', text))
   for (const kind of [
     'regclass',
     'regtype',
@@ -326,7 +330,7 @@ function names(): void {
     'regrole',
     'regcollation',
   ] as const) {
-    sessionFunction(`to_${kind}`, lookup(kind))
+    catalogFunction(`to_${kind}`, lookup(kind))
   }
 }
 
@@ -344,48 +348,48 @@ function inPath(s: CatalogAccess, oid: number): boolean {
 }
 
 function visibility(): void {
-  sessionFunction('pg_table_is_visible', (s, oid: number) => {
+  catalogFunction('pg_table_is_visible', (s, oid: number) => {
     const r = s.catalog.relation(oid) ?? systemRelation(oid)?.descriptor
     if (r !== undefined) return relationVisible(s.names, r)
     return factsOf('pg_index').some((f) => f.indexrelid === String(oid)) ? true : null
   })
-  sessionFunction('pg_type_is_visible', (s, oid: number) => {
+  catalogFunction('pg_type_is_visible', (s, oid: number) => {
     const name = s.catalog.type(oid)?.name ?? (isThere(s, oid) ? builtinTypes.get(oid)?.name : undefined)
     return name === undefined ? null : typeVisible(s.names, oid, name)
   })
-  sessionFunction('pg_function_is_visible', (s, oid: number) => {
+  catalogFunction('pg_function_is_visible', (s, oid: number) => {
     const context = contextOf(s)
     const row = isThere(s, oid) ? functionRow(context, oid) : undefined
     if (row === undefined) return null
     const alike = candidatesNamed(context, [row.name]).find((o) => String(o.args) === String(row.args))
     return alike?.oid === oid
   })
-  sessionFunction('pg_operator_is_visible', (s, oid: number) => {
+  catalogFunction('pg_operator_is_visible', (s, oid: number) => {
     const row = operatorRow(s.catalog, oid)
     return row === undefined ? null : isOperatorVisible(contextOf(s), row)
   })
-  sessionFunction('pg_statistics_obj_is_visible', (s, oid: number) => {
+  catalogFunction('pg_statistics_obj_is_visible', (s, oid: number) => {
     const found = [...s.catalog.statisticsObjects()].find(({ object }) => object.oid === oid)
     return found === undefined ? null : statisticsVisible(s, found.object)
   })
-  sessionFunction('pg_collation_is_visible', (s, oid: number) =>
+  catalogFunction('pg_collation_is_visible', (s, oid: number) =>
     collationName(s.catalog, oid) === undefined ? null : true,
   )
   for (const [name, kind] of [
     ['config', 'searchConfiguration'],
     ['dict', 'searchDictionary'],
   ] as const)
-    sessionFunction(`pg_ts_${name}_is_visible`, (s, oid: number) => {
+    catalogFunction(`pg_ts_${name}_is_visible`, (s, oid: number) => {
       const object = searchObject(s.catalog, kind, oid)
       return object === undefined ? null : isSearchObjectVisible(s.names, object)
     })
   // Of these kinds there are built-in ones only, and those of extensions.
   for (const kind of ['opclass', 'opfamily', 'conversion', 'ts_parser', 'ts_template']) {
-    sessionFunction(`pg_${kind}_is_visible`, (s, oid: number) =>
+    catalogFunction(`pg_${kind}_is_visible`, (s, oid: number) =>
       isThere(s, oid) && factsOf(`pg_${kind}`).some((f) => f.oid === String(oid)) ? inPath(s, oid) : null,
     )
   }
-  sessionFunction(
+  catalogFunction(
     'pg_is_other_temp_schema',
     (s, oid: number) => oid !== s.temporarySchema && (s.catalog.schema(oid)?.name.startsWith('pg_temp_') ?? false),
   )
@@ -398,19 +402,19 @@ function comments(): void {
     const relation = catalog === undefined ? undefined : findRelation(s.names, 'pg_catalog', catalog)
     return relation === undefined || relation.oid === c.classOid ? c.text : null
   }
-  sessionFunction('obj_description(oid,name)', (s, oid: number, catalog: string) => text(s, oid, 0, catalog))
-  sessionFunction('obj_description(oid)', (s, oid: number) => text(s, oid, 0))
-  sessionFunction('shobj_description(oid,name)', (s, oid: number, catalog: string) => text(s, oid, 0, catalog))
-  sessionFunction('col_description(oid,int4)', (s, oid: number, column: number) =>
+  catalogFunction('obj_description(oid,name)', (s, oid: number, catalog: string) => text(s, oid, 0, catalog))
+  catalogFunction('obj_description(oid)', (s, oid: number) => text(s, oid, 0))
+  catalogFunction('shobj_description(oid,name)', (s, oid: number, catalog: string) => text(s, oid, 0, catalog))
+  catalogFunction('col_description(oid,int4)', (s, oid: number, column: number) =>
     column === 0 ? null : text(s, oid, column, 'pg_class'),
   )
 }
 
 function sizes(): void {
   registerSizeFunctions()
-  sessionFunction('pg_tablespace_location', () => '')
-  sessionFunction('pg_relation_filenode', (s, oid: number) => s.catalog.relation(oid)?.storage || null)
-  sessionFunction('pg_relation_filepath', () => null)
+  catalogFunction('pg_tablespace_location', () => '')
+  catalogFunction('pg_relation_filenode', (s, oid: number) => s.catalog.relation(oid)?.storage || null)
+  catalogFunction('pg_relation_filepath', () => null)
   registerCode('pg_column_size', (site, context) => {
     const type = context.types.type(site.argTypes[0])
     return (value: Value) => {
@@ -424,7 +428,7 @@ function sizes(): void {
 }
 
 function sequences(): void {
-  sessionFunction('pg_get_serial_sequence', (s, table: string, column: string) => {
+  catalogFunction('pg_get_serial_sequence', (s, table: string, column: string) => {
     const parts = splitName(table)
     const r = findRelation(s.names, parts.length > 1 ? parts[parts.length - 2] : undefined, parts[parts.length - 1])
     if (r === undefined) throw new DbError('undefined_table', `relation "${parts.join('.')}" does not exist`)
@@ -438,7 +442,7 @@ function sequences(): void {
     }
     return null
   })
-  sessionFunction('pg_sequence_parameters', (s, oid: number) => {
+  catalogFunction('pg_sequence_parameters', (s, oid: number) => {
     const q = s.catalog.relation(oid)?.sequence
     if (q === undefined) throw new DbError('undefined_table', `relation with OID ${oid} does not exist`)
     const types = [20, 20, 20, 20, 16, 20, 26].map(builtinType)
@@ -449,7 +453,7 @@ function sequences(): void {
       ['start_value', 'minimum_value', 'maximum_value', 'increment', 'cycle_option', 'cache_size', 'data_type'],
     )
   })
-  sessionFunction('pg_sequence_last_value', (s, oid: number) => {
+  catalogFunction('pg_sequence_last_value', (s, oid: number) => {
     const r = s.catalog.relation(oid)
     if (r === undefined) throw new DbError('undefined_table', `could not open relation with OID ${oid}`)
     if (r.sequence === undefined) throw new DbError('wrong_object_type', `"${r.name}" is not a sequence`)
@@ -482,12 +486,12 @@ const catalogs = {
 
 /** pg_describe_object and pg_identify_object: what an object is called in messages. */
 function describe(): void {
-  sessionFunction('pg_describe_object', (s, classOid: number, oid: number, sub: number) => {
+  catalogFunction('pg_describe_object', (s, classOid: number, oid: number, sub: number) => {
     if (oid === 0) return null
     const found = identify(s, classOid, oid, sub)
     return found === undefined ? null : found.description
   })
-  sessionFunction('pg_identify_object', (s, classOid: number, oid: number, sub: number) => {
+  catalogFunction('pg_identify_object', (s, classOid: number, oid: number, sub: number) => {
     const types = [25, 25, 25, 25].map(builtinType)
     const f = identify(s, classOid, oid, sub)
     return new SqlRecord(types, f === undefined ? [null, null, null, null] : [f.type, f.schema, f.name, f.identity], [
@@ -497,11 +501,11 @@ function describe(): void {
       'identity',
     ])
   })
-  sessionFunction('pg_relation_is_publishable', (s, oid: number) => {
+  catalogFunction('pg_relation_is_publishable', (s, oid: number) => {
     const r = s.catalog.relation(oid)
     return r === undefined ? (systemRelation(oid) === undefined ? null : false) : isPublishable(r)
   })
-  sessionFunction('pg_get_replica_identity_index', (s, oid: number) => {
+  catalogFunction('pg_get_replica_identity_index', (s, oid: number) => {
     const table = s.catalog.relation(oid)
     return (table && replicaIdentityIndex(s.catalog, table)?.oid) ?? null
   })

@@ -46,7 +46,7 @@ export interface ConnectionContext {
   left(connection: Connection): void
 }
 
-type Phase = 'first' | 'upgrading' | 'cancelling' | 'authenticating' | 'session' | 'closed'
+type Phase = 'first' | 'upgrading' | 'cancelling' | 'authenticating' | 'admitting' | 'session' | 'closed'
 
 /** How long a client may take to read the last words and to close. */
 const lastWordsMs = 30_000
@@ -202,6 +202,7 @@ export class Connection {
   }
 
   #serve(): void {
+    if (this.#phase === 'admitting') return
     const task = this.#session?.task
     task?.resume()
     const step = this.#pass()
@@ -229,7 +230,7 @@ export class Connection {
         }
         // In this order: an ended or upgrading connection takes no more messages.
         if (this.#phase === 'closed' || this.#phase === 'upgrading' || this.#phase === 'cancelling') break
-        if (!this.#frames.next()) break
+        if (this.#phase === 'admitting' || !this.#frames.next()) break
         if (conversation === undefined) this.#handshake()
         else {
           step = conversation.handle(this.#frames)
@@ -427,6 +428,22 @@ export class Connection {
       replication,
     })
     this.#session = session
+    const admission = this.#context.database.admit?.(session)
+    if (admission === undefined) return this.#greet(session)
+    this.#phase = 'admitting'
+    this.#socket.pause()
+    session.events = { ...session.events, terminate: (error) => this.#fatal(error) }
+    admission
+      .finally(() => this.#socket.resume())
+      .then(() => {
+        if (this.#phase === 'closed') return
+        this.#greet(session)
+        this.#serve()
+      })
+      .catch((error: unknown) => this.#fatal(asDbError(error)))
+  }
+
+  #greet(session: SqlSession): void {
     this.#timer?.cancel()
     this.#exchange = undefined
     this.#frames.limit = this.#context.messageBytes

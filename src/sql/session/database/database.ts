@@ -58,6 +58,7 @@ import { advisoryLockLost } from '../transaction/advisory-locks.ts'
 import type { Message } from '../transaction/notifications.ts'
 import { CatalogCopy } from './catalog-copy.ts'
 import { CatalogSync } from './catalog-sync.ts'
+import { ConnectionLimits } from './connection-limits.ts'
 import { deadStorages } from './dead-storages.ts'
 import { OwnSessions } from './internal-sessions.ts'
 import { PasswordQueue } from './passwords.ts'
@@ -177,6 +178,7 @@ export class Database implements SqlDatabase {
   readonly #closedUntil = new Map<number, number>()
   #nextOid = firstOid
   #oidLimit = firstOid
+  readonly #connectionLimits: ConnectionLimits | undefined
   readonly #processIds: ProcessIdReserve
   maxConnections: number = defaultMaxConnections
   /** Dropped storages that are still to be reclaimed, each with a timestamp at or above its drop and the monotonic time. */
@@ -216,6 +218,7 @@ export class Database implements SqlDatabase {
       options.cluster!.store.leaseholder.reads.compileProgram = (bytes) => programs.compile(bytes)
     }
     this.#processIds = new ProcessIdReserve(options.io, options.io.guest ? undefined : options.directory)
+    this.#connectionLimits = options.cluster && new ConnectionLimits(this, options.cluster)
     this.jobs = new JobRunner(options.io, options.store, options.cluster)
     this.parses = new ParseQueue(options.io)
     this.passwords = new PasswordQueue(options.io.tasks)
@@ -661,6 +664,10 @@ export class Database implements SqlDatabase {
     const session = this.addSession(this.#newProcessId(), database.oid, role.oid, options)
     this.service(UsageCounters).of(database.oid).sessions++
     return session
+  }
+
+  admit({ processId }: SqlSession): Promise<void> | undefined {
+    return this.#connectionLimits?.admit(processId)
   }
 
   /** Creates a client's session without any check. */

@@ -161,7 +161,8 @@ class ConsoleApi {
   connect({ session: { identity }, body, request }: Call, parameters: ReadonlyMap<string, string>): PagedConnection {
     const database = body.text('database', identity.database)
     const options = { user: identity.user, database, parameters, client: clientOf(request) }
-    return new PagedConnection(this.#port.database().connect(options), this.#port.io.tasks)
+    const session = this.#port.database().connect(options)
+    return new PagedConnection(session, this.#port.io.tasks, this.#port.database().admit?.(session))
   }
 
   /** Lends a connection that ends with the request. */

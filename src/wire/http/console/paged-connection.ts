@@ -12,12 +12,14 @@ const maxNotices = 100
 export class PagedConnection {
   readonly #session: SqlSession
   readonly #tasks: Tasks
+  readonly #admission: Promise<void> | undefined
   #portal: Portal | undefined
   #notices: string[] = []
   #running: Promise<unknown> | undefined
   #ended: DbError | undefined
 
-  constructor(session: SqlSession, tasks: Tasks) {
+  constructor(session: SqlSession, tasks: Tasks, admission?: Promise<void>) {
+    this.#admission = admission?.catch((error: unknown) => this.close(asDbError(error)))
     this.#session = session
     this.#tasks = tasks
     session.events = {
@@ -110,6 +112,7 @@ export class PagedConnection {
   }
 
   async #exclusive<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#admission !== undefined) await this.#admission
     if (this.#ended !== undefined) throw this.#ended
     if (this.busy) throw new DbError('object_in_use', 'the connection is running another statement')
     this.#session.task.resume()

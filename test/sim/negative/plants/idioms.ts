@@ -3,6 +3,38 @@ import type { Plant } from '../plant.ts'
 
 export const idiomPlants: readonly Plant[] = [
   {
+    name: 'connection-limit-per-node',
+    breaks: 'A connection limit counts the sessions of one node.',
+    edits: [
+      { file: 'sql/session/database/connection-limits.ts', find: '(attempt), ...others]', replace: '(attempt)]' },
+    ],
+    wishes: {},
+    test: 'test/sim/transactions/connection-limits.test.ts',
+    guards: /limit of role/,
+  },
+  {
+    name: 'joined-row-not-rechecked',
+    breaks: 'A locking query returns a changed row that no longer joins.',
+    edits: [
+      {
+        file: 'sql/plan/modify/join-recheck.ts',
+        find: 'if (nullable === undefined) return false',
+        replace: 'if (nullable === undefined) continue',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/interleaved/interleaved.test.ts',
+    guards: /a node of its own/,
+  },
+  {
+    name: 'delegated-grant-survives',
+    breaks: 'REVOKE … CASCADE leaves the memberships that the role granted.',
+    edits: [{ file: 'sql/ddl/access/memberships.ts', find: 'revokeGrantsBy(session, oid, group.oid)', replace: '' }],
+    wishes: {},
+    test: 'test/sql/scripts/scripts.test.ts',
+    guards: /dependent-grants/,
+  },
+  {
     name: 'snapshot-omits-other-nodes',
     breaks: 'A snapshot lists only the transactions of its own node.',
     edits: [

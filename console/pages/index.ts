@@ -4,6 +4,7 @@ import { ActivityPage } from './activity.tsx'
 import { EventStoresPage } from './event-stores.tsx'
 import { ImportPage } from './import.tsx'
 import { JobsPage } from './jobs.tsx'
+import { LiveQueriesPage } from './live-queries.tsx'
 import { LogsPage } from './logs.tsx'
 import { OverviewPage } from './overview.tsx'
 import { PartitionsPage } from './partitions.tsx'
@@ -36,6 +37,7 @@ export const pages: readonly Page[] = [
   { group: 'SQL', path: 'roles', title: 'Roles', component: RolesPage },
   { group: 'SQL', path: 'statements', title: 'Statements', component: StatementsPage },
   { group: 'SQL', path: 'slow-queries', title: 'Slow queries', component: SlowQueriesPage },
+  { group: 'SQL', path: 'live-queries', title: 'Live queries', component: LiveQueriesPage },
   { group: 'SQL', path: 'activity', title: 'Connections and locks', component: ActivityPage },
   { group: 'Replication', path: 'ring', title: 'Token ring', component: RingPage },
   { group: 'Replication', path: 'streams', title: 'Streams', component: StreamsPage },

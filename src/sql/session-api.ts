@@ -54,6 +54,8 @@ export interface ConnectOptions {
   readonly isCopy?: boolean
   /** The copy runs one query that has moved to a worker thread. */
   readonly isMoved?: boolean
+  /** The copy runs the original's live queries, on the same thread. Its plans record their reads. */
+  readonly recordsReads?: boolean
 }
 
 export interface Notice {

@@ -186,6 +186,16 @@ describe('the web console', { skip: withoutChromium }, () => {
     assert.match(await tab.panel('Plan').innerText(), /Index Scan on play/)
   })
 
+  test('a live query of another node is listed with its subscribers', async () => {
+    await using live = db.live('select count(*) as followed from artist')
+    await live.next()
+    await tab.visit('Live queries')
+    await tab
+      .panel('Followed statements')
+      .getByRole('row', { name: /followed from artist 1 0 [1-9]/ })
+      .waitFor()
+  })
+
   test('a lock wait on another node shows its blocker, and can be cancelled', async () => {
     await tab.run('begin; update counter set n = 0 where id = 99')
     const waiter = assert.rejects(db.query('update counter set n = 1 where id = 99'), { sqlstate: '57014' })

@@ -22,7 +22,7 @@ const schema = `create role member; create role u1 in role member; create role u
 const as = (user: string, role = 'member'): LiveOptions => ({ role, settings: { 'app.who': user } })
 const rowsOf = async (live: LiveQuery): Promise<unknown[]> => (await live.next()).value.rows.flatMap(Object.values)
 const loadsAt = (cluster: SimCluster, node: number): number =>
-  (cluster.opened(node).database as unknown as Database).service(LiveQueries).loads
+  (cluster.opened(node).database as unknown as Database).service(LiveQueries).statistics.loads
 
 function runAs(db: Client, { role, settings }: LiveOptions, text: string, values: unknown[]): Promise<unknown[]> {
   return db.transaction(async (tx) => {

@@ -14,7 +14,7 @@ const rowsOf = async (live: LiveQuery): Promise<unknown[]> => (await next(live))
 const failureOf = (db: Client, text: string, values?: unknown[]) => db.live(text, values).next()
 
 function loadsOf(cluster: SimCluster): number {
-  return (cluster.opened(1).database as unknown as Database).service(LiveQueries).loads
+  return (cluster.opened(1).database as unknown as Database).service(LiveQueries).statistics.loads
 }
 
 for (const kind of ['embedded', 'remote']) {
@@ -259,7 +259,7 @@ test('it waits for a slow first result, but leaves a node that hangs before it',
   await admin.query(`create function slow() returns int stable language plpgsql
     as $$ begin perform pg_sleep(20); return 1; end $$`)
   const loading = async () =>
-    await admin.sql`select node_id, pid from lattice_cluster_activity where query like 'select * from%live_results()'`
+    await admin.sql`select node_id, pid from lattice_cluster_activity where query ~ '^select [* a-z]*pg_catalog.lattice_(subscribe|live_results)'`
   const first = rowsOf(cluster.connect().live('select slow() from t'))
   await cluster.advance('1s')
   const sessions = await loading()
@@ -286,10 +286,12 @@ test('values that are stored out of line arrive whole, also through a join', asy
   }
 })
 
-test('a role has at most 10,000 live queries on a node', async () => {
-  await using db = await open(':memory:', { maxSessions: 1 })
-  await db.query("select count(lattice_subscribe('select', '{}')) from generate_series(1, 10000)")
-  await assert.rejects(failureOf(db, 'select 1'), /role "lattice" has reached the limit of 10000 live queries/)
+test('a role has at most 100,000 live queries on a node', async () => {
+  await using cluster = await simCluster({ nodes: 1 })
+  const db = cluster.connect(1)
+  await db.query("select lattice_subscribe('select', '{}')")
+  ;(cluster.opened(1).database as unknown as Database).service(LiveQueries).usageOf(10).queries += 99_999
+  await assert.rejects(failureOf(db, 'select 1'), /role "lattice" has reached the limit of 100000 live queries/)
   await db.query('select lattice_unsubscribe(1)')
   assert.deepEqual(await rowsOf(db.live('select 1')), [1])
 })

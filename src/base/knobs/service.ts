@@ -63,15 +63,37 @@ export const serviceKnobs = {
   maxLiveBindingUsers: threshold(1_000_000, 1, 2),
   /** Plans that they keep for each variant of their statement, and the number of variants. */
   maxLiveSharedPlans: threshold(16, 1),
-  /** Alternatives of a live query's conditions that are routed by hash. */
-  maxLiveGuards: threshold(8, 1),
+  /** Combinations of a live query's lists and alternatives that are routed by hash. */
+  maxLiveGuards: threshold(64, 1),
   /** Rows that a live query keeps beyond its LIMIT. */
   minLiveSpareRows: threshold(32, 1),
   /** A session's queries keep this much of unapplied changes. A query that would keep more is loaded again. */
   maxLiveQueuedBytes: threshold(16 * 1024 * 1024, 512),
-  /** Time after which one call for live results returns. */
-  liveCallMicros: threshold(10_000, 1_000),
-  /** Output after which it returns. */
+  /** Keys that a live query watches for one scan. Beyond them it watches the whole table. */
+  maxLiveReadKeys: threshold(4_096, 2, 16),
+  /** Passes of one scan whose conditions it keeps. Beyond them it keeps only their keys. */
+  maxLiveOpenings: threshold(64, 1),
+  /** Estimated rows of a subquery whose values it records as a list. */
+  maxLiveListItems: threshold(200, 1),
+  /** Estimated items of a list whose index ranges it merges for a page. */
+  maxMergedRanges: threshold(1_000, 2),
+  /** Watches that an incremental join may gather beyond twice those of its load. */
+  maxLiveObsoleteBytes: threshold(8 * 1024, 0),
+  /** Routed changes that are kept for the runs in flight. A run that misses one is repeated. */
+  maxLiveRecentBytes: threshold(1024 * 1024, 256),
+  /** Changes of an unwatched table after which the feed drops it. */
+  maxLiveUnwatchedChanges: threshold(10_000, 0),
+  /** Waiting or slow runs in each lane of a session's live queries. */
+  maxLiveRuns: threshold(64, 4),
+  /** Those of one statement. */
+  maxLiveRunsPerStatement: threshold(8, 2),
+  /** The time for which an identity's results wait for each other. */
+  liveRoundMs: threshold(200, 5),
+  /** A live query that has run for longer next runs behind requests, and outside its identity's rounds. */
+  slowLiveRunMicros: threshold(100_000, 100),
+  /** The age at which a result that depends on the time is refreshed. */
+  liveClockMs: threshold(60_000, 5_000),
+  /** Output after which one call for live results returns. */
   liveCallBytes: threshold(4 * 1024 * 1024, 64),
   /** A join with more changed keys than this, and than a quarter of its rows, is loaded again. */
   maxLiveJoinKeys: threshold(64, 1),
@@ -196,5 +218,12 @@ export const serviceProbes = [
   'blockReplayedForLostLock',
   'responseRebuilt',
   'sharedLiveBinding',
+  'liveReadsWidened',
+  'liveJoinKeys',
+  'liveChangeReplayed',
+  'liveQueryParked',
+  'liveRunOvertaken',
+  'liveRoundExpired',
+  'indexRangesMerged',
   'transferThrottled',
 ] as const

@@ -64,7 +64,9 @@ function isCurrent({ tables }: Example, catalog: Catalog): boolean {
   })
 }
 
-export function isExample({ text, plan, values }: SlowExecution): boolean {
+type CostlyExecution = Pick<SlowExecution, 'counts' | 'text' | 'plan' | 'values' | 'micros'>
+
+export function isExample({ text, plan, values }: CostlyExecution): boolean {
   return plan !== undefined && plan.locks.length > 0 && text.length + rowBytes(values) <= maxExampleBytes
 }
 
@@ -77,7 +79,7 @@ export class IndexAdvisor {
     this.#database = database
   }
 
-  observe(execution: SlowExecution): void {
+  observe(execution: CostlyExecution): void {
     if (!isExample(execution)) return
     const { counts, plan, values, micros } = execution
     const planned = {

@@ -1,5 +1,5 @@
 /** The incremental view of aggregates over one table: each change leaves its old row's group and enters its new row's. */
-import { type Timestamp, YIELD } from '../../base/index.ts'
+import { YIELD } from '../../base/index.ts'
 import { conjuncts, exprKey, forEachChild } from '../../sql/bind/scope.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { Execution } from '../../sql/execute/execution.ts'
@@ -140,24 +140,19 @@ class AggregateView implements ResultView {
     return this.#ordered.bytes + this.#groupBytes
   }
 
-  *load(plan: Plan): Writing<Timestamp> {
+  *load(plan: Plan): Writing {
     const width = this.#keys.length
-    const at = yield* this.#bound.readLatest(plan, {
-      start: () => {
-        this.#groups.clear()
-        this.#groupBytes = 0
-        if (width === 0) this.#groupOf(this.#idOf([]), [])
-      },
-      row: (values) => {
-        const keys = values.slice(0, width)
-        let next = width
-        for (const [i, accumulator] of this.#groupOf(this.#idOf(keys), keys).accumulators.entries())
-          accumulator.merge(values.slice(next, (next += this.#kinds[i].partials.length)))
-      },
+    this.#groups.clear()
+    this.#groupBytes = 0
+    if (width === 0) this.#groupOf(this.#idOf([]), [])
+    yield* this.#bound.read(plan, [], (values) => {
+      const keys = values.slice(0, width)
+      let next = width
+      for (const [i, accumulator] of this.#groupOf(this.#idOf(keys), keys).accumulators.entries())
+        accumulator.merge(values.slice(next, (next += this.#kinds[i].partials.length)))
     })
     this.#ordered.clear()
     yield* this.#publish(this.#groups.values())
-    return at
   }
 
   *apply(changes: readonly RowChange[]): Writing<boolean> {

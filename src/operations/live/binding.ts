@@ -1,19 +1,22 @@
 /**
  * A bound SELECT with its plans and compiled expressions. The live queries of a session share one if they differ only in
- * parameters and custom settings, which are both read at run time. The session evaluates one query at a time.
+ * parameters and custom settings, which are both read at run time.
  */
 import { DbError, knobs, probe } from '../../base/index.ts'
 import { type BindContext, ParameterTypes } from '../../sql/bind/context.ts'
 import { bounded } from '../../sql/bind/effort.ts'
 import { resolvesAlike } from '../../sql/bind/type-name.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
+import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { Rights } from '../../sql/catalog/privileges.ts'
+import type { ReadRecorder } from '../../sql/execute/reads/read-recorder.ts'
 import { parse } from '../../sql/parse/parser.ts'
+import { lockList } from '../../sql/plan/plan.ts'
 import { checkRights } from '../../sql/plan/query-privileges.ts'
 import type { Query } from '../../sql/query.ts'
-import type { QueryContext } from '../../sql/session/contexts.ts'
+import type { PlanContext } from '../../sql/session/statements/plan-context.ts'
 import { bindQueryNode } from '../../sql/session/statements/statements.ts'
-import { Dependencies } from './dependencies.ts'
+import { requireLiveForm } from './refusals.ts'
 
 /** Literals whose value depends on when they are bound. */
 export const timeLiterals = /'\s*(now|today|tomorrow|yesterday)/i
@@ -22,14 +25,22 @@ export class Binding {
   readonly key: string
   readonly query: Query
   readonly context: BindContext
-  readonly dependencies: Dependencies
+  readonly borrower: PlanContext
+  /** The builders of its plans. Other plans belong to the functions that it calls. */
+  readonly builders = new WeakSet<object>()
   users = 0
-  readonly #session: QueryContext
+  /** False once a run has read the clock, or a table through a function. An incremental view cannot follow those. */
+  isRowLocal = true
+  /** The relations that it names or that a run has read, by OID. */
+  readonly #relations = new Map<number, RelationDescriptor | undefined>()
+  readonly #namesInRoutines = new Set<string | undefined>()
+  #readsCatalog = false
   readonly #shared = new Map<string, unknown>()
   /** The newest catalog in which the binding is known to hold. Undefined once it is outdated. */
   #catalog: Catalog | undefined
 
-  constructor(session: QueryContext, key: string, text: string) {
+  constructor(borrower: PlanContext, key: string, text: string) {
+    const { session } = borrower
     const [statement, ...others] = parse(text)
     const { node } = statement ?? {}
     if (node === undefined || others.length > 0 || !('SelectStmt' in node) || node.SelectStmt.intoClause)
@@ -37,17 +48,45 @@ export class Binding {
         hint: 'Run other statements with query().',
       })
     this.key = key
-    this.#session = session
+    this.borrower = borrower
     this.#catalog = session.catalog
-    const context = (this.context = session.bindContext(text, new ParameterTypes([])))
+    const context = (this.context = borrower.bindContext(text, new ParameterTypes([])))
     const query = (this.query = bindQueryNode(context, node))
     checkRights(session.rights, query)
-    this.dependencies = bounded(context, () => new Dependencies(session.planBuilder(context), query))
+    bounded(context, () => {
+      requireLiveForm(context, query)
+      for (const { key } of lockList(query, session.catalog).locks) this.#dependOn(session.catalog, Number(key))
+    })
+  }
+
+  /** @param catalog the one with which the run began */
+  noteRun(catalog: Catalog, lockedTables: readonly string[], reads: ReadRecorder): void {
+    const inRoutine = (oid: number): void => {
+      this.#namesInRoutines.add(catalog.relation(oid)?.name)
+      this.#dependOn(catalog, oid)
+    }
+    for (const key of lockedTables) if (!this.#relations.has(Number(key))) inRoutine(Number(key))
+    for (const { plan, tables } of reads.scans.keys()) {
+      if (this.builders.has(plan)) continue
+      this.isRowLocal = false
+      for (const { descriptor } of tables) inRoutine(descriptor.oid)
+    }
+    this.isRowLocal &&= !reads.readsClock
+    if (!reads.readsCatalog || this.#readsCatalog) return
+    this.#readsCatalog = true
+    this.#catalog &&= catalog
+  }
+
+  #dependOn(catalog: Catalog, oid: number): void {
+    if (this.#relations.has(oid)) return
+    this.#relations.set(oid, catalog.relation(oid))
+    this.#catalog &&= catalog
   }
 
   /** Whether its names, tables, functions and privileges are unchanged. The session may have any identity. */
   get isCurrent(): boolean {
-    const { catalog } = this.#session
+    const { database, databaseOid } = this.borrower.session
+    const catalog = database.catalog(databaseOid)
     if (this.#catalog !== undefined && this.#catalog !== catalog)
       this.#catalog = this.#holdsIn(catalog, this.#catalog) ? catalog : undefined
     return this.#catalog !== undefined
@@ -66,12 +105,22 @@ export class Binding {
 
   #holdsIn(catalog: Catalog, before: Catalog): boolean {
     if (!before.sameRoles(catalog) || !before.sameRoutines(catalog)) return false
-    for (const [oid, relation] of this.dependencies.relations) {
+    for (const [oid, relation] of this.#relations) {
       if (catalog.relation(oid) !== relation) return false
-      if (relation.indexes.some((index) => catalog.relation(index) !== before.relation(index))) return false
+      if (relation?.indexes.some((index) => catalog.relation(index) !== before.relation(index))) return false
     }
-    if (this.dependencies.readsCatalog)
-      for (const { kind } of catalog.changesSince(before)) if (kind !== 'statistics') return false
+    // In a function's body, another relation of the same name may now come first.
+    for (const { kind, oid, descriptor } of catalog.changesSince(before)) {
+      if (this.#readsCatalog && kind !== 'statistics') return false
+      if (
+        descriptor?.kind !== 'relation' ||
+        descriptor.persistence === 't' ||
+        !this.#namesInRoutines.has(descriptor.name)
+      )
+        continue
+      const old = before.relation(oid)
+      if (old?.name !== descriptor.name || old.schema !== descriptor.schema) return false
+    }
     const { names, dependencies } = this.context
     const present = { ...names, catalog, rights: new Rights(catalog, catalog.role(names.rights.role.oid)!) }
     return dependencies.every((dependency) => resolvesAlike(present, dependency))
@@ -80,12 +129,16 @@ export class Binding {
 
 /** The bindings that a session's live queries use, with reference counts. */
 export class Bindings {
-  readonly #session: QueryContext
+  readonly #borrower: PlanContext
   readonly #all = new Set<Binding>()
   readonly #newest = new Map<string, Binding>()
 
-  constructor(session: QueryContext) {
-    this.#session = session
+  constructor(borrower: PlanContext) {
+    this.#borrower = borrower
+  }
+
+  get hasOutdated(): boolean {
+    return [...this.#all].some(({ isCurrent }) => !isCurrent)
   }
 
   get size(): number {
@@ -99,7 +152,7 @@ export class Bindings {
     if (binding?.isCurrent && binding.users < knobs.maxLiveBindingUsers && !timeLiterals.test(text))
       probe('sharedLiveBinding')
     else {
-      binding = new Binding(this.#session, key, text)
+      binding = new Binding(this.#borrower, key, text)
       this.#newest.set(key, binding)
       this.#all.add(binding)
     }

@@ -1,26 +1,18 @@
 /** A binding with one live query's parameters, and the means to evaluate its expressions and to run variants of it. */
 
-import { DbError, END, knobs, ROW, type Step, type Timestamp } from '../../base/index.ts'
+import { DbError, END, knobs, ROW } from '../../base/index.ts'
 import { type BindContext, ParameterTypes } from '../../sql/bind/context.ts'
 import { Execution, patiently } from '../../sql/execute/execution.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import { type Compiled, compile } from '../../sql/plan/expressions/compile.ts'
 import { isReusable, makePlan, type Plan } from '../../sql/plan/plan.ts'
-import { PlanScope } from '../../sql/plan/scope.ts'
+import { PlanBuilder, PlanScope } from '../../sql/plan/scope.ts'
 import type { Expr, Query, Target } from '../../sql/query.ts'
 import type { QueryContext } from '../../sql/session/contexts.ts'
 import { PlanRun } from '../../sql/session/portals/run-plan.ts'
 import { int8Oid, textOid, unknownOid } from '../../sql/types/oids.ts'
 import type { Type, Value } from '../../sql/types/type.ts'
-import { rerunStatement, type Transaction } from '../../transaction/index.ts'
 import type { Binding } from './binding.ts'
-import type { Dependencies } from './dependencies.ts'
-
-export interface RowConsumer {
-  /** Called before the first row, and again if the run starts over. */
-  start(): void
-  row(values: Value[]): void
-}
 
 interface Variant {
   readonly query: Query
@@ -33,20 +25,17 @@ export const targetOf = (expr: Expr): Target => ({ expr, name: '', junk: false }
 export const countOf = (count: number): Expr => ({ kind: 'const', text: String(count), type: int8Oid, typmod: -1 })
 
 export class BoundQuery {
-  readonly session: QueryContext
   readonly query: Query
   readonly outputs: readonly Target[]
   readonly values: readonly Value[]
-  readonly dependencies: Dependencies
   readonly binding: Binding
   readonly #outputTypes: readonly Type[]
 
   /** @param parameters in text form */
-  constructor(session: QueryContext, binding: Binding, parameters: readonly (string | null)[]) {
-    this.session = session
+  constructor(binding: Binding, parameters: readonly (string | null)[]) {
+    const { session } = binding.borrower
     this.binding = binding
     this.query = binding.query
-    this.dependencies = binding.dependencies
     const { oids } = binding.context.parameters
     if (oids.length !== parameters.length)
       throw new DbError(
@@ -60,12 +49,17 @@ export class BoundQuery {
     this.#outputTypes = this.outputs.map(({ expr }) => this.typeOf(expr.type))
   }
 
+  /** The session that is running the query now. */
+  get session(): QueryContext {
+    return this.binding.borrower.session
+  }
+
   get isCurrent(): boolean {
     return this.binding.isCurrent
   }
 
   typeOf(oid: number): Type {
-    return this.session.types.types.type(oid)
+    return this.binding.context.types.types.type(oid)
   }
 
   /** The name and base type OID of each result column. */
@@ -84,7 +78,10 @@ export class BoundQuery {
 
   /** Returns a scope in which to compile the query's own expressions. */
   scope(): PlanScope {
-    return new PlanScope(this.session.planBuilder(this.#contextWith([])), this.query, undefined)
+    const { borrower } = this.binding
+    const builder = new PlanBuilder(this.#contextWith([]), borrower.source.tables, borrower.tableRows)
+    builder.borrower = borrower
+    return new PlanScope(builder, this.query, undefined)
   }
 
   /** Returns registers for the expressions that were compiled in the scope. */
@@ -119,41 +116,27 @@ export class BoundQuery {
       (plan) =>
         plan.catalog === session.catalog && isReusable(plan, session.clock) && !plan.builder.observed.isOutdated(),
     ))
-    const kept = plans.find(({ builder }) => [...builder.assumptions.values()].every((one) => one.holds(values)))
+    const kept = plans.find(
+      ({ builder, busy }) => !busy && [...builder.assumptions.values()].every((one) => one.holds(values)),
+    )
     if (kept !== undefined) return kept
     const context = this.#contextWith(added)
     if (added.length === 0) context.parameters.values = values
-    const plan = makePlan(context, query, session.tables, session.tableRows)
+    const { borrower, builders } = this.binding
+    const plan = makePlan(context, query, borrower.source.tables, borrower.tableRows)
+    plan.builder.borrower = borrower
+    builders.add(plan.builder)
     if (isReusable(plan, session.clock) && plans.unshift(plan) > knobs.maxLiveSharedPlans) plans.pop()
     return plan
   }
 
-  /** Runs a plan, whose tables are locked, at a new snapshot. Returns that snapshot. */
-  *readLatest(plan: Plan, consumer: RowConsumer): Writing<Timestamp> {
-    const tx = this.session.block.open()
-    // The snapshot must not be older than the change feed's position.
-    tx.declare('timed reads')
-    tx.startStatement()
-    yield* this.read(plan, [], tx, consumer)
-    // In a cluster, a statement that reads no row takes no snapshot.
-    return tx.snapshot || this.session.database.store.latest()
-  }
-
-  *read(plan: Plan, added: readonly Value[], tx: Transaction, consumer: RowConsumer): Writing {
-    const run = new PlanRun(this.session, plan, [...this.values, ...added], Number.POSITIVE_INFINITY, tx)
+  /** Runs a plan, whose tables are locked, in the session's statement. */
+  *read(plan: Plan, added: readonly Value[], consume: (row: Value[]) => void): Writing {
+    const run = new PlanRun(this.session, plan, [...this.values, ...added], Number.POSITIVE_INFINITY)
     try {
-      consumer.start()
-      for (let step: Step = ROW; step !== END; ) {
-        try {
-          step = run.next()
-        } catch (error) {
-          if (error !== rerunStatement) throw error
-          run.restart()
-          consumer.start()
-          continue
-        }
-        if (step === ROW) consumer.row(plan.fields!.map(({ slot }) => run.x.r[slot]))
-        else if (step !== END) yield step
+      for (let step = run.next(); step !== END; step = run.next()) {
+        if (step === ROW) consume(plan.fields!.map(({ slot }) => run.x.r[slot]))
+        else yield step
       }
     } finally {
       run.close()
@@ -162,7 +145,7 @@ export class BoundQuery {
 
   #contextWith(added: readonly number[]): BindContext {
     const { text, parameters } = this.binding.context
-    return this.session.bindContext(text, new ParameterTypes([...parameters.oids, ...added]))
+    return this.binding.borrower.bindContext(text, new ParameterTypes([...parameters.oids, ...added]))
   }
 }
 

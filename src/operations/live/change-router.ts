@@ -1,16 +1,15 @@
-/**
- * Reads one database's row changes once for all live queries of a node, and routes each to the queries that it may affect.
- * A query whose conditions or policies have `column = value` is found by hashing, so other values cost it nothing.
- */
-import { asDbError, type DbError, knobs, type Timestamp } from '../../base/index.ts'
+/** Reads one database's row changes once for all live queries of a node, and routes each to the queries that read the row. */
+import { asDbError, type DbError, knobs, type MemoryAccount, probe, type Timestamp } from '../../base/index.ts'
 import { sleep } from '../../io/timers.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { supports } from '../../sql/catalog/table-traits.ts'
 import type { QueryContext } from '../../sql/session/contexts.ts'
-import type { Type, Value } from '../../sql/types/type.ts'
+import { rowBytes } from '../../sql/types/value-bytes.ts'
 import { type RowBatch, type RowChange, RowChanges } from '../cdc/row-changes.ts'
 import { Pacer } from './pacer.ts'
+import { WatchIndex } from './watch-index.ts'
+import type { Watch, Watcher } from './watches.ts'
 
 /** Under load, incremental updates take about this share of the time, and the pauses coalesce commits. */
 const timeShare = 0.12
@@ -22,67 +21,22 @@ const coalescingRate = 2
 const rateWindowMicros = 250_000
 /** The estimated cost of one round of the feed, which is not measured here. */
 const roundMicros = 100
+/** Deadline: a round of the feed that takes this much longer than its long poll has stalled. */
+const stallMs = 2000
 
-/** Selects the changes of a table whose old or new row has this key. Without columns it selects all. */
-export interface Watch {
-  readonly table: RelationDescriptor
-  readonly columns: readonly number[]
-  /** The `keyPart` of each column. A collision only routes a change in vain. */
-  readonly key: string
-}
+export const bytesOf = ({ row = [], old = [] }: RowChange): number => rowBytes(row) + rowBytes(old)
 
-export const keyPart = (type: Type, value: Value): string => (value === null ? '\0' : `${type.key(value)},`)
-
-export interface Watcher {
-  /**
-   * Called for each selected change, in commit order, and repeated at once if it is selected in several ways. The change may
-   * lie above `resolved`.
-   */
-  changed(change: RowChange): void
-  /** Called when `resolved` has advanced after a call of `changed`. */
-  resolved(): void
-  /** A result from before the timestamp cannot be brought up to date by changes. */
-  invalidate(at: Timestamp): void
+export interface RoutedQuery extends Watcher {
   fail(error: DbError): void
 }
 
-class TableRoutes {
+interface FollowedTable {
   /** The descriptor that the watchers' results rely on, as JSON. */
   definition: string
-  readonly watchers = new Set<Watcher>()
-  /** A hash table for each list of columns. */
-  readonly #indexes = new Map<
-    string,
-    { readonly columns: readonly number[]; readonly byKey: Map<string, Set<Watcher>> }
-  >()
-
-  constructor(table: RelationDescriptor) {
-    this.definition = JSON.stringify(table)
-  }
-
-  add(watcher: Watcher, { columns, key }: Watch): void {
-    this.watchers.add(watcher)
-    const index = this.#indexes.get(String(columns)) ?? { columns, byKey: new Map<string, Set<Watcher>>() }
-    this.#indexes.set(String(columns), index)
-    index.byKey.set(key, (index.byKey.get(key) ?? new Set<Watcher>()).add(watcher))
-  }
-
-  remove(watcher: Watcher, { columns, key }: Watch): void {
-    this.watchers.delete(watcher)
-    const byKey = this.#indexes.get(String(columns))?.byKey
-    if (byKey?.get(key)?.delete(watcher) && byKey.get(key)!.size === 0) byKey.delete(key)
-    if (byKey?.size === 0) this.#indexes.delete(String(columns))
-  }
-
-  collect(change: RowChange, row: readonly Value[] | undefined, out: (change: RowChange, to: Watcher) => void): void {
-    if (row === undefined) return
-    for (const { columns, byKey } of this.#indexes.values()) {
-      let key = ''
-      for (const column of columns) key += keyPart(change.table.types[column - 1], row[column - 1] ?? null)
-      const watchers = byKey.get(key)
-      if (watchers !== undefined) for (const watcher of watchers) out(change, watcher)
-    }
-  }
+  /** Invariant: `#recent` has each routed change of the table above this timestamp. */
+  floor: Timestamp
+  /** Its changes since it last had a watch. */
+  unwatched: number
 }
 
 export class ChangeRouter {
@@ -90,17 +44,21 @@ export class ChangeRouter {
   resolved: Timestamp = 0
   readonly pacer: Pacer
   readonly #session: QueryContext
-  readonly #watchers = new Map<Watcher, readonly Watch[] | 'all'>()
-  readonly #routes = new Map<number, TableRoutes>()
-  readonly #watchingAll = new Set<Watcher>()
+  readonly #queries = new Set<RoutedQuery>()
+  readonly #index: WatchIndex
   /** Watchers that have received changes and have not been told that all are resolved. */
   readonly #touched = new Set<Watcher>()
   /** No change above this timestamp has been routed. Invariant: resolved ≤ #seen. */
   #seen: Timestamp = 0
   #feed: RowChanges | undefined
-  /** The tables that `#feed` follows. */
-  #followed: ReadonlySet<number> | 'all' = new Set()
+  /** By OID. */
+  readonly #followed = new Map<number, FollowedTable>()
+  /** The newest routed changes in commit order, for the runs that were in flight. */
+  readonly #recent: RowChange[] = []
+  readonly #recentMemory: MemoryAccount
   #catalog: Catalog | undefined
+  /** When the feed was last asked, on the monotonic clock. */
+  #askedMicros = 0
   /** Counts the changes that watchers receive. */
   #window = { sinceMicros: 0, changes: 0, lastRate: 0 }
   /** The callers of `whenCurrent`, oldest first. */
@@ -109,35 +67,69 @@ export class ChangeRouter {
   /** @param session supplies types for decoding, and runs no statement */
   constructor(session: QueryContext) {
     this.#session = session
+    this.#index = new WatchIndex(session.types)
+    this.#recentMemory = session.database.memory.feeds.child()
     this.pacer = new Pacer(session.clock, timeShare, knobs.maxLiveRoutingPauseMs)
   }
 
-  /** Routes later changes to the watcher, which is invalidated for the earlier ones. Replaces its previous watches. */
-  add(watcher: Watcher, watches: readonly Watch[] | 'all'): void {
-    this.#unroute(watcher)
-    this.#watchers.set(watcher, watches)
-    if (watches === 'all') this.#watchingAll.add(watcher)
-    else
-      for (const watch of watches) {
-        const { table } = watch
-        if (!this.#routes.has(table.oid)) this.#routes.set(table.oid, new TableRoutes(table))
-        this.#routes.get(table.oid)!.add(watcher, watch)
-      }
-    const followed = this.#followed
-    if (this.#feed === undefined) {
-      this.resolved = this.#seen = this.#session.database.store.latest()
-      this.#restart()
-    } else if (followed !== 'all' && (watches === 'all' || watches.some(({ table }) => !followed.has(table.oid))))
-      this.#restart()
-    watcher.invalidate(this.#seen)
+  /** Whether commits may be going unnoticed, as while a partition is unavailable. */
+  get isStalled(): boolean {
+    const waitedMs = (this.#session.clock.monotonicMicros() - this.#askedMicros) / 1000
+    return this.#feed !== undefined && waitedMs > knobs.liveFeedWaitMs + stallMs
   }
 
-  remove(watcher: Watcher): void {
-    this.#unroute(watcher)
-    if (this.#watchers.size > 0) return
+  attach(query: RoutedQuery): void {
+    this.#queries.add(query)
+  }
+
+  detach(query: RoutedQuery): void {
+    this.#queries.delete(query)
+    this.#touched.delete(query)
+    if (this.#queries.size > 0) return
     this.#feed?.close()
     this.#feed = undefined
     this.#barriers.length = 0
+    this.#forget(0)
+    this.#followed.clear()
+  }
+
+  /** Adds the relations that have rows to the feed. Before a run, it spares the query a second one. */
+  follow(relations: readonly RelationDescriptor[]): void {
+    const added = relations.filter((relation) => !this.#followed.has(relation.oid) && hasChanges(relation))
+    if (this.#queries.size === 0 || (added.length === 0 && this.#feed !== undefined)) return
+    if (this.#feed === undefined) this.resolved = this.#seen = this.#session.database.store.latest()
+    for (const table of added)
+      this.#followed.set(table.oid, { definition: JSON.stringify(table), floor: this.#seen, unwatched: 0 })
+    this.#restart()
+  }
+
+  /** Routes later changes to the watches. */
+  add(watches: readonly Watch[]): void {
+    for (const watch of watches) {
+      const { tables } = watch.site
+      if (tables.some(({ descriptor }) => !this.#followed.has(descriptor.oid)))
+        this.follow(tables.map(({ descriptor }) => descriptor))
+      this.#index.add(watch)
+    }
+  }
+
+  remove(watches: readonly Watch[]): void {
+    for (const watch of watches) this.#index.remove(watch)
+  }
+
+  /** Gives one query's new watches the changes after its snapshot that have been routed already. */
+  replay(watches: readonly Watch[], after: Timestamp): void {
+    if (after >= this.#seen || watches.length === 0) return
+    const [{ watcher }] = watches
+    for (const { site } of watches)
+      for (const { descriptor } of site.tables) watcher.invalidate(this.#followed.get(descriptor.oid)?.floor ?? 0)
+    const recent = this.#recent
+    for (let i = recent.findLastIndex(({ timestamp }) => timestamp <= after) + 1; i < recent.length; i++) {
+      if (!watches.some((watch) => this.#index.selects(watch, recent[i]))) continue
+      probe('liveChangeReplayed')
+      watcher.changed(recent[i])
+      this.#touched.add(watcher)
+    }
   }
 
   /** Calls back once `resolved` covers every commit to the watched tables that has been acknowledged by now. */
@@ -147,48 +139,35 @@ export class ChangeRouter {
   }
 
   failAll(error: DbError): void {
-    for (const watcher of [...this.#watchers.keys()]) {
-      this.remove(watcher)
-      watcher.fail(error)
+    for (const query of [...this.#queries]) {
+      this.detach(query)
+      query.fail(error)
     }
   }
 
-  #unroute(watcher: Watcher): void {
-    const watches = this.#watchers.get(watcher) ?? []
-    this.#watchers.delete(watcher)
-    this.#watchingAll.delete(watcher)
-    this.#touched.delete(watcher)
-    for (const watch of watches === 'all' ? [] : watches) {
-      const { table } = watch
-      const routes = this.#routes.get(table.oid)
-      routes?.remove(watcher, watch)
-      if (routes?.watchers.size === 0) this.#routes.delete(table.oid)
-    }
-  }
-
-  /** Follows the tables that are watched now. */
   #restart(): void {
     this.#feed?.close()
-    // The new feed repeats the part of a large commit that has been routed.
-    if (this.#seen > this.resolved) for (const watcher of this.#touched) watcher.invalidate(this.#seen)
-    const followed = (this.#followed = this.#watchingAll.size > 0 ? 'all' : new Set(this.#routes.keys()))
-    const tables = (catalog: Catalog): RelationDescriptor[] =>
-      followed === 'all'
-        ? [...catalog.relations()].filter(hasChanges)
-        : [...followed].flatMap((oid) => catalog.relation(oid) ?? [])
+    if (this.#seen > this.resolved) {
+      // The new feed repeats the part of a large commit that has been routed.
+      for (const watcher of this.#touched) watcher.invalidate(this.#seen)
+      this.#forget(0)
+    }
+    const followed = [...this.#followed.keys()]
+    const tables = (catalog: Catalog): RelationDescriptor[] => followed.flatMap((oid) => catalog.relation(oid) ?? [])
     const feed = new RowChanges({ session: this.#session, after: this.resolved, tables, unordered: true })
     this.#feed = feed
-    this.#follow(feed).catch((error: unknown) => {
+    this.#read(feed).catch((error: unknown) => {
       if (this.#feed === feed) this.failAll(asDbError(error))
     })
   }
 
-  async #follow(feed: RowChanges): Promise<void> {
+  async #read(feed: RowChanges): Promise<void> {
     const { clock, scheduler, tasks } = this.#session.database.io
     // The number of barriers that are older than the feed's present round. Undefined between rounds.
     let covered: number | undefined
     while (this.#feed === feed) {
       covered ??= this.#barriers.length
+      this.#askedMicros = clock.monotonicMicros()
       const batch = await feed.next(this.#barriers.length > 0 || !feed.isSubscribed ? 0 : knobs.liveFeedWaitMs)
       if (this.#feed !== feed) return
       const began = clock.monotonicMicros()
@@ -197,7 +176,7 @@ export class ChangeRouter {
         if (feed.isSubscribed) for (const reached of this.#barriers.splice(0, covered)) reached()
         covered = undefined
       }
-      if (hasUnwatched && batch.pending === 0) return this.#restart()
+      if (hasUnwatched) return this.#restart()
       if (batch.changes.length === 0 || batch.pending > 0) continue
       this.pacer.charge(clock.monotonicMicros() - began + roundMicros)
       if (this.#rateAt(began) < coalescingRate) this.pacer.limitPause(batchingMs)
@@ -211,25 +190,28 @@ export class ChangeRouter {
   #rateAt(nowMicros: number): number {
     const { sinceMicros, changes } = this.#window
     if (nowMicros - sinceMicros >= rateWindowMicros) {
-      const lastRate = (1e6 * changes) / (nowMicros - sinceMicros) / this.#watchers.size
+      const lastRate = (1e6 * changes) / (nowMicros - sinceMicros) / this.#queries.size
       this.#window = { sinceMicros: nowMicros, changes: 0, lastRate }
     }
     return this.#window.lastRate
   }
 
-  /** Returns whether the batch had changes of a table that nobody watches any more. */
+  /** Returns whether the feed should drop a table that nobody watches any more. */
   #route({ changes, resolved, pending }: RowBatch, catalog: Catalog): boolean {
     this.#seen = Math.max(this.#seen, pending > 0 ? resolved + 1 : resolved)
     if (catalog !== this.#catalog) this.#invalidateRedefined(catalog)
     let hasUnwatched = false
     for (const change of changes) {
-      const routes = this.#routes.get(change.table.descriptor.oid)
-      if (routes === undefined && this.#watchingAll.size === 0) hasUnwatched = true
-      if (change.action === 'truncate') continue
-      for (const watcher of this.#watchingAll) this.#deliver(change, watcher)
-      routes?.collect(change, change.old, this.#deliver)
-      routes?.collect(change, change.row, this.#deliver)
+      const { oid } = change.table.descriptor
+      const table = this.#followed.get(oid)
+      if (table === undefined || change.action === 'truncate') continue
+      table.unwatched = this.#index.has(oid) ? 0 : table.unwatched + 1
+      if (table.unwatched > knobs.maxLiveUnwatchedChanges && pending === 0) hasUnwatched = this.#followed.delete(oid)
+      this.#index.match(change, this.#deliver)
+      this.#recent.push(change)
+      this.#recentMemory.charge(bytesOf(change))
     }
+    if (this.#recentMemory.used > knobs.maxLiveRecentBytes) this.#forget(knobs.maxLiveRecentBytes / 2)
     if (resolved > this.resolved) {
       this.resolved = resolved
       for (const watcher of this.#touched) watcher.resolved()
@@ -248,12 +230,25 @@ export class ChangeRouter {
   /** The feed may deliver DDL before this node's catalog has it. TRUNCATE counts, since it changes the storage. */
   #invalidateRedefined(catalog: Catalog): void {
     this.#catalog = catalog
-    for (const watcher of this.#watchingAll) watcher.invalidate(this.#seen)
-    for (const [oid, routes] of this.#routes) {
+    for (const [oid, table] of this.#followed) {
       const definition = JSON.stringify(catalog.relation(oid) ?? null)
-      if (definition !== routes.definition) for (const watcher of routes.watchers) watcher.invalidate(this.#seen)
-      routes.definition = definition
+      if (definition === table.definition) continue
+      for (const watcher of this.#index.watchersOf(oid)) watcher.redefine(this.#seen)
+      table.definition = definition
+      table.floor = this.#seen
     }
+  }
+
+  #forget(keptBytes: number): void {
+    let count = 0
+    while (count < this.#recent.length && this.#recentMemory.used >= keptBytes) {
+      const change = this.#recent[count++]
+      const table = this.#followed.get(change.table.descriptor.oid)
+      if (table !== undefined) table.floor = Math.max(table.floor, change.timestamp)
+      this.#recentMemory.release(bytesOf(change))
+    }
+    this.#recent.splice(0, count)
+    if (this.#recent.length === 0) this.#recentMemory.resize(0)
   }
 }
 

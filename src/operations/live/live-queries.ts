@@ -1,23 +1,29 @@
 /**
  * Live queries: the SQL functions that the client's `live()` calls.
  *
- *   change feed ─► ChangeRouter (a database) ─► LiveQuery's queue ─► notification ─► client asks ─► view ─► edits
+ *   change feed ─► ChangeRouter ─► LiveQuery ─► RunQueue ─► Rounds ─► notification ─► the client fetches edits
+ *                       ▲────── watches ◄── reads ──┘
  */
 import { DbError, type MemoryAccount } from '../../base/index.ts'
+import type { ColumnBound } from '../../sql/catalog/system-schema.ts'
 import { registerSetCode } from '../../sql/functions/registry.ts'
-import type { WorkerContext } from '../../sql/session/contexts.ts'
+import type { CallContext, CommandContext, WorkerContext } from '../../sql/session/contexts.ts'
 import { type Database, superuser } from '../../sql/session/database/database.ts'
 import { ownSession } from '../../sql/session/database/internal-sessions.ts'
 import type { DatabaseService } from '../../sql/session/modules.ts'
 import { sessionOf } from '../../sql/session/session-lookup.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
+import { type Cells, define } from '../../sql/system/views/relation.ts'
 import { lsnAfter } from '../../sql/types/commit-lsn.ts'
 import type { SqlArray } from '../../sql/types/container/array.ts'
 import { SqlRecord } from '../../sql/types/container/record.ts'
 import { int4Oid, textOid } from '../../sql/types/oids.ts'
 import { builtinType } from '../../sql/types/registry.ts'
 import { suspendThrough } from '../cdc/waits.ts'
+import { probe } from '../diagnostics/probe.ts'
+import { collect, namesOf, requireStats } from '../diagnostics/views/cluster-view.ts'
 import { ChangeRouter } from './change-router.ts'
+import { LiveStatistics } from './live-statistics.ts'
 import { QueryIdentity } from './query-identity.ts'
 import { type RoleUsage, Subscriber, type SubscriberHost } from './subscriber.ts'
 
@@ -25,7 +31,7 @@ import { type RoleUsage, Subscriber, type SubscriberHost } from './subscriber.ts
 const memoryShare = 0.75
 
 export class LiveQueries implements DatabaseService, SubscriberHost {
-  loads = 0
+  readonly statistics = new LiveStatistics()
   readonly account: MemoryAccount
   readonly #database: Database
   /** By database OID, while the database has subscribers. */
@@ -49,7 +55,7 @@ export class LiveQueries implements DatabaseService, SubscriberHost {
     const { databaseOid } = session
     const router =
       this.#routers.get(databaseOid) ?? new ChangeRouter(ownSession(this.#database, databaseOid, superuser))
-    const subscriber = new Subscriber(this, session, router)
+    const subscriber = new Subscriber(this, session as CommandContext, router)
     this.#routers.set(databaseOid, router)
     this.#subscribers.set(session, subscriber)
     session.onClose(() => {
@@ -61,11 +67,12 @@ export class LiveQueries implements DatabaseService, SubscriberHost {
   }
 
   catalogChanged(_before: unknown, database: number): void {
-    for (const [{ databaseOid }, subscriber] of this.#subscribers) if (databaseOid === database) subscriber.notify()
+    for (const [{ databaseOid }, subscriber] of this.#subscribers)
+      if (databaseOid === database) subscriber.catalogChanged()
   }
 
   sharedChanged(): void {
-    for (const subscriber of this.#subscribers.values()) subscriber.notify()
+    for (const subscriber of this.#subscribers.values()) subscriber.catalogChanged()
   }
 
   async stop(): Promise<void> {
@@ -73,7 +80,7 @@ export class LiveQueries implements DatabaseService, SubscriberHost {
   }
 }
 
-/** Each load takes a new snapshot in the caller's transaction, which must show neither past nor uncommitted rows. */
+/** Runs have their own transactions, which see neither the caller's snapshot nor its writes. */
 function subscriberOf(session: WorkerContext): Subscriber {
   const tx = session.block.open()
   if (session.asOf.catalog !== undefined)
@@ -86,7 +93,30 @@ function subscriberOf(session: WorkerContext): Subscriber {
   return session.service(LiveQueries).subscriberOf(session)
 }
 
+const statements = probe('live-queries', (database) =>
+  Array.from(database.service(LiveQueries).statistics.statements.values(), (counts) => ({ ...counts, id: 0 })),
+)
+
+function* statementRows(session: CallContext, bounds: readonly ColumnBound[]): Iterable<Cells> {
+  requireStats(session, 'lattice_live_queries')
+  for (const [node_id, all] of collect(session, statements, null, bounds))
+    for (const counts of all)
+      yield {
+        node_id,
+        ...namesOf(session, counts.role, counts.database),
+        query: counts.text,
+        subscribers: counts.subscribers,
+        delayed: counts.delayed,
+        runs: counts.runs,
+        incremental_runs: counts.incrementalRuns,
+        unchanged_runs: counts.unchangedRuns,
+        cpu_ms: counts.cpuMicros / 1000,
+        memory_bytes: Math.round(counts.bytes),
+      }
+}
+
 export function registerLiveQueries(): void {
+  define('lattice_live_queries', statementRows, 'live', ['node_id'])
   sessionFunction('lattice_subscribe', (session, text: string, parameters: SqlArray, identity?: SqlArray) =>
     subscriberOf(session).subscribe(text, parameters.items, new QueryIdentity(identity?.items ?? [])),
   )

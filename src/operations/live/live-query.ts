@@ -1,65 +1,80 @@
 /**
- * One live query on a node: its view, the changes that the view has yet to apply, and the result that its client has.
+ * One live query on a node: its view, the watches from its last run, and the changes that the view has yet to apply.
  *
- * A view is loaded as any statement runs: with table locks, present privileges and a new snapshot. Changes above that
- * snapshot then advance it. Whatever an incremental view cannot do, the query itself does by running again.
+ * A view is loaded as any statement runs, with table locks and present privileges. A change of what the load read then advances
+ * an incremental view, and makes any other load again.
  */
 import { DbError, knobs, probe, type Timestamp } from '../../base/index.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
+import { ReadRecorder } from '../../sql/execute/reads/read-recorder.ts'
 import type { Plan } from '../../sql/plan/plan.ts'
-import type { QueryContext } from '../../sql/session/contexts.ts'
 import { lockedPlan } from '../../sql/session/portals/plan-locks.ts'
 import { rowBytes } from '../../sql/types/value-bytes.ts'
 import type { RowChange } from '../cdc/row-changes.ts'
 import { type Bindings, timeLiterals } from './binding.ts'
 import { BoundQuery } from './bound-query.ts'
-import type { ChangeRouter, Watcher } from './change-router.ts'
+import { bytesOf, type ChangeRouter, type RoutedQuery } from './change-router.ts'
 import { incrementalView } from './incremental-view.ts'
+import type { Load } from './live-statistics.ts'
 import type { QueryIdentity } from './query-identity.ts'
-import { RerunView, type ResultRow, type ResultView } from './result-view.ts'
+import { QueryWatches } from './query-watches.ts'
+import { RerunView, type ResultView } from './result-view.ts'
+import { SentResult } from './sent-result.ts'
 import { watchesOf } from './watches.ts'
 
-/** Estimate: a query without its rows and its binding. */
-const queryBytes = 8 * 1024
-const none: readonly never[] = []
+/** Estimate: a query without its rows, its watches and its binding. */
+const queryBytes = 2 * 1024
+/** Estimate: an incremental view without its rows. */
+const viewBytes = 6 * 1024
+/** Estimate: the cost of sending a result, which is not measured here. */
+const deliveryMicros = 30
+const never = Number.POSITIVE_INFINITY
 
 export interface QueryHost {
-  readonly session: QueryContext
   readonly router: ChangeRouter
   readonly bindings: Bindings
+  /** The node's catalog describes the snapshots from this one on. */
+  readonly catalogSince: Timestamp
   queuedBytes: number
-  /** The query has work to do. */
+  /** The query may have work to do. */
   wake(query: LiveQuery): void
 }
 
-export class LiveQuery implements Watcher {
+export class LiveQuery implements RoutedQuery {
   readonly id: number
   /** The session must have it for the constructor, `advance` and `message`. */
   readonly identity: QueryIdentity
   /** The timestamp at which the view equals the query; -1 before the first load. */
   position: Timestamp = -1
+  readsClock = false
   readonly #host: QueryHost
   readonly #text: string
   readonly #parameters: readonly (string | null)[]
   readonly #ownBytes: number
+  readonly #watches: QueryWatches
+  readonly #sent = new SentResult()
   #bound: BoundQuery
-  /** The binding whose tables the router follows. */
-  #routed: BoundQuery | undefined
   #view: ResultView | undefined
-  /** The view must be loaded if its position is lower. */
+  /** Whether the watches and the client's header are those of this view. */
+  #isWatched = false
+  #hasHeader = false
+  /** False from the start of a run until it succeeds. */
+  #isIntact = false
+  /** The view must be loaded if its position is lower: because of changes that it cannot apply, and because of DDL. */
   #staleBelow: Timestamp = 0
-  /** Set when a new consumer needs the query evaluated at the present time. */
+  #redefinedAt: Timestamp = 0
+  /** Of a view that is not incremental: the first change of what it read. */
+  #changedAt: Timestamp = never
+  /** Set when the query has to be evaluated at the present time. */
   #isExpired = false
+  #runsSubplans = true
   /** In commit order. */
   #queue: RowChange[] = []
   #queuedBytes = 0
   #failure: DbError | undefined
-  /** The client's result, its header as JSON, and the view that the header describes. */
-  #sent: readonly ResultRow[] = none
-  #header = ''
-  #headerView: ResultView | undefined
-  #serials = 0
-  #results = 0
+  #lastLoad: Load | undefined
+  /** The time of the last load, less that of the incremental runs since. */
+  #unamortizedMicros = 0
   /** The client waits to hear that its result covers this timestamp. Infinity until the router has one. */
   #syncAt: Timestamp | undefined
 
@@ -74,52 +89,80 @@ export class LiveQuery implements Watcher {
     this.identity = identity
     this.id = id
     this.#host = host
-    this.#text = text
     this.#parameters = parameters
-    this.#ownBytes = queryBytes + text.length + identity.bytes + rowBytes(parameters)
+    this.#ownBytes = queryBytes + identity.bytes + rowBytes(parameters) + text.length
+    this.#watches = new QueryWatches(host.router)
+    this.#text = text
     this.#bound = this.#bind()
+    host.router.attach(this)
   }
 
   get bytes(): number {
-    return this.#ownBytes + (this.#view?.bytes ?? 0)
+    return this.#ownBytes + this.#watches.bytes + (this.#view?.bytes ?? 0) + (this.#view?.apply ? viewBytes : 0)
   }
 
-  get isCurrent(): boolean {
-    return this.#bound.isCurrent
+  get hasResult(): boolean {
+    return this.#sent.header !== ''
   }
 
+  get isSyncing(): boolean {
+    return this.#syncAt !== undefined
+  }
+
+  /** Whether a commit has changed rows that it read. */
+  get hasChanges(): boolean {
+    const first = Math.min(this.#changedAt, this.#queue[0]?.timestamp ?? never)
+    return this.position < this.#staleBelow || first <= this.#host.router.resolved
+  }
+
+  get isBehind(): boolean {
+    return this.hasChanges || this.#isOutdated || this.#failure !== undefined
+  }
+
+  /** Whether its next run computes the whole result. */
   get needsLoad(): boolean {
-    return this.position < this.#staleBelow || this.#isExpired || !this.#bound.isCurrent
+    return this.#view?.apply === undefined || this.position < this.#staleBelow || this.#isOutdated
   }
 
-  get hasWork(): boolean {
-    return this.#isBehind || Number.isFinite(this.#syncAt)
-  }
-
-  get #isBehind(): boolean {
-    return this.needsLoad || this.#failure !== undefined || this.#queue[0]?.timestamp <= this.#host.router.resolved
+  get #isOutdated(): boolean {
+    return !this.#isIntact || this.#isExpired || this.position < this.#redefinedAt || !this.#bound.isCurrent
   }
 
   changed(change: RowChange): void {
     if (change.timestamp <= this.position || change === this.#queue.at(-1)) return
-    if (this.#view?.apply === undefined) return this.invalidate(change.timestamp)
+    if (this.#view?.apply === undefined) {
+      this.#changedAt = Math.min(this.#changedAt, change.timestamp)
+      return
+    }
     const bytes = bytesOf(change)
     if (this.#host.queuedBytes + bytes > knobs.maxLiveQueuedBytes) {
       this.#take(change.timestamp)
       return this.invalidate(change.timestamp)
     }
-    this.#queue.push(change)
+    // A replayed change may precede those that other watches have selected.
+    this.#queue.splice(this.#queue.findLastIndex(({ timestamp }) => timestamp <= change.timestamp) + 1, 0, change)
     this.#queuedBytes += bytes
     this.#host.queuedBytes += bytes
   }
 
   resolved(): void {
-    if (this.hasWork) this.#host.wake(this)
+    if (this.hasChanges) this.#host.wake(this)
   }
 
   invalidate(at: Timestamp): void {
     this.#staleBelow = Math.max(this.#staleBelow, at)
     if (this.position < at) this.#host.wake(this)
+  }
+
+  redefine(at: Timestamp): void {
+    if (at <= this.#redefinedAt) return
+    this.#redefinedAt = at
+    this.#host.wake(this)
+  }
+
+  expire(): void {
+    this.#isExpired = true
+    this.#host.wake(this)
   }
 
   fail(error: DbError): void {
@@ -129,13 +172,11 @@ export class LiveQuery implements Watcher {
 
   /** Asks for a confirmation that the result covers all acknowledged commits. One request at a time. */
   sync(): void {
-    if (this.#syncAt !== undefined || this.#routed === undefined) return
+    if (this.#syncAt !== undefined || !this.hasResult) return
     const { router } = this.#host
-    this.#isExpired =
-      this.#bound.dependencies.readsClock || timeLiterals.test([this.#text, ...this.#parameters].join("'"))
-    this.#syncAt = Number.POSITIVE_INFINITY
+    this.#isExpired ||= this.readsClock || timeLiterals.test([this.#text, ...this.#parameters].join("'"))
+    this.#syncAt = never
     router.whenCurrent(() => {
-      if (this.#syncAt === undefined) return
       this.#syncAt = router.resolved
       this.#host.wake(this)
     })
@@ -143,96 +184,123 @@ export class LiveQuery implements Watcher {
 
   /** Returns true, once, when that confirmation is due. */
   takeSynced(): boolean {
-    if (!Number.isFinite(this.#syncAt) || (this.#isBehind && this.position < this.#syncAt!)) return false
+    const at = this.#syncAt ?? never
+    if (at === never || this.#isOutdated || (this.isBehind && this.position < at)) return false
     this.#syncAt = undefined
     return true
   }
 
-  close(): void {
-    this.#syncAt = undefined
-    this.#host.bindings.release(this.#bound.binding)
-    this.#host.router.remove(this)
-    this.#take(Number.POSITIVE_INFINITY)
+  /** Notes the cost of the run that has just ended. Returns undefined if that was incremental. */
+  takeLoad(micros: number): Load | undefined {
+    const load = this.#lastLoad
+    this.#lastLoad = undefined
+    this.#unamortizedMicros = load === undefined ? this.#unamortizedMicros - micros : micros
+    if (load === undefined) this.#host.router.pacer.charge(micros + deliveryMicros)
+    return load
   }
 
-  /** Loads the view or applies the resolved changes. Returns false if there is no new result yet. */
-  *advance(): Writing<boolean> {
+  close(): void {
+    this.#host.bindings.release(this.#bound.binding)
+    this.#watches.replace([], never)
+    this.#host.router.detach(this)
+    this.#take(never)
+  }
+
+  /**
+   * Loads the view or applies changes, in the session's new transaction. Returns false if it needs another.
+   * @param target a resolved timestamp to advance to, if the catalog allows it
+   */
+  *advance(target: Timestamp | undefined): Writing<boolean> {
     if (this.#failure !== undefined) throw this.#failure
+    const { session } = this.#bound
+    const reads = (session.reads = new ReadRecorder(this.#runsSubplans))
+    const { needsLoad } = this
+    const { catalog } = session
+    let at: Timestamp | undefined
+    this.#isIntact = false
     try {
-      return this.needsLoad ? yield* this.#load() : yield* this.#apply()
+      at = needsLoad ? yield* this.#load(target) : yield* this.#apply(target ?? this.#host.router.resolved)
     } catch (error) {
-      if (!(error instanceof DbError) || error.retryable || this.#view instanceof RerunView) throw error
+      if (!(error instanceof DbError) || error.retryable || error.code === 'query_canceled') throw error
+      if (!reads.isSpoiled && this.#view?.apply === undefined) throw reads.refusal ?? error
       // An incremental view reads more rows and columns than its query, so only the query can tell whether this is an error.
-      this.#host.session.procedures.abandon()
-      this.#view = new RerunView(this.#bound)
-      return yield* this.#load()
+      this.#setView(new RerunView(this.#bound))
     }
+    if (reads.refusal !== undefined) throw reads.refusal
+    this.#runsSubplans &&= !reads.isSpoiled
+    if (at === undefined || reads.isSpoiled) return false
+    const { binding } = this.#bound
+    binding.noteRun(catalog, session.block.tx!.lockedTables, reads)
+    if (this.#view!.apply !== undefined && !binding.isRowLocal) {
+      this.#setView(new RerunView(this.#bound))
+      return false
+    }
+    this.position = at
+    this.readsClock = reads.readsClock
+    this.#watch(reads, needsLoad)
+    return (this.#isIntact = true)
   }
 
   /** Returns the JSON message that turns the client's result into the view's, or undefined if they are equal. */
   message(): string | undefined {
-    const view = this.#view!
-    const { rows } = view
-    const header = this.#headerOf(view)
-    const sent = header === this.#header ? this.#sent : none
-    const edits = this.#editsFrom(sent, rows)
-    this.#sent = rows
-    if (header === this.#header) return edits === runOf(0, sent.length) ? undefined : `{"rows":[${edits}]}`
-    this.#header = header
-    return `{${header},"rows":[${edits}]}`
+    const { rows, apply } = this.#view!
+    const header = this.#hasHeader
+      ? this.#sent.header
+      : `"strategy":"${apply ? 'incremental' : 'rerun'}","columns":${JSON.stringify(this.#bound.columns)}`
+    this.#hasHeader = true
+    return this.#sent.update(header, rows)
   }
 
-  #headerOf(view: ResultView): string {
-    if (view === this.#headerView) return this.#header
-    this.#headerView = view
-    return `"strategy":"${view.apply ? 'incremental' : 'rerun'}","columns":${JSON.stringify(this.#bound.columns)}`
+  repetition(isStale: boolean): string {
+    return this.#sent.repetition(isStale)
   }
 
-  /** Lists the new result as runs `[start, count]` of the old one, and rows `{ id, values }`. */
-  #editsFrom(sent: readonly ResultRow[], rows: readonly ResultRow[]): string {
-    const result = ++this.#results
-    for (const row of rows) row.result = result
-    const replaced = new Map<string, ResultRow>()
-    for (const row of sent) if (row.result !== result) replaced.set(row.id, row)
-    const edits: string[] = []
-    let start = 0
-    let count = 0
-    for (let i = 0; i < rows.length; i++) {
-      const row = rows[i]
-      const old = row.index >= 0 && sent[row.index] === row ? row : replaced.get(row.id)
-      const from = old !== undefined && old.text === row.text ? old.index : -1
-      row.serial = old?.serial ?? ++this.#serials
-      row.index = i
-      if (from !== start + count) {
-        if (count > 0) edits.push(runOf(start, count))
-        start = Math.max(from, 0)
-        count = 0
-      }
-      if (from >= 0) count++
-      else edits.push(`{"id":${row.serial},"values":${row.text}}`)
+  #watch(reads: ReadRecorder, isLoad: boolean): void {
+    const { apply, probes } = this.#view!
+    const { position } = this
+    if (apply === undefined || !this.#isWatched) {
+      this.#changedAt = never
+      this.#take(never)
+      this.#watches.replace(probes ? [] : watchesOf(this, reads, apply ? 'conditions' : 'exact'), position)
     }
-    if (count > 0) edits.push(runOf(start, count))
-    return edits.join(',')
+    this.#isWatched = true
+    this.#take(position)
+    if (probes) this.#watches[isLoad ? 'replaceKeys' : 'addKeys'](watchesOf(this, reads, 'keys'), position)
   }
 
-  *#load(): Writing<boolean> {
-    const { session, router } = this.#host
+  /** Returns the snapshot. */
+  *#load(target: Timestamp | undefined): Writing<Timestamp> {
+    const { session } = this.#bound
+    const needsPresent = this.#isExpired || !this.#bound.isCurrent
     const plan = yield* lockedPlan(session, () => this.#plan())
-    if (this.#routed !== this.#bound) router.add(this, yield* watchesOf(this.#bound))
-    this.#routed = this.#bound
-    this.position = yield* this.#view!.load(plan)
-    this.#take(this.position)
-    // An incremental view that was replaced may have left later changes.
-    if (this.#view!.apply === undefined && this.#queue.length > 0)
-      this.invalidate(this.#take(Number.POSITIVE_INFINITY).at(-1)!.timestamp)
-    return true
+    const tx = session.block.open()
+    const floor = Math.max(this.position, this.#staleBelow, this.#redefinedAt, this.#host.catalogSince)
+    // The snapshot must not be older than the change feed's position.
+    tx.declare('timed reads')
+    this.#host.router.follow(plan.locks.flatMap(({ key }) => session.catalog.relation(Number(key)) ?? []))
+    if (target !== undefined && target >= floor && !needsPresent) tx.readAt(target)
+    session.startStatement()
+    yield* this.#view!.load(plan)
+    this.#lastLoad = { plan, values: this.#bound.values, rows: this.#view!.rows.length }
+    // In a cluster, a statement that reads no row takes no snapshot.
+    return tx.snapshot || Math.max(floor, this.#host.router.resolved, session.database.store.latest())
+  }
+
+  /** Returns undefined if the view must be loaded instead. */
+  *#apply(target: Timestamp): Writing<Timestamp | undefined> {
+    const { session } = this.#bound
+    if (target < this.position || (this.#watches.isBloated && this.#unamortizedMicros <= 0)) return undefined
+    if (this.#view!.probes) session.block.open().readAt(target)
+    session.startStatement()
+    // A filter locks no table, so DDL may have come while it yielded.
+    return (yield* this.#view!.apply!(this.#take(target))) && this.#bound.isCurrent ? target : undefined
   }
 
   #bind(): BoundQuery {
-    const { session, bindings } = this.#host
+    const { bindings } = this.#host
     const binding = bindings.acquire(this.identity.bindingKey, this.#text)
     try {
-      return new BoundQuery(session, binding, this.#parameters)
+      return new BoundQuery(binding, this.#parameters)
     } catch (error) {
       bindings.release(binding)
       throw error
@@ -241,10 +309,11 @@ export class LiveQuery implements Watcher {
 
   #plan(): Plan {
     if (!this.#bound.isCurrent || this.#isExpired) {
-      this.#isExpired = false
       const { binding } = this.#bound
-      this.#view = undefined
+      this.#setView(undefined)
       this.#bound = this.#bind()
+      this.#isExpired = false
+      this.#runsSubplans = true
       this.#host.bindings.release(binding)
     }
     const bound = this.#bound
@@ -256,17 +325,9 @@ export class LiveQuery implements Watcher {
     return this.#view.plan()
   }
 
-  *#apply(): Writing<boolean> {
-    const { resolved } = this.#host.router
-    const changes = this.#take(resolved)
-    if (changes.length === 0) return false
-    // No table is locked, so DDL may have come while a join was reading.
-    if ((yield* this.#view!.apply!(changes, resolved)) && this.#bound.isCurrent) {
-      this.position = resolved
-      return true
-    }
-    this.invalidate(resolved)
-    return false
+  #setView(view: ResultView | undefined): void {
+    this.#view = view
+    this.#isWatched = this.#hasHeader = false
   }
 
   /** Removes the queued changes up to the timestamp, and returns them. */
@@ -280,6 +341,3 @@ export class LiveQuery implements Watcher {
     return changes
   }
 }
-
-const runOf = (start: number, count: number): string => (count === 0 ? '' : `[${start},${count}]`)
-const bytesOf = ({ row, old }: RowChange): number => rowBytes(row ?? none) + rowBytes(old ?? none)

@@ -5,6 +5,7 @@ import type { CallContext } from '../../sql/session/contexts.ts'
 import { setParameter } from '../../sql/session/settings/roles.ts'
 
 export class QueryIdentity {
+  readonly key: string
   readonly bytes: number = 0
   readonly #settings: (readonly [name: string, value: string])[] = []
 
@@ -17,8 +18,9 @@ export class QueryIdentity {
           hint: 'Give the role, the search path, the time zone or custom settings, each with a value.',
         })
       this.#settings.push([name, value])
-      this.bytes += name.length + value.length
+      this.bytes += 2 * (name.length + value.length)
     }
+    this.key = JSON.stringify(this.#settings)
   }
 
   /** Equal for identities under which a statement has the same binding and plans. */

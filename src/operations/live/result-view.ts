@@ -1,5 +1,5 @@
 /** The ways to keep a live query's result, and the one that serves every query: running it again. */
-import { DbError, type Timestamp } from '../../base/index.ts'
+import { DbError } from '../../base/index.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { Plan } from '../../sql/plan/plan.ts'
 import type { Value } from '../../sql/types/type.ts'
@@ -42,10 +42,12 @@ export class ResultRow {
 export interface ResultView {
   /** The plan that `load` runs. */
   plan(): Plan
-  /** Computes the result at a new snapshot, and returns the snapshot. */
-  load(plan: Plan): Writing<Timestamp>
-  /** Advances the result to `at` by all the changes since its last state. Returns false if it must be loaded instead. */
-  apply?(changes: readonly RowChange[], at: Timestamp): Writing<boolean>
+  /** Computes the result at the snapshot of the session's statement. */
+  load(plan: Plan): Writing
+  /** Advances the result by all the changes since its last state. Returns false if it must be loaded instead. */
+  apply?(changes: readonly RowChange[]): Writing<boolean>
+  /** Whether `apply` reads tables, at the snapshot that its changes lead to. */
+  readonly probes?: boolean
   readonly rows: readonly ResultRow[]
   /** The memory that it keeps. */
   readonly bytes: number
@@ -70,22 +72,21 @@ export class RerunView implements ResultView {
     this.plan = bound.planner('rerun', bound.query)
   }
 
-  load(plan: Plan): Writing<Timestamp> {
+  load(plan: Plan): Writing {
     const copies = new Map<string, number>()
-    return this.#bound.readLatest(plan, {
-      start: () => {
-        copies.clear()
-        this.rows = []
-        this.bytes = 0
-      },
-      row: (values) => {
-        const text = this.#bound.format(values)
-        const copy = copies.get(text) ?? 0
-        copies.set(text, copy + 1)
-        this.rows.push(new ResultRow(copy === 0 ? text : `${copy}${text}`, text))
-        this.bytes += overheadBytes + text.length
-        requireWithinLimits(this.rows.length, this.bytes)
-      },
+    // Unchanged rows keep their objects, so that a run leaves little for the old generation's collector.
+    const before = new Map<string, ResultRow>()
+    for (const row of this.rows) before.set(row.id, row)
+    this.rows = []
+    this.bytes = 0
+    return this.#bound.read(plan, none, (values) => {
+      const text = this.#bound.format(values)
+      const copy = copies.get(text) ?? 0
+      const id = copy === 0 ? text : `${copy}${text}`
+      copies.set(text, copy + 1)
+      this.rows.push(before.get(id) ?? new ResultRow(id, text))
+      this.bytes += overheadBytes + text.length
+      requireWithinLimits(this.rows.length, this.bytes)
     })
   }
 }

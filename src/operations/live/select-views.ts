@@ -2,7 +2,7 @@
  * Incremental views of filters and joins, with ORDER BY and LIMIT. A row of the result is identified by the row keys of its
  * tables. A filter evaluates each changed row itself. A join runs again for the changed key only.
  */
-import { knobs, type Timestamp, YIELD } from '../../base/index.ts'
+import { knobs, YIELD } from '../../base/index.ts'
 import { operatorCall, withBuiltinOperators } from '../../sql/bind/calls.ts'
 import { conjuncts, rowKey } from '../../sql/bind/scope.ts'
 import { conjunction } from '../../sql/bind/view-target.ts'
@@ -11,10 +11,10 @@ import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { Compiled } from '../../sql/plan/expressions/compile.ts'
 import type { Plan } from '../../sql/plan/plan.ts'
 import type { Expr, Query } from '../../sql/query.ts'
+import { lockedPlan } from '../../sql/session/portals/plan-locks.ts'
 import { byteaOid } from '../../sql/types/oids.ts'
 import type { Type, Value } from '../../sql/types/type.ts'
 import { keyText } from '../../transaction/buffer/key-text.ts'
-import { LockOwner } from '../../transaction/index.ts'
 import type { RowChange } from '../cdc/row-changes.ts'
 import { type BoundQuery, countOf, evaluateAll, targetOf } from './bound-query.ts'
 import { OrderedRows } from './ordered-rows.ts'
@@ -62,12 +62,11 @@ abstract class SelectView implements ResultView {
     return this.ordered.bytes
   }
 
-  *load(plan: Plan): Writing<Timestamp> {
+  *load(plan: Plan): Writing {
     const { ordered } = this
-    const consumer = { start: () => ordered.clear(), row: (values: Value[]) => ordered.put(this.rowOf(values)) }
-    const at = yield* this.bound.readLatest(plan, consumer)
+    ordered.clear()
+    yield* this.bound.read(plan, [], (values) => ordered.put(this.rowOf(values)))
     ordered.settle()
-    return at
   }
 
   protected sortOf(values: readonly Value[]): Value[] {
@@ -78,25 +77,28 @@ abstract class SelectView implements ResultView {
   protected abstract rowOf(values: readonly Value[]): ResultRow
 }
 
+interface CompiledFilter {
+  readonly filter: RowFilter
+  readonly columns: readonly Compiled[]
+}
+
 export class FilterView extends SelectView {
-  readonly #filter: RowFilter
-  readonly #columns: readonly Compiled[]
+  readonly #table: RelationDescriptor
 
   constructor(bound: BoundQuery, table: RelationDescriptor) {
     super(bound, [0], [])
-    const { filter, columns } = bound.binding.shared('filter', () => {
-      const filter = new RowFilter(bound, table)
-      return { filter, columns: filter.compile(this.core.targets.slice(0, this.sortEnd).map(({ expr }) => expr)) }
-    })
-    this.#filter = filter
-    this.#columns = columns
+    this.#table = table
   }
 
   *apply(changes: readonly RowChange[]): Writing<boolean> {
-    const x = this.bound.execution(this.#filter.scope)
+    // A suspended expression keeps state, so each run in flight has its own copy.
+    const idle = this.bound.binding.shared('filter', (): CompiledFilter[] => [])
+    const compiled = idle.pop() ?? this.#compile()
+    const { filter, columns } = compiled
+    const x = this.bound.execution(filter.scope)
     for (const { key, row } of changes) {
-      if (row !== undefined && (yield* this.#filter.selects(x, row))) {
-        const values = yield* evaluateAll(x, this.#columns)
+      if (row !== undefined && (yield* filter.selects(x, row))) {
+        const values = yield* evaluateAll(x, columns)
         values.push(key)
         this.ordered.put(this.rowOf(values))
       } else this.ordered.remove(idOf(key!))
@@ -104,7 +106,13 @@ export class FilterView extends SelectView {
       yield YIELD
       x.startSlice()
     }
+    idle.push(compiled)
     return this.ordered.settle()
+  }
+
+  #compile(): CompiledFilter {
+    const filter = new RowFilter(this.bound, this.#table)
+    return { filter, columns: filter.compile(this.core.targets.slice(0, this.sortEnd).map(({ expr }) => expr)) }
   }
 
   protected rowOf(values: readonly Value[]): ResultRow {
@@ -119,6 +127,7 @@ interface Probe extends Link {
 }
 
 export class JoinView extends SelectView {
+  readonly probes = true
   readonly #keysEnd: number
   readonly #probes: readonly Probe[]
 
@@ -145,28 +154,21 @@ export class JoinView extends SelectView {
     })
   }
 
-  *apply(changes: readonly RowChange[], at: Timestamp): Writing<boolean> {
+  *apply(changes: readonly RowChange[]): Writing<boolean> {
     const { bound, ordered } = this
     const changed = this.#probes.map((probe) => changedValues(probe, changes))
     if (changed.reduce((sum, { size }) => sum + size, 0) > Math.max(knobs.maxLiveJoinKeys, ordered.kept.length / 4))
       return false
     for (const { id, links } of ordered.kept) if (links.some((key, i) => changed[i].has(key!))) ordered.remove(id)
-    const tx = bound.session.database.store.beginAt(new LockOwner(0), at)
-    let count = 0
-    const start = (): void => void (count = 0)
-    const row = (values: Value[]): void => {
-      count++
-      ordered.put(this.rowOf(values))
-    }
-    try {
-      for (const [i, { plan }] of this.#probes.entries())
-        for (const values of changed[i].values()) {
-          yield* bound.read(plan(), values, tx, { start, row })
-          if (count >= ordered.capacity) return false
-        }
-    } finally {
-      tx.rollback()
-    }
+    for (const [i, { plan }] of this.#probes.entries())
+      for (const key of changed[i].values()) {
+        let count = 0
+        yield* bound.read(yield* lockedPlan(bound.session, plan), key, (values) => {
+          count++
+          ordered.put(this.rowOf(values))
+        })
+        if (count >= ordered.capacity) return false
+      }
     return ordered.settle()
   }
 

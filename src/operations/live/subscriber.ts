@@ -1,30 +1,28 @@
-/**
- * The live queries of one session. They are evaluated in that session, each under its own identity, when the client asks for
- * results. A notification tells the idle client when to ask, so a slow client holds back only its own queries.
- */
-import { asDbError, DbError, knobs, type MemoryAccount, type Timestamp, YIELD } from '../../base/index.ts'
+/** The live queries of one client session: their limits, and when each runs. A notification tells the client to fetch results. */
+import { DbError, knobs, type MemoryAccount, type Timestamp } from '../../base/index.ts'
 import type { Timer } from '../../io/index.ts'
-import type { Catalog } from '../../sql/catalog/catalog.ts'
+import { repeat } from '../../io/timers.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
-import type { Identity, QueryContext } from '../../sql/session/contexts.ts'
+import type { CommandContext } from '../../sql/session/contexts.ts'
 import { mebibytes } from '../../sql/session/memory/node-memory.ts'
+import { currentSettings } from '../../sql/session/session-image.ts'
 import { Bindings } from './binding.ts'
 import type { ChangeRouter } from './change-router.ts'
 import { LiveQuery, type QueryHost } from './live-query.ts'
-import { Pacer } from './pacer.ts'
+import type { LiveStatistics } from './live-statistics.ts'
+import { LockWaits } from './lock-waits.ts'
 import type { QueryIdentity } from './query-identity.ts'
+import { Rounds, type RoundsHost } from './rounds.ts'
+import { RunQueue } from './run-queue.ts'
+import { type LiveMessage, Subscription, type SubscriptionHost } from './subscription.ts'
 
-export const maxQueriesPerRole = 10_000
+export const maxQueriesPerRole = 100_000
 const maxBytesPerRole = 512 * 1024 * 1024
-/** A session reruns its queries for at most this share of the time. */
-const rerunShare = 0.5
-const maxRerunPauseMs = 10_000
-/** The estimated cost of sending a result, which is not measured here. */
-const deliveryMicros = 30
-
 /** Estimate: a binding with its plans. */
 const bindingBytes = 32 * 1024
+/** Deadline: the client hears that a result is late between one and two of these after a change. */
+const lateMs = 1000
 
 /** What a role's live queries hold on this node. */
 export interface RoleUsage {
@@ -35,71 +33,70 @@ export interface RoleUsage {
 export interface SubscriberHost {
   /** All live queries of the node. */
   readonly account: MemoryAccount
+  readonly statistics: LiveStatistics
   usageOf(role: number): RoleUsage
-  /** How often a query of this node has read its whole result. */
-  loads: number
 }
 
-export interface LiveMessage {
-  readonly id: number
-  /** Undefined for an error, which ends the query. */
-  readonly position: Timestamp | undefined
-  readonly json: string
-}
-
-interface Entry {
-  readonly query: LiveQuery
-  readonly usage: RoleUsage
-  /** The query's part of `usage.bytes`. */
-  bytes: number
-}
-
-export class Subscriber implements QueryHost {
-  readonly session: QueryContext & Identity
+export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
   readonly router: ChangeRouter
   readonly bindings: Bindings
+  readonly statistics: LiveStatistics
+  readonly lockWaits: LockWaits
   queuedBytes = 0
+  catalogSince: Timestamp = 0
+  readonly #session: CommandContext
   readonly #host: SubscriberHost
-  readonly #entries = new Map<number, Entry>()
-  /** Queries that may have work, longest waiting first. */
-  readonly #due = new Set<LiveQuery>()
-  /** The results, the queued changes and the bindings. */
+  readonly #queue: RunQueue
+  readonly #rounds: Rounds
+  readonly #subscriptions = new Map<number, Subscription>()
+  /** Those that `#dispatch` has to look at. */
+  readonly #unreviewed = new Set<Subscription>()
+  /** Those that are behind, and since when on the monotonic clock. */
+  readonly #behind = new Map<Subscription, number>()
+  /** Least recently run first. */
+  readonly #clockReaders = new Set<Subscription>()
+  /** The results, the watches, the queued changes and the bindings. */
   readonly #memory: MemoryAccount
-  /** The sum of the entries' bytes. */
-  #entryBytes = 0
-  readonly #reruns: Pacer
-  #catalog: Catalog | undefined
+  /** Outside the limit of live queries, so that a result on its way ends no other query. */
+  readonly #outboxMemory: MemoryAccount
+  #subscriptionBytes = 0
   /** The session's own settings, on which the identities build, as JSON. */
   #baseSettings = ''
   #lastId = 0
   /** Whether the client has been notified since it last asked. */
   #notified = false
-  #timer: Timer | undefined
-  /** The call in flight. It stays if its statement is abandoned, which leaves the views in an unknown state. */
-  #running: Writing<LiveMessage[]> | undefined
+  #wasStalled = false
+  #sweeper: Timer | undefined
 
-  constructor(host: SubscriberHost, session: QueryContext & Identity, router: ChangeRouter) {
+  constructor(host: SubscriberHost, session: CommandContext, router: ChangeRouter) {
+    const { io, store } = session.database
     this.#host = host
-    this.session = session
+    this.#session = session
     this.router = router
+    this.statistics = host.statistics
+    this.lockWaits = new LockWaits(store.tables, session.processId)
     this.#memory = host.account.child()
-    this.bindings = new Bindings(session)
-    this.#reruns = new Pacer(session.clock, rerunShare, maxRerunPauseMs)
+    this.#outboxMemory = session.database.memory.feeds.child()
+    this.#queue = new RunQueue(session)
+    this.#rounds = new Rounds(this, io.tasks)
+    this.bindings = new Bindings(this.#queue.context)
   }
 
   subscribe(text: string, parameters: readonly (string | null)[], identity: QueryIdentity): number {
-    this.#beginCall()
-    const restore = identity.assume(this.session)
+    const session = (this.#queue.context.session = this.#session)
+    this.#adoptSettings()
+    const restore = identity.assume(session)
     try {
-      const usage = this.#host.usageOf(this.session.role)
-      if (usage.queries >= maxQueriesPerRole) throw this.#overLimit(`${maxQueriesPerRole} live queries`)
+      const usage = this.#host.usageOf(session.role)
+      if (usage.queries >= maxQueriesPerRole) throw this.#overLimit(session.role, `${maxQueriesPerRole} live queries`)
       this.#requireMemory()
       const query = new LiveQuery(this, ++this.#lastId, text, parameters, identity)
+      const subscription = new Subscription(this, query, this.statistics.subscribe(session, text))
       usage.queries++
-      const entry = { query, usage, bytes: 0 }
-      this.#entries.set(query.id, entry)
-      this.#resize(entry, query.bytes)
-      this.wake(query)
+      this.#subscriptions.set(query.id, subscription)
+      this.#resize(subscription, query.bytes)
+      this.#sweeper ??= repeat(session.database.io.tasks, lateMs, () => this.#sweep())
+      this.review(subscription)
       return query.id
     } finally {
       restore()
@@ -107,136 +104,163 @@ export class Subscriber implements QueryHost {
   }
 
   sync(ids: readonly number[]): void {
-    for (const id of ids) this.#entries.get(id)?.query.sync()
+    for (const id of ids) this.#subscriptions.get(id)?.query.sync()
   }
 
   unsubscribe(id: number): boolean {
-    const entry = this.#entries.get(id)
-    if (entry === undefined) return false
-    this.#entries.delete(id)
-    this.#due.delete(entry.query)
-    entry.query.close()
-    entry.usage.queries--
-    this.#resize(entry, 0)
+    const subscription = this.#subscriptions.get(id)
+    if (subscription === undefined) return false
+    this.#subscriptions.delete(id)
+    this.#behind.delete(subscription)
+    this.#clockReaders.delete(subscription)
+    if (subscription.state === 'active') this.#queue.remove(subscription.lane, subscription)
+    this.#rounds.leave(subscription)
+    subscription.close()
+    this.statistics.unsubscribe(subscription.statement)
+    this.#host.usageOf(subscription.statement.role).queries--
+    this.#resize(subscription, 0)
     return true
   }
 
   close(): void {
-    this.#running?.return([])
-    this.#timer?.cancel()
-    for (const id of [...this.#entries.keys()]) this.unsubscribe(id)
-    this.#memory.close()
-    this.session.database.memory.changed()
-  }
-
-  wake(query: LiveQuery): void {
-    this.#charge()
-    this.#due.add(query)
-    if (this.#running === undefined && !(this.#timer !== undefined && this.#pauseOf(query) > 0)) this.notify()
-  }
-
-  notify(): void {
-    if (this.#notified || this.#entries.size === 0) return
     this.#notified = true
-    this.session.notifications.receive(this.session.processId, { channel: 'lattice_live', payload: '' })
+    this.#sweeper?.cancel()
+    for (const id of [...this.#subscriptions.keys()]) this.unsubscribe(id)
+    this.#queue.reset({})
+    this.lockWaits.close()
+    this.#memory.close()
+    this.#outboxMemory.close()
+    this.#session.database.memory.changed()
   }
 
-  /** Brings the queries up to date, as far as one call may, and returns a message for each whose result has changed. */
-  results(): Writing<LiveMessage[]> {
-    this.#beginCall()
-    return (this.#running = this.#results())
-  }
-
-  /** Notices an abandoned call, and a SET since the last one. */
-  #beginCall(): void {
-    if (this.#running !== undefined) {
-      this.#running.return([])
-      this.#running = undefined
-      const error = new DbError('serialization_failure', 'the previous call for live results was interrupted')
-      for (const { query } of this.#entries.values()) query.fail(error)
-    }
-    const settings = JSON.stringify([...this.session.settings.save().values].sort())
-    if (settings === this.#baseSettings) return
-    this.#baseSettings = settings
-    this.#catalog = undefined
-    this.bindings.outdate()
-  }
-
-  *#results(): Writing<LiveMessage[]> {
-    const { session } = this
-    const messages: LiveMessage[] = []
+  /** Returns the messages that are ready. It waits for no query. */
+  *results(): Writing<LiveMessage[]> {
+    const { database } = this.#session
+    this.#adoptSettings()
     this.#notified = false
-    this.#timer?.cancel()
-    this.#timer = undefined
-    const { sync } = session.database
-    // Without a lease the catalog may lack a REVOKE.
-    while (sync !== undefined && !sync.isCurrent()) yield* awaited(session, sync.renew())
-    if (session.catalog !== this.#catalog)
-      for (const { query } of this.#entries.values()) if (!query.isCurrent) this.#due.add(query)
-    this.#catalog = session.catalog
-    const deadline = session.clock.monotonicMicros() + knobs.liveCallMicros
-    let bytes = 0
-    for (const query of [...this.#due]) {
-      if (this.#pauseOf(query) > 0) continue
-      this.#due.delete(query)
-      const message = yield* this.#refresh(query)
-      if (message !== undefined) messages.push(message)
-      if (query.takeSynced()) messages.push({ id: query.id, position: query.position, json: '{"synced":true}' })
-      bytes += message?.json.length ?? 0
-      if (bytes > knobs.liveCallBytes || session.clock.monotonicMicros() > deadline) break
-      if (session.task.isSpent()) yield YIELD
-    }
-    this.#running = undefined
-    session.database.memory.changed()
-    this.#schedule()
+    // A node that is cut off must not look healthy to its client.
+    while (database.sync?.isCurrent() === false) yield* awaited(this.#session, database.sync.renew())
+    const messages = this.#rounds.take()
+    if (this.#rounds.hasMessages) database.io.scheduler.soon(() => this.notify())
+    this.#charge()
+    database.memory.changed()
     return messages
   }
 
-  *#refresh(query: LiveQuery): Writing<LiveMessage | undefined> {
-    const { session } = this
-    const { id, needsLoad } = query
-    const began = session.clock.monotonicMicros()
-    const isFirst = query.position < 0
-    let restore: (() => void) | undefined
-    try {
-      restore = query.identity.assume(session)
-      const json = (yield* query.advance()) ? query.message() : undefined
-      this.#account(this.#entries.get(id)!)
-      if (query.hasWork) this.#due.add(query)
-      return json === undefined ? undefined : { id, position: query.position, json }
-    } catch (thrown) {
-      if (session.cancelled === thrown) session.cancelled = undefined
-      session.procedures.abandon()
-      this.unsubscribe(id)
-      const { sqlstate, message, detail, hint } = asDbError(thrown)
-      return { id, position: undefined, json: JSON.stringify({ error: { sqlstate, message, detail, hint } }) }
-    } finally {
-      restore?.()
-      const micros = session.clock.monotonicMicros() - began
-      if (!needsLoad) this.router.pacer.charge(micros + deliveryMicros)
-      else if (!isFirst) this.#reruns.charge(micros)
-      if (needsLoad) this.#host.loads++
-    }
+  catalogChanged(): void {
+    const { store, io } = this.#session.database
+    this.catalogSince = Math.max(store.latest(), store.clock.last)
+    io.scheduler.soon(() => {
+      if (this.bindings.hasOutdated) for (const one of this.#subscriptions.values()) this.review(one)
+    })
   }
 
-  #account(entry: Entry): void {
-    if (this.#resize(entry, entry.query.bytes) <= 0) return
-    if (entry.usage.bytes > maxBytesPerRole) throw this.#overLimit(`${maxBytesPerRole >> 20} MiB of live results`)
+  wake({ id }: LiveQuery): void {
+    const subscription = this.#subscriptions.get(id)
+    if (subscription !== undefined) this.review(subscription)
+  }
+
+  review(subscription: Subscription): void {
+    // Deferred, so that a round gets all queries of a commit.
+    if (this.#unreviewed.size === 0) void Promise.resolve().then(() => this.#dispatch())
+    this.#unreviewed.add(subscription)
+  }
+
+  notify(): void {
+    if (this.#notified) return
+    this.#notified = true
+    this.#session.notifications.receive(this.#session.processId, { channel: 'lattice_live', payload: '' })
+  }
+
+  account(subscription: Subscription): void {
+    const { role } = subscription.statement
+    if (this.#resize(subscription, subscription.query.bytes) <= 0) return
+    if (this.#host.usageOf(role).bytes > maxBytesPerRole)
+      throw this.#overLimit(role, `${maxBytesPerRole >> 20} MiB of live results`)
     this.#requireMemory()
   }
 
+  finished(subscription: Subscription, messages: readonly LiveMessage[]): void {
+    this.#behind.delete(subscription)
+    this.#clockReaders.delete(subscription)
+    if (subscription.query.readsClock) this.#clockReaders.add(subscription)
+    this.#rounds.finish(subscription, messages)
+  }
+
+  postponed(subscription: Subscription, until: Promise<void>): void {
+    subscription.state = 'postponed'
+    this.#rounds.leave(subscription)
+    void until.then(() => {
+      subscription.state = 'idle'
+      this.review(subscription)
+    })
+  }
+
+  #dispatch(): void {
+    const now = this.#session.clock.monotonicMicros()
+    for (const subscription of this.#unreviewed) if (!subscription.isClosed) this.#start(subscription, now)
+    this.#unreviewed.clear()
+    this.#charge()
+  }
+
+  #start(subscription: Subscription, nowMicros: number): void {
+    const { query, state, lane, wantedLane } = subscription
+    const isPromoted = state === 'active' && lane === 'refresh' && wantedLane !== lane
+    if (isPromoted && this.#queue.remove(lane, subscription)) subscription.state = 'idle'
+    if (subscription.state !== 'idle') return
+    if (!query.isBehind) {
+      this.#behind.delete(subscription)
+      if (!this.router.isStalled) this.#rounds.send(subscription.confirmations())
+      return
+    }
+    if (!this.#behind.has(subscription)) this.#behind.set(subscription, nowMicros)
+    if (wantedLane === 'update' && !this.#rounds.join(subscription, this.router.resolved)) return
+    subscription.state = 'active'
+    this.#queue.add((subscription.lane = wantedLane), subscription)
+  }
+
+  /** Reports late results, and refreshes those that depend on the time. */
+  #sweep(): void {
+    const now = this.#session.clock.monotonicMicros()
+    const { isStalled } = this.router
+    for (const [late, since] of this.#behind) if (now - since >= 1000 * lateMs) this.#rounds.send(late.delay())
+    for (const subscription of isStalled || this.#wasStalled ? this.#subscriptions.values() : []) {
+      if (isStalled) this.#rounds.send(subscription.delay())
+      else this.review(subscription)
+    }
+    this.#wasStalled = isStalled
+    for (const subscription of this.#clockReaders) {
+      if (now - subscription.ranAtMicros < 1000 * knobs.liveClockMs) break
+      this.#clockReaders.delete(subscription)
+      subscription.query.expire()
+    }
+    if (this.#behind.size === 0) this.#queue.trim(knobs.maxLiveRunsPerStatement)
+  }
+
+  /** Notices a SET since the client's last call. */
+  #adoptSettings(): void {
+    const settings = JSON.stringify([...this.#session.settings.save().values].sort())
+    if (settings === this.#baseSettings) return
+    this.#baseSettings = settings
+    this.#queue.reset(currentSettings(this.#session))
+    this.bindings.outdate()
+    this.catalogChanged()
+  }
+
   /** Returns the growth. */
-  #resize(entry: Entry, bytes: number): number {
-    const growth = bytes - entry.bytes
-    entry.bytes = bytes
-    entry.usage.bytes += growth
-    this.#entryBytes += growth
+  #resize(subscription: Subscription, bytes: number): number {
+    const growth = bytes - subscription.bytes
+    subscription.bytes = bytes
+    subscription.statement.bytes += growth
+    this.#host.usageOf(subscription.statement.role).bytes += growth
+    this.#subscriptionBytes += growth
     this.#charge()
     return growth
   }
 
   #charge(): void {
-    this.#memory.resize(this.#entryBytes + this.queuedBytes + this.bindings.size * bindingBytes)
+    this.#outboxMemory.resize(this.#rounds.bytes)
+    this.#memory.resize(this.#subscriptionBytes + this.queuedBytes + this.bindings.size * bindingBytes)
   }
 
   #requireMemory(): void {
@@ -247,24 +271,8 @@ export class Subscriber implements QueryHost {
       })
   }
 
-  /** A first result, a change of privileges and an incremental update do not wait for the reruns' budget. */
-  #pauseOf(query: LiveQuery): number {
-    return query.position >= 0 && query.needsLoad && query.isCurrent ? this.#reruns.pauseMs : 0
-  }
-
-  /** A timer rather than a notification at once, so that an embedded client cannot starve the event loop. */
-  #schedule(): void {
-    let pauseMs = Number.POSITIVE_INFINITY
-    for (const query of this.#due) {
-      // A load's snapshot may be older than the change that asked for it, until this node's clock passes that change.
-      if (query.hasWork) pauseMs = Math.min(pauseMs, Math.max(query.needsLoad ? 1 : 0, this.#pauseOf(query)))
-      else this.#due.delete(query)
-    }
-    if (this.#due.size > 0) this.#timer = this.session.database.io.tasks.after(pauseMs, () => this.notify())
-  }
-
-  #overLimit(limit: string): DbError {
-    const message = `role "${this.session.currentUser}" has reached the limit of ${limit} on this node`
+  #overLimit(role: number, limit: string): DbError {
+    const message = `role "${this.#session.roleOf(role).name}" has reached the limit of ${limit} on this node`
     return new DbError('program_limit_exceeded', message, { hint: 'Close the live queries that nobody reads.' })
   }
 }

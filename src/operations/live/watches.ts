@@ -1,31 +1,169 @@
-/** Evaluates a live query's guards, under its identity, to the keys by which the router selects its changes. */
-import { DbError } from '../../base/index.ts'
-import type { Writing } from '../../sql/execute/modify/row-writer.ts'
-import { compile } from '../../sql/plan/expressions/compile.ts'
-import { type BoundQuery, evaluateAll } from './bound-query.ts'
-import { keyPart, type Watch } from './change-router.ts'
-import type { Guard } from './dependencies.ts'
+/** Turns a run's read set into watches: the hash keys by which a changed row finds its queries, and the test that follows. */
+import { knobs, probe, type Timestamp } from '../../base/index.ts'
+import {
+  accepts,
+  isKnown,
+  type Key,
+  KeySet,
+  type Opening,
+  type Operand,
+  type Row,
+  type ScanSite,
+  type Term,
+} from '../../sql/execute/reads/read-predicate.ts'
+import type { ReadRecorder } from '../../sql/execute/reads/read-recorder.ts'
+import type { TypeContext, Value } from '../../sql/types/type.ts'
+import { valueBytes } from '../../sql/types/value-bytes.ts'
+import type { RowChange } from '../cdc/row-changes.ts'
 
-export function* watchesOf(bound: BoundQuery): Writing<readonly Watch[] | 'all'> {
-  const { reads, readsAnyTable } = bound.dependencies
-  if (readsAnyTable) return 'all'
+/** Estimate: a watch or an opening without its values. */
+const objectBytes = 160
+/** Estimate: a key's entries in a watch and in the index. */
+const keyBytes = 64
+
+export interface Watcher {
+  /**
+   * Called for each selected change, in commit order, and repeated at once if it is selected in several ways. The change may
+   * lie above the router's `resolved`.
+   */
+  changed(change: RowChange): void
+  /** Called when `resolved` has advanced after a call of `changed`. */
+  resolved(): void
+  /** A result from before the timestamp cannot be brought up to date by changes. */
+  invalidate(at: Timestamp): void
+  /** The same after DDL, when the new run is less urgent. */
+  redefine(at: Timestamp): void
+}
+
+/** Selects the changes of a site's columns whose old or new row has one of the keys, and passes one of the openings. */
+export interface Watch {
+  readonly watcher: Watcher
+  readonly site: ScanSite
+  readonly operands: readonly Operand[]
+  /** Equal for watches that can share a hash table. */
+  readonly route: string
+  readonly keys: readonly Key[]
+  /** Undefined if the key decides. */
+  readonly openings: readonly Opening[] | undefined
+  readonly readsClock: boolean
+}
+
+/** The keys of all rows that a term accepts, if `operands` is the whole of it, or of one alternative. */
+interface Guard {
+  readonly operands: readonly Operand[]
+  readonly keys: readonly Key[]
+}
+
+const unguarded: readonly Guard[] = [{ operands: [], keys: [''] }]
+
+/** A collision only tests a change in vain. */
+const joinKeys = (a: Key, b: Key): Key => `${a},${b}`
+
+/** Returns NULL if the row has no key. */
+export function keyOf(operands: readonly Operand[], row: Row, types: TypeContext): Key | null {
+  let key: Key = ''
+  for (let i = 0; i < operands.length; i++) {
+    const part = operands[i].key(row, types)
+    if (part === null) return null
+    key = i === 0 ? part : joinKeys(key, part)
+  }
+  return key
+}
+
+export function passes({ site, openings, readsClock }: Watch, row: Row, types: TypeContext): boolean {
+  if (openings === undefined) return true
+  for (const { args, last } of openings)
+    if (accepts(site.predicate, row, args, readsClock, types) && (last === undefined || !site.sortsAfter!(row, last)))
+      return true
+  return false
+}
+
+/**
+ * @param precision 'exact' holds until the first selected change. 'conditions' ignores where ordered scans stopped, and 'keys'
+ * keeps only equalities
+ */
+export function watchesOf(watcher: Watcher, reads: ReadRecorder, precision: 'exact' | 'conditions' | 'keys'): Watch[] {
+  const { readsClock } = reads
   const watches: Watch[] = []
-  for (const { table, guards } of reads)
-    for (const guard of guards) watches.push({ table, ...(yield* keyOf(bound, guard)) })
+  for (const [site, all] of reads.scans) {
+    if (precision !== 'exact') for (const opening of all) opening.last = undefined
+    const { predicate } = site
+    const isLookup = predicate.kind === 'equal' && all.every(({ last }) => last === undefined)
+    const openings = isLookup || precision === 'keys' || all.length > knobs.maxLiveOpenings ? undefined : all
+    for (const { operands, keys } of merged(all.flatMap(({ args }) => guardsOf(predicate, args, readsClock))))
+      watches.push({ watcher, site, operands, route: `${site.id} ${idOf(operands)}`, keys, openings, readsClock })
+  }
   return watches
 }
 
-function* keyOf(bound: BoundQuery, guard: Guard): Writing<Omit<Watch, 'table'>> {
-  try {
-    const scope = bound.scope()
-    const compiled = guard.map(({ value }) => compile(scope, value))
-    const values = yield* evaluateAll(bound.execution(scope), compiled)
-    const key = guard.map(({ value }, i) => keyPart(bound.typeOf(value.type), values[i])).join('')
-    return { columns: guard.map(({ column }) => column), key }
-  } catch (error) {
-    if (!(error instanceof DbError) || error.retryable || error.code === 'query_canceled') throw error
-    // The query itself may never evaluate the expression, so it follows every change instead.
-    bound.session.procedures.abandon()
-    return { columns: [], key: '' }
+export function watchBytes(watches: readonly Watch[]): number {
+  let bytes = 0
+  for (const { keys, openings = [] } of watches) {
+    bytes += objectBytes * (1 + openings.length)
+    for (const key of keys) bytes += keyBytes + (typeof key === 'string' ? key.length : 0)
+    for (const { args } of openings)
+      for (const arg of args)
+        bytes += arg instanceof KeySet ? objectBytes + keyBytes * arg.size : valueBytes(arg ?? null)
   }
+  return bytes
+}
+
+const idOf = (operands: readonly Operand[]): string =>
+  operands.length === 1 ? operands[0].id : operands.map(({ id }) => id).join(' ')
+const sizeOf = (guards: readonly Guard[]): number => guards.reduce((sum, { keys }) => sum + keys.length, 0)
+
+/** Returns one guard for each list of operands, or `unguarded` above the budget. */
+function merged(guards: readonly Guard[]): readonly Guard[] {
+  if (guards.includes(unguarded[0])) return unguarded
+  if (guards.length <= 1) return guards
+  const byOperands = new Map<string, { operands: readonly Operand[]; keys: Set<Key> }>()
+  for (const { operands, keys } of guards) {
+    const id = idOf(operands)
+    if (!byOperands.has(id)) byOperands.set(id, { operands, keys: new Set() })
+    const union = byOperands.get(id)!.keys
+    for (const key of keys) union.add(key)
+    if (union.size <= knobs.maxLiveReadKeys) continue
+    probe('liveReadsWidened')
+    return unguarded
+  }
+  return Array.from(byOperands.values(), ({ operands, keys }) => ({ operands, keys: [...keys] }))
+}
+
+/** Weakens a term to equalities in disjunctive normal form. Empty if it accepts no row. */
+function guardsOf(term: Term, args: readonly Value[], readsClock: boolean): readonly Guard[] {
+  switch (term.kind) {
+    case 'and':
+      return term.terms.reduce((guards, part) => both(guards, guardsOf(part, args, readsClock)), unguarded)
+    case 'or':
+      return merged(term.terms.flatMap((part) => guardsOf(part, args, readsClock)))
+    case 'flag':
+      return args[term.arg] === undefined || args[term.arg] === true ? unguarded : []
+    case 'equal': {
+      if (!isKnown(term, args, readsClock)) return unguarded
+      const value = args[term.arg]
+      const keys = value instanceof KeySet ? [...value] : value === null ? [] : [value]
+      return keys.length === 0 ? [] : [{ operands: [term.operand], keys }]
+    }
+    case 'unrejected':
+    case 'test':
+      return unguarded
+  }
+}
+
+function both(a: readonly Guard[], b: readonly Guard[]): readonly Guard[] {
+  if (a === unguarded || b === unguarded) return a === unguarded ? b : a
+  const [left, right] = [sizeOf(a), sizeOf(b)]
+  // A product must not multiply long lists. The longer one is the more likely to be selective.
+  if (left * right > Math.max(left, right, knobs.maxLiveGuards)) return left < right ? b : a
+  return a.flatMap((first) =>
+    b.flatMap((second): Guard | [] => {
+      const isSame = idOf(first.operands) === idOf(second.operands)
+      const keys = isSame
+        ? first.keys.filter((key) => second.keys.includes(key))
+        : first.keys.flatMap((key) => second.keys.map((other) => joinKeys(key, other)))
+      return keys.length === 0
+        ? []
+        : { operands: isSame ? first.operands : [...first.operands, ...second.operands], keys }
+    }),
+  )
 }

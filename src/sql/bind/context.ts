@@ -94,6 +94,8 @@ export interface NameDependency {
 export interface BindContext {
   /** The query has moved to a worker thread, where it may call users' routines. */
   readonly isMoved?: boolean | undefined
+  /** Set if plans serve a live query. Returns the read set of the run that is using this context's `types`. */
+  readonly reads?: ((types: TypeContext) => ReadNotes) | undefined
   /** A rule or a function body will store the statement, and stored-statement.ts completes it. */
   readonly isStored?: boolean
   /** For comparisons that the system derives, such as those of an index: users' operators must not replace them. */
@@ -181,4 +183,11 @@ export function placeOf(expr: Expr | undefined): number | undefined {
 
 export function typeOf(context: BindContext, oid: number): Type {
   return context.types.types.type(oid)
+}
+
+/** The part of a live query's read set that is not rows (execute/reads/read-recorder.ts). */
+export interface ReadNotes {
+  readsClock: boolean
+  readsCatalog: boolean
+  refuse(error: DbError): never
 }

@@ -18,6 +18,7 @@ import type { GeneratedValues } from './generated-values.ts'
 import type { RowWriter, Writing } from './modify/row-writer.ts'
 import type { MovableQuery, Mover, QueryStart } from './operators/movable.ts'
 import type { Participating } from './participant.ts'
+import type { ReadRecorder } from './reads/read-recorder.ts'
 import type { Repeatability } from './repeatability.ts'
 import type { SequenceDraws } from './sequence-draws.ts'
 import type { Sequences } from './sequences.ts'
@@ -80,6 +81,8 @@ export interface ExecutionSession extends SystemSession, Participating {
   service<T>(kind: new (...args: never[]) => T): T
   /** The execution whose expression is being evaluated. */
   running: Execution | undefined
+  /** Set while a live query runs. */
+  reads: ReadRecorder | undefined
   /** What the session's last WAIT waits for. */
   blocker: { ready(): Promise<void> } | undefined
   readonly databaseName: string

@@ -93,6 +93,8 @@ export class PlanBuilder {
   /** Names a built-in function that it calls, and that a failover must not repeat. */
   unrepeatableCall: string | undefined
   readonly calls: PlannedCalls = { routines: 0, inlined: 0, effects: 0 }
+  /** In a live query, by condition: called for each row that fails it. */
+  rejections: Map<object, (x: Execution) => void> | undefined
   /** One for each scan of a partitioned table, and for each write that routes rows. */
   readonly partitionReaches: PartitionReach[] = []
   /** For EXPLAIN. */

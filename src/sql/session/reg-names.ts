@@ -13,12 +13,14 @@ import { withQuoting } from '../functions/string/quote.ts'
 import { parse } from '../parse/parser.ts'
 import { truncateName } from '../types/string/text.ts'
 import type { CatalogNames, RegKind, SearchObjects, TypeContext } from '../types/type.ts'
-import type { Planning } from './contexts.ts'
+import type { Planning, StatementContext } from './contexts.ts'
+
+type NamingContext = Planning & Pick<StatementContext, 'reads'>
 
 export class RegNames implements CatalogNames {
-  readonly #session: Planning
+  readonly #session: NamingContext
 
-  constructor(session: Planning) {
+  constructor(session: NamingContext) {
     this.#session = session
   }
 
@@ -30,7 +32,12 @@ export class RegNames implements CatalogNames {
     return this.#session.bindContext('', new ParameterTypes([], false))
   }
 
+  #recordRead(): void {
+    if (this.#session.reads !== undefined) this.#session.reads.readsCatalog = true
+  }
+
   lookup(kind: RegKind, text: string): number {
+    this.#recordRead()
     const { names } = this.#session
     switch (kind) {
       case 'regclass': {
@@ -94,6 +101,7 @@ export class RegNames implements CatalogNames {
 
   display(kind: RegKind, oid: number, output?: TypeContext): string {
     if (output?.quotesAllIdentifiers) return withQuoting(output, () => this.display(kind, oid))
+    this.#recordRead()
     const { names } = this.#session
     const context = this.#context
     switch (kind) {

@@ -29,6 +29,7 @@ import { GeneratedValues } from '../execute/generated-values.ts'
 import type { RowWriter, Writing } from '../execute/modify/row-writer.ts'
 import type { MovableQuery, Mover, QueryStart } from '../execute/operators/movable.ts'
 import type { TransactionParticipant } from '../execute/participant.ts'
+import type { ReadRecorder } from '../execute/reads/read-recorder.ts'
 import type { Sequences } from '../execute/sequences.ts'
 import type { Terms } from '../execute/session.ts'
 import { SessionEpoch } from '../execute/session-epoch.ts'
@@ -59,7 +60,7 @@ import { moverFor } from './portals/query-mover.ts'
 import { requireUnrestricted } from './restricted.ts'
 import { rowEstimator } from './row-estimates.ts'
 import { awaitAdmission, awaitTurn, taskOf } from './scheduling.ts'
-import { bindSession } from './session-lookup.ts'
+import { bindSession, sessionOf } from './session-lookup.ts'
 import { CachedSettings } from './settings/cached-settings.ts'
 import { initializeSettings } from './settings/initial-settings.ts'
 import { actingAs, settleRoles } from './settings/roles.ts'
@@ -87,6 +88,8 @@ import { Notifications } from './transaction/notifications.ts'
 import { snapshotOrigin } from './transaction/snapshot-import.ts'
 import { TransactionBlock } from './transaction/transaction-block.ts'
 import { microsTo2000, typeContextOf } from './type-context.ts'
+
+const readsOf = (types: TypeContext): ReadRecorder => sessionOf(types).reads!
 
 export class Session implements SqlSession, CommandContext {
   readonly database: Database
@@ -139,6 +142,7 @@ export class Session implements SqlSession, CommandContext {
   readonly catalogWriter: CatalogWriter
   #names: NameScope | undefined
   running: Execution | undefined
+  reads: ReadRecorder | undefined
   readonly #onClose = new Set<() => void>()
   readonly advisory = new SessionAdvisoryLocks(this)
   readonly effects: EffectLog = new EffectLog(this)
@@ -295,7 +299,7 @@ export class Session implements SqlSession, CommandContext {
   }
 
   moverFor(query: MovableQuery, start: QueryStart, isStatement: boolean): Mover | undefined {
-    return moverFor(this, query, start, isStatement)
+    return this.options.recordsReads ? undefined : moverFor(this, query, start, isStatement)
   }
 
   readonly procedures: RoutineRuntime
@@ -323,6 +327,7 @@ export class Session implements SqlSession, CommandContext {
   }
 
   bindContext(text: string, parameters: ParameterTypes): BindContext {
+    const { recordsReads } = this.options
     return {
       names: this.names,
       types: this.types,
@@ -333,9 +338,13 @@ export class Session implements SqlSession, CommandContext {
       fenceOf: this.options.isMoved ? undefined : this.database.fenceOf,
       isNewerThanSnapshot: this.#own.isNewerThanSnapshot,
       beforeRebuild: (table) => this.#beforeRebuild(table),
-      planning: this.settings.planning,
+      // Fragments on other nodes and threads would not record their reads.
+      planning: recordsReads
+        ? { ...this.settings.planning, distribution: 'off', parallel: false }
+        : this.settings.planning,
+      reads: recordsReads ? readsOf : undefined,
       cluster: this.database.cluster,
-      hosts: this.options.isMoved ? undefined : this.database.hosts,
+      hosts: this.options.isMoved || recordsReads ? undefined : this.database.hosts,
       isMoved: this.options.isMoved,
     }
   }
@@ -523,7 +532,7 @@ export class Session implements SqlSession, CommandContext {
     for (const participant of this.participants) participant.end()
     this.advisory.end()
     this.notifications.end()
-    this.database.sessions.delete(this.processId)
+    if (!this.options.recordsReads) this.database.sessions.delete(this.processId)
     this.statementCache.forgetPrivate()
     this.memory.close()
     this.dropTemporary()

@@ -86,7 +86,7 @@ test('a feed loads the large values of a commit in bounded batches', async () =>
   await s.admin.query(`create table mail (id int primary key, seen bool, body text);
     insert into mail select n, false, repeat(md5(n::text), 2000) from generate_series(1, 40) n`)
   await s.admin.query("select lattice_subscribe('select count(*) from mail where seen and length(body) > 9', '{}')")
-  await s.admin.query('select * from lattice_live_results()')
+  await until('the first result', 60_000, () => s.admin.one('select count(*) > 0 from lattice_live_results()'))
   const batches = await reached('rowBatchSplit', async () => {
     await s.admin.query('update mail set seen = true')
     await until('the result', 60_000, async () =>

@@ -15,6 +15,7 @@ import type { IndexAccess, KeyCodec } from '../tables.ts'
 import { AssemblingCursor, anyOutOfLine } from './assembling-cursor.ts'
 import { EntryReader } from './entry-reader.ts'
 import { rowKeyOf } from './key-scan.ts'
+import { MergingCursor } from './merging-cursor.ts'
 import { RowWindow } from './row-window.ts'
 import { BatchedScan, type ScanOptions } from './scan.ts'
 
@@ -39,11 +40,15 @@ export interface IndexScanOptions extends ScanOptions {
   readonly reverse: boolean
   /** Every key column is given and the index is unique: at most one row per key. */
   readonly unique: boolean
+  /** The ranges of a list are merged by the columns after the equalities. */
+  readonly merges?: boolean
 }
 
 interface KeySpan {
   readonly start: Uint8Array
   readonly end: Uint8Array | undefined
+  /** The length of the key columns that have an equality. */
+  readonly prefixLength?: number
 }
 
 /** Among `equals`: the column IS NULL, where a value that is NULL equals nothing. */
@@ -64,6 +69,8 @@ export class IndexScan extends BatchedScan {
   lockMode = -1
   #fetching = false
   readonly #key = new ByteWriter(64)
+  /** Of the span that was made last. */
+  #prefixLength = 0
   #bound = false
   #window: RowWindow | undefined
   #windowRows = 0
@@ -335,7 +342,8 @@ export class IndexScan extends BatchedScan {
         if (this.#isRemote) this.#wantSpans(x)
         const span = this.#spanAt(this.#span)
         this.#span++
-        this.#cursor = x.tx.cursor(span, { reverse: this.options.reverse })
+        const { merges, reverse } = this.options
+        this.#cursor = merges && this.#spans.length > 1 ? this.#mergeSpans(x) : x.tx.cursor(span, { reverse })
       }
       if (x.spent) return YIELD
       // Few rows are asked for at first: most index scans are short.
@@ -356,6 +364,17 @@ export class IndexScan extends BatchedScan {
       if (this.count > 0 || (step === ROW && this.batch.columns !== undefined)) return ROW
       if (step === END) this.#closeCursor()
     }
+  }
+
+  #mergeSpans({ tx }: Execution): MergingCursor {
+    const { reverse } = this.options
+    probe('indexRangesMerged')
+    this.#span = this.#spans.length
+    const ranges = this.#spans.map((span) => ({
+      cursor: tx.cursor(span, { reverse }),
+      prefixLength: span.prefixLength!,
+    }))
+    return new MergingCursor(ranges, reverse)
   }
 
   load(x: Execution, i: number, decoder = this.decoder!): void {
@@ -410,7 +429,7 @@ export class IndexScan extends BatchedScan {
     for (const item of list.items) {
       values[range.list] = item
       const span = this.#makeSpan(x, values)
-      if (span !== undefined) spans.push(span)
+      if (span !== undefined) spans.push(this.options.merges ? { ...span, prefixLength: this.#prefixLength } : span)
     }
     spans.sort((a, b) => compareBytes(a.start, b.start))
     return spans.filter((s, i) => i === 0 || compareBytes(s.start, spans[i - 1].start) !== 0)
@@ -425,6 +444,7 @@ export class IndexScan extends BatchedScan {
     }
     const { range } = this.options
     const prefix = key.copy()
+    this.#prefixLength = prefix.length
     if (this.options.unique) return { start: prefix, end: undefined }
     if (range.lower === undefined && range.upper === undefined && !range.notNull) {
       if (values.length === 0) return { start: marked(prefix, 0), end: rowsEnd(this.#codec.storage) }

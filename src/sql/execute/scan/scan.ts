@@ -218,6 +218,8 @@ export type GatheredRow = readonly [keys: readonly (string | null)[], states: re
 export abstract class BatchedScan extends TableScan {
   /** Set when the current row is none, but stands for rows that were gathered elsewhere. */
   gathered: GatheredRow | undefined
+  /** Records the read of a live query. */
+  onOpen: ((x: Execution) => void) | undefined
   /** The next of `count` rows of the batch. */
   protected at = 0
   protected count = 0
@@ -251,6 +253,7 @@ export abstract class BatchedScan extends TableScan {
   /** To be called by `open`. */
   protected startBatches(x: Execution): void {
     const { batch } = this.options
+    this.onOpen?.(x)
     this.at = 0
     this.count = 0
     this.#rest = 0

@@ -111,7 +111,9 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
   const search = searchOf(rel, keysOf(index), conditions)
   const { equals } = search
   const list = equals.filter(isBound).find((b) => b.list)
-  const direction = order && list === undefined ? directionFor(rel, access, index, equals.length, order) : undefined
+  const merges = list !== undefined && canMerge(index, request, equals, list)
+  const direction =
+    order && (list === undefined || merges) ? directionFor(rel, access, index, equals.length, order) : undefined
   // Entries are sorted in groups, of at least those that are equal up to the collated column.
   const collated =
     direction === undefined ? -1 : columns.findIndex((column, i) => i >= equals.length && isCollated(column))
@@ -160,7 +162,7 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
       lookupCost * lookups * misses +
       selected * perRow * (1 + 0.25 * rest.length) +
       remoteCost(rel.scope.builder, reads, isRepeated(rel, conditions)),
-    startup: penalty + (sortsGroups ? sortCost(group) : 0),
+    startup: penalty + (sortsGroups ? sortCost(group) : 0) + (merges ? lookupCost * lookups * misses : 0),
     ordered: ordered !== undefined,
     keys: way === undefined || tests.length === 0 ? undefined : { served, count: selected, build: buildKeys },
     build: () => {
@@ -177,6 +179,7 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
             ...scanOptions(rel, access, own),
             index: way,
             unique,
+            merges: merges && ordered !== undefined,
             // A key range of the table itself brings rows in batches.
             batch: way === undefined && !unique && mayRead >= batchRows ? batchFilter(rel, access, own) : undefined,
             reverse: ordered === 'reverse',
@@ -185,6 +188,22 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
       )
     },
   }
+}
+
+/** Whether a live query's page may come from a merge of the list's ranges, instead of a sort of all their rows in each run. */
+function canMerge(
+  index: IndexAccess,
+  { rel, access, order }: IndexRequest,
+  equals: Search['equals'],
+  list: Bound,
+): boolean {
+  const { columns, unique } = index.info
+  if (rel.scope.builder.context.reads === undefined || order?.scope.query.limit === undefined) return false
+  if (access.tableLayout !== undefined || columns.some(isCollated)) return false
+  if (listLength(list.condition.scope, list.value) > knobs.maxMergedRanges) return false
+  // The keys of a unique index do not end with the row's key.
+  if (unique && order.keys.length > columns.length - equals.length) return false
+  return !order.keys.some(({ expr }) => sortsAs(rel, order.scope, expr, columns[equals.indexOf(list)]))
 }
 
 function makeRange(search: Search): IndexRange {

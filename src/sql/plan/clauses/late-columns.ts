@@ -24,7 +24,8 @@ export function planLateColumns(
   rows: number,
   kept: number,
 ): ((above: Operator) => Operator) | undefined {
-  if (!knobs.lateColumns) return undefined
+  // A live query records the columns of its scans.
+  if (!knobs.lateColumns || scope.builder.context.reads !== undefined) return undefined
   const { query, builder } = scope
   const isLocal = !builder.clustered || (builder.readsLocally && !builder.distributes)
   if (

@@ -36,6 +36,7 @@ import type { Type, Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import { readsPerRow, volatileCall } from '../cluster-planning.ts'
 import { requireBuiltinExecute } from '../query-privileges.ts'
+import { withRecordedCall } from '../reads/followed-sources.ts'
 import type { PlanScope } from '../scope.ts'
 import { virtualValue } from '../virtual-columns.ts'
 import { collatedCode, equalityType, foldingOf, orderedType, withInputCollation } from './collation.ts'
@@ -446,7 +447,7 @@ export function callable(
     throw new DbError('feature_not_supported', `function ${row.name} is not supported`, { hint: missingHint(row.name) })
   const slow = slowCode.get(row.source)
   if (slow !== undefined) scope.builder.slowDown(slow)
-  return code
+  return withRecordedCall(context, row, code)
 }
 
 function equalityTest(scope: PlanScope, expr: Distinct | NullIf, c: Collector): PairTest {
@@ -721,9 +722,13 @@ function equalityBetween(scope: PlanScope, first: Expr, second: Expr): FunctionC
 function buildSqlValue(scope: PlanScope, expr: Expr & { kind: 'sqlvalue' }): Node {
   sameCatalog(scope)
   const precision = expr.typmod
+  const { reads } = scope.builder.context
   const type = typeOf(scope, expr.type)
   const timestamptz = typeOf(scope, 1184)
-  const now = (x: Execution): Value => x.types.transactionMicros
+  const now = (x: Execution): Value => {
+    if (reads !== undefined) reads(x.types).readsClock = true
+    return x.types.transactionMicros
+  }
   const cast = (to: number): ((v: Value, x: Execution) => Value) => {
     const code = castCode(scope, 1184, to)
     return (v, x) => (code === undefined ? v : code(v, x.types))

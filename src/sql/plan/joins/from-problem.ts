@@ -49,10 +49,12 @@ import { expectCount, withoutDecided } from '../parameter-values.ts'
 import { built, cheapest, compileAll, type Path, rowCost } from '../paths/access-path.ts'
 import { withAutomaticIndex } from '../paths/automatic-path.ts'
 import { bare, strictOperands } from '../paths/key-bounds.ts'
-import { listLookup } from '../paths/list-lookup.ts'
+import { listLookup, membershipList } from '../paths/list-lookup.ts'
 import { memberPaths } from '../paths/member-paths.ts'
 import { membersOf } from '../paths/members.ts'
 import { ownerRights, requireBuiltinExecute } from '../query-privileges.ts'
+import { recordSystemRead, withRecordedCall } from '../reads/followed-sources.ts'
+import { withRecording } from '../reads/recorded-paths.ts'
 import { noteViewFilter, rowConditions, viewReader } from '../row-security.ts'
 import { PlanScope } from '../scope.ts'
 import { tablePlanners } from '../table-planner.ts'
@@ -84,7 +86,8 @@ export function emptyProblem(semi?: SemiJoin[]): Problem {
 
 /** Adds a query's WHERE clause to the problem. */
 export function addWhere(problem: Problem, scope: PlanScope, where: Expr | undefined): void {
-  for (const c of conjuncts(where).flatMap((e) => factoredConjuncts(scope, withoutDecided(scope, e)))) {
+  for (const written of conjuncts(where).flatMap((e) => factoredConjuncts(scope, withoutDecided(scope, e)))) {
+    const c = membershipList(scope, written)?.expr ?? written
     const lookup = problem.semi && listLookup(scope, c)
     const join = problem.semi && extractSemiJoins(scope, c)
     if (join !== undefined) problem.semi!.push({ ...join, lookup })
@@ -153,6 +156,7 @@ function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: b
       systemRelation(entry.relation) !== undefined ||
       scope.builder.context.names.catalog.relation(entry.relation)?.relkind === 'S'
     ) {
+      recordSystemRead(scope.builder, entry.relation)
       problem.items.push(leaf(scope, index, (rel) => withAutomaticIndex(rel, systemPaths(rel), true)))
       return
     }
@@ -213,8 +217,10 @@ function addTable(
   }
   const item = leaf(scope, index, (rel) => {
     const paths = make(rel)
-    if (sample === undefined) return withAutomaticIndex(rel, paths, true)
-    return (available, conditions) => paths(available, conditions).map((p) => samplePath(rel, sample, p))
+    if (sample === undefined) return withRecording(rel, table, withAutomaticIndex(rel, paths, true))
+    return withRecording(rel, table, (available, conditions) =>
+      paths(available, conditions).map((p) => samplePath(rel, sample, p)),
+    )
   })
   problem.items.push({ ...item, isTable: sample === undefined && members === undefined, tables: [...item.rels] })
 }
@@ -609,11 +615,12 @@ export function iterator(
       : setRoutine(scope, withInputCollation(scope, user, call.args), site.argTypes, record)
   if (code === undefined) throw notSupported(row.name)
   const checking = user === undefined ? checkingDomains(context, row, call.type, record, code) : undefined
+  const rowsFor = user === undefined ? withRecordedCall(context, row, checking ?? code) : code
   const journal = new Journal()
   const valuesOf = journal.part(allOf(args.map((a) => a.eval)))
   const rowsOf = journal.part((x) => {
     const values = valuesOf(x)
-    return row.strict && values.includes(null) ? [] : (checking ?? code)(...values, x.types, x)
+    return row.strict && values.includes(null) ? [] : rowsFor(...values, x.types, x)
   })
   const iterate = journal.whole(rowsOf)
   return { uses, iterate: row.volatility === 'v' ? volatileCall(scope, call, row.name, iterate) : iterate }

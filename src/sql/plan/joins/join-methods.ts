@@ -18,6 +18,7 @@ import { equalityType } from '../expressions/collation.ts'
 import { compile, computeBelow } from '../expressions/compile.ts'
 import { conjunctionText, exprText } from '../expressions/expr-text.ts'
 import { built, compileAll, decodeCost, type Path, rowCost, withReadsAbove } from '../paths/access-path.ts'
+import { withRecordedKeys } from '../reads/recorded-paths.ts'
 import type { PlanBuilder } from '../scope.ts'
 import { type Condition, type EquiKey, equiKey, type Rel } from './rel.ts'
 
@@ -262,8 +263,9 @@ export function hashJoin(
   const condition = rest.length === 0 ? undefined : compileAll(rest)
   const below = (input: Operator, computed: Computation[]) =>
     computed.length === 0 ? input : new Project(input, computed)
-  const inputs = [below(left, leftBelow), below(right, rightBelow)] as const
-  const join = new HashJoin(type, ...inputs, joinKeys, condition, text, (r) => builder.typeOfRegister(r))
+  const inputs = [below(left, leftBelow), below(right, rightBelow)]
+  const [probed, hashed] = builder.context.reads ? withRecordedKeys(type, inputs, keys, joinKeys) : inputs
+  const join = new HashJoin(type, probed, hashed, joinKeys, condition, text, (r) => builder.typeOfRegister(r))
   probeInBatches(join, rest)
   return join
 }

@@ -82,6 +82,13 @@ function joinedPath(
     return way
   })
   const build = (): Operator => {
+    for (const {
+      isTable,
+      rels: [rel],
+      builder,
+    } of items)
+      if (isTable && builder.context.reads)
+        rel.laterConditions = late.filter((c) => c.rels.size === 1 && c.rels.has(rel))
     let operator = joined === undefined ? new OneRow() : built(joined)
     for (const way of ways) operator = joinedBy(way, operator)
     if (late.length > 0) operator = filtered(operator, late)

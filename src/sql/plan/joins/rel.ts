@@ -18,6 +18,8 @@ export class Rel {
   readonly needs = new Set<Rel>()
   /** The same in each plan of the statement (cost/observed-rows.ts). */
   signature = 0
+  /** In a live query: conditions on this table alone that are tested after the joins. */
+  laterConditions: readonly Condition[] = []
 
   constructor(scope: PlanScope, entry: number, id: number) {
     this.scope = scope

@@ -21,7 +21,7 @@ import { batchFilter } from '../clauses/batch-plan.ts'
 import { readsPerRow, remoteCost } from '../cluster-planning.ts'
 import { relationRows } from '../cost/estimate.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
-import { compile } from '../expressions/compile.ts'
+import { type Compiled, compile } from '../expressions/compile.ts'
 import { conjunctionText, exprText } from '../expressions/expr-text.ts'
 import { type IndexRequest, indexPlanners, type NearestFirst } from '../index-planner.ts'
 import { type Condition, type Rel, readsAround } from '../joins/rel.ts'
@@ -292,7 +292,7 @@ export function compileAll(conditions: readonly Condition[]): {
   isStable?: boolean
   text: string
 } {
-  const parts = conditions.map((c) => compile(c.scope, c.expr))
+  const parts = conditions.map(compileCondition)
   const uses = new Set<number>()
   for (const p of parts) for (const u of p.uses) uses.add(u)
   const suspends = parts.some((p) => p.suspends)
@@ -304,6 +304,19 @@ export function compileAll(conditions: readonly Condition[]): {
   const whole = journal.whole(allTrue(evals))
   if (parts.some((p) => readingExpressions.has(p.eval))) readingExpressions.add(whole)
   return { eval: whole, uses, suspends, text }
+}
+
+function compileCondition(condition: Condition): Compiled {
+  const { builder } = condition.scope
+  const compiled = compile(condition.scope, condition.expr)
+  if (builder.context.reads === undefined || !compiled.suspends) return compiled
+  const observed: Eval = (x) => {
+    const result = compiled.eval(x)
+    if (result !== true) builder.rejections?.get(condition)?.(x)
+    return result
+  }
+  if (readingExpressions.has(compiled.eval)) readingExpressions.add(observed)
+  return { ...compiled, eval: observed }
 }
 
 function allTrue(evals: readonly Eval[]): Eval {

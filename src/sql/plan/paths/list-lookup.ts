@@ -14,6 +14,7 @@ import { operatorByOid } from '../../functions/registry.ts'
 import type { Expr, Query, SubLink } from '../../query.ts'
 import { isTrueArray } from '../../types/container/array.ts'
 import { boolOid } from '../../types/oids.ts'
+import { isCorrelated } from '../correlation.ts'
 import { columnOf, isIndexed } from '../cost/estimate.ts'
 import { querySize } from '../cost/query-size.ts'
 import { typeOf } from '../expressions/compile.ts'
@@ -37,6 +38,25 @@ export function listLookup(scope: PlanScope, link: Expr): Condition | undefined 
   return undefined
 }
 
+/**
+ * In a live query, a short filtered subquery, such as the user's teams, always becomes a list, also without an index. The scan
+ * then records its values, and other teams' rows cause no run.
+ */
+export function membershipList(scope: PlanScope, link: Expr): Condition | undefined {
+  if (scope.builder.context.reads === undefined || link.kind !== 'sublink') return undefined
+  const list = keyList(link)
+  if (list === undefined || isCorrelated(scope, list.query)) return undefined
+  const hasTables = list.query.entries.some(({ kind }) => kind !== 'function')
+  if (hasTables && list.query.where === undefined) return undefined
+  return lookup(
+    scope,
+    list.left,
+    list.operator,
+    list.query,
+    hasTables ? knobs.maxLiveListItems : Number.POSITIVE_INFINITY,
+  )
+}
+
 /** Restates EXISTS, or IN with one column, as `left operator ANY (query)`. */
 export function keyList(link: SubLink): { left: Expr; operator: number; query: Query } | undefined {
   const { query } = link
@@ -55,17 +75,25 @@ export function keyList(link: SubLink): { left: Expr; operator: number; query: Q
   return { left, operator, query: { ...query, targets, where, distinct: undefined, orderBy: [] } }
 }
 
-function lookup(scope: PlanScope, left: Expr, operator: number, query: Query): Condition | undefined {
+/** @param maxItems replaces the test of whether an index makes it pay */
+function lookup(
+  scope: PlanScope,
+  left: Expr,
+  operator: number,
+  query: Query,
+  maxItems?: number,
+): Condition | undefined {
   if (!knobs.listLookup) return undefined
   const column = columnOf(scope, left)
   const row = operatorByOid(operator)
-  if (column === undefined || row?.name !== '=' || !isIndexed(scope, column, true)) return undefined
+  if (column === undefined || row?.name !== '=' || (maxItems === undefined && !isIndexed(scope, column, true)))
+    return undefined
   const type = typeOf(scope, query.targets.find((t) => !t.junk)!.expr.type)
   if (type.array === 0 || isTrueArray(type) || hasVolatile(scope, query)) return undefined
   const right: Expr = { kind: 'sublink', link: 'array', query, type: type.array, typmod: -1 }
   if (
     relsOf(scope, right).size > 0 ||
-    querySize(scope, query).rows > Math.min(knobs.maxLookupListItems, column.rows / 10)
+    querySize(scope, query).rows > (maxItems ?? Math.min(knobs.maxLookupListItems, column.rows / 10))
   )
     return undefined
   probe('listLookup')

@@ -10,6 +10,17 @@ export function ownSession(database: Database, databaseOid: number, role: number
   return new Session(database, 0, databaseOid, role, { user, database: '', parameters: new Map(), client: '' })
 }
 
+/** Returns a session for a client's live queries. It counts as that client's, and needs an image of its settings. */
+export function recordingCopy({
+  database,
+  processId,
+  databaseOid,
+  authenticated,
+  options,
+}: CommandContext): CommandContext {
+  return new Session(database, processId, databaseOid, authenticated, { ...options, isCopy: true, recordsReads: true })
+}
+
 /** One for each database, for expressions without users' functions. */
 export class OwnSessions {
   readonly #database: Database

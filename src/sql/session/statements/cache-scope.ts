@@ -74,6 +74,7 @@ export class CacheScopes {
   get settingsVersion(): number {
     if (this.#settings !== 0) return this.#settings
     const values = Array.from(planSettings, (name) => this.#session.settings.find(name))
+    if (this.#session.options.recordsReads) values.push('live')
     return (this.#settings = versionOf(`${this.#generation}\0${values.join('\0')}`))
   }
 

@@ -276,6 +276,8 @@ export interface LiveOptions {
   readonly settings?: Readonly<Record<string, string | number | boolean>>
   /** Ends the iteration with query_canceled. */
   readonly signal?: AbortSignal
+  /** Called with true when the last result may be out of date, as during a failover or behind a lock, and with false after. */
+  readonly onStale?: (isStale: boolean) => void
 }
 
 export type LiveChange<Row = AnyRow> =

@@ -5,8 +5,12 @@ import { isDeepStrictEqual } from 'node:util'
 import { count, eq, gt, inArray, relations, sql } from 'drizzle-orm'
 import { drizzle } from 'drizzle-orm/node-postgres'
 import * as core from 'drizzle-orm/pg-core'
+import * as next from 'drizzle-orm-1'
+import { drizzle as nextDrizzle } from 'drizzle-orm-1/node-postgres'
+import * as nextCore from 'drizzle-orm-1/pg-core'
 import { CamelCasePlugin, Kysely, PostgresDialect } from 'kysely'
 import { jsonArrayFrom } from 'kysely/helpers/postgres'
+import * as nextKysely from 'kysely-next'
 import pg from 'pg'
 import { type Client, type OrmQuery, open } from '../../src/client/index.ts'
 import { createPool } from '../../src/client/pg.ts'
@@ -102,3 +106,56 @@ for (const kind of ['embedded', 'simulated'])
         .orderBy('id'),
     ])
   })
+
+test("Drizzle 1.0's builders and relational queries, without a connection or a log entry", async (t) => {
+  const person = nextCore.pgTable('person', { id: nextCore.integer(), fullName: nextCore.text('full_name') })
+  const task = nextCore.pgTable('task', {
+    id: nextCore.bigint({ mode: 'bigint' }),
+    ownerId: nextCore.integer('owner_id'),
+    dueAt: nextCore.timestamp('due_at'),
+    tags: nextCore.text().array(),
+    extra: nextCore.jsonb(),
+  })
+  const relations = next.defineRelations({ person, task }, (r) => ({
+    person: { tasks: r.many.task({ from: r.person.id, to: r.task.ownerId }) },
+  }))
+  await using db = await open(':memory:')
+  const [client, logQuery] = [createPool(db), t.mock.fn()]
+  const orm = nextDrizzle({ client, relations, logger: { logQuery } })
+  await follow(db, [
+    orm
+      .select()
+      .from(task)
+      .leftJoin(person, next.eq(person.id, task.ownerId))
+      .where(next.gt(task.dueAt, new Date(0)))
+      .orderBy(task.id),
+    orm.query.person.findMany({ with: { tasks: { orderBy: { id: 'asc' } } }, orderBy: { id: 'asc' } }),
+    orm.query.task.findFirst({ orderBy: { id: 'asc' } }),
+  ])
+  await client.end()
+  logQuery.mock.resetCalls()
+  assert.deepEqual(
+    [(await db.live(orm.select().from(person)).next()).value.rows.length, logQuery.mock.callCount()],
+    [2, 0],
+  )
+})
+
+test("Kysely 0.29 on a pipelining pool, and the ORMs on node-postgres's own pool and client", async () => {
+  await using db = await open(':memory:')
+  const connectionString = (await db.listen()).url
+  const [plain, client] = [new pg.Pool({ connectionString }), new pg.Client({ connectionString })]
+  const onCreateConnection = async (connection: nextKysely.DatabaseConnection) =>
+    void (await connection.executeQuery(nextKysely.CompiledQuery.raw('set search_path = public')))
+  const queries = [createPool(db, { pipeline: true }), plain].map((pool) => {
+    const dialect = new nextKysely.PostgresDialect({ pool, onCreateConnection })
+    return new nextKysely.Kysely<any>({ dialect, plugins: [new nextKysely.CamelCasePlugin()] })
+      .selectFrom('task')
+      .selectAll()
+      .orderBy('id')
+  })
+  await client.connect()
+  const names = drizzle(client)
+    .select()
+    .from(core.pgTable('person', { name: core.text('full_name') }))
+  await follow(db, [...queries, names]).finally(() => Promise.all([plain.end(), client.end()]))
+})

@@ -5,6 +5,7 @@ import { redirect } from 'next/navigation'
 import { z } from 'zod'
 import { endLogin, startLogin, type User, userOf } from '@/lib/auth'
 import { asUser } from '@/lib/db'
+import { live } from '@/lib/live'
 import { list, todo } from '@/lib/schema'
 
 const field = (form: FormData, name: string): string => z.string().min(1).max(200).parse(form.get(name))
@@ -19,7 +20,9 @@ export async function signIn(form: FormData): Promise<void> {
 }
 
 export async function signOut(): Promise<void> {
+  const user = await userOf(await headers())
   await endLogin(await headers())
+  if (user !== undefined) live.disconnect(user.id)
   const jar = await cookies()
   jar.delete('login')
 }

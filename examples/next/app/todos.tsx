@@ -1,6 +1,6 @@
 'use client'
 import { createLiveClient, useLiveQuery } from 'latticedb/live/react'
-import { useState, useTransition } from 'react'
+import { useOptimistic, useState, useTransition } from 'react'
 import type { live } from '@/lib/live'
 import { addTodo, setDone } from './actions'
 
@@ -13,15 +13,22 @@ export function Todos({ initial }: { readonly initial: Awaited<ReturnType<typeof
   const [hasFailed, setFailed] = useState(false)
   // "saving" ends when the rows show the write, not when the server has responded.
   const save = (write: Promise<void>) =>
-    startSaving(() =>
-      client.visible(write).then(
-        () => setFailed(false),
-        () => setFailed(true),
-      ),
+    client.visible(write).then(
+      () => setFailed(false),
+      () => setFailed(true),
     )
+  // The optimistic row lasts as long as the transition, so the box never flips back before the write shows.
+  const [shown, showDone] = useOptimistic(rows, (current, change: { id: number; done: boolean }) =>
+    current.map((row) => (row.id === change.id ? { ...row, ...change } : row)),
+  )
+  const toggle = (id: number, done: boolean) =>
+    startSaving(() => {
+      showDone({ id, done })
+      return save(setDone(id, done))
+    })
   return (
     <>
-      <form action={(form) => save(addTodo(form))}>
+      <form action={(form) => startSaving(() => save(addTodo(form)))}>
         <input name="title" aria-label="To-do" placeholder="What needs doing?" maxLength={200} required />
         <input name="list" aria-label="List" defaultValue="Home" maxLength={200} required />
         <button type="submit" disabled={isSaving}>
@@ -29,12 +36,12 @@ export function Todos({ initial }: { readonly initial: Awaited<ReturnType<typeof
         </button>
       </form>
       {hasFailed && <p role="alert">The last change may not have been saved.</p>}
-      {error && <p role="alert">Reload the page: {error.message}.</p>}
+      {error && <p role="alert">The list is unavailable: {error.message}.</p>}
       <ul>
-        {rows.map(({ id, title, done, listName, createdAt }) => (
+        {shown.map(({ id, title, done, listName, createdAt }) => (
           <li key={id}>
             <label>
-              <input type="checkbox" checked={done} onChange={() => save(setDone(id, !done))} /> {title}
+              <input type="checkbox" checked={done} onChange={() => toggle(id, !done)} /> {title}
             </label>
             <small>
               {listName}, {createdAt.toISOString().slice(0, 10)}

@@ -5,7 +5,7 @@ import { userOf } from './auth'
 import { db, orm } from './db'
 import { list, todo } from './schema'
 
-export const live = createLiveHandler(db, {
+const handler = createLiveHandler(db, {
   authenticate: (request) => userOf(request.headers),
   queries: {
     // The query names no user: the policies of both tables select the rows.
@@ -20,3 +20,8 @@ export const live = createLiveHandler(db, {
     ),
   },
 })
+
+// Next.js bundles this module once for routes and once for actions, and sign-out must reach the handler that has the streams.
+// In development each reload gets a new one instead, with the edited queries.
+const shared = globalThis as { live?: typeof handler }
+export const live = process.env.NODE_ENV === 'production' ? (shared.live ??= handler) : handler

@@ -44,14 +44,16 @@ export class LiveQueries {
   }
 
   open(statement: LiveStatement, inherited: Settings, options: LiveOptions = {}): LiveQuery<unknown> {
-    checkOptions(options, ['signal', 'role', 'settings'], 'live')
+    checkOptions(options, ['signal', 'role', 'settings', 'onStale'], 'live')
+    if (options.onStale !== undefined && typeof options.onStale !== 'function')
+      throw new DbError('invalid_parameter_value', 'the option "onStale" must be a function')
     const settings = settingsOf(inherited, options)
     let leave: (() => Promise<void>) | undefined
     const start = (): void => {
       if (this.#isClosed) results.fail(closed())
       else leave = this.#join(statement, settings, results)
     }
-    const results = new LiveResults({ start, stop: async () => leave?.() }, options.signal, statement.map)
+    const results = new LiveResults({ start, stop: async () => leave?.() }, options, statement.map)
     return results
   }
 

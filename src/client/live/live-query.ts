@@ -4,7 +4,7 @@
  */
 import { DbError } from '../../base/index.ts'
 import { withCallerStack } from '../caller-stack.ts'
-import type { AnyRow, LiveChange, LiveQuery, LiveResult } from '../client.ts'
+import type { AnyRow, LiveChange, LiveOptions, LiveQuery, LiveResult } from '../client.ts'
 import { RowMaker } from '../values/rows.ts'
 import { applyEdits, type Edit } from './edits.ts'
 
@@ -23,6 +23,8 @@ export type RowMapper<Row> = (columns: Columns, rows: readonly SentRow['values']
 export interface LiveMessage {
   readonly strategy?: 'incremental' | 'rerun'
   readonly columns?: Columns
+  /** The server is late with the next result. */
+  readonly stale?: boolean
   readonly rows: readonly Edit<SentRow>[]
 }
 
@@ -59,6 +61,8 @@ export class LiveResults<Row = AnyRow> implements LiveQuery<Row> {
   readonly #signal: AbortSignal | undefined
   readonly #waiters: Waiter<Row>[] = []
   readonly #map: RowMapper<Row> | undefined
+  readonly #onStale: LiveOptions['onStale']
+  #isStale = false
   #isMapping = false
   #maker: Maker | undefined
   #newest: readonly Entry<Row>[] = []
@@ -71,7 +75,8 @@ export class LiveResults<Row = AnyRow> implements LiveQuery<Row> {
   #failure: { readonly error: unknown } | undefined
   #closing: Promise<void> | undefined
 
-  constructor(source: LiveSource, signal: AbortSignal | undefined, map?: RowMapper<Row>) {
+  constructor(source: LiveSource, { signal, onStale }: LiveOptions, map?: RowMapper<Row>) {
+    this.#onStale = onStale
     this.#map = map
     this.#source = source
     this.#signal = signal
@@ -121,7 +126,17 @@ export class LiveResults<Row = AnyRow> implements LiveQuery<Row> {
     void this.close()
   }
 
-  receive(position: string, { strategy, columns, rows }: LiveMessage): void {
+  setStale(isStale: boolean): void {
+    if (isStale === this.#isStale || this.#maker === undefined || this.#closing !== undefined) return
+    this.#isStale = isStale
+    try {
+      this.#onStale?.(isStale)
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+
+  receive(position: string, { strategy, columns, rows, stale = false }: LiveMessage): void {
     if (columns !== undefined) {
       this.strategy = strategy
       const fields = columns.map(([name, dataTypeID]) => ({ name, dataTypeID }))
@@ -139,6 +154,7 @@ export class LiveResults<Row = AnyRow> implements LiveQuery<Row> {
     if (isLater(position, this.#position)) this.#position = position
     this.#isFresh = true
     this.#serve()
+    this.setStale(stale)
   }
 
   readonly #abort = (): void =>

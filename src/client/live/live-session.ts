@@ -116,6 +116,7 @@ export class LiveSession {
       } catch (error) {
         if (!isTransient(error)) for (const request of [...this.#ids.keys()]) request.fail(error)
       }
+      for (const request of this.#ids.keys()) request.interrupt()
       const closed = this.#channel?.close().catch(() => {})
       if (closed !== undefined) await (this.#probes ? waitAtMost(this.#io.tasks, longestPauseMs, closed) : closed)
       this.#channel = undefined

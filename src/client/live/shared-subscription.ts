@@ -2,7 +2,7 @@
 import { applyEdits } from './edits.ts'
 import type { LiveMessage, LiveResults, SentRow } from './live-query.ts'
 
-export type Consumer = Pick<LiveResults, 'receive' | 'fail' | 'close'>
+export type Consumer = Pick<LiveResults, 'receive' | 'setStale' | 'fail' | 'close'>
 export type SettingList = readonly (readonly [name: string, value: string])[]
 
 export class SharedSubscription {
@@ -44,6 +44,11 @@ export class SharedSubscription {
     this.#rows = applyEdits(this.#rows, rows, (row) => row)
     this.#position = position
     for (const [consumer, state] of this.consumers) if (state === 'following') consumer.receive(position, message)
+  }
+
+  /** Call when its session is lost. */
+  interrupt(): void {
+    for (const consumer of this.consumers.keys()) consumer.setStale(true)
   }
 
   fail(error: unknown): void {

@@ -248,8 +248,7 @@ export class SessionClient extends Statements implements Client {
   live<Query extends OrmQuery>(query: Query, options?: LiveOptions): LiveQuery<RowOf<Query>>
   live(query: string | OrmQuery, second?: readonly unknown[] | LiveOptions, third?: LiveOptions): LiveQuery<unknown> {
     const { values } = this.#session.settings
-    if (typeof query !== 'string')
-      return this.#live.open(ormStatement(query, this.#options.io.tasks), values, ormOptions(second, third))
+    if (typeof query !== 'string') return this.#live.open(ormStatement(query), values, ormOptions(second, third))
     if (second !== undefined && !Array.isArray(second))
       throw new DbError('invalid_parameter_value', 'the parameters must be an array')
     return this.#live.open({ text: query, values: [...(second ?? [])] }, values, third)

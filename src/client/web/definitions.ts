@@ -1,6 +1,7 @@
 /** The named queries of a live handler, and their types. */
 import type { AnyRow, LiveOptions, OrmQuery, RowOf } from '../client.ts'
 import { renderTemplate } from '../values/sql-template.ts'
+import type { NodeRequest } from './node-adapter.ts'
 
 export interface LiveUser extends Pick<LiveOptions, 'settings'> {
   /** Limits count by it. */
@@ -79,4 +80,23 @@ export type TypesOf<Queries> = {
   [Name in keyof Queries & string]: Queries[Name] extends QueryWithArgs<infer Input, never, infer Query>
     ? { args: Input; row: RowOfStatement<Query> }
     : { args: undefined; row: Queries[Name] extends (user: never) => infer Query ? RowOfStatement<Query> : never }
+}
+
+export interface LiveHandlerOptions<User extends LiveUser, Queries> {
+  /**
+   * Returns the request's user, or nothing for 401. It is called again with the same request while the stream lasts, and the
+   * queries are then built again.
+   * @param incoming the original request of `node:http` or Express
+   */
+  readonly authenticate: (
+    request: Request,
+    incoming?: NodeRequest,
+  ) => User | null | undefined | Promise<User | null | undefined>
+  readonly queries: Queries & Record<string, Definition<User>>
+  /** The time between those calls. Default 30,000. */
+  readonly recheckMs?: number
+  /** Over all of a user's streams at this handler. Default 100. */
+  readonly maxQueriesPerUser?: number
+  /** Receives the errors whose text browsers do not get. Default: `console.error`. */
+  readonly onError?: (error: unknown) => void
 }

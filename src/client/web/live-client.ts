@@ -1,31 +1,16 @@
 /** The entry `latticedb/live/client`: a page's live queries, on one stream from a live handler. */
-import { pageFetch, randomFraction } from '../../io/browser/page.ts'
+import { pageFetch, pageLocks } from '../../io/browser/page.ts'
 import { webTasks } from '../../io/browser/web-io.ts'
 import type { Timer } from '../../io/ports.ts'
-import { Backoff } from '../../io/timers.ts'
-import { applyEdits } from '../live/edits.ts'
-import {
-  decode,
-  encode,
-  heartbeatMs,
-  type LiveSnapshot,
-  type QueryRequest,
-  type QueryTypes,
-  queryKey,
-  type Refusal,
-  type StreamEvent,
-  type WithArgs,
-} from './protocol.ts'
+import type { Demand, LiveState, Page } from './page-messages.ts'
+import { decode, type LiveSnapshot, type QueryTypes, queryKey, version, type WithArgs } from './protocol.ts'
+import { type Post, StreamLink } from './stream-link.ts'
+import { TabLink } from './tab-link.ts'
 
+export type { LiveState } from './page-messages.ts'
 export type { LiveSnapshot } from './protocol.ts'
 
-export interface LiveState<Row> {
-  /** An unchanged row is the same object as before. Empty after an error. */
-  readonly rows: readonly Row[]
-  /** 'loading' until the first result arrives, and 'offline' while it reconnects. */
-  readonly status: 'loading' | 'live' | 'offline' | 'error'
-  readonly error?: Pick<Refusal, 'status' | 'message'>
-}
+const loading: LiveState<never> = { rows: [], status: 'loading' }
 
 /** It follows its query while it has a listener. It is also a Svelte store. */
 export interface LiveStore<Row> {
@@ -39,6 +24,11 @@ export interface LiveStore<Row> {
 export interface LiveClientOptions {
   /** Replaces `fetch`, for example to add a token to each request. */
   readonly fetch?: (url: string, init: RequestInit) => Promise<Response>
+  /**
+   * Tabs with the same URL and value share one stream, which any of them may request. Default: true, but false with `fetch`,
+   * whose login may belong to one tab. Then pass the user's id.
+   */
+  readonly share?: boolean | string
 }
 
 export type QueryArguments<Types extends QueryTypes[string]> = WithArgs<
@@ -47,8 +37,10 @@ export type QueryArguments<Types extends QueryTypes[string]> = WithArgs<
 >
 
 interface Entry {
-  readonly request: QueryRequest
-  readonly snapshot: LiveSnapshot | undefined
+  id: number
+  readonly query: string
+  /** The server-rendered rows that its stores were given. */
+  readonly snapshots: Set<LiveSnapshot>
   readonly listeners: Set<() => void>
   state: LiveState<unknown>
   digest: string | undefined
@@ -67,20 +59,25 @@ export function createLiveClient<Handler extends { readonly types?: QueryTypes }
 }
 
 export class LiveClient<Types extends QueryTypes = QueryTypes> {
-  readonly #post: (init: RequestInit) => Promise<Response>
+  readonly #post: Post
+  /** The name under which tabs find each other. */
+  readonly #group: string | undefined
   /** Only queries with a listener. Rendering adds none, so on a server no user's rows reach another request. */
   readonly #entries = new Map<string, Entry>()
-  readonly #backoff = new Backoff(200, 10_000, (ms) => ms * (0.5 + randomFraction() / 2))
   /** The callers of `visible`, oldest first. */
-  readonly #waiters: (() => void)[] = []
-  /** Snapshots whose query has shown newer rows, to which it must not go back when it is followed again. */
-  readonly #outdated = new WeakSet<LiveSnapshot>()
-  #id: string | undefined
-  #stream: AbortController | undefined
+  readonly #waiters: { readonly ticket: number; resolve(): void }[] = []
+  /** The value of `#resets` when a snapshot was first given. -1 once its query has shown other rows. */
+  readonly #snapshots = new WeakMap<LiveSnapshot, number>()
+  #resets = 0
+  #lastId = 0
+  #ticket = 0
+  #link: StreamLink | TabLink | undefined
   #timer: Timer | undefined
 
-  constructor(url: string, { fetch: send = pageFetch }: LiveClientOptions) {
+  constructor(url: string, { fetch: send = pageFetch, share = send === pageFetch }: LiveClientOptions) {
     this.#post = (init) => send(url, { ...init, method: 'POST', headers: { 'content-type': 'application/json' } })
+    // A relative URL may name another handler in each tab.
+    if (share !== false && /^(\/|\w+:)/.test(url)) this.#group = `lattice live ${version} ${url} ${share}`
   }
 
   /**
@@ -93,28 +90,33 @@ export class LiveClient<Types extends QueryTypes = QueryTypes> {
     ...rest: QueryArguments<Types[Name]>
   ): LiveStore<Types[Name]['row']> {
     const [query, given] = [queryKey(name, rest[0]), rest[1]?.initial]
-    const snapshot = given?.query === query && !this.#outdated.has(given) ? given : undefined
-    const initial: LiveState<unknown> = { rows: snapshot ? decode(snapshot.data) : [], status: 'loading' }
-    // A page that is rendered for another user starts another stream.
+    const snapshot = given?.query === query ? given : undefined
+    if (snapshot && !this.#snapshots.has(snapshot)) this.#snapshots.set(snapshot, this.#resets)
+    const isUsable = (): boolean => snapshot !== undefined && this.#snapshots.get(snapshot) === this.#resets
+    const initial: LiveState<unknown> = isUsable() ? { rows: decode(snapshot!.data), status: 'loading' } : loading
+    // A page that is rendered for another user asks afresh.
     const key = query + (given?.user ?? '')
-    const get = (): LiveState<unknown> => this.#entries.get(key)?.state ?? initial
+    const get = (): LiveState<unknown> => this.#entries.get(key)?.state ?? (isUsable() ? initial : loading)
     const subscribe = (listener: (state: LiveState<unknown>) => void): (() => void) => {
       if (!this.#entries.has(key)) {
+        const digest = isUsable() ? snapshot!.digest : undefined
         this.#entries.set(key, {
-          request: decode(query),
-          snapshot,
+          id: ++this.#lastId,
+          query,
+          snapshots: new Set(),
           listeners: new Set(),
-          state: initial,
-          digest: snapshot?.digest,
+          state: get(),
+          digest,
         })
-        this.#schedule(0)
+        this.#schedule()
       }
-      const { listeners } = this.#entries.get(key)!
+      const { listeners, snapshots } = this.#entries.get(key)!
       const notify = (): void => listener(get())
+      if (snapshot) snapshots.add(snapshot)
       listeners.add(notify)
       notify()
       return () => {
-        if (listeners.delete(notify) && listeners.size === 0) this.#schedule(0)
+        if (listeners.delete(notify) && listeners.size === 0) this.#schedule()
       }
     }
     return { initial, get, subscribe }
@@ -129,107 +131,72 @@ export class LiveClient<Types extends QueryTypes = QueryTypes> {
     const result = await write
     // The first results of a stream cover every commit that was acknowledged before its request.
     await new Promise<void>((resolve) => {
-      this.#waiters.push(resolve)
-      this.#schedule(0)
+      this.#waiters.push({ ticket: ++this.#ticket, resolve })
+      this.#schedule()
     })
     return result
   }
 
   /** Discards all rows and errors, and asks again. Call it after the user has signed in or out. */
   reset(): void {
-    this.#stream?.abort()
-    this.#stream = undefined
-    for (const entry of this.#entries.values()) update(entry, { rows: [], status: 'loading' })
-    this.#schedule(0)
+    this.#resets++
+    for (const entry of this.#entries.values())
+      Object.assign(entry, { id: ++this.#lastId, state: loading, digest: undefined })
+    announce([...this.#entries.values()])
+    this.#schedule()
   }
 
-  #schedule(ms: number): void {
-    this.#timer?.cancel()
-    this.#timer = webTasks.after(ms, () => void this.#connect())
+  /** One request covers all the changes of a render. */
+  #schedule(): void {
+    this.#timer ??= webTasks.after(0, () => this.#submit())
   }
 
-  async #connect(): Promise<void> {
-    for (const [key, { listeners, snapshot, digest }] of this.#entries)
-      if (listeners.size === 0 && this.#entries.delete(key) && snapshot && snapshot.digest !== digest)
-        this.#outdated.add(snapshot)
-    const entries = [...this.#entries.values()].filter(({ state }) => !state.error)
-    const [previous, stream] = [this.#stream, new AbortController()]
-    this.#stream = stream
+  #submit(): void {
     this.#timer = undefined
-    if (entries.length === 0) {
-      for (const resolve of this.#waiters.splice(0)) resolve()
-      return previous?.abort()
+    for (const [key, { listeners, snapshots, digest }] of this.#entries) {
+      if (listeners.size > 0) continue
+      this.#entries.delete(key)
+      for (const snapshot of snapshots) if (snapshot.digest !== digest) this.#snapshots.set(snapshot, -1)
     }
-    const refusal = await this.#read(entries, stream, previous).catch(() => undefined)
-    if (this.#stream !== stream) return
-    stream.abort()
-    if (refusal === undefined) {
-      for (const entry of entries)
-        if (entry.state.status !== 'offline') update(entry, { ...entry.state, status: 'offline' }, entry.digest)
-      if (this.#timer === undefined) this.#schedule(this.#backoff.next())
-      return
-    }
-    const { status, message, query } = refusal
-    // Over the limit, all later queries are refused too.
-    for (const entry of entries.slice(query, query === undefined || status === 429 ? undefined : query + 1))
-      update(entry, { rows: [], status: 'error', error: { status, message } })
-    this.#schedule(0)
+    if (this.#entries.size > 0) return (this.#link ??= this.#connect()).serve(this.#show, this.#demand())
+    this.#link?.close()
+    this.#link = undefined
+    this.#show({ updates: [], ticket: this.#ticket })
   }
 
-  /** Follows one stream to its end. Returns a refusal that asking again would not change. */
-  async #read(entries: Entry[], stream: AbortController, previous?: AbortController): Promise<Refusal | undefined> {
-    const watched = <T>(work: Promise<T>): Promise<T> => {
-      const timer = webTasks.after(3 * heartbeatMs, () => stream.abort())
-      return work.finally(() => timer.cancel())
-    }
-    const [loading, waiters] = [new Set(entries), this.#waiters.length]
-    const queries = entries.map(({ request, digest }) => ({ ...request, digest }))
-    const body = encode({ client: (this.#id ??= String(randomFraction())), queries })
-    // Until the response, the previous stream keeps the server's subscriptions alive.
-    const response = await watched(this.#post({ body, signal: stream.signal })).finally(() => previous?.abort())
-    if (!response.ok) return watched(refusalOf(response))
-    const [reader, decoder] = [response.body!.getReader(), new TextDecoder()]
-    for (let rest = ''; ; ) {
-      const { done, value } = await watched(reader.read())
-      if (done) return undefined
-      const lines = decoder.decode(value, { stream: true }).split('\n')
-      lines[0] = rest + lines[0]
-      rest = lines.pop()!
-      for (const line of lines) {
-        if (this.#stream !== stream) return undefined
-        if (!line.startsWith('data: ')) continue
-        const event = decode<StreamEvent>(line.slice(6))
-        // After an expired login, the next request may carry a renewed one.
-        if ('error' in event) return event.error.query === undefined ? undefined : event.error
-        const entry = entries[event.query]
-        const { rows, status } = entry.state
-        if (event.rows || status !== 'live')
-          update(
-            entry,
-            { rows: event.rows ? applyEdits(rows, event.rows, (row) => row) : rows, status: 'live' },
-            event.digest,
-          )
-        if (!loading.delete(entry) || loading.size > 0) continue
-        this.#backoff.reset()
-        for (const resolve of this.#waiters.splice(0, waiters)) resolve()
-      }
-    }
+  #connect(): StreamLink | TabLink {
+    const locks = pageLocks()
+    if (locks === undefined || this.#group === undefined) return new StreamLink(this.#post)
+    return new TabLink(this.#group, locks, this.#post, { page: this.#show, demand: () => this.#demand() })
+  }
+
+  #demand(): Demand {
+    const wants = Array.from(this.#entries.values(), ({ id, query, state, digest }) => ({
+      id,
+      key: query,
+      rows: state.rows,
+      digest,
+    }))
+    return { wants, ticket: this.#ticket }
+  }
+
+  readonly #show: Page = ({ updates, ticket }) => {
+    const changed = [...this.#entries.values()].filter((entry) => {
+      const update = updates.find(({ id }) => id === entry.id)
+      const { rows, status, error } = entry.state
+      if (update === undefined || (update.state === undefined && error !== undefined)) return false
+      const state = update.state ?? { rows, status: 'offline' }
+      if (update.state !== undefined) entry.digest = update.digest
+      if (state.rows === rows && state.status === status) return false
+      entry.state = state
+      return true
+    })
+    announce(changed)
+    while (this.#waiters[0]?.ticket <= ticket) this.#waiters.shift()!.resolve()
   }
 }
 
-/** The response may be a proxy's. */
-async function refusalOf(response: Response): Promise<Refusal | undefined> {
-  const { status, statusText } = response
-  const error = ((await response.json().catch(() => undefined)) as { error?: Refusal } | undefined)?.error
-  if (error?.query !== undefined) return error
-  return status >= 500 || status === 408 || status === 429
-    ? undefined
-    : { status, message: error?.message ?? statusText }
-}
-
-function update(entry: Entry, state: LiveState<unknown>, digest?: string): void {
-  entry.state = state
-  entry.digest = digest
-  // A listener's exception is reported as unhandled, and spares the stream and the other listeners.
-  for (const notify of entry.listeners) void (async () => notify())()
+/** A listener's exception is reported as unhandled, and spares the stream and the other listeners. */
+function announce(entries: readonly Entry[]): void {
+  for (const { listeners } of entries) for (const notify of listeners) void (async () => notify())()
 }

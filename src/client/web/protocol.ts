@@ -5,7 +5,10 @@
 import { dateOfMillis } from '../../io/node/date.ts'
 import type { Edit } from '../live/edits.ts'
 
-export const heartbeatMs = 15_000
+/** Format: a request without it has version 1. */
+export const version = 2
+export const heartbeatMs = 10_000
+export const invalidArguments = 'invalid arguments'
 
 export interface QueryRequest {
   readonly name: string
@@ -15,6 +18,7 @@ export interface QueryRequest {
 }
 
 export interface StreamRequest {
+  readonly version: number
   /** A stream replaces the user's earlier one with this id. */
   readonly client: string
   readonly queries: readonly QueryRequest[]
@@ -28,10 +32,11 @@ export interface Refusal {
   readonly query?: number
 }
 
-/** Without `rows`, the browser's rows are current. */
-export type StreamEvent =
-  | { readonly query: number; readonly digest: string; readonly rows?: readonly Edit<object>[] }
+/** Without `rows`, the browser's rows are unchanged. With `more`, the event is shown together with the next one. */
+export type StreamEvent = { readonly more?: true } & (
+  | { readonly query: number; readonly digest: string; readonly rows?: readonly Edit<object>[]; readonly stale?: true }
   | { readonly error: Refusal }
+)
 
 /** A query's rows for server rendering. It holds only strings, so it survives any framework's serialization. */
 export interface LiveSnapshot<Row = unknown> {

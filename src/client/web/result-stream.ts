@@ -3,21 +3,37 @@
  * their difference only when the browser reads. So a stalled browser skips results instead of queueing them.
  */
 import { hash } from 'node:crypto'
+import { realImmediate } from '../../io/node/real-timers.ts'
 import type { LiveQuery } from '../client.ts'
 import type { Edit } from '../live/edits.ts'
-import { encode, type Refusal, type StreamEvent } from './protocol.ts'
+import { encode, type QueryRequest, type Refusal, type StreamEvent } from './protocol.ts'
 
 /** The most that one read hands to the HTTP server, which keeps it until the browser takes it. */
 const chunkBytes = 64 * 1024
 
+/** A query as it was built for a user. */
 export interface Source {
-  readonly live: LiveQuery<object>
+  /** Equal for equal text and parameters. */
+  readonly digest: string
+  open(onStale?: (isStale: boolean) => void): LiveQuery<object>
+}
+
+interface Slot {
+  readonly index: number
   /** Identifies the rows that the browser had when it asked. */
-  readonly digest: string | undefined
+  readonly known: string | undefined
+  source?: string
+  live?: LiveQuery<object>
+  /** The newest rows, and the browser's. */
+  rows?: readonly object[]
+  sent?: readonly object[]
+  isStale?: boolean
+  /** It ends the query for this stream. */
+  refusal?: Refusal
 }
 
 const rowDigests = new WeakMap<object, string>()
-const shortHash = (text: string): string => hash('sha256', text, 'base64url').slice(0, 12)
+export const shortHash = (text: string): string => hash('sha256', text, 'base64url').slice(0, 12)
 
 export function digestOf(rows: readonly object[]): string {
   for (const row of rows) if (!rowDigests.has(row)) rowDigests.set(row, shortHash(encode(row)))
@@ -26,26 +42,34 @@ export function digestOf(rows: readonly object[]): string {
 
 export class ResultStream {
   readonly body: ReadableStream<Uint8Array>
-  /** Resolves when every query has a result, or with the refusal that came first. */
+  /** Resolves when the response may begin, or with its refusal. In version 1 that waits for every query's result. */
   readonly started: Promise<Refusal | undefined>
   readonly ended: Promise<void>
   readonly size: number
   readonly #started = Promise.withResolvers<Refusal | undefined>()
   readonly #ended = Promise.withResolvers<void>()
-  readonly #sources: readonly Source[]
-  /** By query: the browser's rows, and the newer ones that it lacks, longest waiting first. */
-  readonly #sent = new Map<number, readonly object[]>()
-  readonly #unsent = new Map<number, readonly object[]>()
-  /** The rest of an event that is being sent. */
+  readonly #version: number
+  readonly #refusalOf: (error: unknown, query: number) => Refusal
+  readonly #slots: readonly Slot[]
+  /** The queries whose state the browser lacks. */
+  readonly #unsent = new Set<Slot>()
+  /** The rest of the events that are being sent. */
   #rest: Uint8Array | undefined
   /** Undefined once the stream has ended. */
   #controller: ReadableStreamDefaultController<Uint8Array> | undefined
   #isReading = false
+  /** The results of one commit arrive within a turn of the event loop. Nothing is sent until it is over. */
+  #isGathering = false
 
-  /** @param refusalOf translates the error of a query, which ends the stream */
-  constructor(sources: readonly Source[], refusalOf: (error: unknown, query: number) => Refusal) {
-    this.#sources = sources
-    this.size = sources.length
+  constructor(
+    queries: readonly QueryRequest[],
+    version: number,
+    refusalOf: (error: unknown, query: number) => Refusal,
+  ) {
+    this.#slots = queries.map(({ digest }, index) => ({ index, known: digest }))
+    this.#version = version
+    this.#refusalOf = refusalOf
+    this.size = queries.length
     this.started = this.#started.promise
     this.ended = this.#ended.promise
     this.body = new ReadableStream(
@@ -55,15 +79,27 @@ export class ResultStream {
           this.#isReading = true
           this.#flush()
         },
-        cancel: () => this.#release(),
+        cancel: () => void this.#release(),
       },
       { highWaterMark: 0 },
     )
-    for (const query of sources.keys())
-      this.#follow(query).then(
-        () => this.end(),
-        (error: unknown) => this.#controller && this.end(refusalOf(error, query)),
-      )
+    if (version === 1) return
+    this.#write(Buffer.from(`: version ${version}\n\n`))
+    this.#started.resolve(undefined)
+  }
+
+  get isOpen(): boolean {
+    return this.#controller !== undefined
+  }
+
+  /** Starts the queries, or replaces those that have changed. The former ones send nothing more. */
+  follow(sources: readonly PromiseSettledResult<Source>[]): void {
+    for (const slot of this.#slots) {
+      const built = sources[slot.index]
+      if (!this.isOpen || slot.refusal !== undefined) continue
+      if (built.status === 'rejected') this.#fail(slot, built.reason)
+      else if (built.value.digest !== slot.source) this.#start(slot, built.value)
+    }
   }
 
   /** Keeps proxies from closing an idle stream, and tells the browser that it is alive. */
@@ -71,40 +107,99 @@ export class ResultStream {
     if (this.#isReading) this.#write(Buffer.from(':\n\n'))
   }
 
-  /** Without a refusal the browser reconnects. */
-  end(error?: Refusal): void {
-    if (error !== undefined && this.#rest === undefined) this.#controller?.enqueue(eventBytes({ error }))
+  /** Without a refusal the browser reconnects. Resolves when the queries are closed. */
+  end(error?: Refusal): Promise<void> {
+    if (error !== undefined && this.#rest === undefined) this.#controller?.enqueue(Buffer.from(eventText({ error })))
     this.#controller?.close()
-    this.#release(error)
+    return this.#release(error)
   }
 
-  #release(error: Refusal = { status: 503, message: 'the stream has ended' }): void {
+  async #release(error: Refusal = { status: 503, message: 'the stream has ended' }): Promise<void> {
     this.#controller = this.#rest = undefined
     this.#isReading = false
-    this.#sent.clear()
-    this.#unsent.clear()
-    for (const { live } of this.#sources) void live.close()
     this.#started.resolve(error)
     this.#ended.resolve()
+    await Promise.all(this.#slots.map((slot) => this.#stop(slot)))
   }
 
-  async #follow(query: number): Promise<void> {
-    for await (const { rows } of this.#sources[query].live) {
-      if (this.#unsent.set(query, rows).size === this.size) this.#started.resolve(undefined)
-      this.#flush()
+  #stop(slot: Slot): Promise<void> | undefined {
+    const { live } = slot
+    slot.live = slot.rows = slot.isStale = undefined
+    this.#unsent.delete(slot)
+    return live?.close()
+  }
+
+  #start(slot: Slot, source: Source): void {
+    void this.#stop(slot)
+    slot.source = source.digest
+    try {
+      slot.live = source.open((isStale) => {
+        slot.isStale = isStale
+        if (slot.rows !== undefined) this.#changed(slot)
+      })
+      void this.#read(slot, slot.live)
+    } catch (error) {
+      this.#fail(slot, error)
     }
+  }
+
+  async #read(slot: Slot, live: LiveQuery<object>): Promise<void> {
+    try {
+      for await (const { rows } of live) {
+        if (slot.live !== live) return
+        slot.rows = rows
+        this.#changed(slot)
+        if (this.#unsent.size === this.size) this.#started.resolve(undefined)
+      }
+      if (slot.live === live) void this.end()
+    } catch (error) {
+      if (slot.live === live) this.#fail(slot, error)
+    }
+  }
+
+  #fail(slot: Slot, error: unknown): void {
+    const refusal = this.#refusalOf(error, slot.index)
+    // A browser of version 1 retries only the errors of a whole stream.
+    if (this.#version === 1 || refusal.query === undefined)
+      return void this.end(refusal.status === 503 ? { ...refusal, query: undefined } : refusal)
+    void this.#stop(slot)
+    slot.refusal = refusal
+    this.#changed(slot)
+  }
+
+  #changed(slot: Slot): void {
+    this.#unsent.add(slot)
+    if (this.#isGathering) return
+    this.#isGathering = true
+    realImmediate(() => {
+      this.#isGathering = false
+      this.#flush()
+    })
   }
 
   #flush(): void {
     if (!this.#isReading) return
     if (this.#rest !== undefined) return this.#write(this.#rest)
-    if (this.#unsent.size === 0) return
-    const [[query, rows]] = this.#unsent
-    const [sent, digest] = [this.#sent.get(query), digestOf(rows)]
-    const isKnown = sent === undefined && digest === this.#sources[query].digest
-    this.#unsent.delete(query)
-    this.#sent.set(query, rows)
-    this.#write(eventBytes({ query, digest, rows: isKnown ? undefined : editsBetween(sent ?? [], rows) }))
+    if (this.#isGathering || this.#unsent.size === 0) return
+    const slots = [...this.#unsent]
+    this.#unsent.clear()
+    this.#write(Buffer.from(slots.map((slot, i) => this.#encode(slot, i < slots.length - 1 || undefined)).join('')))
+  }
+
+  #encode(slot: Slot, more: true | undefined): string {
+    const { index, refusal, sent, rows = [] } = slot
+    if (refusal !== undefined) return eventText({ error: refusal, more })
+    try {
+      const digest = digestOf(rows)
+      const isKnown = sent === undefined ? digest === slot.known : sent === rows
+      const edits = isKnown ? undefined : editsBetween(sent ?? [], rows)
+      slot.sent = rows
+      return eventText({ query: index, digest, stale: slot.isStale || undefined, more, rows: edits })
+    } catch (error) {
+      // An ORM's custom type may have no JSON form.
+      void this.#stop(slot)
+      return eventText({ error: (slot.refusal = this.#refusalOf(error, index)), more })
+    }
   }
 
   #write(bytes: Uint8Array): void {
@@ -115,7 +210,7 @@ export class ResultStream {
   }
 }
 
-const eventBytes = (event: StreamEvent): Uint8Array => Buffer.from(`data: ${encode(event)}\n\n`)
+const eventText = (event: StreamEvent): string => `data: ${encode(event)}\n\n`
 
 /** An unchanged row is the same object in both results. */
 function editsBetween(old: readonly object[], rows: readonly object[]): Edit<object>[] {

@@ -15,7 +15,8 @@ export class Refused extends Error implements Refusal {
   }
 }
 
-export async function readStreamRequest(request: Request): Promise<StreamRequest> {
+/** Leaves the request unconsumed. `text` is its body. */
+export async function readStreamRequest(request: Request): Promise<StreamRequest & { readonly text: string }> {
   if (request.method !== 'POST') throw new Refused(405, 'live queries are requested by POST')
   // Another site's page cannot send this type without a CORS preflight.
   if (!/^application\/json\s*(;|$)/i.test(request.headers.get('content-type') ?? ''))
@@ -23,14 +24,17 @@ export async function readStreamRequest(request: Request): Promise<StreamRequest
   const chunks: Uint8Array[] = []
   let bytes = 0
   try {
-    for await (const chunk of request.body ?? []) {
+    // Cancelling a clone would wait for the original.
+    for await (const chunk of request.clone().body?.values({ preventCancel: true }) ?? []) {
       if ((bytes += chunk.length) > maxBodyBytes) break
       chunks.push(chunk)
     }
-    const { client, queries } = decode<StreamRequest>(Buffer.concat(chunks).toString())
+    const text = Buffer.concat(chunks).toString()
+    const { client, queries, version } = decode<StreamRequest>(text)
     const isValid =
       typeof client === 'string' && Array.isArray(queries) && queries.every(({ name }) => typeof name === 'string')
-    if (isValid && queries.length > 0 && bytes <= maxBodyBytes) return { client, queries }
+    if (isValid && queries.length > 0 && bytes <= maxBodyBytes)
+      return { client, queries, text, version: version >= 2 ? 2 : 1 }
   } catch {
     // Refused below.
   }

@@ -1,110 +1,231 @@
 /**
- * A web application's load: each user follows a Drizzle join under row security, through the live handler and the browser
- * client. Those two run in this process, without HTTP between them. The database is a server with durable writes.
+ * A team application over HTTP. Users in teams of ten follow four queries each, under a membership policy. The database, the
+ * application (live-application.ts) and the browser clients are three processes on one machine.
  *
- *   npm run bench:live -- --only users [--users N] [--rate N] [--seconds N]
+ *   npm run bench:live -- --only users [--users N] [--messages N] [--rate N] [--seconds N]
  */
 import assert from 'node:assert/strict'
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtempDisposableSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { desc, eq } from 'drizzle-orm'
-import { drizzle } from 'drizzle-orm/node-postgres'
-import { integer, pgTable, text } from 'drizzle-orm/pg-core'
 import { type Client, open } from '../src/client/index.ts'
-import { createPool } from '../src/client/pg.ts'
-import { createLiveHandler } from '../src/client/web/handler.ts'
-import { createLiveClient } from '../src/client/web/live-client.ts'
+import { createLiveClient, type LiveState } from '../src/client/web/live-client.ts'
 import { until } from '../test/wait.ts'
 import { type Options, type Report, startLattice } from './report.ts'
 
-const warmUpSeconds = 3
-const list = pgTable('list', { id: integer().notNull(), name: text() })
-const todo = pgTable('todo', { id: integer().notNull(), owner: integer(), list: integer(), title: text() })
+const teamSize = 10
+const presencePerMessage = 10
+/** These users also follow their team's topic, whose table is not migrated. */
+const topicReaders = 100
 
-const schemaFor = (users: number): string => `create role member;
-  create table list (id int primary key, owner int, name text);
-  create table todo (id int primary key, owner int, list int references list, title text);
-  insert into list select i, i, 'list ' || i from generate_series(0, ${users - 1}) i;
-  insert into todo select -i, i % ${users}, i % ${users}, 'todo ' || i from generate_series(1, ${10 * users}) i;
-  create index on list (owner); create index on todo (owner, id); grant select on list, todo to member;
-  alter table list enable row level security; create policy own on list using (owner = current_setting('app.id')::int);
-  alter table todo enable row level security; create policy own on todo using (owner = current_setting('app.id')::int);
-  analyze`
+/** Messages go to the teams in turn. Each user has 20 unread ones. */
+const schemaFor = (users: number, messages: number): string[] => [
+  `create role member;
+  create table person (id int primary key, name text not null, seen_at timestamptz);
+  create table team (id int primary key, topic int not null default 0);
+  create table membership (user_id int, team_id int, last_read int not null, primary key (user_id, team_id));
+  create table message (id int primary key, team_id int not null, author_id int not null, body text not null);
+  create table reaction (id int primary key, message_id int not null, emoji text not null);
+  create table audit (line text);
+  insert into person select i, 'user ' || i from generate_series(0, ${users}) i;
+  insert into team select generate_series(0, ${users / teamSize});
+  insert into membership select i, i / ${teamSize}, ${messages - (20 * users) / teamSize} from generate_series(0, ${users}) i`,
+  `insert into message select i, i % ${users / teamSize}, i % ${users / teamSize} * ${teamSize} + i / ${users / teamSize} % ${teamSize}, md5(i::text)
+    from generate_series(1, ${messages}) i`,
+  `insert into reaction select i, i, '+1' from generate_series(1, ${messages}, 7) i`,
+  `create index on message (team_id, id); create index on reaction (message_id);
+  create function my_teams() returns setof int language sql stable security definer
+    as $$ select team_id from membership where user_id = current_setting('app.id')::int $$;
+  grant select on all tables in schema public to member;
+  alter table message enable row level security; create policy mine on message using (team_id in (select my_teams()))`,
+  'analyze',
+]
 
-/** Returns the time from when each write was due until its user had it, in ascending order. */
-async function measure(db: Client, users: number, rate: number, seconds: number) {
-  const orm = drizzle(createPool(db))
-  const handler = createLiveHandler(db, {
-    authenticate: ({ url }) => ({ id: url, role: 'member', settings: { 'app.id': url.split('?')[1] } }),
-    queries: {
-      todos: () => orm.select().from(todo).innerJoin(list, eq(list.id, todo.list)).orderBy(desc(todo.id)).limit(20),
-    },
-  })
-  const fetch = (url: string, init: RequestInit): Promise<Response> => handler(new Request(url, init))
-  const [dueAt, served, delays] = [new Map<number, number>(), new Set<number>(), [] as number[]]
-  const opened = performance.now()
-  const stops = Array.from({ length: users }, (_, user) =>
-    createLiveClient<typeof handler>(`http://localhost/?${user}`, { fetch })
-      .query('todos')
-      .subscribe(({ rows, error }) => {
-        assert.ifError(error)
-        if (rows.length > 0) served.add(user)
-        for (const { id, owner } of rows.map((row) => row.todo)) {
-          assert.equal(owner, user)
-          if (dueAt.has(id) && id >= warmUpSeconds * rate) delays.push(performance.now() - dueAt.get(id)!)
-          dueAt.delete(id)
-        }
-      }),
-  )
-  await until('the first results', 300_000, () => served.size === users)
+const quantile = (values: number[], q: number): number =>
+  values.sort((a, b) => a - b)[Math.floor(q * (values.length - 1))]
+
+function cpuMs(pid: number): number {
+  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1].split(' ')
+  return 10 * (Number(fields[11]) + Number(fields[12]))
+}
+
+/** An open loop: a write that starts late is timed from when it was due. */
+async function atRate(rate: number, isOver: (count: number) => boolean, write: (dueMs: number) => Promise<unknown>) {
   const [began, writes] = [performance.now(), [] as Promise<unknown>[]]
-  while (writes.length < (warmUpSeconds + seconds) * rate) {
-    const id = writes.length
-    dueAt.set(id, began + (id * 1000) / rate)
-    if (dueAt.get(id)! > performance.now()) await sleep(1)
-    else writes.push(db.query('insert into todo values ($1, $2, $2, $3)', [id, (id * 7919) % users, `todo ${id}`]))
+  while (!isOver(writes.length)) {
+    const due = began + (writes.length * 1000) / rate
+    if (due > performance.now()) await sleep(Math.max(1, due - performance.now()))
+    else writes.push(write(due))
   }
   await Promise.all(writes)
-  await until('every delivery', 60_000, () => dueAt.size === 0)
-  const [{ connections }] = await db.sql`select count(*) as connections from pg_stat_activity`
-  for (const stop of stops) stop()
-  return { delays: delays.sort((a, b) => a - b), connections, startMs: began - opened }
+}
+
+class Browsers {
+  users = 0
+  /** From a write's due time until a browser has it, for each query of each member. */
+  delays: number[] = []
+  readonly #db: Client
+  readonly #url: string
+  readonly #stops: (() => void)[] = []
+  /** By team: its new messages and topics. */
+  readonly #messages: { id: number; dueMs: number }[][] = []
+  readonly #topics: { dueMs: number }[][] = []
+  #undelivered = 0
+  #lastId: number
+  #writes = 0
+
+  constructor(db: Client, url: string, messages: number) {
+    this.#db = db
+    this.#url = url
+    this.#lastId = messages
+  }
+
+  async grow(users: number): Promise<void> {
+    const connect = async (): Promise<void> => {
+      while (this.users < users) await this.#connect(this.users++)
+    }
+    await Promise.all(Array.from({ length: 16 }, connect))
+  }
+
+  async #connect(user: number): Promise<void> {
+    const team = Math.floor(user / teamSize)
+    const [messages, topics] = [(this.#messages[team] ??= []), (this.#topics[team] ??= [])]
+    const client = createLiveClient(`${this.#url}?${user}`)
+    const follow = (name: string, writes: { dueMs: number }[], countOf: (row: any) => number): void => {
+      let shown = 0
+      const listener = ({ rows, error }: LiveState<any>): void => {
+        assert.ifError(error)
+        if (rows.length === 0) return
+        assert.equal(rows[0].teamId, team)
+        for (const count = countOf(rows[0]); shown < count; this.#undelivered--)
+          this.delays.push(performance.now() - writes[shown++].dueMs)
+      }
+      this.#stops.push(client.query(name).subscribe(listener))
+    }
+    for (const name of ['room', 'feed', 'nested'])
+      follow(name, messages, (row) => messages.findLastIndex(({ id }) => id === row.id) + 1)
+    follow('unread', messages, ({ count }) => count - 20)
+    if (user < topicReaders) follow('topic', topics, ({ topic }) => topic)
+    await client.visible(undefined)
+  }
+
+  async chat(rate: number, seconds: number): Promise<number[]> {
+    const message = (dueMs: number): Promise<unknown> => {
+      const id = ++this.#lastId
+      const team = (id * 7919) % (this.users / teamSize)
+      this.#messages[team].push({ id, dueMs })
+      this.#undelivered += 4 * teamSize
+      return this.#db.sql`insert into message values (${id}, ${team}, ${team * teamSize}, 'hello')`
+    }
+    return this.#measure(rate, (count) => count >= rate * seconds, message)
+  }
+
+  changeTopics(rate: number, isOver: () => boolean): Promise<number[]> {
+    let next = 0
+    return this.#measure(rate, isOver, (dueMs) => {
+      const team = next++ % (Math.min(this.users, topicReaders) / teamSize)
+      this.#topics[team].push({ dueMs })
+      this.#undelivered += teamSize
+      return this.#db.sql`update team set topic = topic + 1 where id = ${team}`
+    })
+  }
+
+  async #measure(...[rate, isOver, write]: Parameters<typeof atRate>): Promise<number[]> {
+    const presence = () =>
+      this.#db.sql`update person set seen_at = now() where id = ${(this.#writes++ * 7919) % this.users}`
+    this.delays = []
+    await Promise.all([
+      atRate(rate, isOver, write),
+      atRate(rate * presencePerMessage, (count) => isOver(count / presencePerMessage), presence),
+    ])
+    await until('every delivery', 120_000, () => this.#undelivered === 0)
+    return this.delays
+  }
+
+  [Symbol.dispose](): void {
+    for (const stop of this.#stops) stop()
+  }
 }
 
 export async function manyUsers(report: Report, options: Options): Promise<void> {
-  const [users, port] = [options.number('users', 5000), options.number('port', 21_432)]
-  const directory = mkdtempDisposableSync(join(tmpdir(), 'lattice-users-'))
-  const server = await startLattice(join(import.meta.dirname, '..'), directory.path, port, {}, ['--memory', '1GiB'])
-  try {
-    await using db = await open(`postgres://lattice@127.0.0.1:${port}/lattice`, { maxSessions: 8 })
-    await db.script(schemaFor(users))
-    const { delays, connections, startMs } = await measure(
-      db,
-      users,
-      options.number('rate', 500),
-      options.number('seconds', 15),
-    )
-    const peak = Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${server.pid}/status`, 'utf8'))![1]) / 1024
-    const row = (name: string, ours: number, peer: number, unit: string): void =>
-      report.row({
-        bench: 'live',
-        row: `${users} users: ${name}`,
-        ours,
-        peer,
-        peerName: 'target',
-        unit,
-        higherIsBetter: false,
-      })
-    row('p99 of delivery', delays[Math.floor(0.99 * delays.length)], 200, 'ms')
-    row('connections', connections, 10, '')
-    row("the server's peak memory", peak, 1024, 'MiB')
+  const [users, messages] = [options.number('users', 5000), options.number('messages', 1_000_000)]
+  const [rate, seconds, port] = [
+    options.number('rate', 20),
+    options.number('seconds', 20),
+    options.number('port', 21_432),
+  ]
+  const url = `postgres://lattice@127.0.0.1:${port}/lattice`
+  const row = (name: string, ours: number, peer: number, unit: string): void =>
+    report.row({
+      bench: 'live',
+      row: `${users} users: ${name}`,
+      ours,
+      peer,
+      peerName: 'target',
+      unit,
+      higherIsBetter: false,
+    })
+  await using cleanup = new AsyncDisposableStack()
+  const directory = cleanup.use(mkdtempDisposableSync(join(tmpdir(), 'lattice-users-')))
+  const server = await startLattice(join(import.meta.dirname, '..'), directory.path, port, {}, ['--memory', '2GiB'])
+  cleanup.defer(server.stop)
+  const db = cleanup.use(await open(url, { maxSessions: 8 }))
+  for (const script of schemaFor(users, messages)) await db.script(script)
+  const application = fork(join(import.meta.dirname, 'live-application.ts'), [url, String(teamSize)])
+  cleanup.defer(async () => void (application.kill() && (await once(application, 'exit'))))
+  const browsers = cleanup.use(new Browsers(db, (await once(application, 'message'))[0], messages))
+  const runs = async (): Promise<number> =>
+    (await db.sql`select sum(runs)::int as n from lattice_live_queries where query like '%message%'`)[0].n
+
+  const measureAt = async (count: number, warmUpSeconds: number) => {
+    const began = performance.now()
+    await browsers.grow(count)
+    const connectMs = performance.now() - began
+    await browsers.chat(rate, warmUpSeconds)
+    const pids = [server.pid, application.pid!, process.pid]
+    const before = pids.map(cpuMs)
+    const delays = await browsers.chat(rate, seconds)
+    const cpu = pids.map((pid, i) => (cpuMs(pid) - before[i]) / (rate * seconds))
     report.note(
-      `the median is ${delays[delays.length >> 1].toFixed(1)} ms; all first results took ${Math.round(startMs)} ms`,
+      `${count} users connected in ${Math.round(connectMs)} ms; median delivery ${quantile(delays, 0.5).toFixed(1)} ms; ` +
+        `CPU of the server, application and browsers for a message and its presence updates: ${cpu.map((ms) => ms.toFixed(1)).join(', ')} ms`,
     )
-  } finally {
-    await server.stop()
-    directory.remove()
+    return { cpu: cpu[0], p99: quantile(delays, 0.99) }
   }
+  const [few, all] = [await measureAt(users / 10, seconds / 2), await measureAt(users, seconds / 4)]
+  row('p99 of delivery', all.p99, 200, 'ms')
+  row(`the server's CPU for a write ÷ at ${users / 10}`, all.cpu / few.cpu, 1.5, '')
+
+  const before = await runs()
+  await db.script(`insert into message values (0, ${users / teamSize}, ${users}, 'elsewhere'); insert into audit values ('x');
+    update person set seen_at = now(), name = 'stranger' where id = ${users}; insert into reaction values (0, 0, 'x')`)
+  await sleep(1000)
+  assert.equal((await runs()) - before, 0, 'irrelevant writes caused runs')
+
+  // The migration holds its lock for two seconds. Then every query of the table runs again.
+  const began = performance.now()
+  let isMigrated = false
+  const migrate = async (): Promise<void> => {
+    await db.script('alter table message add edited bool; select pg_sleep(2)')
+    while ((await runs()) < before + 4 * users && performance.now() < began + 3000 * seconds) await sleep(500)
+  }
+  const [delays] = await Promise.all([
+    browsers.changeTopics(rate, () => isMigrated),
+    migrate().finally(() => (isMigrated = true)),
+  ])
+  row("p99 of another table's queries during a migration", quantile(delays, 0.99), 200, 'ms')
+  report.note(
+    `${(await runs()) - before} of ${4 * users} queries ran again within ${Math.round(performance.now() - began)} ms`,
+  )
+  const peak = Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${server.pid}/status`, 'utf8'))![1]) / 1024
+  row("the server's peak memory", peak, 2048, 'MiB')
+  for (const {
+    query,
+    ms,
+    bytes,
+  } of await db.sql`select query, cpu_ms / runs as ms, memory_bytes / subscribers as bytes from lattice_live_queries`)
+    report.note(`${ms.toFixed(2)} ms a run, ${bytes} bytes a subscriber: …${query.slice(-70)}`)
 }

@@ -11,6 +11,7 @@ const extended = [
   'test/sql/effort/effort.test.ts',
   'test/sql/differential/differential.test.ts',
   'test/sim/swarm.test.ts',
+  'test/sim/live/generated.test.ts',
   'test/sim/operations/everything.test.ts',
   'test/sql/batch.test.ts',
   'test/sql/index-searches.test.ts',

@@ -9,6 +9,7 @@
  *   npm run sim -- --workload stream --seeds 500           stream tables: stream/run.ts
  *   npm run sim -- --workload backup --seeds 300           backups, archives and restores: backup/run.ts
  *   npm run sim -- --workload live --seeds 300             live queries: live/run.ts
+ *   npm run sim -- --workload live-generated --seeds 100   generated ones: live/generated.ts
  *
  * One in twenty seeds runs twice and must give the same trace. Ends with 1 when any seed has a violation, or committed too
  * little or suffered too little to prove anything.

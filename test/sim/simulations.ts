@@ -1,5 +1,6 @@
 /** The simulations that `--workload` runs instead of the swarm. */
 import { runBackupSeed } from './backup/run.ts'
+import { runGeneratedLiveSeed } from './live/generated.ts'
 import { runLiveSeed } from './live/run.ts'
 import { runEverythingSeed } from './operations/everything.ts'
 import { runQuorumLossSeed } from './operations/quorum-loss.ts'
@@ -11,6 +12,7 @@ import { runStreamSeed } from './stream/run.ts'
 export const simulations = {
   everything: runEverythingSeed,
   live: runLiveSeed,
+  'live-generated': runGeneratedLiveSeed,
   quorum: runQuorumSeed,
   stream: runStreamSeed,
   backup: runBackupSeed,

@@ -45,7 +45,7 @@ async function play(scenario: Scenario): Promise<void> {
     // Later subscriptions join a feed that is running.
     while (followers.length < Math.min(subscriptions, 3 * (round + 1))) followers.push(await follow(scenario))
     await cluster.advance('300ms')
-    await disturb(scenario, round)
+    await disturb(scenario, 'item', ['create index on item (score)', `alter table item add c${round} int default 1`])
   }
   isWriting = false
   await Promise.all(writers)
@@ -78,14 +78,17 @@ async function follow({ cluster }: Scenario): Promise<Follower> {
   return follower
 }
 
-async function disturb({ cluster, counts, events }: Scenario, round: number): Promise<void> {
+export async function disturb(
+  { cluster, counts, events }: Scenario,
+  table: string,
+  ddl = [`analyze ${table}`],
+): Promise<void> {
   const node = cluster.random.pick(cluster.nodes)
   const fault = cluster.random.pick(['crash', 'stop', 'isolate', 'pause', 'transfer', 'ddl'])
   events.push(`${fault} ${node}`)
   counts.faults++
-  if (fault === 'transfer') return void (await outcomeOf(cluster.transferLeader('item', node)))
+  if (fault === 'transfer') return void (await outcomeOf(cluster.transferLeader(table, node)))
   if (fault === 'ddl') {
-    const ddl = [`create index on item (score)`, `alter table item add c${round} int default 1`]
     return void (await outcomeOf(cluster.connect(node).query(cluster.random.pick(ddl))))
   }
   if (fault === 'crash' || fault === 'stop') await cluster[fault](node)

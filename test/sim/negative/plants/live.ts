@@ -8,24 +8,84 @@ function simulated(name: string, breaks: string, guards: RegExp, file: string, f
 const tested = plantOf('test/clients/live.test.ts')
 const ofIdentities = plantOf('test/clients/live-identities.test.ts')
 const ofHandler = plantOf('test/clients/live-handler.test.ts')
+const ofWeb = plantOf('test/clients/live-web.test.ts')
+const ofReads = plantOf('test/clients/live-reads.test.ts')
+const ofIsolation = plantOf('test/clients/live-isolation.test.ts')
 const wrong = /^live-(differs|behind)/
 
+function generated(name: string, breaks: string, file: string, find: string, replace: string): Plant {
+  return { ...simulated(name, breaks, wrong, file, find, replace), simulation: 'live-generated' }
+}
+
 export const livePlants: readonly Plant[] = [
+  generated(
+    'live-missed-phantom',
+    'a row that is inserted into a range that a query has read causes no run',
+    'operations/live/watch-index.ts',
+    'if (change.row !== undefined) this',
+    "if (change.action === 'update') this",
+  ),
+  generated(
+    'live-missed-column',
+    'a query watches the columns that it tests, but not those that it returns',
+    'sql/plan/reads/recorded-paths.ts',
+    'source.byColumn.keys()',
+    '[]',
+  ),
+  generated(
+    'live-identity-leaked',
+    "a run has the identity of its statement's first subscriber",
+    'operations/live/subscription.ts',
+    'query.identity.assume(session)',
+    '(this.statement.identity ??= query.identity).assume(session)',
+  ),
+  ofIsolation(
+    'live-commit-during-run-missed',
+    'a commit that is routed while a query runs is not tested against its new reads',
+    /commits overtake/,
+    'operations/live/change-router.ts',
+    'after >= this.#seen ||',
+    'true ||',
+  ),
+  ofIsolation(
+    'live-waits-with-locks',
+    'a run waits for one table while it holds another',
+    /behind a lock.*1 node/,
+    'operations/live/run-queue.ts',
+    'owner.waiting?.table === database.store.tables',
+    'false',
+  ),
+  ofReads(
+    'live-refusal-caught',
+    "a function's exception handler hides a read that cannot be followed",
+    /catches the error/,
+    'operations/live/live-query.ts',
+    'if (reads.refusal !== undefined) throw reads.refusal',
+    '',
+  ),
+  ofWeb(
+    'live-queries-not-rebuilt',
+    'a demoted user keeps the queries that were built for the former one',
+    /demoted user/,
+    'client/web/live-server.ts',
+    'stream.follow(await this.#buildAll(user, queries))',
+    '',
+  ),
   simulated(
     'live-old-row-unrouted',
     'a row that leaves a filter on a key is not routed to its query',
     wrong,
-    'operations/live/change-router.ts',
-    'routes?.collect(change, change.old, this.#deliver)',
-    '',
+    'operations/live/watch-index.ts',
+    'if (change.old !== undefined) this',
+    'if (false) this',
   ),
   simulated(
     'live-join-reads-past',
     "a join reads its changed keys at an earlier snapshot than the result's position",
     wrong,
-    'operations/live/select-views.ts',
-    'beginAt(new LockOwner(0), at)',
-    'beginAt(new LockOwner(0), at - 3000)',
+    'operations/live/live-query.ts',
+    'open().readAt(target)',
+    'open().readAt(target - 3000)',
   ),
   simulated(
     'live-window-not-refilled',
@@ -79,8 +139,8 @@ export const livePlants: readonly Plant[] = [
     'live-identity-kept',
     'a query runs with the identity of the one before it',
     /ran before it/,
-    'operations/live/subscriber.ts',
-    'restore?.()',
+    'operations/live/subscription.ts',
+    'restore()',
     '',
   ),
   ofIdentities(
@@ -95,9 +155,9 @@ export const livePlants: readonly Plant[] = [
     'live-guard-drops-alternative',
     'only the first arm of an OR routes changes',
     /each kind of policy/,
-    'operations/live/dependencies.ts',
-    '? unguarded : alternatives',
-    '? unguarded : alternatives.slice(0, 1)',
+    'operations/live/watches.ts',
+    'merged(term.terms.flatMap(',
+    'merged(term.terms.slice(0, 1).flatMap(',
   ),
   ofIdentities(
     'live-joins-stale-result',
@@ -111,7 +171,7 @@ export const livePlants: readonly Plant[] = [
     'live-handler-without-role',
     "the handler runs queries with the client's role",
     /their own rows/,
-    'client/web/handler.ts',
+    'client/web/live-server.ts',
     'role: user.role, ',
     '',
   ),
@@ -119,9 +179,9 @@ export const livePlants: readonly Plant[] = [
     'live-login-not-rechecked',
     'a stream outlives its login',
     /ended login/,
-    'client/web/handler.ts',
-    'await authenticate(request)',
-    'user',
+    'client/web/live-server.ts',
+    'isChecking = true\n      const user = await authenticate()',
+    'const user = first',
   ),
   ofHandler(
     'live-stream-queues',

@@ -89,6 +89,8 @@ export const serviceKnobs = {
   maxLiveRunsPerStatement: threshold(8, 2),
   /** The time for which an identity's results wait for each other. */
   liveRoundMs: threshold(200, 5),
+  /** The time for which results wait for those of other identities that are queued. */
+  liveBatchMs: threshold(8, 0),
   /** A live query that has run for longer next runs behind requests, and outside its identity's rounds. */
   slowLiveRunMicros: threshold(100_000, 100),
   /** The age at which a result that depends on the time is refreshed. */

@@ -36,8 +36,9 @@ const rowDigests = new WeakMap<object, string>()
 export const shortHash = (text: string): string => hash('sha256', text, 'base64url').slice(0, 12)
 
 export function digestOf(rows: readonly object[]): string {
-  for (const row of rows) if (!rowDigests.has(row)) rowDigests.set(row, shortHash(encode(row)))
-  return shortHash(rows.map((row) => rowDigests.get(row)).join(''))
+  return shortHash(
+    rows.map((row) => rowDigests.get(row) ?? rowDigests.set(row, shortHash(encode(row))).get(row)).join(''),
+  )
 }
 
 export class ResultStream {

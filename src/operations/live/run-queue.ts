@@ -3,6 +3,7 @@
  * that query waits or is slow, the lane continues in another session.
  */
 import { knobs, probe, WAIT } from '../../base/index.ts'
+import type { Clock } from '../../io/index.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { SessionImage } from '../../sql/ports/session-image.ts'
 import type { CommandContext } from '../../sql/session/contexts.ts'
@@ -11,10 +12,10 @@ import { applyImage } from '../../sql/session/session-image.ts'
 import { PlanContext } from '../../sql/session/statements/plan-context.ts'
 import { Pacer } from './pacer.ts'
 
-/** Beyond this share of the time, as after a failover, first results yield to requests. */
-const firstResultShare = 0.25
+/** Updates always compete with requests. The other lanes do for this share of the time, and beyond it count as long work. */
+const promptShare = 0.2
 
-/** Updates compete with requests. Slow queries and refreshes, as after DDL, get the scheduler's share for long work. */
+/** A refresh follows DDL or the passage of time. */
 export type LaneName = 'update' | 'first' | 'slow' | 'refresh'
 
 export interface RunCost {
@@ -40,7 +41,7 @@ export class TableLocked {
 }
 
 class Lane {
-  readonly name: LaneName
+  readonly pacer: Pacer | undefined
   /** By statement, least recently served first. */
   readonly queued = new Map<object, Set<Runnable>>()
   readonly running = new Map<object, number>()
@@ -48,8 +49,8 @@ class Lane {
   /** The workers that no query holds up. */
   movingWorkers = 0
 
-  constructor(name: LaneName) {
-    this.name = name
+  constructor(name: LaneName, clock: Clock) {
+    this.pacer = name === 'update' ? undefined : new Pacer(clock, promptShare, knobs.maxLiveRoutingPauseMs)
   }
 
   get next(): Runnable | undefined {
@@ -79,14 +80,17 @@ export class RunQueue {
   readonly context: PlanContext
   readonly #client: CommandContext
   readonly #lanes = new Map<LaneName, Lane>()
-  readonly #firstResults: Pacer
   readonly #idle: CommandContext[] = []
   #image: SessionImage = {}
 
   constructor(client: CommandContext) {
     this.#client = client
     this.context = new PlanContext(client)
-    this.#firstResults = new Pacer(client.clock, firstResultShare, knobs.maxLiveRoutingPauseMs)
+  }
+
+  /** Whether more updates are about to run. */
+  get hasUpdates(): boolean {
+    return this.#lanes.get('update')?.next !== undefined
   }
 
   /** Gives later runs these settings and roles. */
@@ -100,7 +104,7 @@ export class RunQueue {
   }
 
   add(name: LaneName, query: Runnable): void {
-    if (!this.#lanes.has(name)) this.#lanes.set(name, new Lane(name))
+    if (!this.#lanes.has(name)) this.#lanes.set(name, new Lane(name, this.#client.clock))
     const lane = this.#lanes.get(name)!
     lane.queued.set(query.statement, (lane.queued.get(query.statement) ?? new Set<Runnable>()).add(query))
     this.#staff(lane)
@@ -128,13 +132,13 @@ export class RunQueue {
       image === this.#image && lane.movingWorkers === 1 && lane.next !== undefined;
       isFirst = false
     ) {
-      const isPrompt = lane.name === 'update' || (lane.name === 'first' && this.#firstResults.pauseMs === 0)
+      const isPrompt = !lane.pacer?.pauseMs
       task.usedMicros = isPrompt ? 0 : knobs.longStatementMicros
       if (isFirst || task.isSpent()) await task.yield()
       const query: Runnable | undefined = lane.next
       if (query === undefined || image !== this.#image) break
       const { cpuMicros } = await this.#run(lane, session, query)
-      if (isPrompt && lane.name === 'first') this.#firstResults.charge(cpuMicros)
+      if (isPrompt) lane.pacer?.charge(cpuMicros)
     }
     task.finish()
     lane.workers--

@@ -67,6 +67,7 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
   #notified = false
   #wasStalled = false
   #sweeper: Timer | undefined
+  #batching: Timer | undefined
 
   constructor(host: SubscriberHost, session: CommandContext, router: ChangeRouter) {
     const { io, store } = session.database
@@ -141,7 +142,7 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
     // A node that is cut off must not look healthy to its client.
     while (database.sync?.isCurrent() === false) yield* awaited(this.#session, database.sync.renew())
     const messages = this.#rounds.take()
-    if (this.#rounds.hasMessages) database.io.scheduler.soon(() => this.notify())
+    if (this.#rounds.hasMessages) database.io.scheduler.soon(() => this.#notifyNow())
     this.#charge()
     database.memory.changed()
     return messages
@@ -166,7 +167,15 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
     this.#unreviewed.add(subscription)
   }
 
+  /** While more results are coming, they share the client's round trip. */
   notify(): void {
+    if (!this.#queue.hasUpdates) this.#notifyNow()
+    else this.#batching ??= this.#session.database.io.tasks.after(knobs.liveBatchMs, () => this.#notifyNow())
+  }
+
+  #notifyNow(): void {
+    this.#batching?.cancel()
+    this.#batching = undefined
     if (this.#notified) return
     this.#notified = true
     this.#session.notifications.receive(this.#session.processId, { channel: 'lattice_live', payload: '' })

@@ -88,9 +88,9 @@ export function watchesOf(watcher: Watcher, reads: ReadRecorder, precision: 'exa
   for (const [site, all] of reads.scans) {
     if (precision !== 'exact') for (const opening of all) opening.last = undefined
     const { predicate } = site
-    const isLookup = predicate.kind === 'equal' && all.every(({ last }) => last === undefined)
-    const openings = isLookup || precision === 'keys' || all.length > knobs.maxLiveOpenings ? undefined : all
-    for (const { operands, keys } of merged(all.flatMap(({ args }) => guardsOf(predicate, args, readsClock))))
+    const lookup = all.every(({ last }) => last === undefined) ? lookupGuards(predicate, all, readsClock) : undefined
+    const openings = lookup || precision === 'keys' || all.length > knobs.maxLiveOpenings ? undefined : all
+    for (const { operands, keys } of lookup ?? merged(all.flatMap(({ args }) => guardsOf(predicate, args, readsClock))))
       watches.push({ watcher, site, operands, route: `${site.id} ${idOf(operands)}`, keys, openings, readsClock })
   }
   return watches
@@ -111,6 +111,18 @@ export function watchBytes(watches: readonly Watch[]): number {
 const idOf = (operands: readonly Operand[]): string =>
   operands.length === 1 ? operands[0].id : operands.map(({ id }) => id).join(' ')
 const sizeOf = (guards: readonly Guard[]): number => guards.reduce((sum, { keys }) => sum + keys.length, 0)
+
+/** Returns undefined unless each pass looked up one key, as the inner side of a join does. */
+function lookupGuards(term: Term, openings: readonly Opening[], readsClock: boolean): Guard[] | undefined {
+  if (term.kind !== 'equal') return undefined
+  const keys = new Set<Key>()
+  for (const { args } of openings) {
+    const key = args[term.arg]
+    if (key instanceof KeySet || !isKnown(term, args, readsClock)) return undefined
+    if (key !== null) keys.add(key)
+  }
+  return keys.size === 0 ? [] : [{ operands: [term.operand], keys: [...keys] }]
+}
 
 /** Returns one guard for each list of operands, or `unguarded` above the budget. */
 function merged(guards: readonly Guard[]): readonly Guard[] {

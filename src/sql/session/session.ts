@@ -4,6 +4,7 @@
  * Its public members are documented in contexts.ts, session-api.ts and execute/session.ts, through which other code uses it.
  */
 
+import { isCustomSetting } from '../../base/identity-settings.ts'
 import {
   DbError,
   END,
@@ -356,7 +357,7 @@ export class Session implements SqlSession, CommandContext {
   }
 
   #settingChanged(name: string, value: string): void {
-    if (this.settings !== undefined) this.cachedSettings.read()
+    if (this.settings !== undefined && name !== 'role' && !isCustomSetting(name)) this.cachedSettings.read()
     if (this.types === undefined) return
     this.memory.noteSetting(name, value)
     this.epoch.advance()

@@ -83,7 +83,7 @@ async function play(scenario: Scenario, { setup, steps, queries }: History): Pro
     const read = async (): Promise<void> => {
       for await (const { rows } of readers[(i >> 1) % 2].live(text, values, {
         role: 'app',
-        settings: { 'app.id': user },
+        settings: { 'app.id': user, 'app.nap': 0.002 * user },
       })) {
         const step = states.indexOf((follower.shown = canonical(text, rows)), follower.step)
         const wanted = `after step ${started}, ${steps[started - 1]}, it is\n${states[started]}`

@@ -31,6 +31,8 @@ export const schema = `create role app; create type mood as enum ('low', 'high')
   create function is_admin() returns bool language plpgsql stable
     as $$ declare a bool; begin execute 'select admin from person where id = $1' into strict a using ${me}; return a;
       exception when no_data_found then return false; end $$;
+  create function nap() returns bool language plpgsql stable
+    as $$ begin perform pg_sleep(current_setting('app.nap', true)::float8); return true; end $$;
   create function votes(p int) returns int8 stable return (select count(*) from vote where post = p and up);
   create view top with (security_invoker) as select id, team, author from post where id > 20;
   grant select on all tables in schema public to app;
@@ -86,7 +88,9 @@ export class Generator {
 
   query(): DrawnQuery {
     const random = this.#random
-    const [where, team] = [this.#condition(2), random.below(teams)]
+    // A nap lets commits overtake the run.
+    const where = `${random.pick(['', '', 'nap() and ', '(select nap()) and '])}${this.#condition(2)}`
+    const team = random.below(teams)
     const columns = `p.id, ${random.pick(['p.score', 'p.tag', 'p.doc', 'p.mood', 'p.twice', 'p::text', 'votes(p.id)', '1'])} as v`
     const order = random.pick(['p.id desc', 'p.id', 'p.score desc, p.id', 'p.score, p.id', 'p.team, p.id'])
     const page = `order by ${order} limit ${random.between(1, 5)} offset ${random.pick([0, 0, 2])}`

@@ -222,6 +222,8 @@ export interface Socket {
   /** Flushes what was written, then closes. */
   end(): void
   destroy(): void
+  /** Lets the process exit while the socket is open. */
+  unref?(): void
 }
 
 export type LogFields = Record<string, unknown>

@@ -10,6 +10,8 @@ export interface WebRequest {
   readonly headers: Readonly<Record<string, string>>
   readonly body?: Uint8Array
   readonly signal?: AbortSignal
+  /** Called for each part of the response that arrives. */
+  readonly onProgress?: () => void
 }
 
 export interface WebAnswer {
@@ -47,12 +49,13 @@ interface Page {
 /** The longest response body or WebSocket message, after decompression. */
 export const maxIncomingBytes = 8 << 20
 
-async function readBody({ body, url }: Response): Promise<Uint8Array> {
+async function readBody({ body, url }: Response, onProgress?: () => void): Promise<Uint8Array> {
   const chunks: Uint8Array[] = []
   let length = 0
   for (const reader = body?.getReader(); reader !== undefined; ) {
     const { done, value } = await reader.read()
     if (done) break
+    onProgress?.()
     length += value.length
     chunks.push(value)
     if (length <= maxIncomingBytes) continue
@@ -71,7 +74,7 @@ async function readBody({ body, url }: Response): Promise<Uint8Array> {
 }
 
 export const web: Web = {
-  async request(url, { method, headers, body, signal }) {
+  async request(url, { method, headers, body, signal, onProgress }) {
     try {
       const answer = await fetch(url, {
         method,
@@ -80,7 +83,7 @@ export const web: Web = {
         signal,
         redirect: 'manual',
       })
-      const bytes = await readBody(answer)
+      const bytes = await readBody(answer, onProgress)
       return { status: answer.status, contentType: answer.headers.get('content-type') ?? '', body: bytes }
     } catch (error) {
       if (signal?.aborted) throw signal.reason

@@ -199,4 +199,8 @@ export class TcpSocket implements Socket {
   destroy(): void {
     this.#socket.destroy()
   }
+
+  unref(): void {
+    this.#socket.unref()
+  }
 }

@@ -19,12 +19,14 @@ import {
 } from '../object-store.ts'
 import type { Random, Tasks } from '../ports.ts'
 import { Backoff, fullJitter, sleep } from '../timers.ts'
+import { progressFetch } from './progress-fetch.ts'
+import { realTimers } from './real-timers.ts'
 import { CredentialSource, type S3Credentials } from './s3-credentials.ts'
 import { parseS3Location, type S3Location } from './s3-location.ts'
 
 const maxAttempts = 7
 const firstBackoffMs = 100
-const requestTimeoutMs = 60_000
+const stallMs = 60_000
 /** Not a valid object name, so listings omit it. */
 const probeName = '_conditional-write-probe'
 const ifAbsent = { 'if-none-match': '*' }
@@ -182,7 +184,13 @@ type Sign = (method: string, key: string, query: object, headers: object) => unk
 async function connect({ bucketUrl: endpoint, region }: S3Location, credentials: S3Credentials): Promise<S3mini> {
   const { accessKeyId, secretAccessKey, sessionToken } = credentials
   const { S3mini } = await import('s3mini')
-  const client = new S3mini({ accessKeyId, secretAccessKey, region, endpoint, requestAbortTimeout: requestTimeoutMs })
+  const client = new S3mini({
+    accessKeyId,
+    secretAccessKey,
+    region,
+    endpoint,
+    fetch: progressFetch(realTimers, stallMs),
+  })
   if (sessionToken === undefined) return client
   // s3mini has no option for temporary credentials, and S3 requires their header to be signed.
   const signer = client as unknown as { _sign: Sign }

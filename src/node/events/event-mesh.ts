@@ -16,6 +16,7 @@ import type { EngineMaps } from '../../events/store/engine-map.ts'
 import { answerSync, type SyncExchange, type SyncStore, syncWith } from '../../events/store/index.ts'
 import { viewFromDefinition } from '../../events/store/views/index.ts'
 import { PeriodicTask, sleep } from '../../io/index.ts'
+import { sendingMs } from '../../io/transfer.ts'
 import type { OpenedCluster } from '../cluster/cluster.ts'
 import type { NodeEventDatabases, Registered } from './event-databases.ts'
 import { EventRepair } from './event-repair.ts'
@@ -185,7 +186,7 @@ export class EventMesh {
       const out = new ByteWriter(request.length + name.length + 8)
       out.text(name)
       out.raw(request)
-      return this.#opened.transport.request(node, serviceEvents, out.copy(), requestMs)
+      return this.#opened.transport.request(node, serviceEvents, out.copy(), requestMs + sendingMs(out.length))
     }
   }
 

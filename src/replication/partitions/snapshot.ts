@@ -19,6 +19,7 @@ import { checksum, serviceSnapshot } from '../../cluster/index.ts'
 import { decode, encode, i64, ownBlock, struct, u8, u32 } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import { Backoff, sleep } from '../../io/index.ts'
+import { BatchSize, sendingMs } from '../../io/transfer.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { ColdStoreError } from '../../storage/index.ts'
 import {
@@ -60,6 +61,10 @@ const header = struct({
 
 interface Sending {
   readonly cursors: EngineCursor[]
+  readonly to: number
+  readonly size: BatchSize
+  /** The previous chunk. Monotonic microseconds. */
+  sent?: { readonly bytes: number; readonly micros: number }
   timer: { cancel(): void }
 }
 
@@ -80,6 +85,11 @@ export class SnapshotSender {
     for (const token of [...this.#sending.keys()]) this.#end(token)
   }
 
+  /** When the node was last sent a chunk of a snapshot in flight, or 0. Monotonic microseconds. */
+  progressMicros(node: number): number {
+    return Math.max(0, ...[...this.#sending.values()].map(({ to, sent }) => (to === node && sent?.micros) || 0))
+  }
+
   #answer(from: number, body: Uint8Array): Uint8Array | Promise<Uint8Array> {
     const { operation, id } = decode(request, body)
     return operation === openOperation ? this.#open(from, id) : this.#next(id)
@@ -98,7 +108,12 @@ export class SnapshotSender {
     const { state, applied } = replica
     const token = ++this.#token
     const cursors = replicatedSpans(state.partition).map((span) => host.engine.versions(span))
-    this.#sending.set(token, { cursors, timer: this.#timer(token) })
+    this.#sending.set(token, {
+      cursors,
+      to: from,
+      size: new BatchSize(knobs.raftSnapshotChunkBytes),
+      timer: this.#timer(token),
+    })
     host.io.log.info('snapshot-sending', { partition, to: from, index: applied })
     const term = replica.window.term(applied)!
     return encode(header, {
@@ -111,8 +126,8 @@ export class SnapshotSender {
     })
   }
 
-  #timer(token: number): { cancel(): void } {
-    return this.#host.io.tasks.after(idleMs, () => this.#end(token))
+  #timer(token: number, extraMs = 0): { cancel(): void } {
+    return this.#host.io.tasks.after(idleMs + extraMs, () => this.#end(token))
   }
 
   #end(token: number): void {
@@ -134,12 +149,14 @@ export class SnapshotSender {
     const sending = this.#offered(token)
     sending.timer.cancel()
     sending.timer = this.#timer(token)
-    const out = new ByteWriter(knobs.raftSnapshotChunkBytes + 64 * 1024)
+    const { size, sent } = sending
+    if (sent !== undefined) size.note(sent.bytes, (this.#host.now() - sent.micros) / 1000)
+    const out = new ByteWriter(size.bytes + 64 * 1024)
     out.u8(0)
     out.u32(0)
-    while (sending.cursors.length > 0 && out.length < knobs.raftSnapshotChunkBytes) {
+    while (sending.cursors.length > 0 && out.length < size.bytes) {
       const cursor = sending.cursors[0]
-      const step = cursor.next(256)
+      const step = cursor.next(size.bytes < knobs.raftSnapshotChunkBytes ? 16 : 256)
       if (step === WAIT) {
         await cursor.ready().catch((error: unknown) => {
           if (!(error instanceof ColdStoreError)) throw error
@@ -161,6 +178,10 @@ export class SnapshotSender {
       this.#offered(token)
     }
     const last = sending.cursors.length === 0
+    sending.sent = { bytes: out.length, micros: this.#host.now() }
+    sending.timer.cancel()
+    // Large rows can make a chunk much longer than the link carries in a second.
+    sending.timer = this.#timer(token, sendingMs(out.length - 2 * size.bytes))
     if (last) this.#end(token)
     const bytes = out.copy()
     bytes[0] = last ? 1 : 0

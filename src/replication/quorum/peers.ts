@@ -2,6 +2,7 @@
 import type { NodeId, Transport } from '../../cluster/index.ts'
 import { serviceQuorum } from '../../cluster/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
+import { sendingMs } from '../../io/transfer.ts'
 import type { CellClock } from './cell-clock.ts'
 import { operations, statusNewerRing, statusOk } from './messages.ts'
 import { type QuorumReplica, WrongEpoch } from './replica.ts'
@@ -91,6 +92,7 @@ export class Peers {
 
   /** For background work. */
   call(node: NodeId, operation: number, ring: Ring | undefined, body: (out: ByteWriter) => void): Promise<ByteReader> {
-    return this.send(node, ring, this.encode(operation, ring, body), backgroundTimeoutMs)
+    const request = this.encode(operation, ring, body)
+    return this.send(node, ring, request, backgroundTimeoutMs + sendingMs(request.length))
   }
 }

@@ -5,6 +5,7 @@
 import { DbError, knobs, probe } from '../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import type { BrokerConnector, BrokerMessage, Topic } from '../../io/index.ts'
+import { BatchSize } from '../../io/transfer.ts'
 import { framesOf, Reassembler } from './frames.ts'
 import { decodeMessage, type LogMessage } from './log-message.ts'
 import { type Heartbeat, liveMs } from './registry.ts'
@@ -57,6 +58,13 @@ type Envelope =
       readonly restMs?: number | undefined
     }
 
+/** Limit: a frame is the unit of progress on a slow link. */
+const maxFrameBytes = { changes: 64 * 1024, control: 16 * 1024 }
+/** The requests that wait for as long as a long response is arriving. */
+const transfers = ['log', 'page']
+/** Limit: of one call to the broker. */
+const maxBatchBytes = 8 * 1024 * 1024
+
 export class Link {
   /** It ends when the connection fails. */
   readonly scope: Scope
@@ -68,6 +76,9 @@ export class Link {
   readonly #control: Topic
   readonly #handlers: LinkHandlers
   readonly #pending = new Map<number, { response?: Response<unknown> }>()
+  readonly #batch = new BatchSize(maxBatchBytes)
+  /** Counts the control frames that are only a part of their message. */
+  #parts = 0
   #nextId: number
   #serving = 0
 
@@ -139,7 +150,15 @@ export class Link {
     const slot: { response?: Response<unknown> } = {}
     this.#pending.set(id, slot)
     this.scope.spawn(() => this.#send({ type: 'request', to, id, kind, body }))
-    await this.scope.until(() => slot.response !== undefined, timeoutMs).finally(() => this.#pending.delete(id))
+    try {
+      for (let parts = -1; slot.response === undefined && parts !== this.#parts; ) {
+        parts = this.#parts
+        await this.scope.until(() => slot.response !== undefined, timeoutMs)
+        if (!transfers.includes(kind)) break
+      }
+    } finally {
+      this.#pending.delete(id)
+    }
     if (slot.response === undefined) probe('streamRequestTimedOut')
     else if (slot.response.restMs) await this.scope.sleep(slot.response.restMs)
     return slot.response as Response<T> | undefined
@@ -149,7 +168,7 @@ export class Link {
     this.heardMicros = this.scope.io.clock.monotonicMicros()
     try {
       const whole = frames.add(raw.bytes)
-      if (whole === undefined) return
+      if (whole === undefined) return void this.#parts++
       const reader = new ByteReader(whole.bytes)
       this.#dispatch(whole.sender, JSON.parse(reader.text()), reader.rest())
     } catch (error) {
@@ -179,9 +198,18 @@ export class Link {
     return this.#publish(this.#control, [labelled(JSON.stringify(envelope), payload)])
   }
 
-  #publish(topic: Topic, messages: readonly Uint8Array[]): Promise<void> {
-    const frames = messages.flatMap((message) => framesOf(this.#self, this.#newId(), message, topic.maxMessageBytes))
-    return this.scope.race(topic.publish(frames))
+  /** Sends batches that take about a second each, so that no call times out and heartbeats pass between them. */
+  async #publish(topic: Topic, messages: readonly Uint8Array[]): Promise<void> {
+    const { clock } = this.scope.io
+    const frameBytes = Math.min(topic.maxMessageBytes, maxFrameBytes[topic === this.#control ? 'control' : 'changes'])
+    const frames = messages.flatMap((message) => framesOf(this.#self, this.#newId(), message, frameBytes))
+    for (let end = 0; end < frames.length; ) {
+      const [first, startMicros] = [end, clock.monotonicMicros()]
+      let bytes = 0
+      while (end < frames.length && bytes < this.#batch.bytes) bytes += frames[end++].length
+      await this.scope.race(topic.publish(frames.slice(first, end)))
+      this.#batch.note(bytes, (clock.monotonicMicros() - startMicros) / 1000)
+    }
   }
 
   #newId(): number {

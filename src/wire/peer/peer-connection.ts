@@ -43,6 +43,8 @@ export class PeerConnection implements FrameSink {
   /** The number that its dialler gave it. */
   readonly number: number
   readonly outbox: Outbox
+  /** Receives the request's id for each piece of a response but the last. */
+  onProgress: (id: number) => void = () => {}
   readonly #opening: Opening
   readonly #owner: ConnectionOwner
   readonly #reader = new PeerFrameReader(this)
@@ -136,7 +138,7 @@ export class PeerConnection implements FrameSink {
     if (flags !== 0) {
       if (flags !== flagPiece) throw new DbError('protocol_violation', `unknown frame flags: ${flags}`)
       const whole = this.#assembly.add(kind, id, payload)
-      if (whole === undefined) return
+      if (whole === undefined) return kind === kindAnswer ? this.onProgress(id) : undefined
       payload = whole
     }
     if (kind === kindMessage) this.#owner.message(this.peer.node, service, payload)

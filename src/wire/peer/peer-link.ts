@@ -149,6 +149,7 @@ export class PeerLink {
     this.#backoff.reset()
     this.#duplicates = 0
     this.#connection = connection
+    connection.onProgress = (id) => this.#pending.progress(id)
     this.#context.witness?.connected(this.node, historyOf(connection.peer).at(-1)!)
     // Until membership knows better, the node is where it says it is.
     if (this.#host === '') {

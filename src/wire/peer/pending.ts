@@ -15,7 +15,7 @@ export class Pending implements Departure {
   sent = false
   cancelled = false
   readonly id: number
-  readonly deadlineMicros: number
+  deadlineMicros: number
   readonly timeoutMs: number
   readonly done: (answer: Uint8Array) => void
   readonly fail: (error: Error) => void
@@ -63,6 +63,12 @@ export class PendingRequests {
     this.#waiting.set(pending.id, pending)
     if (pending.deadlineMicros < this.#timerMicros) this.#arm(pending.deadlineMicros, now)
     return pending
+  }
+
+  /** A piece of a long response has arrived, so its request's time starts again. */
+  progress(id: number): void {
+    const pending = this.#waiting.get(id)
+    if (pending !== undefined) pending.deadlineMicros = this.#io.clock.monotonicMicros() + pending.timeoutMs * 1000
   }
 
   /** Takes a request out; undefined when nobody waits for it any more. */

@@ -16,8 +16,9 @@ import { type SyncReport, type SyncStore, syncWith } from '../../events/store/in
 import type { LiveSocket } from '../../io/browser/index.ts'
 import type { Random } from '../../io/index.ts'
 import { Backoff, equalJitter } from '../../io/timers.ts'
+import { sendingMs } from '../../io/transfer.ts'
 import { tokenProtocol } from './bearer-token.ts'
-import { errorOf, postMessage, responseTimeoutMs, type SyncPorts, timedOut } from './one-sync.ts'
+import { errorOf, meetOnce, postMessage, responseTimeoutMs, type SyncPorts, timedOut } from './one-sync.ts'
 import { peerAddress, syncProtocol } from './peer-address.ts'
 
 export interface LiveStatus {
@@ -71,6 +72,9 @@ export async function stayInTouch(
     if (signal.aborted) return
     onStatus({ state: 'offline', error })
     if (final.includes(error.code)) throw error
+    // A WebSocket hides the progress of a long message, so HTTP carries the backlog. The next connection reports any error.
+    if (meeting.isSlow) await meetOnce(store, ports, url, { token, signal }).catch(() => {})
+    if (signal.aborted) return
     await pause(ports, backoff.next(), signal)
   }
 }
@@ -93,6 +97,8 @@ function pause({ tasks, web }: LivePorts, delayMs: number, signal: AbortSignal):
 class Meeting {
   /** The peer or the network closed the connection before the handshake completed. */
   rejected = false
+  /** A response did not arrive in time. */
+  isSlow = false
   readonly #tasks: SyncPorts['tasks']
   readonly #url: string
   readonly #store: SyncStore
@@ -167,13 +173,14 @@ class Meeting {
   async #exchange(message: Uint8Array): Promise<Uint8Array> {
     this.#response = undefined
     this.#socket.send(message)
-    await this.#expect(() => this.#response !== undefined)
+    await this.#expect(() => this.#response !== undefined, message.length)
     return this.#response!
   }
 
-  async #expect(condition: () => boolean): Promise<void> {
-    await this.#waitFor(condition, responseTimeoutMs)
+  async #expect(condition: () => boolean, sentBytes = 0): Promise<void> {
+    await this.#waitFor(condition, responseTimeoutMs + sendingMs(sentBytes))
     if (condition()) return
+    this.isSlow = this.#open
     this.#end(timedOut(this.#url))
     throw this.#error
   }

@@ -8,6 +8,7 @@
 import { DbError, isErrorCode } from '../../base/index.ts'
 import { type SyncReport, type SyncStore, syncWith } from '../../events/store/index.ts'
 import type { Web, WebAnswer, WebTasks } from '../../io/browser/index.ts'
+import { StallTimer } from '../../io/transfer.ts'
 import { cleanToken } from './bearer-token.ts'
 import { peerAddress, syncMessage } from './peer-address.ts'
 
@@ -16,7 +17,7 @@ export interface SyncPorts {
   readonly tasks: Pick<WebTasks, 'after'>
 }
 
-/** The deadline for a connection, and for the response to each message. */
+/** The deadline for a connection, and for any progress of a response. */
 export const responseTimeoutMs = 30_000
 
 export function timedOut(url: string): DbError {
@@ -54,9 +55,15 @@ export async function postMessage(
   const controller = new AbortController()
   const abort = (): void => controller.abort(signal?.reason)
   signal?.addEventListener('abort', abort)
-  const deadline = tasks.after(responseTimeoutMs, () => controller.abort(timedOut(url)))
+  const deadline = new StallTimer(tasks, responseTimeoutMs, () => controller.abort(timedOut(url)), body.length)
   try {
-    const response = await web.request(url, { method: 'POST', headers, body, signal: controller.signal })
+    const response = await web.request(url, {
+      method: 'POST',
+      headers,
+      body,
+      signal: controller.signal,
+      onProgress: deadline.progress,
+    })
     if (response.status === 200) return response.body
     throw refusal(response, url)
   } finally {

@@ -3,7 +3,8 @@
  * rejects all pending calls at the first failure, and keeps credentials out of errors.
  */
 import { DbError } from '../../../base/index.ts'
-import { type RealTimer, realTimeout } from '../real-timers.ts'
+import { StallTimer } from '../../transfer.ts'
+import { realTimers } from '../real-timers.ts'
 import type { BrokerUrl } from './broker-url.ts'
 
 /** Recognizes a client library's authentication and authorization errors. */
@@ -13,6 +14,7 @@ export class CallScope {
   readonly url: BrokerUrl
   readonly #classify: Classifier
   readonly #listeners = new Set<(failure: DbError) => void>()
+  readonly #timers = new Set<StallTimer>()
   #failure: DbError | undefined
 
   constructor(url: BrokerUrl, classify: Classifier) {
@@ -50,17 +52,25 @@ export class CallScope {
   /** Runs a call until it settles or the scope ends. Its errors pass through. A timeout ends the scope. */
   call<T>(start: () => Promise<T>, timeoutMs = this.url.timeoutMs): Promise<T> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure)
-    let timer: RealTimer | undefined
+    let timer: StallTimer | undefined
     let forget: () => void
     return new Promise<T>((resolve, reject) => {
       forget = this.onEnd(reject)
       if (Number.isFinite(timeoutMs))
-        timer = realTimeout(() => this.end(`no response within ${timeoutMs / 1000} s`), timeoutMs)
+        this.#timers.add(
+          (timer = new StallTimer(realTimers, timeoutMs, () => this.end(`no response within ${timeoutMs / 1000} s`))),
+        )
       start().then(resolve, reject)
     }).finally(() => {
-      timer?.close()
+      timer?.cancel()
+      this.#timers.delete(timer!)
       forget()
     })
+  }
+
+  /** Call when a subscription has received bytes. Its timeout starts again. */
+  progress(): void {
+    for (const timer of this.#timers) timer.progress()
   }
 
   /** Waits without a time limit. */

@@ -86,6 +86,7 @@ function exchange(options: http.RequestOptions, body: Uint8Array | undefined, sc
       response.on('data', (chunk: Buffer) => {
         chunks.push(chunk)
         size += chunk.length
+        if (options.method === 'GET') scope.progress()
         if (size > maxResponseBytes) request.destroy(new Error('the response is too large'))
       })
       response.on('error', reject)

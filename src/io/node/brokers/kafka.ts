@@ -18,6 +18,7 @@ import {
   produceV11,
   type SASLOptions,
 } from '@platformatic/kafka'
+import { sendingMs } from '../../transfer.ts'
 import { monotonicMs, realSleep } from '../real-timers.ts'
 import type { BrokerHost } from './broker-url.ts'
 import { type CallScope, nestedErrors } from './call-scope.ts'
@@ -62,7 +63,8 @@ async function dial(scope: CallScope, { host, port }: BrokerHost, tls: TlsFiles 
     tls,
     sasl: username ? { mechanism, username, password } : undefined,
     connectTimeout: timeoutMs,
-    requestTimeout: timeoutMs + fetchWaitMs,
+    // The scope ends a request that makes no progress.
+    requestTimeout: timeoutMs + sendingMs(2 * readAheadBytes),
   })
   // Pending requests receive the error too, and later ones fail on the closed connection.
   connection.on('error', () => {})
@@ -167,6 +169,7 @@ async function read(
   buffer: ReadAhead,
   scope: CallScope,
 ): Promise<void> {
+  leader.socket?.on('data', () => scope.progress())
   const firstOffset = () => listOffset(leader, name, earliest, scope)
   let from = startOffset(after, await firstOffset(), await listOffset(leader, name, latest, scope))
   const fetch = async () => {

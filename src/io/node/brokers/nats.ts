@@ -20,6 +20,7 @@ import {
   PermissionViolationError,
 } from '@nats-io/transport-node'
 import { sleep } from '../../timers.ts'
+import { BatchSize } from '../../transfer.ts'
 import { monotonicMs, realTimers } from '../real-timers.ts'
 import { formatHost } from './broker-url.ts'
 import type { CallScope } from './call-scope.ts'
@@ -124,6 +125,8 @@ class PullConsumer {
   #name: string | undefined
   #from = 0
   #lastPullMs = 0
+  /** All topics share the connection, so a pull must not occupy it for long. */
+  readonly #size = new BatchSize(readAheadBytes)
   /** Whether the next message alone exceeds the byte limit of a pull request, as a foreign one may. */
   #oversized = false
   /** The remainder of the pull request in flight. */
@@ -180,20 +183,23 @@ class PullConsumer {
       await this.#create()
     }
     this.#lastPullMs = monotonicMs()
-    const limits = this.#oversized ? { batch: 1 } : { batch: pullMessages, max_bytes: readAheadBytes }
+    const { bytes } = this.#size
+    const limits = this.#oversized ? { batch: 1 } : { batch: pullMessages, max_bytes: bytes }
     const request = JSON.stringify({ ...limits, expires: nanos(pullWaitMs) })
     this.#oversized = false
     const pull = () =>
       new Promise<void>((finish) => {
-        this.#pull = { messages: limits.batch, bytes: readAheadBytes, finish }
+        this.#pull = { messages: limits.batch, bytes, finish }
         const subject = `$JS.API.CONSUMER.MSG.NEXT.${this.#stream}.${this.#name}`
         this.#connection.publish(subject, request, { reply: this.#inbox })
       })
     await this.#scope.call(pull, this.#scope.url.timeoutMs + pullWaitMs)
+    this.#size.note(bytes - this.#pull.bytes, monotonicMs() - this.#lastPullMs)
   }
 
   #receive({ subject, reply = '', headers, data }: Msg): void {
     const pull = this.#pull
+    this.#scope.progress()
     if (subject === this.#inbox) {
       const { code = 0, description = '' } = headers ?? {}
       this.#oversized = /MaxBytes/i.test(description) && pull.messages === pullMessages

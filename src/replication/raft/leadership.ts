@@ -56,7 +56,7 @@ export class Leadership {
   abdicated = false
   readonly #state: State
   #transferTicks = 0
-  #leaselessTicks = 0
+  #leaselessTicks: number
   readonly #patience: number
   #round = 1
   #roundUsed = false
@@ -69,6 +69,7 @@ export class Leadership {
     this.#state = state
     this.settled = settled
     this.#patience = state.electionTimeout()
+    this.#leaselessTicks = -state.handoverTicks
     this.termStart = state.log.lastIndex + 1
     this.#meet()
     this.append([{ kind: entryNoop, transactionId: 0, payload: noBytes }])
@@ -295,6 +296,7 @@ export class Leadership {
     if (this.transferring === 0 || this.abdicated) return
     if (this.progress.get(this.transferring)?.match !== s.log.lastIndex) return
     this.abdicated = true
+    this.#transferTicks = this.#leaselessTicks = -s.handoverTicks
     this.hurryElection(this.transferring)
   }
 

@@ -190,6 +190,11 @@ export class Raft {
     else this.#askAll(true, false)
   }
 
+  /** Delays this replica's candidacy, because another has been named to lead. */
+  awaitHandover(): void {
+    this.#elapsed = -this.#state.handoverTicks
+  }
+
   /** The replica is removed for good (its node keeps a tombstone): it leads nothing any more. */
   reportGone(replica: number): void {
     const s = this.#state
@@ -404,7 +409,7 @@ export class Raft {
     this.#role = 'candidate'
     this.#named = transfer
     this.#follow(0)
-    this.#timeout = s.electionTimeout()
+    this.#timeout = s.electionTimeout() + (transfer ? s.handoverTicks : 0)
     this.#granted = new Set([this.id])
     this.#ceiling = s.ceiling()
     // Replies can only come after our own vote is durable; alone, nothing leaves before (Leadership.settled).
@@ -471,7 +476,7 @@ export class Raft {
     if (granted && !m.pre) {
       assert(s.vote === 0 || s.vote === m.from, 'one vote a term')
       s.vote = m.from
-      this.#elapsed = 0
+      this.#elapsed = m.transfer ? -s.handoverTicks : 0
     }
     // Two precandidates that granted each other would both stand and split the vote, so the higher id yields.
     if (granted && this.#role === 'precandidate' && m.from < this.id) this.#role = 'follower'

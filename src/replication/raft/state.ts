@@ -33,6 +33,8 @@ export interface RaftOptions {
   readonly configuration: Configuration
   /** The next election timeout in ticks (≥ 1); the driver draws it, randomised and adapted to measured latency. */
   readonly electionTimeout: () => number
+  /** Ticks added to that for a transfer, a named candidacy and a new leader's first lease, which wait for disks. Default 0. */
+  readonly handoverTicks?: number
   /**
    * A number that a vote carries to the candidate: what this node, or any leader that it ever supported, may have promised or
    * served up to. It is asked when the term has changed and `leader` is 0 already. Default 0.
@@ -56,6 +58,7 @@ export class State implements HardState {
   readonly log: RaftLog
   readonly outbox: Outbox
   readonly electionTimeout: () => number
+  readonly handoverTicks: number
   readonly ceiling: () => number
   readonly required: () => Iterable<number>
   readonly maxInflightBytes: number
@@ -78,6 +81,7 @@ export class State implements HardState {
     this.id = options.id
     this.liveness = options.liveness
     this.electionTimeout = options.electionTimeout
+    this.handoverTicks = options.handoverTicks ?? 0
     this.ceiling = options.ceiling ?? (() => 0)
     this.required = options.required ?? (() => [])
     this.maxInflightBytes = options.maxInflightBytes ?? 4 * MiB

@@ -50,7 +50,7 @@ async function measureCounts(): Promise<void> {
     const without = await (path === readLeases
       ? count({ ...scenario, readLeases: false }, '')
       : count(scenario, off(path)))
-    show(path, describe(scenario), [usual[unit], without[unit]], unit)
+    show(path, describe(scenario), [usual[unit]!, without[unit]!], unit)
   }
 }
 

@@ -62,6 +62,16 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} has a problem of kind {{ $labels.kind }}. lattice status shows the cause."}
+      - alert: LatticeHostSick
+        expr: lattice_problems{kind="host"} > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations: {summary: "The disk or the links of {{ $labels.instance }} are stalled or slow. lattice status shows the cause."}
+      - alert: LatticeCertificateExpiring
+        expr: lattice_problems{kind="certificate"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "A certificate of {{ $labels.instance }} needs renewal. lattice status names it."}
       - alert: LatticeBackgroundWorkFailing
         expr: lattice_problems{kind=~"job|stream"} > 0
         for: 5m

@@ -79,6 +79,8 @@ export const counted: Readonly<Record<string, readonly [Unit, Scenario]>> = {
   scanPushdown: ['bytes', { request: 'filtered count', readLeases: false }],
   heavyReads: ['bytes', { request: 'remarks by person', projects: 50, readLeases: false }],
   distributedPlans: ['bytes', { request: 'remarks by person', projects: 120, nodes: 4 }],
+  remoteQueries: ['round trips', { request: 'join in another region' }],
+  referenceGuards: ['round trips', { request: 'regional insert' }],
   optimisticRuns: ['round trips', { request: 'show' }],
   lockingReads: ['round trips', { request: 'create', clients: 6 }],
   deferredClaims: ['round trips', { request: 'create', clients: 6 }],

@@ -6,6 +6,7 @@ import { SimSocket } from '../../src/testing/sim-network.ts'
 import { countTrips } from '../../test/sql/gateway/count-trips.ts'
 import { times } from '../apps/cases.ts'
 import { type Query, type Request, tracker, traffic } from '../apps/tracker.ts'
+import { regionalStatements, tripsBetweenRegions } from './regional.ts'
 
 export interface Scenario {
   /** The name of a request of `tracker`, or of a statement below. */
@@ -30,10 +31,11 @@ const requestsPerClient = 8
 export type Unit = 'round trips' | 'messages' | 'bytes' | 'log entries'
 
 /** Returns the means of one request. Its round trips include those that it waits for behind other clients. */
-export async function count(scenario: Scenario, knobs: string): Promise<Record<Unit, number>> {
+export async function count(scenario: Scenario, knobs: string): Promise<Partial<Record<Unit, number>>> {
   const { request, clients = 1, isSplit, readLeases = true, projects = 2, nodes = 3 } = scenario
   const application = tracker(projects)
   setKnobs(parseKnobs(knobs))
+  if (request in regionalStatements) return { 'round trips': await tripsBetweenRegions(regionalStatements[request]) }
   await using cluster = await simCluster({
     nodes,
     seed: 1,
@@ -86,5 +88,8 @@ export function describe({ request, clients, isSplit, readLeases, nodes }: Scena
     readLeases === false && 'no read leases',
     nodes && 'no local replica',
   ]
-  return [request, ...conditions].filter(Boolean).join(', ') + (request in directed ? ' (directed)' : '')
+  return (
+    [request, ...conditions].filter(Boolean).join(', ') +
+    (request in directed || request in regionalStatements ? ' (directed)' : '')
+  )
 }

@@ -72,6 +72,19 @@ export function OverviewPage() {
         ]}
       />
       <ViewTable
+        title="Problems"
+        sql="select * from lattice_problems order by node_id, kind"
+        empty="No node reports a problem."
+        columns={[
+          column('Node', 'node_id', 'id'),
+          column('Kind', 'kind'),
+          column('Subject', 'subject'),
+          column('Cause', 'cause'),
+          column('Remedy', 'hint'),
+          column('Since', 'since', 'time'),
+        ]}
+      />
+      <ViewTable
         title="Capacity forecast"
         sql="select * from lattice_capacity_forecast order by days_until_full, node_id"
         empty="There is no forecast yet."

@@ -102,8 +102,8 @@ export const formats = {
   peer: { title: 'peer protocol', current: 2, oldest: 2, media: ['peer'] },
   /** Version 2 adds bucket checksums, and the size, checksum and decay of entries. */
   gossip: { title: 'gossip', current: 2, oldest: 1, media: ['peer'] },
-  /** Node heartbeats and the closed timestamps that follow them. */
-  heartbeat: { title: 'heartbeat', current: 2, oldest: 2, media: ['peer'] },
+  /** Node heartbeats and the closed timestamps that follow them. Version 3 adds vitals. */
+  heartbeat: { title: 'heartbeat', current: 3, oldest: 2, media: ['peer'] },
   /** Version 2 adds read leases, and version 3 their extension. */
   raft: { title: 'Raft message', current: 3, oldest: 1, media: ['peer'] },
   /** Version 2 adds the GC threshold and the merge state to the header, and 3 the low-water marks of outcomes. */

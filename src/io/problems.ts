@@ -8,7 +8,18 @@ import { redactCredentials } from './object-store.ts'
 import type { Clock, Log } from './ports.ts'
 
 /** Each kind has a metric and a built-in alert rule. */
-export const problemKinds = ['archive', 'backup', 'catalog', 'job', 'outbox', 'standby', 'storage', 'stream'] as const
+export const problemKinds = [
+  'archive',
+  'backup',
+  'catalog',
+  'certificate',
+  'host',
+  'job',
+  'outbox',
+  'standby',
+  'storage',
+  'stream',
+] as const
 
 export type ProblemKind = (typeof problemKinds)[number]
 

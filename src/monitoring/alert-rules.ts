@@ -15,6 +15,8 @@ export interface AlertRule {
 
 const builtinRules = `
   node_down: nodes_down > 0 critical;
+  host_sick: host_problems > 0 critical;
+  certificate_expiring: certificate_problems > 0 for 1m;
   under_replicated: partitions_under_replicated > 0 for 5m;
   disk_almost_full: disk_used_percent > 90 critical;
   disk_filling: disk_days_left < 14 for 1h;

@@ -28,6 +28,8 @@ export const metricDescriptions = {
   archive_problems: 'Archives that are failing or stuck.',
   backup_problems: 'Backups that failed, are being retried or are stuck.',
   catalog_problems: 'Stored definitions of earlier releases that could not be repaired.',
+  certificate_problems: 'Certificates that expire soon, or whose replacement was rejected.',
+  host_problems: '1 if the disk of the node is stalled or slow, or its links are slow or cut.',
   job_problems: 'Jobs and background tasks that are failing or stuck.',
   outbox_problems: 'Outboxes that cannot deliver committed writes.',
   standby_problems: '1 if a standby cannot follow its archive.',

@@ -20,7 +20,7 @@ import { readOnlyStandby } from '../transaction/store.ts'
 import type { StoreState } from '../transaction/store-state.ts'
 import { type DemoControl, type EventPort, PgServer, type SharedPort } from '../wire/index.ts'
 import { founder } from './cluster/cluster.ts'
-import { clusterStatus, unreadyReason } from './cluster/cluster-status.ts'
+import { clusterStatus, conditionOf, unreadyReason } from './cluster/cluster-status.ts'
 import { Decommissioning } from './cluster/decommission.ts'
 import { drain } from './cluster/drain.ts'
 import { clusterOptions, isMember } from './cluster/membership-mode.ts'
@@ -279,6 +279,7 @@ class StartingNode {
         socket,
         sharedPort: this.#options.supervision,
         workers: (this.#config.threads ?? 1) === 1 ? undefined : () => this.#opened?.workers,
+        condition: () => (this.#unready === undefined ? this.#member && conditionOf(this.#member.opened) : 'shedding'),
         maxConnections: limits.connections,
         messageBytes: limits.messageBytes,
         authenticationTimeoutMs: limits.authenticationSeconds * 1000,

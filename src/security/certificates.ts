@@ -115,11 +115,14 @@ export function checkAuthority(certificate: string, owner: string): void {
 
 /** Whether one of the authorities signed a certificate of the chain. Both are PEM texts. */
 export function isIssuedBy(chain: string, authorities: string): boolean {
-  const parse = (text: string): X509Certificate[] =>
-    (text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map(
-      (pem) => new X509Certificate(pem),
-    )
-  return parse(authorities).some(({ publicKey }) => parse(chain).some((certificate) => certificate.verify(publicKey)))
+  return certificatesIn(authorities).some(({ publicKey }) => certificatesIn(chain).some((one) => one.verify(publicKey)))
+}
+
+export type Certificate = X509Certificate
+
+export function certificatesIn(pem: string): Certificate[] {
+  const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []
+  return blocks.map((block) => new X509Certificate(block))
 }
 
 function parsePem<T>(subject: string, parse: () => T): T {

@@ -202,6 +202,8 @@ export interface FastPath {
 const strongModes = allModes & ~((1 << share) - 1)
 
 export class LockTable {
+  /** Counts the calls of `tryAcquire` that met a conflict. */
+  refusals = 0
   fastPath: FastPath | undefined
   readonly #locks = new Map<string, Lock>()
   /** Keys that ACCESS EXCLUSIVE was asked of, and perhaps still is. */
@@ -256,7 +258,10 @@ export class LockTable {
 
   /** Like `acquire`, but answers false instead of waiting. */
   tryAcquire(owner: LockOwner, key: string, mode: number): boolean {
-    if (!this.#take(owner, key, mode)) return false
+    if (!this.#take(owner, key, mode)) {
+      this.refusals++
+      return false
+    }
     // Any other wait goes on: locks that come with a lease find their owners waiting for something else.
     if (owner.waiting?.granted && owner.waiting.lock.key === key) owner.waiting = undefined
     return true

@@ -95,5 +95,7 @@ export interface OwnedTransaction extends Transaction {
   commit(reliesOnLocks?: boolean): Step
   /** In a cluster: makes a commit that waits for long throw the reason, unless it turns out to have committed. */
   cancelCommit?(reason: DbError): void
+  /** In a cluster: runs the check once the writes are prepared. The commit fails if the check does. */
+  checkWhenPrepared?(check: () => Promise<void> | undefined): void
   rollback(): void
 }

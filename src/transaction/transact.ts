@@ -27,6 +27,21 @@ export async function transact<T>(store: TransactionStore, work: (tx: OwnedTrans
   }
 }
 
+/** Returns whether a key has a committed value, at a snapshot of its own. A session's id lets it use read leases. */
+export async function existsNow(store: TransactionStore, key: Uint8Array, session: number): Promise<boolean> {
+  const tx = store.begin(new LockOwner(session), 'read committed', true)
+  try {
+    tx.startStatement()
+    // One read cannot conflict with an earlier one, so the snapshot need not be certain.
+    tx.run.rerunnable = true
+    const step = await settle(tx, () => tx.get(key))
+    await settle(tx, () => tx.commit())
+    return step === ROW
+  } finally {
+    if (!tx.ended) tx.rollback()
+  }
+}
+
 /** Locks a key and returns a copy of its newest value. */
 export async function readForUpdate(tx: Transaction, key: Uint8Array): Promise<Uint8Array | undefined> {
   await settle(tx, () => tx.lockRow(key, forUpdate))

@@ -8,6 +8,12 @@ export const plannerKnobs = {
   heavyReads: fastPath(),
   /** Heavy queries are divided into fragments. */
   distributedPlans: fastPath(),
+  /** A query on another region's rows runs there whole. */
+  remoteQueries: fastPath(),
+  /** A regional table checks a foreign key to a reference table in its own region. */
+  referenceGuards: fastPath(),
+  /** A smaller partition of a reference table has a copy on every node of its regions. */
+  copiedReferenceBytes: threshold(16 * 1024 * 1024, 1024),
   /** Index conditions are derived from the bodies of SQL functions. */
   inlinedConditions: fastPath(),
   /** AND intersects the row keys of several indexes. */
@@ -164,6 +170,9 @@ export const plannerProbes = [
   'scanPushdown',
   'heavyReads',
   'distributedPlans',
+  'remoteQueries',
+  'referenceGuards',
+  'referenceTableCopied',
   'inlinedConditions',
   'indexIntersection',
   'indexUnion',

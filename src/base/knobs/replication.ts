@@ -6,6 +6,14 @@ export const replicationKnobs = {
   maxGossipUpdates: threshold(32, 4),
   /** A learner this close behind the leader may become a voter. */
   maxPromotionLagEntries: threshold(500, 20),
+  /** Raft ticks for which the other replicas wait for a named leader. A second election could lose row locks. */
+  handoverTicks: threshold(24, 1),
+  /** Neither a durable write nor a round trip counts as slow below this. */
+  slowNodeMicros: threshold(15_000, 8_000),
+  /** Heartbeat rounds of evidence before a node counts as slow, or as recovered. */
+  slowNodeRounds: threshold(30, 10),
+  /** Heartbeat rounds without a durable write, or without a majority, before a node counts as stalled or isolated. */
+  stalledNodeRounds: threshold(5, 3),
   /** How far a closed timestamp trails the clock. */
   closingLagMicros: threshold(200_000, 20_000, 600_000),
   /** How long a node stays monitored after it was last needed. */
@@ -97,6 +105,8 @@ export const replicationProbes = [
   'sharedLogAbandoned',
   'sharedLogAwaited',
   'sharedRowsHandedBack',
+  'nodeSlow',
+  'nodeStalled',
   'clockStepped',
   'readLeaseExtended',
   'readLeasePartlyRejected',

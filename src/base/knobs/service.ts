@@ -16,6 +16,10 @@ export const serviceKnobs = {
   maxReusedInputBytes: threshold(64 * 1024, 16),
   /** A client's old and new session both listen for this long when it moves. */
   listenOverlapMs: threshold(100, 50),
+  /** Rounds of health checks without a response, after which a client leaves a node. */
+  silentNodeChecks: threshold(5, 4),
+  /** A client prefers the nodes whose round trip is within this of the shortest. */
+  nearNodeMs: threshold(15, 5),
   /** Reading from the socket pauses above this many unread bytes. */
   publisherReadAheadBytes: threshold(1 << 20, 4096),
   /** Replication data that is decoded without yielding. */
@@ -218,6 +222,7 @@ export const serviceProbes = [
   'incrementalLiveQueries',
   'requestResumed',
   'blockReplayedForLostLock',
+  'silentNodeLeft',
   'responseRebuilt',
   'sharedLiveBinding',
   'liveReadsWidened',

@@ -57,6 +57,8 @@ export const transactionKnobs = {
   lockHandoverGrants: threshold(100_000, 2),
   /** The longest that it waits for gateways to retake their locks before it grants others. */
   lockRecallMs: threshold(200, 1),
+  /** How long a silent gateway keeps the locks that others want. */
+  gatewayLeaseMicros: threshold(850_000, 750_000),
   /** A larger log entry is applied over several turns, and is not installed early. */
   slicedEntryBytes: threshold(128 * 1024, 200, 4096),
   /** Uncommitted chunks that a node keeps in memory besides storing them. */
@@ -178,6 +180,7 @@ export const transactionProbes = [
   'readLeaseWaits',
   'readLeasesBoundSnapshot',
   'releaseRepeated',
+  'gatewayLeaseExpired',
   'rowLockLost',
   'rowLockRetaken',
   'settlementInterrupted',

@@ -1,5 +1,6 @@
 /** The writer of a time-series table. It rejects rows whose time lies in no live chunk. */
 import { DbError } from '../../base/index.ts'
+import { failingRow } from '../../sql/execute/constraints/disclosure.ts'
 import type { Execution } from '../../sql/execute/execution.ts'
 import { RowWriter } from '../../sql/execute/modify/row-writer.ts'
 import { isDry } from '../../sql/execute/speculation.ts'
@@ -15,7 +16,7 @@ export class TimeSeriesWriter extends RowWriter {
     const isInfinite = typeof time === 'number' && !Number.isFinite(time)
     const problem = isInfinite ? 'has an infinite time' : 'belongs to a dropped chunk'
     throw new DbError('check_violation', `new row for relation "${descriptor.name}" ${problem}`, {
-      detail: this.failingRow(x, values),
+      detail: failingRow(x, this.options.access, values),
       hint: `Use a finite time${isInfinite ? '' : ` from ${types[column - 1].format(droppedBefore, x.types)} on`}.`,
       ...this.where(x),
     })

@@ -4,15 +4,18 @@
  *   session at gateway G ── lock ──► leader L of the place        L sweeps: what does G still want?
  *                        ◄─ granted                               G sweeps: tells whoever leads what it holds
  *
- * A node that begins to lead knows of no locks, and grants nothing new until gateways have had time to tell it. Answers
- * that are lost are found by the sweeps on either side.
+ * A new leader knows of no locks. It recalls them, and grants none until every gateway has responded or has had time to.
+ * The sweeps on either side make up for lost messages.
+ *
+ * A lock is a lease, which each request for it renews. The leader takes a contended lock from a silent gateway once that has
+ * expired. The gateway counts on a shorter lease, and renews it between a holder's prepare and commit.
  *
  * Not here: locks of rows and tables (transaction/).
  */
 
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import { Rpc, serviceAdvisory } from '../../cluster/index.ts'
-import { PeriodicTask, sleep } from '../../io/index.ts'
+import { PeriodicTask, sleep, waitWhile } from '../../io/index.ts'
 import { LockOwner } from '../../transaction/index.ts'
 import type { OpenedCluster } from './cluster.ts'
 
@@ -20,6 +23,10 @@ const requestMs = 10_000
 const sweepMs = 500
 const maxGrantedKeys = 10_000
 const pauseMs = 20
+/** How often a waiting gateway looks whether the leader has changed. */
+const watchMs = 100
+/** How much less of a lease the gateway counts on, since clocks drift and timers are late. */
+const marginMicros = 200_000
 /** Time for gateways to take their locks again after the lead has moved. */
 const graceMicros = 1_500_000
 /** Where in the keyspace they all are, so that one node finds their deadlocks: a storage that no table has. */
@@ -31,9 +38,9 @@ interface Lock {
   readonly mode: number
 }
 
-/** The answer has a truth for each lock: it is held; for 'wanted', it is still wanted. */
+/** The answer has a truth for each lock: it is held; for 'wanted', it is still wanted. A node that knows 'recall' returns one. */
 interface Request {
-  readonly act: 'lock' | 'try' | 'again' | 'unlock' | 'wanted'
+  readonly act: 'lock' | 'try' | 'again' | 'unlock' | 'wanted' | 'recall'
   readonly locks: readonly Lock[]
 }
 
@@ -46,6 +53,8 @@ interface Held {
   /** Requests under way. */
   pending: number
   leader: number
+  /** When the last request that the leader granted was sent. Monotonic microseconds. */
+  renewedMicros: number
 }
 
 export class AdvisoryLocks {
@@ -61,7 +70,11 @@ export class AdvisoryLocks {
   #granted: Set<string> | undefined
   /** Runs when another session may have had a lock that this one holds. */
   onLost: (session: number) => void = () => {}
-  #ledSince = 0
+  /** As leader: when each gateway last took or renewed a lock. Monotonic microseconds, as is `#graceEndMicros`. */
+  readonly #renewedMicros = new Map<number, number>()
+  #graceEndMicros = 0
+  /** As gateway: counts the recalls. Each voids the grants in flight, which the new leader would not hear of. */
+  #recalls = 0
   /** In which this node leads; 0: it does not. */
   #term = 0
   readonly #sweeps: PeriodicTask
@@ -74,6 +87,7 @@ export class AdvisoryLocks {
     opened.membership.onChange((member) => {
       if (member.state === 'dead' || member.state === 'left') this.#forgetNode(member.nodeId)
     })
+    opened.host.heartbeats.onRound.add(() => this.#expireLeases())
     this.#sweeps = new PeriodicTask(opened.store.io, 'advisory lock sweep', sweepMs, () => this.#sweep()).start()
   }
 
@@ -88,7 +102,7 @@ export class AdvisoryLocks {
     const lock = { session, key, mode }
     const name = nameOf(lock)
     let held = this.#wanted.get(name)
-    if (held === undefined) this.#wanted.set(name, (held = { lock, count: 0, pending: 0, leader: 0 }))
+    if (held === undefined) this.#wanted.set(name, (held = { lock, count: 0, pending: 0, leader: 0, renewedMicros: 0 }))
     const withdraw = () => this.#letGo(held)
     signal.addEventListener('abort', withdraw)
     held.pending++
@@ -110,6 +124,27 @@ export class AdvisoryLocks {
     held.count--
     this.#tidy(name, held)
     return this.#letGo(held)
+  }
+
+  /** See `SqlCluster.confirmAdvisory`. */
+  confirm(session: number, locks: Iterable<Omit<Lock, 'session'>>): Promise<boolean> | undefined {
+    const oldest = this.#opened.host.now() - knobs.gatewayLeaseMicros + marginMicros
+    const all = Array.from(locks, ({ key, mode }) => this.#wanted.get(nameOf({ session, key, mode })))
+    if (all.some((held) => !held?.count)) return Promise.resolve(false)
+    const expired = all.filter((held): held is Held => held !== undefined && held.renewedMicros < oldest)
+    return expired.length === 0 ? undefined : this.#confirm(expired)
+  }
+
+  async #confirm(locks: readonly Held[]): Promise<boolean> {
+    const { host, store } = this.#opened
+    for (const deadline = host.now() + requestMs * 1000; ; await sleep(store.io.tasks, pauseMs)) {
+      const leader = await store.findLeader(place)
+      try {
+        return (await this.#renew(leader, locks)) && locks.every(({ count }) => count > 0)
+      } catch (error) {
+        if (!(error instanceof DbError) || host.now() > deadline) throw error
+      }
+    }
   }
 
   /** If the request is lost, the leader's sweep releases the lock before the request times out. */
@@ -134,8 +169,14 @@ export class AdvisoryLocks {
         const leader = (first && store.routing.leaderOf(place)) || (await store.findLeader(place))
         if (signal.aborted) break
         held.leader = leader
-        const [granted] = await this.#ask(leader, { act: wait ? 'lock' : 'try', locks: [held.lock] })
-        return granted
+        const [recalls, sentMicros] = [this.#recalls, host.now()]
+        const isCurrent = (): boolean =>
+          this.#recalls === recalls && [0, leader].includes(store.routing.leaderOf(place))
+        const asked = this.#ask(leader, { act: wait ? 'lock' : 'try', locks: [held.lock] })
+        const response = await waitWhile(store.io.tasks, watchMs, isCurrent, asked)
+        if (response === undefined || this.#recalls !== recalls) continue
+        held.renewedMicros = sentMicros
+        return response[0]
       } catch (error) {
         if (!(error instanceof DbError) || !passing(error)) throw error
         if (!wait && host.now() > deadline)
@@ -156,6 +197,7 @@ export class AdvisoryLocks {
   // ---- as leader
 
   #serve(from: number, { act, locks }: Request): Promise<boolean[]> {
+    if (act === 'recall') return this.#onRecall(from)
     return Promise.all(locks.map((lock) => this.#serveOne(from, act, lock)))
   }
 
@@ -176,9 +218,10 @@ export class AdvisoryLocks {
     if (host.replicaFor(place)?.holdsLease(host.clock.last) !== true)
       throw new DbError('object_not_in_prerequisite_state', 'this node is not the advisory lock leader')
     this.#renewed.add(nameOf(lock))
+    this.#renewedMicros.set(from, host.now())
     if (advisory.holds(owner, key, mode)) return true
     if (act === 'again') return this.#granted?.has(key) === false && advisory.tryAcquire(owner, key, mode)
-    if (host.now() - this.#ledSince < graceMicros && this.#opened.membership.members.length > 1)
+    if (host.now() < this.#graceEndMicros && this.#opened.membership.members.length > 1)
       throw new DbError('object_not_in_prerequisite_state', 'sessions are reacquiring their advisory locks')
     if (this.#granted !== undefined && this.#granted.add(key).size > maxGrantedKeys) this.#granted = undefined
     if (act === 'try') return advisory.tryAcquire(owner, key, mode)
@@ -204,16 +247,52 @@ export class AdvisoryLocks {
     if (term === this.#term) return
     this.#term = term
     this.#granted = new Set()
-    this.#ledSince = host.now()
+    this.#graceEndMicros = host.now() + graceMicros
     const why = 'the advisory lock leader has changed'
     // A release would grant the lock to a waiter, although its holder takes it again at the new leader.
     for (const owner of this.#owners.values()) endWait(owner, why)
     for (const name of [...this.#owners.keys()]) this.#forget(name, why)
+    if (term !== 0) void this.#recall(term)
+  }
+
+  async #recall(term: number): Promise<void> {
+    const { host, store } = this.#opened
+    const recallAt = async (node: number): Promise<boolean> => {
+      // This node may not hold its lease yet.
+      for (; this.#term === term && host.now() < this.#graceEndMicros; await sleep(store.io.tasks, pauseMs)) {
+        const response = await this.#ask(node, { act: 'recall', locks: [] }).catch(() => undefined)
+        if (response !== undefined) return response[0] === true
+      }
+      return false
+    }
+    const areDone = await Promise.all([this.#nodeId, ...host.peers()].map(recallAt))
+    if (this.#term === term && !areDone.includes(false)) this.#graceEndMicros = 0
+  }
+
+  async #onRecall(leader: number): Promise<boolean[]> {
+    this.#recalls++
+    // A grant that has just arrived is counted first.
+    await this.#opened.store.io.tasks.yield()
+    await this.#renew(leader, [...this.#wanted.values()])
+    return [true]
+  }
+
+  #expireLeases(): void {
+    const { host, store } = this.#opened
+    for (const node of store.gatewayLeases.blockers(store.advisory, this.#owners)) {
+      if (host.now() - (this.#renewedMicros.get(node) ?? 0) < knobs.gatewayLeaseMicros) continue
+      // That fences the commits which it may have sent already.
+      store.forgetNode(node)
+      this.#forgetNode(node)
+    }
   }
 
   #forgetNode(node: number): void {
-    for (const name of [...this.#owners.keys()])
-      if (name.startsWith(`${node}:`)) this.#forget(name, 'the session’s node is down')
+    const why = 'the session’s node is down'
+    const names = [...this.#owners.keys()].filter((name) => name.startsWith(`${node}:`))
+    // Otherwise one of its sessions would be granted the lock of another, and lose it at once.
+    for (const name of names) endWait(this.#owners.get(name)!, why)
+    for (const name of names) this.#forget(name, why)
   }
 
   #forget(name: string, why: string): void {
@@ -246,7 +325,7 @@ export class AdvisoryLocks {
     }
     for (const [node, list] of byNode) {
       try {
-        const wanted = await this.#ask(node, { act: 'wanted', locks: list.map(({ lock }) => lock) })
+        const wanted = await this.#ask(node, { act: 'wanted', locks: list.map(({ lock }) => lock) }, 2 * sweepMs)
         for (const [i, { lock, owner }] of list.entries())
           if (!wanted[i] && !this.#renewed.has(nameOf(lock))) advisory.release(owner, lock.key, lock.mode)
       } catch (error) {
@@ -260,19 +339,29 @@ export class AdvisoryLocks {
     if (this.#wanted.size === 0) return
     const { store } = this.#opened
     try {
-      const leader = await store.findLeader(place)
-      const all = [...this.#wanted.values()].filter(({ count }) => count > 0)
-      for (const held of all) held.leader = leader
-      // Who does not answer may be followed by another, which does not wait for long.
-      const kept = await this.#ask(leader, { act: 'again', locks: all.map(({ lock }) => lock) }, sweepMs)
-      for (const [i, held] of all.entries()) {
-        if (kept[i] || held.count === 0) continue
-        store.io.log.warn('advisory-lock-lost', { ...held.lock })
-        this.onLost(held.lock.session)
-      }
+      await this.#renew(await store.findLeader(place), [...this.#wanted.values()])
     } catch (error) {
       if (!(error instanceof DbError)) throw error
     }
+  }
+
+  /** Returns false if a lock is lost. */
+  async #renew(leader: number, locks: readonly Held[]): Promise<boolean> {
+    const { host, store } = this.#opened
+    const all = locks.filter(({ count }) => count > 0)
+    if (all.length === 0) return true
+    for (const held of all) held.leader = leader
+    const sentMicros = host.now()
+    // A silent leader may have a successor, whose grace period is short.
+    const timeoutMs = sweepMs + Math.ceil(store.roundTripMs(leader) ?? 0)
+    const kept = await this.#ask(leader, { act: 'again', locks: all.map(({ lock }) => lock) }, timeoutMs)
+    for (const [i, held] of all.entries()) {
+      if (kept[i]) held.renewedMicros = sentMicros
+      if (kept[i] || held.count === 0) continue
+      store.io.log.warn('advisory-lock-lost', { ...held.lock })
+      this.onLost(held.lock.session)
+    }
+    return !kept.includes(false)
   }
 }
 

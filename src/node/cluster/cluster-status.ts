@@ -4,8 +4,9 @@
  *
  * Not here: how it is shown (cli/admin/status-command.ts).
  */
-import { formatLocality, isPresent } from '../../cluster/index.ts'
+import { formatLocality } from '../../cluster/index.ts'
 import type { Route } from '../../replication/index.ts'
+import type { Condition } from '../../wire/pg/health-check.ts'
 import { formatAddress } from '../config/address.ts'
 import type { OpenedCluster } from './cluster.ts'
 
@@ -77,20 +78,13 @@ function partitionStatus({ host }: OpenedCluster): PartitionStatus[] {
   })
 }
 
-/** Returns why the node is not ready, or undefined. */
-export function unreadyReason(opened: OpenedCluster): string | undefined {
-  return opened.host.clockGuard.problem ?? lostMajority(opened)
+/** Returns why the node is not ready, or undefined. An unavailable partition is no reason: it would take all nodes out of service. */
+export function unreadyReason({ host: { clockGuard, health } }: OpenedCluster): string | undefined {
+  return clockGuard.problem ?? (health.isIsolated || health.shedsClients ? health.problem?.message : undefined)
 }
 
-/** Why SQL cannot be served in full: a partition has lost its majority, as far as is known here. */
-function lostMajority({ host, membership }: OpenedCluster): string | undefined {
-  for (const { partition, nodes } of host.directory.currentRoutes) {
-    const live = nodes.filter((node) => {
-      const member = membership.get(node)
-      return member !== undefined && isPresent(member)
-    })
-    if (live.length <= nodes.length / 2)
-      return `partition ${partition.id} has lost its majority: ${live.length} of ${nodes.length} replicas are live`
-  }
-  return undefined
+/** The response to a client's health check. */
+export function conditionOf(opened: OpenedCluster): Condition {
+  if (opened.host.health.isUnavailable) return 'unavailable'
+  return unreadyReason(opened) === undefined && opened.membership.self.state !== 'draining' ? 'well' : 'shedding'
 }

@@ -60,6 +60,7 @@ import {
   Refusal,
   type SeedAddress,
 } from '../../wire/index.ts'
+import { formatAddress } from '../config/address.ts'
 import type { AtRestOptions } from '../config/at-rest.ts'
 import { Fencing, readReplaced, refuseFenced } from '../identity/fencing.ts'
 import { type FoundingOptions, findCluster } from '../identity/founding.ts'
@@ -253,6 +254,7 @@ class Opening {
       newId: () => this.#newId(),
       peers: () => this.#peers(),
       publish: routeGossip.publish,
+      sendsVitals: () => this.#version.gate.allows(since.nodeVitals),
       heartbeats: {
         isMesh: () => membership.present.length <= (this.#options.meshNodes ?? 7),
         isAlive: (node) => ['joining', 'alive', 'draining'].includes(membership.get(node)?.state ?? ''),
@@ -260,6 +262,12 @@ class Opening {
       },
     })
     this.#opened.push(() => host.close())
+    io.problems.watch(() => {
+      const { problem } = host.health
+      return problem === undefined
+        ? []
+        : [['host', formatAddress({ ...membership.self, port: membership.self.peerPort }), problem]]
+    })
     const store = new ClusterStore({
       io,
       engine,

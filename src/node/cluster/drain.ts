@@ -24,7 +24,7 @@ export async function drain(opened: OpenedCluster): Promise<void> {
   let kept = 0
   // A partition may be cut meanwhile, and we lead the new one: until there is nothing left to hand over.
   for (;;) {
-    const led = [...host.replicas.values()].filter((replica) => replica.raft.role === 'leader')
+    const led = [...host.replicas.values()].filter(({ raft }) => raft.role === 'leader' || raft.role === 'candidate')
     if (led.length === 0) break
     const results = await Promise.all(led.map((replica) => handOver(opened, replica, deadline)))
     for (const replica of led) over.add(replica.partition.id)

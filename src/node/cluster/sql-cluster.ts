@@ -263,6 +263,10 @@ export class NodeSqlCluster implements SqlCluster {
     return store.splitSpan(span).every(({ start }) => host.replicaFor(start)?.state.initialized)
   }
 
+  regionOf(node: number): string | undefined {
+    return this.#opened.controller.map.regionOf(node)
+  }
+
   checkClock(): void {
     this.#opened.host.clockGuard.check()
   }
@@ -273,6 +277,10 @@ export class NodeSqlCluster implements SqlCluster {
 
   lockAdvisory(session: number, key: string, mode: number, wait: boolean, signal: AbortSignal): Promise<boolean> {
     return this.#advisory.lock(session, key, mode, wait, signal)
+  }
+
+  confirmAdvisory(session: number, locks: Iterable<{ key: string; mode: number }>): Promise<boolean> | undefined {
+    return this.#advisory.confirm(session, locks)
   }
 
   onAdvisoryLockLost(handler: (session: number) => void): void {

@@ -1,7 +1,21 @@
 /** The TLS settings of a node's ports: reads and checks their files, and reloads them while the node runs. */
 import { asDbError, DbError } from '../../base/index.ts'
-import { type Io, PeriodicTask, readText, type TlsPolicy, type TlsServerOptions } from '../../io/index.ts'
-import { checkAuthority, checkKeyPair, isIssuedBy, readNodeCertificate } from '../../security/index.ts'
+import {
+  type Io,
+  type Observation,
+  PeriodicTask,
+  readText,
+  type TlsPolicy,
+  type TlsServerOptions,
+} from '../../io/index.ts'
+import {
+  type Certificate,
+  certificatesIn,
+  checkAuthority,
+  checkKeyPair,
+  isIssuedBy,
+  readNodeCertificate,
+} from '../../security/index.ts'
 
 export interface TlsFiles extends TlsPolicy {
   readonly certificate: string
@@ -12,6 +26,8 @@ export interface TlsFiles extends TlsPolicy {
 type Setting = 'tls' | 'httpTls' | 'peerTls'
 
 const pollMs = 5_000
+/** Deadline: a certificate is reported for this long before its end, or for the last third of a short life. */
+const noticeMs = 30 * 86_400_000
 
 export class PortCertificates {
   current: TlsServerOptions
@@ -30,6 +46,7 @@ export class PortCertificates {
     this.#setting = setting
     this.#files = files
     this.current = first
+    io.problems.watch(() => this.#observe())
     this.#polling = new PeriodicTask(io, `reload of ${setting} certificates`, pollMs, () => this.#refresh()).start()
   }
 
@@ -50,6 +67,26 @@ export class PortCertificates {
     void this.#polling.stop()
   }
 
+  *#observe(): Iterable<Observation> {
+    const { certificate, clientAuthority } = this.current
+    const hint = 'Replace the file. The node adopts it without a restart.'
+    const found = (file: string, cause: string): Observation => [
+      'certificate',
+      file,
+      new DbError('config_file_error', cause, { hint }),
+    ]
+    const isDue = ({ validFromDate: from, validToDate: to }: Certificate): boolean =>
+      to.getTime() - this.#io.clock.wallMicros() / 1000 < Math.min(noticeMs, (to.getTime() - from.getTime()) / 3)
+    const ends = ({ validToDate }: Certificate): string => `it is valid only until ${validToDate.toISOString()}`
+    if (this.#problem !== undefined)
+      yield found(this.#files.certificate, `its replacement was rejected: ${this.#problem}`)
+    const ending = certificatesIn(certificate).find(isDue)
+    if (ending !== undefined) yield found(this.#files.certificate, ends(ending))
+    // A former authority may stay in the file beside its successor.
+    const authorities = certificatesIn(clientAuthority ?? '')
+    if (authorities.length > 0 && authorities.every(isDue)) yield found(this.#files.authority!, ends(authorities[0]))
+  }
+
   #refresh(): Promise<void> {
     this.#turn = this.#turn
       .then(() => this.#adopt())
@@ -64,7 +101,7 @@ export class PortCertificates {
 
   async #adopt(): Promise<void> {
     const tls = await read(this.#io, this.#files)
-    if (JSON.stringify(tls) === JSON.stringify(this.current)) return
+    if (JSON.stringify(tls) === JSON.stringify(this.current)) return void (this.#problem = undefined)
     const parsed = await check(this.#io, this.#setting, this.#files, tls)
     const now = this.#io.clock.wallMicros() / 1000
     const rejected = (why: string) => new DbError('config_file_error', `${this.#files.certificate} ${why}`)

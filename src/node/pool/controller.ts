@@ -1,19 +1,20 @@
 /**
  * Runs the pool. Every node has a controller, and does the work of its place in the hierarchy:
  *
- *   any node        reports; splits large partitions, hands over leases on a full disk, ends abandoned changes
+ *   any node        reports; splits large partitions, hands over leases when sick or full, ends abandoned changes
  *   region leader   balances load and disks among the nodes of its region
  *   controller      the leader of the first partition: repairs, placement rules, merges, balance between regions
  *
  * The decisions are pure (cluster/placement.ts, cluster/lease-balance.ts), and partition leaders carry them out.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs, probe } from '../../base/index.ts'
 import {
   busyLoad,
   copysetMigrations,
   LeaseBalance,
   type PlacedPartition,
   type PlacementNode,
+  type SpanRule,
 } from '../../cluster/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
 import { Changes, firstKey, type PartitionReplica, readRoute, repairReplicas } from '../../replication/index.ts'
@@ -82,6 +83,7 @@ export class Controller {
     this.#merges = new MergePlanner(membership)
     this.#trials = new LoadTrials(host, membership)
     this.#health = new HealthScores(membership)
+    host.health.onSick = () => this.#handOverLeases()
     this.#ticker = new PeriodicTask(options.io, 'pool control', tickMs, () => this.#tick(++this.#ticks)).start()
   }
 
@@ -171,30 +173,33 @@ export class Controller {
     if (ticks % learnerTicks !== 0) return
     host.routes.publishProgress()
     const withLearners = host.idle.due('learners').filter((r) => r.serving && r.raft.configuration.learners.length > 0)
-    const readers = withLearners.length > 0 ? readReplicas(this.map.nodes()) : []
+    const nodes = withLearners.length > 0 ? this.map.nodes() : []
     for (const replica of withLearners) {
-      const { regions } = this.map.spanRules.at(replica.partition.start)
-      const kept = readers.filter(({ locality }) => regions?.includes(locality.region) ?? true)
+      const { start, id } = replica.partition
+      // A table has to outgrow the limit clearly before its copies go.
+      const kept = readers(nodes, this.map.spanRules.at(start), (host.router.byId(id)?.bytes ?? 0) / 1.5)
       this.#background(this.changes.dropLearners(replica, (node) => kept.some(({ nodeId }) => nodeId === node)))
     }
   }
 
-  /** A node without free space hands its leases to nodes that have some. */
+  /** A node that is sick or out of disk space hands its leases to nodes that are not, if possible in its region. */
   #handOverLeases(): void {
     const { host, membership, io } = this.#options
+    const { liveness, health } = host
+    const event = host.full ? 'leadership-left-full-disk' : 'leadership-left-sick-node'
+    const isFit = (node: number): boolean =>
+      membership.get(node)?.state === 'alive' &&
+      liveness.hasRoom(node) &&
+      liveness.hears(node) &&
+      !health.ailmentOf(node)
     for (const replica of host.replicas.values()) {
       if (!replica.serving || replica.frozen) continue
-      const nodes = replica
-        .voterNodes()
-        .filter((node) => membership.get(node)?.state === 'alive' && host.liveness.hasRoom(node))
+      const fit = replica.voterNodes().filter(isFit)
+      const near = fit.filter((node) => host.readLeaseRules?.isNear(node))
+      const nodes = near.length > 0 ? near : fit
       if (nodes.length === 0) continue
-      const change = {
-        kind: 'transfer',
-        partition: replica.partition.id,
-        to: nodes[this.#ticks % nodes.length],
-      } as const
-      const { partition, to } = change
-      this.#background(this.changes.run(change).then(() => io.log.info('leadership-left-full-disk', { partition, to })))
+      const move = { partition: replica.partition.id, to: nodes[this.#ticks % nodes.length] }
+      this.#background(this.changes.run({ kind: 'transfer', ...move }).then(() => io.log.info(event, move)))
     }
   }
 
@@ -315,19 +320,29 @@ export class Controller {
     for (const move of copysetMigrations(placement, nodes, partitions, isMovable)) runner.move(move, { lease: true })
   }
 
-  /** A read replica holds a learner of every partition that its region and its disk allow. */
-  #addReadReplicas({ nodes }: PlanningView, partitions: readonly PlannedPartition[]): void {
-    for (const { nodeId, state, unsettled, full, locality } of readReplicas(nodes)) {
-      if (state !== 'alive' || unsettled || full) continue
-      for (const { id, route, regions } of partitions) {
-        if ([...route.nodes, ...route.learners].includes(nodeId) || regions?.includes(locality.region) === false)
-          continue
-        this.#runner.move({ partition: id, add: nodeId, remove: undefined }, { learner: true })
-      }
+  #addReadReplicas({ nodes, rules }: PlanningView, partitions: readonly PlannedPartition[]): void {
+    const hasReadReplicas = nodes.some(({ role }) => role === 'read_replica')
+    for (const { id, route, regions } of partitions) {
+      const { readLeaseRegions } = rules.at(route.partition.start)
+      if (!hasReadReplicas && readLeaseRegions === undefined) continue
+      for (const { nodeId, state, unsettled, full } of readers(nodes, { regions, readLeaseRegions }, route.bytes))
+        if (state === 'alive' && !unsettled && !full && ![...route.nodes, ...route.learners].includes(nodeId))
+          this.#runner.move({ partition: id, add: nodeId, remove: undefined }, { learner: true })
     }
   }
 }
 
-function readReplicas(nodes: PlanningView['nodes']): PlanningView['nodes'] {
-  return nodes.filter(({ role, state }) => role === 'read_replica' && state !== 'dead' && state !== 'draining')
+/** The nodes that hold a learner of a partition: the read replicas, and for a small reference table all nodes of its regions. */
+function readers(
+  nodes: PlanningView['nodes'],
+  { regions, readLeaseRegions }: Pick<SpanRule, 'regions' | 'readLeaseRegions'>,
+  bytes: number,
+): PlanningView['nodes'] {
+  return nodes.filter(({ role, state, locality: { region } }) => {
+    const needsReference =
+      role === 'storage' && bytes < knobs.copiedReferenceBytes && readLeaseRegions?.includes(region)
+    const isAllowed = state !== 'dead' && state !== 'draining' && regions?.includes(region) !== false
+    if (isAllowed && needsReference) probe('referenceTableCopied')
+    return isAllowed && (role === 'read_replica' || needsReference)
+  })
 }

@@ -168,7 +168,7 @@ export class PoolMap {
         unreliability: health.score,
         full: this.#isFull(member),
         unsettled: status ? isUnplaced || ['proposal', 'inactive'].includes(status.state) : protocol >= statusProtocol,
-        shuns: evicts ? 'replicas' : health.shuns,
+        shuns: evicts ? 'replicas' : (health.shuns ?? (host.health.ailmentOf(nodeId) && 'leases')),
         copyset: copysetOf.get(nodeId),
         role,
         status,

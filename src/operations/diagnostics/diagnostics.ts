@@ -2,7 +2,9 @@
  * A node's diagnostics: the slow-query log, and the loop that samples metrics, evaluates alerts and runs adaptive indexing.
  * A simulated node has no `Machine` and runs no loop, so diagnostics add no event to a simulation.
  */
-import { PeriodicTask, problemKinds } from '../../io/index.ts'
+
+import { Mutex } from '../../base/index.ts'
+import { PeriodicTask, problemKinds, waitAtMost } from '../../io/index.ts'
 import { type AlertRule, parseAlertRules } from '../../monitoring/alert-rules.ts'
 import { AlertState, alertSummary } from '../../monitoring/alert-state.ts'
 import { type DiskForecast, forecastDisk } from '../../monitoring/capacity.ts'
@@ -22,6 +24,9 @@ import { SlowQueryLog } from './slow-query-log.ts'
 /** The history is saved, and the forecast refitted, after this many samples. */
 const samplesPerSave = 30
 
+/** Deadline: alerts are evaluated without the figures that take longer. */
+const diskWaitMs = 2_000
+
 export class Diagnostics implements DatabaseService, SqlDiagnostics {
   readonly slowQueries: SlowQueryLog
   readonly alerts = new AlertState()
@@ -38,6 +43,8 @@ export class Diagnostics implements DatabaseService, SqlDiagnostics {
   #rules: { readonly text: string; readonly parsed: readonly AlertRule[] } | undefined
   #daysLeft: number | undefined
   #samples = 0
+  readonly #saves = new Mutex()
+  #measuring: Promise<MetricValues> | undefined
   #sampling: PeriodicTask | undefined
 
   constructor(database: Database, directory: string | undefined) {
@@ -117,17 +124,13 @@ export class Diagnostics implements DatabaseService, SqlDiagnostics {
     const { io } = this.#database
     const at = Math.round(io.clock.wallMicros() / 1e6 / sampleSeconds) * sampleSeconds
     this.#indexing.poll()
-    const values = await this.#sampler!.sample()
     const enabled = this.#database.service(SystemSettings).node.on('lattice.diagnostics')
     const problems = io.problems.list()
-    if (enabled) {
-      for (const kind of problemKinds) values[`${kind}_problems`] = problems.filter((one) => one.kind === kind).length
-      for (const read of this.#sources) Object.assign(values, read())
-      if (this.#samples % samplesPerSave === 0) this.#daysLeft = (await this.forecast())?.fit?.daysLeft
-      if (this.#daysLeft !== undefined) values.disk_days_left = this.#daysLeft
-      const history = await this.history()
-      history.add(at, values)
-    }
+    const counts: MetricValues = {}
+    for (const kind of problemKinds) counts[`${kind}_problems`] = problems.filter((one) => one.kind === kind).length
+    // A stalled disk must not hold back its own alert.
+    this.#measuring ??= this.#measure(at, enabled ? counts : undefined).finally(() => (this.#measuring = undefined))
+    const values = { ...((await waitAtMost(io.tasks, diskWaitMs, this.#measuring)) ?? this.latest), ...counts }
     this.latest = enabled ? values : {}
     this.latestAt = at
     const down = this.#database.cluster?.otherNodes().flatMap(({ nodeId, up }) => (up ? [] : nodeId))
@@ -137,11 +140,26 @@ export class Diagnostics implements DatabaseService, SqlDiagnostics {
       io.log[level](`alert-${event.state}`, { alert: event.rule.name, summary: alertSummary(event) })
       this.onAlert?.({ ...event, nodeId: nodeIdOf(this.#database) })
     }
-    if (enabled && ++this.#samples % samplesPerSave === 0) await this.#save()
+    if (enabled && this.#measuring === undefined && ++this.#samples % samplesPerSave === 0)
+      await waitAtMost(io.tasks, diskWaitMs, this.#save())
+  }
+
+  /** @param problems undefined while diagnostics are off */
+  async #measure(at: number, problems: MetricValues | undefined): Promise<MetricValues> {
+    const values = await this.#sampler!.sample()
+    if (problems === undefined) return values
+    Object.assign(values, problems)
+    for (const read of this.#sources) Object.assign(values, read())
+    if (this.#samples % samplesPerSave === 0) this.#daysLeft = (await this.forecast())?.fit?.daysLeft
+    if (this.#daysLeft !== undefined) values.disk_days_left = this.#daysLeft
+    const history = await this.history()
+    history.add(at, values)
+    return values
   }
 
   async #save(): Promise<void> {
     const { io } = this.#database
-    if (this.#directory !== undefined && !io.dead) await writeHistory(io, this.#directory, await this.history())
+    if (this.#directory !== undefined && !io.dead)
+      await this.#saves.run(async () => writeHistory(io, this.#directory!, await this.history()))
   }
 }

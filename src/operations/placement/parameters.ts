@@ -2,8 +2,11 @@
 import { DbError } from '../../base/index.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import { isReferenceTable, namesRegions } from '../../sql/catalog/regional-tables.ts'
 import { replicationOf } from '../../sql/catalog/table-traits.ts'
+import { lockAndRenew } from '../../sql/ddl/table/lock-levels.ts'
 import type { TableHooks } from '../../sql/ddl/table-hooks.ts'
+import { referencesTo } from '../../sql/execute/constraints/foreign-keys.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { DdlContext } from '../../sql/session/contexts.ts'
 
@@ -125,8 +128,16 @@ function* check(session: DdlContext, table: RelationDescriptor): Writing {
     })
 }
 
+/** The writers of a former reference table lock no guards, so the children's writers that hold only a guard are fenced. */
+function* endGuards(session: DdlContext, table: RelationDescriptor, before: RelationDescriptor): Writing {
+  if (isReferenceTable(table) || !isReferenceTable(before)) return
+  for (const { child } of referencesTo(session.catalog, table.oid))
+    if (namesRegions(child) && child.oid !== table.oid) yield* lockAndRenew(session, child.oid)
+}
+
 export const parameterHooks: TableHooks = {
   acceptsOption: (name, options) => placementParameters.includes(name) && isPlaceable(options),
   created: check,
   optionsSet: check,
+  optionsReset: endGuards,
 }

@@ -49,7 +49,8 @@ const configurationMs = 10_000
 const quiescenceMs = 3_000
 const transferMs = 2_000
 
-type ChangeHost = MergeHost & Pick<Host, 'transport' | 'clockGuard' | 'newId' | 'sharedLogs'>
+type ChangeHost = MergeHost &
+  Pick<Host, 'transport' | 'clockGuard' | 'health' | 'snapshotSender' | 'newId' | 'sharedLogs'>
 
 export class Changes {
   readonly #host: ChangeHost
@@ -171,7 +172,13 @@ export class Changes {
           progress.match + knobs.maxPromotionLagEntries >= raft.lastIndex
         )
       }
-      if (!(await until(this.#host, replica, caughtUp, catchUpMs))) {
+      const isReceiving = (): boolean =>
+        replica.serving &&
+        this.#host.snapshotSender.progressMicros(add) > Math.max(0, this.#host.now() - configurationMs * 1000)
+      let isCaughtUp: boolean
+      do isCaughtUp = await until(this.#host, replica, caughtUp, catchUpMs)
+      while (!isCaughtUp && isReceiving())
+      if (!isCaughtUp) {
         const { voters, learners } = raft.configuration
         await this.#configure(replica, { voters, learners: learners.filter((r) => r !== learner) })
         throw new DbError('object_not_in_prerequisite_state', `the replica on node ${add} did not catch up in time`)
@@ -229,6 +236,8 @@ export class Changes {
     const { machine, transport, liveness } = this.#host
     // The planner may not know yet that the node has failed, and writes would pause until the request timed out.
     if (!liveness.hears(to)) throw new DbError('object_not_in_prerequisite_state', `node ${to} is unreachable`)
+    const ailment = this.#host.health.ailmentOf(to)
+    if (ailment !== undefined) throw new DbError('object_not_in_prerequisite_state', `node ${to} is sick: ${ailment}`)
     replica.frozen = true
     try {
       const locks = Buffer.from(machine.events.exportLocks(replica)).toString('base64')

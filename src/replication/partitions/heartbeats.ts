@@ -27,10 +27,12 @@ const sampleRounds = 3
 const verdictRounds = 5
 
 type HeartbeatHost = Pick<Host, 'io' | 'nodeId' | 'now' | 'clock' | 'clockGuard' | 'transport' | 'peers'> &
-  Pick<Host, 'liveness' | 'closings' | 'closed' | 'idle' | 'ticker' | 'restarted'>
+  Pick<Host, 'liveness' | 'health' | 'closings' | 'closed' | 'idle' | 'ticker' | 'restarted'>
 
 export class Heartbeats {
   readonly task: PeriodicTask
+  /** Run at the end of each round. */
+  readonly onRound = new Set<() => void>()
   readonly #host: HeartbeatHost
   readonly #options: HeartbeatOptions
   /** Monotonic microseconds. */
@@ -75,10 +77,18 @@ export class Heartbeats {
     return since === undefined || this.#host.now() - since < withinMicros
   }
 
+  /** For how long a monitored node has not responded while this one was listening. */
+  silentMicros(node: number): number {
+    const since = this.#monitored.get(node)?.since
+    if (since === undefined) return 0
+    return this.#lastRoundMicros - Math.max(since, this.#stalledMicros, this.#host.liveness.respondedMicros(node))
+  }
+
   #beat(): void {
     const host = this.#host
     const { clockGuard, liveness, idle } = host
     clockGuard.evaluate()
+    if (this.#round > 0) host.health.evaluate(host.now() - this.#lastRoundMicros - heartbeatMs * 1000)
     host.closings.close((at) => this.#closable(at))
     host.closed.note({ wall: clockGuard.wallMicros(), clock: host.clock.last })
     for (const peer of this.#targets()) this.#send(peer)
@@ -89,6 +99,7 @@ export class Heartbeats {
       const leaseless = replica.raft.role === 'leader' && !replica.raft.leaseHolds()
       if (leaseless || lapsed.includes(replica.leaderNode)) host.ticker.activate(replica)
     }
+    for (const listener of this.onRound) listener()
   }
 
   /** Returns true if the node was not monitored before. */
@@ -128,7 +139,7 @@ export class Heartbeats {
     const now = this.#host.now()
     if (now - this.#lastRoundMicros > 2 * heartbeatMs * 1000 || !clockGuard.trusted) this.#stalledMicros = now
     this.#lastRoundMicros = now
-    if (this.#round % verdictRounds !== 0) return
+    if (this.#round % verdictRounds !== 0 || this.#host.health.isStalled) return
     for (const [node, { since }] of this.#monitored)
       if (now - Math.max(since, this.#stalledMicros) > leaseMicros)
         this.#options.observe(node, liveness.supportedBy(node))

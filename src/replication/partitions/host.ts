@@ -8,6 +8,7 @@
  *                 ├─ sharedLogs  lets partitions that commit together use one log; sharedLogApplier is every replica's side
  *                 ├─ ticker      drives Raft's timers
  *                 ├─ heartbeats  renews the promises between nodes (liveness) and closes timestamps
+ *                 ├─ health      finds out whether this node is sick
  *                 ├─ readLeases  lets followers serve linearizable reads; readLeaseGrants is the leader's side
  *                 ├─ routes      publishes where partitions are (router), by gossip or in the directory
  *                 └─ snapshots   catches up a replica that is too far behind
@@ -26,6 +27,7 @@ import { type HeartbeatOptions, Heartbeats } from './heartbeats.ts'
 import { IdleReplicas } from './idle-replicas.ts'
 import { NodeLiveness } from './liveness.ts'
 import type { PartitionMachine } from './machine.ts'
+import { NodeHealth } from './node-health.ts'
 import { PartitionEntries } from './partition-entries.ts'
 import type { PartitionReplica } from './partition-replica.ts'
 import { RaftTicker } from './raft-ticker.ts'
@@ -58,6 +60,8 @@ export interface HostOptions {
   readonly publish: GossipRoute
   /** Default: a full mesh. */
   readonly heartbeats?: HeartbeatOptions
+  /** Whether every node can decode a heartbeat with vitals. */
+  readonly sendsVitals?: () => boolean
   readonly keptEntries?: number
 }
 
@@ -75,6 +79,7 @@ export class Host {
   readonly clockGuard: ClockGuard
   readonly liveness: NodeLiveness
   readonly heartbeats: Heartbeats
+  readonly health: NodeHealth = new NodeHealth(this)
   /** The timestamps that this node has closed as a leader, and those that other nodes have closed. */
   readonly closings: Closings
   readonly closed: ClosedTimestamps
@@ -107,7 +112,7 @@ export class Host {
   nearlyFull = false
   /** Runs before a replica logs an entry, or gives up a lease or a read lease. */
   onUnsettled: () => void = () => {}
-  readonly #sender: SnapshotSender
+  readonly snapshotSender: SnapshotSender
 
   constructor(options: HostOptions) {
     const { io, log, engine, clock, transport } = options
@@ -133,6 +138,7 @@ export class Host {
       fresh: options.fresh,
       durable: () => log.durableGroup,
       full: () => this.full,
+      vitals: () => (options.sendsVitals?.() ? this.health.vitals : undefined),
       lost: () => this.#outdated(),
       presumes: (node, withinMicros) => this.heartbeats.presumes(node, withinMicros),
     })
@@ -144,7 +150,7 @@ export class Host {
     this.ticker = new RaftTicker(this, (replica) => this.lifecycle.checkOrphan(replica))
     this.directory = new RouteDirectory(this, options.publish)
     this.routes = new RoutePublisher(this, (...change) => this.directory.publish(...change))
-    this.#sender = new SnapshotSender(this)
+    this.snapshotSender = new SnapshotSender(this)
     transport.onMessage(channelRaft, (from, bytes) => this.#receiveRaft(from, bytes))
     this.heartbeats = new Heartbeats(
       this,
@@ -176,7 +182,7 @@ export class Host {
 
   async close(): Promise<void> {
     this.#stop()
-    this.#sender.close()
+    this.snapshotSender.close()
     for (const replica of this.replicas.values()) replica.close()
     await this.lifecycle.settled()
     for (const replica of this.replicas.values()) replica.close()

@@ -18,6 +18,7 @@
  *   support     u8 2 │ f64 sent micros │ f64 ceiling │ f64 incarnation of the supporter │ f64 log of L's former lives
  *               │ f64 wall clock │ f64 hybrid clock │ u8 1: the wall clock is trusted
  *   echo        u8 3 │ the same fields
+ *   with vitals u8 4 │ the fields of a heartbeat │ u8 ailment │ u32 disk micros │ u32 link micros │ u32 lag micros
  *
  * `life` is drawn anew by every process: a copy of a directory may begin the same incarnation once more.
  * `log` counts what the node has made durable. Nodes remember it of each other over restarts: one that comes back with less
@@ -50,15 +51,34 @@ const leastCeilingMicros = 50_000
 const heartbeatKind = 1
 const supportKind = 2
 const echoKind = 3
+const vitalsKind = 4
 const heartbeatBytes = 50
+const vitalsBytes = 13
 const answerBytes = 50
 
+export type Ailment = 'slow links' | 'slow disk' | 'stalled disk'
+
+/** By their code in a heartbeat. */
+const ailments: readonly (Ailment | undefined)[] = [undefined, 'slow links', 'slow disk', 'stalled disk']
+
+/** A node's measurements of itself (node-health.ts). */
+export interface Vitals {
+  readonly ailment: Ailment | undefined
+  /** The duration of a durable write. */
+  readonly diskMicros: number
+  /** The round trip to the nearest node of its region. */
+  readonly linkMicros: number
+  /** The recent lag of its event loop. */
+  readonly lagMicros: number
+}
+
 export function isHeartbeat(bytes: Uint8Array): boolean {
-  return bytes[0] === heartbeatKind
+  return bytes[0] === heartbeatKind || bytes[0] === vitalsKind
 }
 
 /** Where what rides behind a message begins. */
 export function livenessBytes(bytes: Uint8Array): number {
+  if (bytes[0] === vitalsKind) return heartbeatBytes + vitalsBytes
   return isHeartbeat(bytes) ? heartbeatBytes : answerBytes
 }
 
@@ -95,6 +115,8 @@ export interface LivenessOptions {
   readonly durable: () => number
   /** Our disk takes no more than must be. */
   readonly full: () => boolean
+  /** Returns undefined until every node can decode them. */
+  readonly vitals?: () => Vitals | undefined
   /** Others have seen more of our log than there is. */
   readonly lost: () => void
   /** Whether a node that gets no heartbeats counts as reachable. */
@@ -131,6 +153,8 @@ export class NodeLiveness {
   readonly #heard = new Map<number, number>()
   /** Smoothed round trips. Microseconds. */
   readonly #roundTrips = new Map<number, number>()
+  readonly #lastRoundTrips = new Map<number, number>()
+  readonly #vitals = new Map<number, Vitals>()
   /** What others promised to us. */
   readonly #supports = new Map<number, Support>()
   #reserved: Timestamp = 0
@@ -166,6 +190,20 @@ export class NodeLiveness {
   /** Whether the node has answered a heartbeat lately. */
   responded(node: number, withinMicros = leaseMicros): boolean {
     return node === this.#self || this.#now() - (this.#heard.get(node) ?? Number.NEGATIVE_INFINITY) <= withinMicros
+  }
+
+  /** When the node last responded to a heartbeat, or 0. Monotonic microseconds. */
+  respondedMicros(node: number): number {
+    return this.#heard.get(node) ?? 0
+  }
+
+  /** Returns undefined for a node that has not responded lately. */
+  vitalsOf(node: number): Vitals | undefined {
+    return this.responded(node) ? this.#vitals.get(node) : undefined
+  }
+
+  lastRoundTripTo(node: number): number {
+    return this.#lastRoundTrips.get(node) ?? 0
   }
 
   /** Whether the node's disk has room, as far as it has said. */
@@ -228,6 +266,7 @@ export class NodeLiveness {
   }
 
   #measure(node: number, micros: number): void {
+    this.#lastRoundTrips.set(node, micros)
     // No lease could rest on such a node: a connection was broken, and what had waited in it comes now.
     if (micros > leaseMicros) return
     // It falls at once, because a node that has stalled answers its backlog of heartbeats, the newest last.
@@ -236,10 +275,11 @@ export class NodeLiveness {
   }
 
   heartbeat(to: number): Uint8Array {
-    // A node with an untrusted clock asks for no promises, so its followers elect another leader.
-    const heard = this.#guard.trusted ? this.#heard.get(to) : undefined
-    const out = new ByteWriter(heartbeatBytes)
-    out.u8(heartbeatKind)
+    const vitals = this.#options.vitals?.()
+    // A node with an untrusted clock or a stalled disk asks for no promises, so its followers elect another leader.
+    const heard = this.#guard.trusted && vitals?.ailment !== 'stalled disk' ? this.#heard.get(to) : undefined
+    const out = new ByteWriter(heartbeatBytes + vitalsBytes)
+    out.u8(vitals === undefined ? heartbeatKind : vitalsKind)
     out.f64(this.#now())
     out.f64(this.#clock.next() + this.#room())
     out.f64(heard === undefined ? -1 : this.#now() - heard)
@@ -247,6 +287,10 @@ export class NodeLiveness {
     out.f64(this.#options.life)
     out.f64(this.#options.durable())
     out.u8(this.#options.full() ? 1 : 0)
+    if (vitals === undefined) return out.copy()
+    out.u8(ailments.indexOf(vitals.ailment))
+    for (const micros of [vitals.diskMicros, vitals.linkMicros, vitals.lagMicros])
+      out.u32(Math.min(0xffff_ffff, Math.round(micros)))
     return out.copy()
   }
 
@@ -264,7 +308,11 @@ export class NodeLiveness {
     const kind = bytes[0]
     const sent = view.getFloat64(1)
     const ceiling = view.getFloat64(9)
-    if (kind === heartbeatKind) {
+    if (kind === vitalsKind) {
+      const [diskMicros, linkMicros, lagMicros] = [view.getUint32(51), view.getUint32(55), view.getUint32(59)]
+      this.#vitals.set(from, { ailment: ailments[bytes[50]], diskMicros, linkMicros, lagMicros })
+    }
+    if (isHeartbeat(bytes)) {
       this.#noteLog(from, view.getFloat64(25), view.getFloat64(33), view.getFloat64(41))
       if (bytes[49] === 1) this.#fullNodes.add(from)
       else this.#fullNodes.delete(from)

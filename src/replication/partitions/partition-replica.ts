@@ -62,7 +62,7 @@ interface Sync {
 }
 
 export type ReplicaHost = LocalNode &
-  Pick<Host, 'clockGuard' | 'liveness' | 'keptEntries' | 'proposals' | 'leaseSerial' | 'sendRaft' | 'idle'> &
+  Pick<Host, 'clockGuard' | 'health' | 'liveness' | 'keptEntries' | 'proposals' | 'leaseSerial' | 'sendRaft' | 'idle'> &
   Pick<Host, 'sharedLogs' | 'sharedLogApplier'> &
   Pick<Host, 'ticker' | 'entries' | 'routes' | 'snapshots' | 'readLeases' | 'readLeaseGrants' | 'onUnsettled'>
 
@@ -142,6 +142,7 @@ export class PartitionReplica {
       applied,
       configuration: state.configuration,
       electionTimeout: () => host.ticker.electionTicks(),
+      handoverTicks: knobs.handoverTicks,
       ceiling: () => liveness.highestCeiling(),
       required: () => this.gate.replicas,
       maxInflightBytes: knobs.raftInflightBytes,
@@ -443,6 +444,8 @@ export class PartitionReplica {
     if (this.installing) return
     // Even a sole voter needs a trusted clock to start its term above earlier reads.
     if (this.raft.role !== 'leader' && !this.#host.clockGuard.trusted) return
+    // A candidacy that waits for its disk would depose the leader when the disk returns.
+    if (this.raft.role !== 'leader' && this.#host.health.isStalled) return
     if (this.gate.expire(this.#host.now())) this.raft.recount()
     this.raft.tick()
     this.process()

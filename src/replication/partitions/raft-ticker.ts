@@ -7,10 +7,12 @@ const tickMs = 25
 /** The minimum election timeout in ticks, and its random spread, on a fast network and disk. */
 const electionTicks = 2
 const electionSpread = 8
+/** Limit: one long stall must not delay the elections after it. */
+const maxSyncMicros = 1_000_000
 /** A replica that has no leader for this long may have been removed from its group. */
 const orphanMs = 1_500
 
-type TickerHost = Pick<Host, 'io' | 'now' | 'liveness' | 'idle'>
+type TickerHost = Pick<Host, 'io' | 'now' | 'liveness' | 'health' | 'idle'>
 
 export class RaftTicker {
   /** The smoothed duration of a durable log write, and the number of such writes. */
@@ -33,6 +35,7 @@ export class RaftTicker {
 
   noteSync(micros: number): void {
     this.syncs++
+    this.#host.health.noteSync(micros)
     this.syncMicros += (micros - this.syncMicros) / 8
   }
 
@@ -41,7 +44,9 @@ export class RaftTicker {
    * timeouts are longer and further apart, so that candidates do not keep preempting each other.
    */
   electionTicks(): number {
-    const round = (2 * this.#host.liveness.roundTripMicros + 2 * this.syncMicros) / (tickMs * 1000)
+    const { liveness, health } = this.#host
+    const syncMicros = Math.min(maxSyncMicros, Math.max(this.syncMicros, health.peerSyncMicros))
+    const round = (2 * liveness.roundTripMicros + 2 * syncMicros) / (tickMs * 1000)
     const spread = electionSpread + Math.ceil(3 * round)
     return electionTicks + Math.ceil(round) + this.#host.io.random.below(spread)
   }

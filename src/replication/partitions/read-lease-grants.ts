@@ -54,7 +54,7 @@ interface Survey {
   readonly ceiling: Timestamp
 }
 
-type GrantHost = Pick<Host, 'now' | 'clock' | 'transport' | 'replicas' | 'idle' | 'readLeaseRules'>
+type GrantHost = Pick<Host, 'now' | 'clock' | 'transport' | 'replicas' | 'idle' | 'health' | 'readLeaseRules'>
 
 export class ReadLeaseGrants {
   /** At or above every version and prepare in the partitions that this node leads. */
@@ -90,6 +90,7 @@ export class ReadLeaseGrants {
       const reads = request.u32()
       if (replica?.serving) replica.load.noteReplicaReads(node, reads)
     }
+    if (host.health.delaysCommits(node)) return
     const held = request.done ? 0 : request.f64()
     const before = this.#holders.get(node)
     const leftMicros = (before?.end.untilMicros ?? 0) - host.now()

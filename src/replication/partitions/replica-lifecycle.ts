@@ -207,8 +207,8 @@ export class ReplicaLifecycle {
     this.#add(right)
     this.#host.machine.split(left, right)
     this.#host.ticker.activate(right)
-    // The leader of the left side is the natural one of the right.
-    if (left.raft.role !== 'leader') return
+    // The left side's leader has the right side's row locks, so it should lead that too.
+    if (left.raft.role !== 'leader') return right.raft.awaitHandover()
     const { term } = right.raft
     right.step({ type: messageTimeoutNow, from: right.id, to: right.id, term, ceiling: this.#host.clock.last })
   }

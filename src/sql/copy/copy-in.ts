@@ -14,6 +14,7 @@ import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { refuseForeignTemporary } from '../catalog/names.ts'
 import { isUnderDefault, leavesOf } from '../catalog/partitions.ts'
 import { isSecured } from '../catalog/privileges.ts'
+import { isRegional } from '../catalog/regional-tables.ts'
 import { requireCapability } from '../catalog/table-traits.ts'
 import { bindCondition, contextOf } from '../ddl/context.ts'
 import { runChecks } from '../execute/constraints/checks.ts'
@@ -179,7 +180,8 @@ export class CopyIn implements Portal {
         for (const { foreign } of constraints) if (foreign) yield* lockTable(session, foreign.table, rowShare)
       }
     }
-    for (const { oid } of tables) session.relyOn(oid)
+    // A regional partition is relied on once a row reaches it.
+    for (const one of tables) if (one === this.#relation || !isRegional(session.catalog, one)) session.relyOn(one.oid)
   }
 
   #begin(): Step {

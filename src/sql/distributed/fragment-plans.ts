@@ -55,7 +55,10 @@ export class FragmentPlanner {
   }
 
   /** Call it within the session's statement. */
-  plan({ rows: counts, partial, readsLocally, inputs: given }: Fragment): { plan: Plan; inputs: FragmentInputs } {
+  plan({ rows: counts, partial, readsLocally, isWhole, inputs: given }: Fragment): {
+    plan: Plan
+    inputs: FragmentInputs
+  } {
     const { session } = this
     const { query } = this.#source
     const known = this.#planned?.plan
@@ -73,6 +76,7 @@ export class FragmentPlanner {
       false,
       (builder) => {
         builder.fragmentInputs = inputs
+        builder.isRemoteQuery = isWhole === true
         builder.readsLocally = readsLocally
         if (partial) builder.partialQueries.add(query)
       },

@@ -56,13 +56,15 @@ export class FragmentRun implements RunningFragment {
     const session = this.#session
     const { at, micros, settings, analyze } = this.#fragment
     const began = session.clock.monotonicMicros()
-    for (const [name, value] of Object.entries({ ...settings, IntervalStyle: 'postgres' }))
+    for (const [name, value] of Object.entries({ IntervalStyle: 'postgres', ...settings }))
       session.settings.set(name, value, false)
     const tx = session.block.open()
     tx.isolation = 'repeatable read'
     tx.readOnly = true
-    tx.readAt(at, id)
+    if (at > 0) tx.readAt(at, id)
     session.startStatement()
+    // A certain snapshot would need every region's clock. If this one cannot move, the gateway runs the query.
+    if (at === 0) tx.run.rerunnable = true
     ;[session.types.transactionMicros, session.types.statementMicros] = micros
     const { plan, inputs } = planner.plan(this.#fragment)
     // The first time slice would hold back the messages that start the query's other fragments.
@@ -97,9 +99,9 @@ export class FragmentRun implements RunningFragment {
   async #produce({ outputs, query }: Plan, run: PlanRun): Promise<void> {
     const { buckets, partial } = this.#fragment
     const { x } = run
-    const types = query.targets.map(({ expr }) =>
-      x.types.types.type(partial && expr.kind === 'agg' ? textOid : expr.type),
-    )
+    const types = query.targets
+      .filter(({ junk }) => !junk)
+      .map(({ expr }) => x.types.types.type(partial && expr.kind === 'agg' ? textOid : expr.type))
     const key: KeyPart[] =
       buckets === 0 ? [] : [{ eval: () => null, register: outputs.at(-1), type: types.pop()!, uses: new Set() }]
     const serializer = new RowSerializer(types)
@@ -125,7 +127,7 @@ export class FragmentRun implements RunningFragment {
 }
 
 function needsGateway(): DbError {
-  return new DbError('feature_not_supported', 'the fragment cannot run on a worker thread')
+  return new DbError('feature_not_supported', 'the fragment needs a restart or the main thread')
 }
 
 /** Part of the fragment format: all nodes must send equal keys to the same bucket. */

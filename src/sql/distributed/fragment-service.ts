@@ -9,7 +9,7 @@ import { DelegatedFragment } from './delegated-fragment.ts'
 import { FragmentRun, type RunningFragment } from './fragment-run.ts'
 
 export class FragmentService extends Exchange implements DatabaseService {
-  readonly running = new Map<string, { readonly run: RunningFragment; expiry: Timer }>()
+  readonly running = new Map<string, { readonly run: RunningFragment; readonly isWhole?: boolean; expiry: Timer }>()
   readonly #database: Database
   #serving = false
 
@@ -39,7 +39,9 @@ export class FragmentService extends Exchange implements DatabaseService {
     else if (request.kind === 'pull') {
       const known = this.running.get(request.id)
       if (known === undefined) throw this.#lost('the fragment is unknown')
-      return known.run.pull(request.bucket)
+      const pulled = await known.run.pull(request.bucket)
+      if (pulled.ended && known.isWhole) this.#drop(request.id, 'the query has ended')
+      return pulled
     } else if (request.kind === 'cancel') for (const id of request.ids) this.#drop(id, 'the query has ended')
     else for (const id of request.ids) this.#renew(id)
     return undefined
@@ -57,7 +59,7 @@ export class FragmentService extends Exchange implements DatabaseService {
     const delegates = workers !== undefined && fragment.readsLocally
     if (delegates) probe('fragmentDelegated')
     const run = delegates ? new DelegatedFragment(this.#database, workers, id, fragment, runHere) : runHere()
-    this.running.set(id, { run, expiry: this.#expiry(id) })
+    this.running.set(id, { run, isWhole: fragment.isWhole, expiry: this.#expiry(id) })
   }
 
   #expiry(id: string): Timer {

@@ -103,6 +103,8 @@ export class Execution extends Account {
   transitions: readonly NamedTransition[] | undefined = undefined
   /** Functions of SQL and other nested executions. */
   readonly depth: number
+  /** It is a client's statement, and no part of another. */
+  isStatement = false
   /** Checks to run when the statement ends; undefined once they have begun. */
   readonly afterStatement: (Check | undefined)[] = []
   queuedChecks = 0

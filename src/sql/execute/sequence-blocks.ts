@@ -27,12 +27,13 @@ export class SequenceBlocks {
     if (block !== undefined && block.owner !== transaction) block.contended = true
   }
 
-  /** Blocks grow while concurrent transactions use them up quickly. */
-  forNode(storage: number, info: SequenceInfo, transaction: number, nowMicros: number): number {
+  /** Blocks grow while concurrent transactions use them up quickly, or if each reservation crosses regions. */
+  forNode(storage: number, info: SequenceInfo, transaction: number, nowMicros: number, isFar = false): number {
     const last = this.#last.get(storage)
     const limit = Math.floor(((Number(info.max) - Number(info.min)) / Math.abs(Number(info.increment))) * maxShare)
     const isBusy = last?.contended && nowMicros - last.atMicros < busyMicros
-    const values = Math.max(minValues, isBusy ? Math.min(maxValues, limit, 2 * last.values) : 0)
+    const wanted = last === undefined ? 0 : isFar ? maxValues : isBusy ? 2 * last.values : 0
+    const values = Math.max(minValues, Math.min(maxValues, limit, wanted))
     this.#last.set(storage, { values, atMicros: nowMicros, owner: transaction, contended: false })
     return values
   }

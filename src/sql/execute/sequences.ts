@@ -393,7 +393,12 @@ export class Sequences {
   #reservationSize(session: Execution['session'], { storage, sequence }: RelationDescriptor): bigint {
     const { tx } = session.block
     const own = this.#blocks.forTransaction(storage, tx ?? session, speculationOf(session).rowsAhead)
-    return BigInt(Math.max(own, this.#blocks.forNode(storage, sequence!, tx?.id ?? 0, session.clock.monotonicMicros())))
+    const cluster = this.#cluster!
+    const voters = cluster.store.host.router.find(sequenceKey(storage))?.nodes ?? []
+    const isFar = new Set([cluster.nodeId, ...voters].map((node) => cluster.regionOf(node)).filter(Boolean)).size > 1
+    return BigInt(
+      Math.max(own, this.#blocks.forNode(storage, sequence!, tx?.id ?? 0, session.clock.monotonicMicros(), isFar)),
+    )
   }
 
   /** Suspends the statement until the work is done; it calls again then. Raises what the work raised. */

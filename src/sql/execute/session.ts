@@ -77,6 +77,7 @@ export interface ExecutionSession extends SystemSession, Participating {
   readonly replay: { note(repeatability: Repeatability, what: string): void }
   readonly epoch: SessionEpoch
   numberSetting(name: string): number
+  textSetting(name: string): string
   /** Returns the node's service of that class. */
   service<T>(kind: new (...args: never[]) => T): T
   /** The execution whose expression is being evaluated. */

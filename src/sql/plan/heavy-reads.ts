@@ -42,7 +42,8 @@ export function planClusterRead(
     builder.readsLocally = !held.includes(false)
   }
   const { builder, planned } = plan(setUpFragment ?? setUp)
-  if (!builder.isDistributed && !held.includes(true)) return { builder, planned }
+  // A whole query's barrier would reach the table partitions of every region.
+  if (builder.isRemoteQuery || (!builder.isDistributed && !held.includes(true))) return { builder, planned }
   return { builder, planned: { ...planned, operator: new ReadBarrier(planned.operator, spans) } }
 }
 

@@ -12,6 +12,7 @@ import { attnumOf } from '../catalog/column-order.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { withHeirs } from '../catalog/inheritance.ts'
 import { withParts } from '../catalog/partitions.ts'
+import { isPartitionedByRegion } from '../catalog/regional-tables.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
 import { supports } from '../catalog/table-traits.ts'
 import { referencesTo } from '../execute/constraints/foreign-keys.ts'
@@ -21,6 +22,7 @@ import type { Tables } from '../execute/tables.ts'
 import type { Entry, Expr, Query } from '../query.ts'
 import type { Field } from '../session-api.ts'
 import { ObservedRows } from './cost/observed-rows.ts'
+import { withRemoteQuery } from './distributed/remote-query.ts'
 import { type Planner, planClusterRead, planParallelRead } from './heavy-reads.ts'
 import { planQuery } from './plan-query.ts'
 import { checkRights } from './query-privileges.ts'
@@ -81,7 +83,8 @@ export function makePlan(
   const planRead = context.cluster !== undefined ? planClusterRead : context.hosts && planParallelRead
   // Fragments are planned by other sessions, which know only the present catalog.
   const mayDistribute = planRead && onlyReads && (setUpFragment !== undefined || !readsNewerStorage(context, locks))
-  const { builder, planned } = mayDistribute ? planRead(context, locks, plan, setUpFragment) : plan()
+  const { builder, planned: own } = mayDistribute ? planRead(context, locks, plan, setUpFragment) : plan()
+  const planned = mayDistribute && !setUpFragment ? withRemoteQuery({ locks, prunable, builder }, query, own) : own
   // A query may have sent rows by the time that a worker runs out of values.
   if (builder.callsNextval && query.command === 'select') requireOrderingThread()
   builder.complete(planned.operator, planned.outputs)
@@ -177,7 +180,9 @@ export function lockList(
       const action = command === 'delete' ? onDelete : onUpdate
       const cascades = action !== 'a' && action !== 'r'
       const isLikely = command === 'delete' || (cascades && columns.some((column) => assigned.includes(column)))
-      if (isLikely) add(child.oid, cascades ? rowExclusive : rowShare)
+      // A cascade relies only on the regions that it reaches.
+      if (isLikely && !(cascades && isPartitionedByRegion(catalog, child)))
+        add(child.oid, cascades ? rowExclusive : rowShare)
       else related.add(child.oid)
       if (cascades)
         addForeign(

@@ -108,6 +108,8 @@ export class PlanBuilder {
   /** Whether SELECTs may be distributed, and whether one is. */
   distributes = false
   isDistributed = false
+  /** It plans a whole query for a gateway in another region. */
+  isRemoteQuery = false
   /** This node has replicas of all tables, so reads are priced as on a standalone node. */
   readsLocally = false
   /** Set in the plan of a fragment. */

@@ -146,6 +146,8 @@ export interface SqlCluster extends FragmentHosts {
   partitions(): PartitionRow[]
   /** Ends a rolling upgrade. Returns the active cluster version. */
   finalizeUpgrade(): Promise<number>
+  /** Returns a node's declared or inferred region. */
+  regionOf(node: number): string | undefined
   /** Throws cannot_connect_now while this node's clock is out of bounds. */
   checkClock(): void
   /** Whether this node is the one to look after what begins at the key, such as its statistics. */
@@ -154,6 +156,8 @@ export interface SqlCluster extends FragmentHosts {
   lockAdvisory(session: number, key: string, mode: number, wait: boolean, signal: AbortSignal): Promise<boolean>
   /** If that frees the lock, resolves once its leader has confirmed it or has proved unreachable. Never rejects. */
   unlockAdvisory(session: number, key: string, mode: number): Promise<unknown> | undefined
+  /** Returns undefined while the locks' leases are valid. Otherwise renews them, and resolves to false if one is lost. */
+  confirmAdvisory(session: number, locks: Iterable<{ key: string; mode: number }>): Promise<boolean> | undefined
   /** The handler runs when another session may have had a lock that the session holds. */
   onAdvisoryLockLost(handler: (session: number) => void): void
 }

@@ -23,6 +23,7 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { Deferrable, Descriptor, Kind, RelationDescriptor, RoleDescriptor } from '../catalog/descriptors.ts'
 import { explicitPath, type NameScope, schemaName, splitPath } from '../catalog/names.ts'
 import { Rights } from '../catalog/privileges.ts'
+import { isRegional } from '../catalog/regional-tables.ts'
 import { storedContext } from '../catalog/stored-constants.ts'
 import { Currvals } from '../execute/currvals.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
@@ -202,6 +203,9 @@ export class Session implements SqlSession, CommandContext {
   }
   numberSetting(name: string): number {
     return name === 'lattice.statement_memory' ? this.cachedSettings.statementMemory / 1024 : this.settings.number(name)
+  }
+  textSetting(name: string): string {
+    return this.settings.get(name)
   }
   service<T>(kind: new (...args: never[]) => T): T {
     return this.database.service(kind)
@@ -563,6 +567,9 @@ export class Session implements SqlSession, CommandContext {
   }
   relyOn(table: number): void {
     this.effectCount++
+    const relation = this.database.fenceOf && this.catalog.relation(table)
+    // Its fence lies in one region. DDL that matters to stored rows also raises the fences of its partitions.
+    if (relation?.partitioning !== undefined && isRegional(this.catalog, relation)) return
     this.catalogWriter.relyOn(this.block.tx!, table)
   }
 

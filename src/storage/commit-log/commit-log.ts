@@ -91,6 +91,8 @@ export interface CommitLog extends Resealable {
   readonly ballast: Ballast
   /** Counts what is durable: it grows with every group, and is not below that after a restart. */
   readonly durableGroup: number
+  /** Whether a record is waiting for the disk. */
+  readonly isWriting: boolean
   /** Resolves when all that was appended before is durable. */
   sync(): Promise<void>
   stats(): { segments: number; bytes: number; groups: number; records: number }

@@ -322,6 +322,10 @@ class SegmentedCommitLog implements CommitLog {
     return out
   }
 
+  get isWriting(): boolean {
+    return this.#writing
+  }
+
   get full(): boolean {
     return this.ballast.full || this.#segments.full
   }

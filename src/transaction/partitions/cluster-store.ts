@@ -25,6 +25,7 @@ import { ClockRounds } from './clock-rounds.ts'
 import { ClusterFeedSource } from './cluster-feed-source.ts'
 import { ClusterTransaction } from './cluster-transaction.ts'
 import { DeadlockDetector, type WaitSource } from './deadlocks.ts'
+import { GatewayLeases } from './gateway-leases.ts'
 import { Leaseholder } from './leaseholder.ts'
 import type { TransactionMachine } from './machine.ts'
 import { Regroup } from './misrouted.ts'
@@ -84,6 +85,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
   readonly tokens: TokenSearch = new TokenSearch(this)
   readonly clusterId: string
   readonly tableLocks: ClusterTableLocks
+  readonly gatewayLeases: GatewayLeases
   readonly nodeId: number
   readonly newTransactionId: () => number
   readonly roundTripMs: ClusterStoreOptions['roundTripMs']
@@ -128,8 +130,10 @@ export class ClusterStore extends StoreState implements TransactionStore {
       return this.#retakeLocks((lease) => lease.partition === route.partition.id && lease.term < route.term)
     }
     this.leaseholder.commits.fences.read = async (key) => (await this.readLatest(key)).timestamp
-    this.tableLocks = new ClusterTableLocks(options.host, this.tables, this.routing.background)
+    this.gatewayLeases = new GatewayLeases(options.host)
+    this.tableLocks = new ClusterTableLocks(options.host, this.tables, this.routing.background, this.gatewayLeases)
     options.host.transport.onRequest(serviceEnded, (_from, body) => this.#ended(body))
+    options.host.heartbeats.onRound.add(() => this.#sweep.stopped || this.#checkProgress())
     this.#detector = new DeadlockDetector(options.host, this.waitSource())
     this.#sweep = new PeriodicTask(this.io, 'transaction recovery', sweepMs, () => this.#sweepOnce()).start()
   }
@@ -358,6 +362,20 @@ export class ClusterStore extends StoreState implements TransactionStore {
   }
 
   // ---- leftovers
+
+  /** Ends the waits for a silent gateway, or for this node's stalled disk. */
+  #checkProgress(): void {
+    const { host, gatewayLeases: leases, leaseholder } = this
+    if (host.health.isStalled) leaseholder.pending.abandonDeposed()
+    for (const node of leases.blockers(this.rows, leaseholder.locks.byName)) this.forgetNode(node)
+    for (const node of leases.blockers(this.tables, this.tableLocks.owners)) this.forgetNode(node)
+    for (const replica of host.idle.awake) {
+      if (!replica.serving) continue
+      for (const [gateway, all] of Map.groupBy(this.machine.state(replica).prepared.values(), (one) => one.gateway))
+        for (const prepared of leases.hasExpired(gateway) ? all : [])
+          this.#once(`${prepared.transaction} in ${replica.partition.id}`, () => this.#recover(prepared, true))
+    }
+  }
 
   #sweepOnce(): void {
     this.resolution.background(this.#retakeLocks((lease) => this.#hasEnded(lease)))

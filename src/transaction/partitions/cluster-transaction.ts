@@ -23,7 +23,7 @@ import { uncertaintyMicros } from '../../replication/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { abandoned } from '../batched-access.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
-import { type LockOwner, rowExclusive } from '../lock-table.ts'
+import { forKeyShare, type LockOwner, rowExclusive } from '../lock-table.ts'
 import type { Intent, OwnedTransaction, Savepoint } from '../owned-transaction.ts'
 import { conflict, type Isolation, type RowLockPolicy, rowsEnd, type ScanProgram, storageEnd } from '../transaction.ts'
 import type { TransactionImage } from '../transaction-image.ts'
@@ -74,6 +74,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   beforeCommit: (() => Step) | undefined
   tokenRecord: TokenRecord | undefined
   /** Of the latest commit. */
+  #lastCheck: (() => Promise<void> | undefined) | undefined
   #interrupt: CommitInterrupt | undefined
   readonly #fences = new Map<string, KeyCheck & UnderLock>()
   #relied: ReliedSpan[] = []
@@ -257,7 +258,15 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
       this.isolation === 'read committed' &&
       this.current.chosenBy === 0 &&
       this.run.mode === 'normal'
-    if (!first || this.hasLocked(key) || this.overlay.writtenBy(key) >= 0 || this.current.isLocalWithoutReadLease(key))
+    const isHeld = first && this.hasLocked(key)
+    const held = isHeld && mode > forKeyShare ? this.rowLocks.find(this.text(key)) : -1
+    const isUpgrade = held >= 0 && this.rowLocks.mode(held) === forKeyShare
+    if (
+      !first ||
+      (isHeld && !isUpgrade) ||
+      this.overlay.writtenBy(key) >= 0 ||
+      this.current.isLocalWithoutReadLease(key)
+    )
       return this.get(key)
     const requested = this.pending.byName.has(`lock ${this.text(key)}`)
     if (!requested && this.#lacksHere(key)) return this.get(key)
@@ -495,6 +504,10 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     this.onEnd(() => timer.cancel())
   }
 
+  checkWhenPrepared(check: () => Promise<void> | undefined): void {
+    this.#lastCheck = check
+  }
+
   async #commitAll(): Promise<Timestamp> {
     const interrupt = (this.#interrupt = new CommitInterrupt())
     const { store, current } = this
@@ -514,6 +527,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
           lockNodes: this.#locks?.nodes,
           record: this.tokenRecord,
           interrupt,
+          lastCheck: this.#lastCheck,
           checks: { keys: [...this.#fences.values(), ...optimistic], spans, tails },
         })
       try {

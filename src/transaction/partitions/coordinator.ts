@@ -18,6 +18,7 @@ import { Backoff, equalJitter, sleep } from '../../io/index.ts'
 import type { Span } from '../../storage/index.ts'
 import type { LockSet } from '../buffer/lock-set.ts'
 import type { Overlay } from '../buffer/overlay.ts'
+import { forUpdate } from '../lock-table.ts'
 import { storageEnd } from '../transaction.ts'
 import type { ClusterStore } from './cluster-store.ts'
 import { isContention } from './commit-conflicts.ts'
@@ -25,6 +26,7 @@ import type { CommitInterrupt } from './commit-interrupt.ts'
 import { findRoutes } from './commit-routes.ts'
 import { encodeWrite } from './entry.ts'
 import { isCachedFence } from './fence-cache.ts'
+import { isGuardKey } from './guard-keys.ts'
 import { Regroup } from './misrouted.ts'
 import { commitInParallel, groupByLeader } from './parallel-commit.ts'
 import type { Checks, OwnerId, SpanCheck } from './requests.ts'
@@ -41,6 +43,8 @@ export interface Commitment {
   readonly checks: Checks
   readonly record: TokenRecord | undefined
   readonly interrupt: CommitInterrupt
+  /** Confirms locks that no leaseholder validates. It needs two phases: their next holder must meet the prepares. */
+  readonly lastCheck: (() => Promise<void> | undefined) | undefined
   /** Nodes that may hold its locks. One that releases them with the commit is removed. */
   readonly lockNodes: Set<number> | undefined
 }
@@ -64,7 +68,7 @@ const maxContentions = 1_000
 
 /** The commit timestamp. Raises serialization_failure, statement_completion_unknown, connection_failure. */
 export async function commitAcross(store: ClusterStore, commitment: Commitment): Promise<Timestamp> {
-  const { owner, overlay, locks, checks, lockNodes, record, interrupt } = commitment
+  const { owner, overlay, locks, checks, lockNodes, record, interrupt, lastCheck } = commitment
   const manyLocks = locks.size * lockCheckBytes > store.largeBytes
   let backoff: Backoff | undefined
   for (let attempt = 0, contentions = 0; ; attempt++) {
@@ -88,6 +92,7 @@ export async function commitAcross(store: ClusterStore, commitment: Commitment):
         lockNodes,
         record,
         interrupt,
+        lastCheck,
         store,
         transaction,
         started: store.clock.next(),
@@ -128,6 +133,7 @@ async function tryCommit(attempt: Attempt): Promise<Timestamp> {
   const cachedFences = fenced.flatMap((table) => store.splitSpan(table).slice(1))
   const shares = divided.list()
   assert(shares[0].writes !== undefined, 'a transaction that commits has written')
+  if (attempt.lastCheck !== undefined) return commitSeveral(attempt, shares, cachedFences)
   if (!manyLocks && cachedFences.length === 0 && isOnePhase(attempt, shares)) return commitOne(attempt, shares)
   const isSmall = !manyLocks && shares.every(({ chunks }) => chunks === 0)
   const isParallel =
@@ -135,6 +141,8 @@ async function tryCommit(attempt: Attempt): Promise<Timestamp> {
     isSmall &&
     attempt.first &&
     fenced.length === 0 &&
+    // The next holder of a guard must meet the prepare, so the guard is validated after that.
+    !keys.some(({ key, mode }) => mode === forUpdate && isGuardKey(key)) &&
     store.versionGate.allows(since.parallelCommits)
   const groups = isParallel ? groupByLeader(store, shares) : undefined
   if (groups === undefined) return commitSeveral(attempt, shares, cachedFences)
@@ -228,6 +236,7 @@ async function commitSeveral(
     }
     if (attempt.manyLocks)
       await validateLocks(store, attempt.locks, { owner, transaction, upTo: timestamp, wait: false })
+    if (attempt.lastCheck !== undefined) await attempt.interrupt.guard(Promise.resolve(attempt.lastCheck()))
   } catch (error) {
     store.resolution.abort(transaction, written)
     if (isUnknown(error)) return 0

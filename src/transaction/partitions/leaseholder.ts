@@ -75,10 +75,8 @@ export class Leaseholder implements MachineEvents {
   }
 
   leaseLost(replica: PartitionReplica): void {
-    if (!replica.frozen) {
-      this.leasesLost++
-      this.handover.leaseLapsed(replica)
-    }
+    if (!replica.frozen) this.leasesLost++
+    this.handover.leaseEnded(replica)
     this.tokens.forget(replica)
     this.locks.lose(replica.partition)
     for (const flight of this.pending.flightsOf(replica)) flight.wake()

@@ -84,7 +84,8 @@ export class LockHandover {
     if (replica.frozen) throw new Misrouted(undefined)
     this.#leases.inside(replica, { keys, spans: [], tails: [] })
     const { id, generation } = replica.partition
-    const tenure = lease.partition === id && lease.generation === generation && this.#successor(replica, lease.term)
+    // It takes a split and a merge for a row to leave the partition and return.
+    const tenure = lease.partition === id && lease.generation >= generation - 1 && this.#successor(replica, lease.term)
     const retakeOne = ({ key, at, mode = forKeyShare }: KeyCheck): boolean => {
       const text = keyText(key, 0, key.length)
       // The commit validates the row under a stronger lock, so only FOR KEY SHARE needs its age.
@@ -106,14 +107,16 @@ export class LockHandover {
   }
 
   /** Call before the locks are released. */
-  leaseLapsed(replica: PartitionReplica): void {
+  leaseEnded(replica: PartitionReplica): void {
     const { partition } = replica
     try {
       if (!this.#locks.hasAnyIn(partition)) return
       const locks = this.#locks.export(partition)
       const request = { partition: partition.id, term: this.#terms.get(replica)!, key: partition.start, locks }
-      probe('lapsedLeaseOffersLocks')
       this.#saved.set(replica, request)
+      // A transfer has sent the locks already, but may still end with this node's election.
+      if (replica.frozen) return
+      probe('lapsedLeaseOffersLocks')
       this.send(partition.start, request)
     } catch (error) {
       // Too many locks. Their transactions fail at commit.

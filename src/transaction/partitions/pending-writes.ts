@@ -213,11 +213,20 @@ export class PendingWrites {
       if (now - one.sinceMicros < afterMicros) return
       // A committed entry will be applied, however long that takes.
       if (one.isOverdue || one.index <= one.replica.raft.commit) continue
-      one.isOverdue = true
-      probe('proposalOverdue')
-      one.giveUp()
-      one.wake()
+      this.#giveUp(one)
     }
+  }
+
+  /** Call while the disk is stalled. A new leader knows the outcomes that this node cannot apply. */
+  abandonDeposed(): void {
+    for (const one of this.#inFlight) if (!one.isOverdue && !one.replica.serving) this.#giveUp(one)
+  }
+
+  #giveUp(flight: Proposal): void {
+    flight.isOverdue = true
+    probe('proposalOverdue')
+    flight.giveUp()
+    flight.wake()
   }
 
   #land(flight: Proposal): void {

@@ -160,7 +160,7 @@ interface Wait {
   readonly fail: (error: DbError) => void
 }
 
-type RoutingHost = Pick<Host, 'io' | 'nodeId' | 'now' | 'transport' | 'peers' | 'liveness' | 'heartbeats'> &
+type RoutingHost = Pick<Host, 'io' | 'nodeId' | 'now' | 'transport' | 'peers' | 'liveness' | 'health' | 'heartbeats'> &
   Pick<Host, 'router' | 'directory' | 'replicas' | 'replicaFor' | 'lifecycle'>
 
 export class Routing {
@@ -290,6 +290,7 @@ export class Routing {
   /** After a lease transfer the former leaseholder still responds, and its response spares a commit the fence. */
   #awaitsFormerLeader(wait: Wait): boolean {
     if (wait.repeatable || !this.#host.liveness.responded(wait.node)) return false
+    if (this.#host.health.ailmentOf(wait.node) === 'stalled disk') return false
     probe('formerLeaderAwaited')
     wait.movedMicros ??= this.#host.now()
     return this.#host.now() - wait.movedMicros < knobs.formerLeaderWaitMs * 1000

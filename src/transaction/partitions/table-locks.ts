@@ -5,9 +5,11 @@
 import { DbError, knobs, probe, type Timestamp } from '../../base/index.ts'
 import { RemoteFailure, Rpc, serviceTableLockRegistry, serviceTableLocks } from '../../cluster/index.ts'
 import { decode, encode, flag, i64, struct, text, trailing, u8 } from '../../encoding/codec.ts'
-import type { Host } from '../../replication/index.ts'
+import { waitWhile } from '../../io/index.ts'
+import { type Host, heartbeatMs } from '../../replication/index.ts'
 import { endWait, LockOwner, type LockTable } from '../lock-table.ts'
 import type { BackgroundWork } from './background-work.ts'
+import type { GatewayLeases } from './gateway-leases.ts'
 
 /** `session` is the holder's transaction id. */
 interface TableLock {
@@ -35,13 +37,15 @@ export class ClusterTableLocks {
   readonly owners = new Map<string, LockOwner>()
   readonly #host: Host
   readonly #tables: LockTable
+  readonly #leases: GatewayLeases
   readonly #background: BackgroundWork
   /** The locks of this node's transactions, by transaction. */
   readonly #requested = new Map<number, Requested[]>()
   /** Nodes that have asked for the locks, and that gossip has not reported as alive yet. */
   readonly #starting = new Set<number>()
 
-  constructor(host: Host, tables: LockTable, background: BackgroundWork) {
+  constructor(host: Host, tables: LockTable, background: BackgroundWork, leases: GatewayLeases) {
+    this.#leases = leases
     this.#host = host
     this.#background = background
     this.#tables = tables
@@ -76,7 +80,10 @@ export class ClusterTableLocks {
     lock.nodes.add(node)
     while (!lock.isReleased) {
       try {
-        return decode(trailing(i64), await transport.request(node, serviceTableLocks, body, knobs.tableLockRequestMs))
+        const asked = transport.request(node, serviceTableLocks, body, knobs.tableLockRequestMs)
+        const response = await waitWhile(this.#host.io.tasks, heartbeatMs, () => !this.#leases.hasExpired(node), asked)
+        if (response === undefined) break
+        return decode(trailing(i64), response)
       } catch (error) {
         if (!(error instanceof DbError) || !(error instanceof RemoteFailure || error.code === 'connection_failure'))
           throw error

@@ -17,6 +17,7 @@ import type { SqlDatabase, SqlSession } from '../../sql/session-api.ts'
 import { SaslExchange } from './authentication.ts'
 import { Conversation } from './conversation.ts'
 import { FrameReader } from './frames.ts'
+import { type Condition, conditionCodes } from './health-check.ts'
 import { Outbox } from './outbox.ts'
 import type { SharedPort } from './pg-server.ts'
 import { applicationProtocol, localAddress } from './protocol.ts'
@@ -41,12 +42,14 @@ export interface ConnectionContext {
   readonly mockSecret: Uint8Array
   /** True when a client that has authenticated is one too many. */
   full(): boolean
+  /** Responds to a health check. The connection no longer counts as a client's. */
+  checked(connection: Connection): Condition
   closed(connection: Connection): void
   /** Its socket is closed too, which a client can put off. */
   left(connection: Connection): void
 }
 
-type Phase = 'first' | 'upgrading' | 'cancelling' | 'authenticating' | 'admitting' | 'session' | 'closed'
+type Phase = 'first' | 'checking' | 'upgrading' | 'cancelling' | 'authenticating' | 'admitting' | 'session' | 'closed'
 
 /** How long a client may take to read the last words and to close. */
 const lastWordsMs = 30_000
@@ -291,6 +294,7 @@ export class Connection {
 
   #handshake(): void {
     if (this.#phase === 'first') this.#firstMessage()
+    else if (this.#phase === 'checking') this.#checkHealth()
     else if (this.#exchange!.take(this.#frames, this.#outbox.writer)) this.#openSession()
   }
 
@@ -300,6 +304,9 @@ export class Connection {
     const first = readFirstMessage(this.#frames)
     const out = this.#outbox.writer
     switch (first.kind) {
+      case 'health':
+        this.#checkHealth()
+        return
       case 'gss':
         out.u8(0x4e) // N
         return
@@ -317,6 +324,18 @@ export class Connection {
         if (first.negotiation) messages.writeNegotiation(out, first.negotiation.version, first.negotiation.options)
         this.#authenticate(first)
     }
+  }
+
+  #checkHealth(): void {
+    if (readFirstMessage(this.#frames).kind !== 'health' || this.#outbox.blocked)
+      throw new DbError(
+        'protocol_violation',
+        'a connection for health checks must read each response, and send nothing else',
+      )
+    this.#phase = 'checking'
+    this.#timer?.cancel()
+    this.#timer = this.#context.io.tasks.after(lastWordsMs, () => this.destroy())
+    this.#outbox.writer.u8(conditionCodes[this.#context.checked(this)])
   }
 
   /** Clients take the close as confirmation, and only then send their next statement. */

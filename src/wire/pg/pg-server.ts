@@ -13,6 +13,7 @@ import { DbError } from '../../base/index.ts'
 import type { Io, Listener, Network, Socket, TlsServerOptions } from '../../io/index.ts'
 import type { SqlDatabase } from '../../sql/session-api.ts'
 import { Connection, type ConnectionContext } from './connection.ts'
+import type { Condition } from './health-check.ts'
 import { applicationProtocol, defaultMessageBytes, localAddress } from './protocol.ts'
 import { Rounds } from './rounds.ts'
 import type { ConnectionWorkers, SessionSpreader } from './session-carrier.ts'
@@ -37,6 +38,8 @@ export interface PgServerOptions {
   readonly sharedPort?: SharedPort
   /** Set if the node has worker threads. Returns them once they run. */
   readonly workers?: (() => ConnectionWorkers | undefined) | undefined
+  /** The response to health checks. Default: well. */
+  readonly condition?: () => Condition | undefined
   /** Clients at once; one more gets too_many_connections. Default 500. */
   readonly maxConnections?: number
   /** From accept to the end of authentication. Default 60,000. */
@@ -93,6 +96,8 @@ export class PgServer {
   readonly #connections = new Set<Connection>()
   /** Ended, and not yet closed by their clients; the oldest first. */
   readonly #leaving = new Set<Connection>()
+  /** Those for health checks; the oldest first. */
+  readonly #checking = new Set<Connection>()
   readonly #listeners: readonly Listener[]
   /** Serves a connection that came by another way than the listeners. */
   readonly accept: (socket: Socket) => void
@@ -137,6 +142,7 @@ export class PgServer {
       sharedPort: options.sharedPort,
       mockSecret: options.io.random.bytes(32),
       full: () => server!.#connections.size > maxConnections,
+      checked: (connection) => server!.#checked(connection, maxConnections + pendingConnections),
       closed: (connection) => server!.#closed(connection),
       left: (connection) => server!.#leaving.delete(connection),
     }
@@ -199,6 +205,7 @@ export class PgServer {
         this.#empty = resolve
       })
     }
+    for (const connection of this.#checking) connection.destroy()
     cancel.cancel()
     destroy.cancel()
     // An idle client does not look at its socket, and the listeners wait for every one.
@@ -215,8 +222,15 @@ export class PgServer {
     }
   }
 
+  #checked(connection: Connection, limit: number): Condition {
+    if (this.#connections.delete(connection)) this.#accepted--
+    const [oldest] = this.#checking.add(connection)
+    if (this.#checking.size > limit && this.#checking.delete(oldest)) oldest.destroy()
+    return this.#stopping ? 'shedding' : (this.#options.condition?.() ?? 'well')
+  }
+
   #closed(connection: Connection): void {
-    if (!this.#connections.delete(connection)) return
+    if (!this.#connections.delete(connection) && !this.#checking.delete(connection)) return
     this.#leaving.add(connection)
     this.#finishedStatements += connection.statements
     if (this.#connections.size === 0) this.#empty?.()

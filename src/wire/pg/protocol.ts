@@ -19,6 +19,8 @@ export const requestCode = {
   cancel: 80877102,
   tls: 80877103,
   gssEncryption: 80877104,
+  /** Ours: health-check.ts. */
+  health: 80890001,
 } as const
 
 export function protocolVersion(major: number, minor: number): number {

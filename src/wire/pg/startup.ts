@@ -17,7 +17,7 @@ import { newestMinor, protocolVersion, requestCode } from './protocol.ts'
 
 export type FirstMessage =
   | { readonly kind: 'tls' }
-  | { readonly kind: 'gss' }
+  | { readonly kind: 'gss' | 'health' }
   | { readonly kind: 'cancel'; readonly processId: number; readonly secretKey: number }
   | StartupMessage
 
@@ -41,6 +41,7 @@ export function readFirstMessage(frame: FrameReader): FirstMessage {
   const code = body.u32()
   if (code === requestCode.tls) return { kind: 'tls' }
   if (code === requestCode.gssEncryption) return { kind: 'gss' }
+  if (code === requestCode.health) return { kind: 'health' }
   if (code === requestCode.cancel) {
     if (body.left !== 8) throw new DbError('protocol_violation', 'invalid length of cancel request')
     return { kind: 'cancel', processId: body.i32(), secretKey: body.i32() }

@@ -15,6 +15,7 @@ import { CatalogMemo } from '../../catalog/catalog-memo.ts'
 import { byReferencedTable } from '../../catalog/descriptor-indexes.ts'
 import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { ancestorsOf, indexOfPart } from '../../catalog/partitions.ts'
+import { isPartitionedByRegion, isReferenceTable, isRegional } from '../../catalog/regional-tables.ts'
 import { isIdentical } from '../../types/identical.ts'
 import type { Value } from '../../types/type.ts'
 import { type Execution, evaluate, patiently } from '../execution.ts'
@@ -26,13 +27,14 @@ import type { RowWriter, Writing } from '../modify/row-writer.ts'
 import { forEachPrefetched } from '../prefetch.ts'
 import { ChildScan } from '../scan/child-scan.ts'
 import { isDry, requireRealRun } from '../speculation.ts'
-import type { TableAccess } from '../tables.ts'
+import type { IndexAccess, TableAccess } from '../tables.ts'
 import { checkedInput } from '../user-calls.ts'
 import { moveIn, moveOut, routeRow } from './cascade-moves.ts'
 import { queueCheck } from './checks.ts'
 import { mayReadColumns } from './disclosure.ts'
 import { hasOrphan, isCovered } from './periods.ts'
 import { QueuedParents } from './queued-parents.ts'
+import { excludeChildren, holdParent, isGuarded } from './reference-guards.ts'
 import type { TableTriggers } from './triggers.ts'
 
 export interface Reference {
@@ -155,6 +157,22 @@ export function checkParentsLater(
   }
 }
 
+/** Takes those of the locks that the statement's checks of a new row will need which are free. */
+export function* lockParentsEarly(x: Execution, child: RelationDescriptor, values: readonly Value[]): Writing {
+  const { catalog, tables, cachedSettings } = x.session
+  if (child.foreignKeysDisabled || cachedSettings.isReplica) return
+  for (const { foreign, columns, index, deferrable, notEnforced, period } of child.constraints) {
+    const parent = foreign && !(deferrable || notEnforced || period) ? catalog.relation(foreign.table) : undefined
+    if (parent === undefined || parent.oid === child.oid || parent.partitioning || isReferenceTable(parent)) continue
+    const { primary, tableLayout } = tables.access(catalog, parent)
+    const own = keyValues(columns, values)
+    if (primary?.descriptor.oid !== index || tableLayout !== undefined || own.includes(null)) continue
+    const key = keyAs(x, own, child, columns, parent, foreign!.columns)
+    yield* lockRelated(x, parent.oid, rowShare)
+    if (key !== undefined) yield* lock(x, entryOf(primary!, foreign!.columns, key), forKeyShare, 'skip')
+  }
+}
+
 /** By now the row may be gone or have another parent, and the constraint may be dropped. */
 function* checkRemaining(x: Execution, child: RelationDescriptor, c: Constraint, key: readonly Value[]): Writing {
   yield* lockRelated(x, c.foreign!.table, rowShare)
@@ -223,14 +241,18 @@ function* hasParent(
 ): Writing<boolean> {
   const foreign = c.foreign!
   if (own.includes(null)) return foreign.match === 's' || own.every((v) => v === null)
-  if (locking) x.session.relyOn(foreign.table)
   const { catalog } = x.session
   const named = catalog.relationOf(foreign.table)
   const key = keyAs(x, own, child, c.columns, named, foreign.columns)
   if (key === undefined) return false
+  const reference = locking && isReferenceTable(named) ? x.session.tables.access(catalog, named) : undefined
+  if (reference !== undefined && isGuarded(x, reference, child, c))
+    if (yield* holdParent(x, named.oid, child, entryOf(reference.primary!, foreign.columns, key))) return true
+  if (locking) x.session.relyOn(foreign.table)
   // Of a partitioned table one partition can have the row: its unique keys hold the columns that it is divided by.
   const holding = named.partitioning === undefined ? named : partitionWith(x, named, foreign.columns, key)
   if (holding === undefined) return false
+  if (locking && holding !== named && isRegional(catalog, named)) x.session.relyOn(holding.oid)
   const index = holding === named ? c.index! : indexOfPart(catalog, holding, c.index!)
   if (c.period)
     return yield* isCovered(x, x.session.tables.access(catalog, holding), index, foreign.columns, key, locking)
@@ -270,6 +292,14 @@ function partitionWith(
   return new PartitionRouter(x.session.catalog, table, x.types).find(values)
 }
 
+function entryOf(index: IndexAccess, columns: readonly number[], key: readonly Value[]): Uint8Array {
+  index.codec.start(keys)
+  index.info.columns.forEach((column, i) => {
+    index.codec.write(i, key[columns.indexOf(column.column)], keys)
+  })
+  return keys.copy()
+}
+
 /** Locks the row that a unique index holds for the key; false when there is none. */
 function* lockByIndex(
   x: Execution,
@@ -281,12 +311,7 @@ function* lockByIndex(
 ): Writing<boolean> {
   const index = [table.primary, ...table.indexes].find((i) => i?.descriptor.oid === indexOid)
   if (index === undefined) throw new DbError('internal_error', `index ${indexOid} of a foreign key is gone`)
-  const out = keys
-  index.codec.start(out)
-  index.info.columns.forEach((column, i) => {
-    index.codec.write(i, key[columns.indexOf(column.column)], out)
-  })
-  const entry = out.copy()
+  const entry = entryOf(index, columns, key)
   while (!locking) {
     const step = x.tx.get(entry)
     if (step !== WAIT) return step === ROW
@@ -342,11 +367,14 @@ export function checkChildrenLater(
     const action = deleted ? onDelete : onUpdate
     const kind = action === 'a' || action === 'r' ? 'no child' : deleted && action === 'c' ? 'cascade' : undefined
     const { child, constraint } = ref
+    const spansRegions = isReferenceTable(parent.descriptor) || isPartitionedByRegion(x.session.catalog, child)
     queueCheck(x, {
       // Only NO ACTION may be put off to the commit.
       constraint: action === 'a' ? constraint : undefined,
       batched:
-        kind === undefined || constraint.period ? undefined : { kind, table: parent, child, constraint, writerOf },
+        kind === undefined || constraint.period || spansRegions
+          ? undefined
+          : { kind, table: parent, child, constraint, writerOf },
       values: [...keyValues(columns, before), ...keyValues(columns, values ?? [])],
       prefetches: true,
       run: (y, keys) =>
@@ -395,6 +423,23 @@ export function checkMovedLater(
   checkChildrenLater(x, tables.access(catalog, root), before, values, writerOf)
 }
 
+/** Whether the child is a regional partition whose bounds exclude the key. */
+function isInOtherRegion(
+  x: Execution,
+  parent: TableAccess,
+  { child, constraint }: Reference,
+  key: readonly Value[],
+): boolean {
+  const { catalog } = x.session
+  const above = child.partitionOf && catalog.relation(child.oid) === child && catalog.relation(child.partitionOf.parent)
+  if (!above || constraint.partOf === undefined || constraint.period || !isRegional(catalog, above)) return false
+  const isFlat = above.partitioning!.parts.every((part) => catalog.relationOf(part).partitioning === undefined)
+  if (!isFlat || !above.partitioning!.columns.every((column) => constraint.columns.includes(column))) return false
+  const wanted = keyAs(x, key, parent.descriptor, constraint.foreign!.columns, child, constraint.columns)
+  const holding = wanted && partitionWith(x, above, constraint.columns, wanted)
+  return holding !== undefined && holding.oid !== child.oid
+}
+
 /** @param values the parent's new key, or undefined if it was deleted */
 function* parentChanged(
   x: Execution,
@@ -408,7 +453,7 @@ function* parentChanged(
   const foreign = constraint.foreign!
   const action = values === undefined ? foreign.onDelete : foreign.onUpdate
   const cascades = action !== 'a' && action !== 'r'
-  if (oldKey.includes(null)) return
+  if (oldKey.includes(null) || isInOtherRegion(x, parent, ref, oldKey)) return
   const locksLate = cascades && !writerOf.isLocked(child.oid)
   if (values !== undefined || locksLate) yield* lockRelated(x, child.oid, cascades ? rowExclusive : rowShare)
   const now = tableWith(x, child, constraint)
@@ -416,6 +461,10 @@ function* parentChanged(
   // A dry run takes no table lock, so it has only the plan's writer.
   if (locksLate && isDry(x) && now !== writerOf.catalog.relation(child.oid)) return
   x.session.relyOn(child.oid)
+  if (isGuarded(x, parent, now, constraint))
+    yield* excludeChildren(x, now, entryOf(parent.primary!, foreign.columns, oldKey))
+  // A partitioned table's empty storage lies in one region. Each of its partitions has the constraint too.
+  if (now.partitioning !== undefined && isRegional(x.session.catalog, now)) return
   const table = x.session.tables.access(x.session.catalog, now)
   const writer = cascades ? cascadeWriter(x, child.oid, writerOf) : undefined
   const triggers = !cascades || isDry(x) ? undefined : statementTriggers(x, ref, writerOf)

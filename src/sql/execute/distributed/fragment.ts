@@ -7,8 +7,10 @@ import type { Span } from '../../../storage/index.ts'
 export interface Fragment {
   /** A program (plan/program.ts) whose body is the query. */
   readonly program: string
-  /** The snapshot. The gateway has made sure that no version is uncertain. */
+  /** The snapshot. The gateway has made sure that no version is uncertain. With 0, a whole query takes its own. */
   readonly at: number
+  /** It is the query's only fragment, and ends with its last pull. */
+  readonly isWhole?: boolean
   /** Of the gateway's transaction and statement, for conditions on expiry. */
   readonly micros: readonly [transaction: number, statement: number]
   readonly settings: Readonly<Record<string, string>>

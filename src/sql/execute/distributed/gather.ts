@@ -94,10 +94,15 @@ export class Gather extends Operator {
     return step
   }
 
-  #start(x: Execution): void {
+  /** Returns the timestamp for the fragments, or the reason why this node runs the query. */
+  protected snapshot(x: Execution): number | string {
     requireRealRun(x)
-    const at = sharedSnapshot(x)
-    if (at === undefined) return this.#runLocally(x, 'other nodes cannot read this transaction’s snapshot')
+    return sharedSnapshot(x) ?? 'other nodes cannot read this transaction’s snapshot'
+  }
+
+  #start(x: Execution): void {
+    const at = this.snapshot(x)
+    if (typeof at === 'string') return this.#runLocally(x, at)
     const exchange = x.session.service(Exchange)
     const id = (): string => `${exchange.hosts.nodeId}.${exchange.hosts.newRowId()}`
     const stages = this.#options.stages(x, { at, analyze: this.analyze, id })
@@ -110,8 +115,9 @@ export class Gather extends Operator {
     const inflow = new Inflow(exchange, new RowSerializer(this.#options.types), this.#options.outputs)
     const sources = stages.at(-1)!.map(({ node, id }) => ({ node, fragment: id, bucket: 0 }))
     this.#summaries = []
-    // Messages between threads keep their order, so a pull need not wait for the response to its start.
-    const pullable = exchange.hosts.hostKind === 'Worker' ? Promise.resolve(void started.catch(() => {})) : started
+    // Messages between threads keep their order, as do short ones to one node, so a pull need not wait for the response to its start.
+    const isOrdered = exchange.hosts.hostKind === 'Worker' || stages[0][0].fragment.isWhole
+    const pullable = isOrdered ? Promise.resolve(void started.catch(() => {})) : started
     inflow.read(sources, pullable, ({ node }, summary) => {
       if (summary !== undefined && this.#run === run) this.#summaries.push([node, summary])
     })

@@ -7,7 +7,10 @@
 
 import { DbError, END, knobs, ROW, type Step, storageOfKey, WAIT } from '../../../base/index.ts'
 import { OutOfLine } from '../../../encoding/index.ts'
-import { forKeyShare, rerunStatement } from '../../../transaction/index.ts'
+import { forKeyShare, forUpdate, rerunStatement } from '../../../transaction/index.ts'
+import { isReferenceTable } from '../../catalog/regional-tables.ts'
+import { referencesTo } from '../constraints/foreign-keys.ts'
+import { excludeChildren, isGuarded } from '../constraints/reference-guards.ts'
 import { type Eval, type Execution, type NodeDescription, Operator, patiently } from '../execution.ts'
 import { foundHasLargeValues, LargeValueReader } from '../large-values.ts'
 import { Lookahead } from '../lookahead.ts'
@@ -235,6 +238,10 @@ export class LockRows extends Operator {
       if (mayChange && !hasChanged) this.#restore = savedRow(x, this.input)
       if (!(yield* locking)) return false
       if (mayChange) hasChanged ||= (yield* newest(x, key)) > x.tx.snapshot
+      const table = l.mode === forUpdate ? l.recheck.table(key) : undefined
+      if (table === undefined || !isReferenceTable(table.descriptor)) continue
+      for (const { child, constraint } of referencesTo(x.session.catalog, table.descriptor.oid))
+        if (isGuarded(x, table, child, constraint) && !(yield* excludeChildren(x, child, key, l.policy))) return false
     }
     return !hasChanged || (yield* this.#join!.passes(x))
   }

@@ -9,6 +9,7 @@ import { DbError, END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/
 import { forNoKeyUpdate, forUpdate } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
 import { findDeferrableConflict, isDeferrablePrimary } from '../constraints/deferred-unique.ts'
+import { failingRow } from '../constraints/disclosure.ts'
 import { checkChildrenLater, checkParentsLater, type WriterOf } from '../constraints/foreign-keys.ts'
 import type { RowKeeper, TableTriggers, TriggerEvent } from '../constraints/triggers.ts'
 import { type Eval, type Execution, evaluate, type NodeDescription, Operator, patiently } from '../execution.ts'
@@ -226,7 +227,7 @@ abstract class Write<Options extends WriteOptions> extends Modify<Options> {
     throw new DbError(
       'with_check_option_violation',
       `new row violates check option for view "${checks[failed].view}"`,
-      { detail: writer.failingRow(x, values) },
+      { detail: failingRow(x, writer.options.access, values) },
     )
   }
 

@@ -7,6 +7,7 @@ import { rowExclusive } from '../../../transaction/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { ancestorsOf, isUnderDefault, leavesOf } from '../../catalog/partitions.ts'
+import { isRegional } from '../../catalog/regional-tables.ts'
 import type { Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import { isDry } from '../speculation.ts'
@@ -43,13 +44,15 @@ interface Reached<Target> {
 
 export class PartitionTargets<Target> {
   readonly #options: PartitionTargetOptions<Target>
-  /** The leaves that the statement may not have locked. */
+  /** The leaves that the statement may not have locked, or whose schema fence it relies on only if it writes there. */
   readonly #unlocked: ReadonlySet<number>
 
   constructor(options: PartitionTargetOptions<Target>) {
     const { catalog, router } = options
     this.#options = options
-    const leaves = leavesOf(catalog, router.table).filter((leaf) => isUnderDefault(catalog, leaf, router.table))
+    const leaves = leavesOf(catalog, router.table).filter(
+      (leaf) => isUnderDefault(catalog, leaf, router.table) || isRegional(catalog, leaf),
+    )
     this.#unlocked = new Set(leaves.map(({ oid }) => oid))
   }
 

@@ -9,7 +9,7 @@
  */
 
 import { DbError, END, probe, ROW, type Step, sameBytes, storageOfKey, WAIT } from '../../../base/index.ts'
-import { ByteWriter, copyOf, OutOfLine } from '../../../encoding/index.ts'
+import { ByteWriter, copyOf } from '../../../encoding/index.ts'
 import { maxKeyBytes } from '../../../storage/index.ts'
 import {
   compareRanges,
@@ -21,9 +21,10 @@ import {
 import { quoteIdentifier } from '../../bind/type-name.ts'
 import { isDeleteOnly } from '../../catalog/descriptors.ts'
 import { rejectsNull } from '../../catalog/not-null.ts'
+import { namesRegions } from '../../catalog/regional-tables.ts'
 import type { Value } from '../../types/type.ts'
 import { checkLater } from '../constraints/deferred-unique.ts'
-import { hidesRows, mayReadColumns } from '../constraints/disclosure.ts'
+import { failingRow, hidesRows, mayReadColumns } from '../constraints/disclosure.ts'
 import {
   type CompiledExclusion,
   deleteExcluded,
@@ -32,6 +33,7 @@ import {
   putExcluded,
   updateExcluded,
 } from '../constraints/exclusion.ts'
+import { lockParentsEarly } from '../constraints/foreign-keys.ts'
 import { findRepeatedRow, type RepeatedRow } from '../constraints/staged-keys.ts'
 import type { TableTriggers } from '../constraints/triggers.ts'
 import { type Execution, patiently } from '../execution.ts'
@@ -234,7 +236,7 @@ export class RowWriter {
           'check_violation',
           `new row for relation "${access.descriptor.name}" violates check constraint "${check.name}"`,
           {
-            detail: this.failingRow(x, values),
+            detail: failingRow(x, this.options.access, values),
             ...this.where(x),
             constraint: check.name,
           },
@@ -245,7 +247,7 @@ export class RowWriter {
       throw new DbError(
         'check_violation',
         `new row for relation "${access.descriptor.name}" violates partition constraint`,
-        { detail: this.failingRow(x, values), ...this.where(x) },
+        { detail: failingRow(x, this.options.access, values), ...this.where(x) },
       )
     }
   }
@@ -403,6 +405,7 @@ export class RowWriter {
     }
     const conflict = yield* this.findConflict(x, values, key, claim === ROW ? this.#secondaryIndexes : undefined)
     if (conflict !== undefined) throw yield* this.#violation(x, values, conflict)
+    if (this.#locksParents && x.tx.isRemote('lock')) yield* lockParentsEarly(x, this.options.access.descriptor, values)
     this.put(x, values, key)
   }
 
@@ -417,7 +420,13 @@ export class RowWriter {
 
   /** Whether a row has more than one key to lock. */
   get locksSeveralKeys(): boolean {
-    return this.options.indexes.some((i) => i.access.info.unique)
+    return this.#locksParents || this.options.indexes.some((i) => i.access.info.unique)
+  }
+
+  /** A regional table's request may cross regions, so a new row's parents are locked in the same one. */
+  get #locksParents(): boolean {
+    const { descriptor } = this.options.access
+    return namesRegions(descriptor) && descriptor.constraints.some(({ type }) => type === 'f')
   }
 
   /**
@@ -764,27 +773,12 @@ export class RowWriter {
     return `(${names.join(', ')})=(${cells.join(', ')})`
   }
 
-  /** Returns an error's detail with the columns that the role may read, if there are any. */
-  failingRow(x: Execution, values: readonly Value[]): string | undefined {
-    const { access } = this.options
-    const all = access.descriptor.columns.filter((c) => !c.dropped)
-    const shown = all.filter((c) => mayReadColumns(x, access.descriptor, [c.number]))
-    if (hidesRows(x, access.descriptor) || (shown.length === 0 && all.length > 0)) return undefined
-    const textOf = (value: Value, i: number): string =>
-      value === null ? 'null' : value instanceof OutOfLine ? '...' : access.types[i].format(value, x.types)
-    const cells = shown
-      .map(({ number, virtual }) => (virtual ? 'virtual' : textOf(values[number - 1] ?? null, number - 1)))
-      .map((text) => (text.length > 64 ? `${text.slice(0, 64)}...` : text))
-    const names = shown.length < all.length ? `(${shown.map((c) => c.name).join(', ')}) = ` : ''
-    return `Failing row contains ${names}(${cells.join(', ')}).`
-  }
-
   protected nullValue(x: Execution, values: readonly Value[], column: string): DbError {
     return new DbError(
       'not_null_violation',
       `null value in column "${column}" of relation "${this.options.access.descriptor.name}" violates not-null constraint`,
       {
-        detail: this.failingRow(x, values),
+        detail: failingRow(x, this.options.access, values),
         ...this.where(x),
         column,
       },

@@ -3,7 +3,7 @@
  * from it. Of partitions those are read that may hold rows with the key that is asked for. Values of parameters and of
  * outer relations count: it is looked at each time.
  */
-import type { Step } from '../../../base/index.ts'
+import { END, type Step } from '../../../base/index.ts'
 import type { Eval, Execution, NodeDescription } from '../execution.ts'
 import { Operator } from '../execution.ts'
 import type { KeyTest, PartitionRouter } from '../modify/partition-router.ts'
@@ -31,6 +31,8 @@ export function keyTests(x: Execution, conditions: readonly KeyCondition[]): Key
 export interface AppendOptions {
   /** By the object id of the table. */
   readonly scans: ReadonlyMap<number, Operator>
+  /** Set under a limit. The tables that it selects are read first, and may spare the requests to other regions. */
+  readonly isNear?: ((table: number) => boolean) | undefined
   readonly registers: ReadonlyMap<number, number>
   /** What tells which partitions are read; undefined: all tables are. */
   readonly pruning: { readonly router: PartitionRouter; readonly conditions: readonly KeyCondition[] } | undefined
@@ -41,6 +43,7 @@ export class Append extends Operator {
   readonly #all: readonly Operator[]
   readonly #rows = new Concatenation()
   #chosen = false
+  #far: readonly Operator[] | undefined
 
   constructor(options: AppendOptions) {
     super()
@@ -61,9 +64,21 @@ export class Append extends Operator {
   }
   next(x: Execution): Step {
     // A value may have to be waited for: then this is called again.
-    if (!this.#chosen) this.#rows.start(x, this.#choose(x))
+    if (!this.#chosen) this.#rows.start(x, this.#nearOf(this.#choose(x)))
     this.#chosen = true
+    const step = this.#rows.next(x)
+    if (step !== END || this.#far === undefined) return step
+    this.#rows.close(x)
+    this.#rows.start(x, this.#far)
+    this.#far = undefined
     return this.#rows.next(x)
+  }
+  #nearOf(chosen: readonly Operator[]): readonly Operator[] {
+    const { isNear, scans } = this.options
+    if (isNear === undefined) return chosen
+    const near = new Set([...scans].flatMap(([table, scan]) => (isNear(table) ? scan : [])))
+    this.#far = chosen.filter((scan) => !near.has(scan))
+    return chosen.filter((scan) => near.has(scan))
   }
   #choose(x: Execution): readonly Operator[] {
     const { pruning, scans } = this.options

@@ -21,7 +21,12 @@ const maxCostRatio = { Node: 0.7, Worker: 0.85 }
 /** A subquery that would take more of each fragment's time is better distributed by itself. */
 const maxRepeatedShare = 0.25
 /** The settings that a fragment's plan and memory follow. */
-const sharedSettings = ['work_mem', 'lattice.statement_memory', 'lattice.batch_rows', 'lattice.adaptive_join_rows']
+export const sharedSettings = [
+  'work_mem',
+  'lattice.statement_memory',
+  'lattice.batch_rows',
+  'lattice.adaptive_join_rows',
+]
 
 interface Choice {
   readonly split: SplitQuery

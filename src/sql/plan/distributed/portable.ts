@@ -6,6 +6,7 @@
  * values. It does the same with a scalar subquery that is not correlated, which every fragment would otherwise repeat.
  */
 
+import { functionRow } from '../../bind/calls.ts'
 import { deriveAll } from '../../bind/collation.ts'
 import { forEachChild, forEachQueryExpr, forEachSubquery, queryUsesLevel } from '../../bind/scope.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
@@ -60,7 +61,16 @@ function isPlainTable(table: RelationDescriptor | undefined): boolean {
   return (table.relkind === 'r' || table.relkind === 'm') && supports(table, 'rewrite')
 }
 
-export function portable(scope: PlanScope, query: Query): Portable | undefined {
+/** Whether it builds JSON from built-in types, and so depends only on the settings for output. */
+function buildsJson(scope: PlanScope, e: Expr): boolean {
+  if ((e.kind !== 'func' && e.kind !== 'agg') || e.func >= firstUserOid) return false
+  const isPlain = ({ type }: Expr): boolean => type < firstUserOid && isShippable(typeOf(scope, type))
+  const { name } = functionRow(scope.builder.context, e.func)!
+  return /^(to_jsonb?|jsonb?_(agg|object_agg|build_array|build_object))$/.test(name) && e.args.every(isPlain)
+}
+
+/** @param isWhole one node runs all of it, with the session's settings for output */
+export function portable(scope: PlanScope, query: Query, isWhole = false): Portable | undefined {
   const { context } = scope.builder
   const { catalog } = context.names
   const invariants = new Set<Expr>()
@@ -78,7 +88,7 @@ export function portable(scope: PlanScope, query: Query): Portable | undefined {
       if (!isEvaluated) invariants.add(e)
       return
     }
-    holds = isPure(context, e)
+    holds = isPure(context, e) || (isWhole && buildsJson(scope, e))
     if (e.kind === 'collate' && isFolding(e)) holds = false
     if (e.kind === 'sublink') visitSublink(e)
     forEachChild(e, visit)
@@ -86,7 +96,7 @@ export function portable(scope: PlanScope, query: Query): Portable | undefined {
   const visitSublink = (e: SubLink): void => {
     const wasEvaluated = isEvaluated
     const isCorrelated = Array.from({ length: depth }).some((_, i) => queryUsesLevel(e.query, i + 1))
-    isEvaluated ||= e.link === 'scalar' && !isCorrelated && fitsConstant(e)
+    isEvaluated ||= !isWhole && e.link === 'scalar' && !isCorrelated && fitsConstant(e)
     if (isEvaluated && !wasEvaluated) invariants.add(e)
     visitQuery(e.query)
     isEvaluated = wasEvaluated
@@ -97,7 +107,7 @@ export function portable(scope: PlanScope, query: Query): Portable | undefined {
     // Fragments exchange rows by their bytes.
     holds &&= !q.entries.some(({ columns }) => columns.some(isFolding))
     // A limit may pick other rows on each node.
-    holds &&= q === query || (q.limit === undefined && q.offset === undefined && !q.distinct?.length)
+    holds &&= isWhole || q === query || (q.limit === undefined && q.offset === undefined && !q.distinct?.length)
     holds &&= q.entries.every((entry) =>
       entry.kind === 'relation'
         ? entry.sample === undefined && isPlainTable(catalog.relation(entry.relation))

@@ -4,13 +4,15 @@
  *
  * Not here: which partitions are read in the end (execute/modify/partition-router.ts).
  */
-import { knobs, probe } from '../../../base/index.ts'
+import { knobs, probe, requireOrderingThread } from '../../../base/index.ts'
 import { exprKey } from '../../bind/scope.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { ancestorsOf, partitionKeyOf } from '../../catalog/partitions.ts'
+import { isRegional } from '../../catalog/regional-tables.ts'
 import type { Operator } from '../../execute/execution.ts'
 import { PartitionRouter } from '../../execute/modify/partition-router.ts'
 import { Append, type AppendOptions, type KeyCondition, keyTests } from '../../execute/scan/append.ts'
+import { storageSpan } from '../../execute/tables.ts'
 import { type Condition, type Rel, subset } from '../joins/rel.ts'
 import { built, cheapest, keyConditions, type Path, relationPaths } from './access-path.ts'
 import type { Member } from './members.ts'
@@ -62,7 +64,28 @@ function append(rel: Rel, parts: Parts, pruning: AppendOptions['pruning']): Oper
   const [only] = scans.values()
   if (scans.size === 1 && (pruning?.conditions ?? []).every((c) => c.constant)) return only
   const source = rel.scope.source(rel.entry)
-  return new Append({ scans, pruning, registers: source.kind === 'registers' ? source.byColumn : new Map() })
+  return new Append({
+    scans,
+    pruning,
+    isNear: nearness(rel, parts),
+    registers: source.kind === 'registers' ? source.byColumn : new Map(),
+  })
+}
+
+/** Locality-optimized search, as in CockroachDB. Pages by OFFSET keep one order in all regions. */
+function nearness({ scope: { builder, query } }: Rel, parts: Parts): AppendOptions['isNear'] {
+  const { cluster, names } = builder.context
+  if (!builder.clustered || query.limit === undefined || query.offset !== undefined || query.orderBy.length > 0)
+    return undefined
+  if (!parts.some(([oid]) => isRegional(names.catalog, names.catalog.relationOf(oid)))) return undefined
+  requireOrderingThread()
+  return (
+    cluster &&
+    ((table) => {
+      const route = cluster.store.host.router.find(storageSpan(names.catalog.relationOf(table).storage).start)
+      return route?.nodes.some((node) => cluster.regionOf(node) === cluster.regionOf(cluster.nodeId)) === true
+    })
+  )
 }
 
 function pruning(

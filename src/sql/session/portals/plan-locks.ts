@@ -3,6 +3,7 @@
 import { DbError, type Step, WAIT } from '../../../base/index.ts'
 import { accessShare, rowExclusive } from '../../../transaction/index.ts'
 import { readOnlyStandby } from '../../../transaction/store.ts'
+import { isRegional } from '../../catalog/regional-tables.ts'
 import { admitStatement } from '../../execute/participant.ts'
 import { locksFor } from '../../plan/partition-reach.ts'
 import type { Plan } from '../../plan/plan.ts'
@@ -71,5 +72,12 @@ export function requirePresent(session: StatementContext, filter: string | undef
 
 /** The transaction's work relies on the definitions of the tables that the plan writes to, as they are known now. */
 export function relyOnWritten(session: StatementContext, plan: Plan, locks = plan.locks): void {
-  for (const { key, mode } of locks) if (mode >= rowExclusive) session.relyOn(Number(key))
+  for (const { key, mode } of locks)
+    if (mode >= rowExclusive && !reliesLate(plan, Number(key))) session.relyOn(Number(key))
+}
+
+/** An INSERT relies on a regional partition once a row reaches it (execute/modify/partition-targets.ts). */
+function reliesLate({ query, prunable, catalog }: Plan, table: number): boolean {
+  const isInsert = query.command === 'insert' && query.ctes.length === 0 && query.rewritten === undefined
+  return isInsert && prunable.has(table) && isRegional(catalog, catalog.relationOf(table))
 }

@@ -437,6 +437,7 @@ export class QueryPortal implements Portal {
     relyOnWritten(session, plan, this.#locks)
     if (this.#timing?.analyzes) this.#timing.analyze(plan)
     const x = new Execution(plan.registers, this.#values, tx, session)
+    x.isStatement = session.running === undefined
     x.startSlice()
     this.startedMicros = x.sliceStarted
     this.#timing?.start(this.startedMicros)

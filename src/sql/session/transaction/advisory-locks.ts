@@ -5,6 +5,7 @@
  * Not here: the functions that take them (session-functions.ts), who else has them (LockTable, node/cluster/advisory-locks.ts).
  */
 import { DbError, END, type Step, WAIT } from '../../../base/index.ts'
+import type { OwnedTransaction } from '../../../transaction/owned-transaction.ts'
 import type { CallContext, PreparedStatements, Waiting } from '../contexts.ts'
 
 interface Held {
@@ -41,6 +42,8 @@ export class SessionAdvisoryLocks {
   #rereleased: Held[] = []
   /** The releases that the locks' leader has yet to confirm. */
   readonly #releasing = new Set<Promise<unknown>>()
+  /** The check of the locks that precedes a transaction's commit. */
+  #confirmation: { readonly transaction: number; pending?: Promise<void>; error?: unknown } | undefined
 
   constructor(session: CallContext & PreparedStatements & Waiting) {
     this.#session = session
@@ -186,6 +189,30 @@ export class SessionAdvisoryLocks {
   /** Releases those that the transaction has taken since; all of them at its end. */
   releaseSince(mark: number): void {
     if (this.#transactions.length > mark) this.#letGo(this.#transactions.splice(mark))
+  }
+
+  /** END or WAIT. Call before a commit, which must fail if another session may have had one of the locks. */
+  confirm(tx: OwnedTransaction): Step {
+    const { database, processId, owner } = this.#session
+    if (this.#counts.size === 0 || database.cluster === undefined) return END
+    const transaction = tx.id
+    if (this.#confirmation?.transaction !== transaction) {
+      const locks = [...this.held()]
+      const check = (): Promise<void> | undefined =>
+        database.cluster!.confirmAdvisory(processId, locks)?.then((kept) => {
+          if (!kept) throw advisoryLockLost()
+        })
+      // A commit request could be delayed beyond the lease.
+      tx.checkWhenPrepared?.(check)
+      const renewal = check()
+      const end = (error: unknown): void => void (this.#confirmation = { transaction, error })
+      this.#confirmation = { transaction, pending: renewal && owner.interruptible(renewal, false).then(end, end) }
+    }
+    const { pending, error } = this.#confirmation
+    if (error !== undefined) throw error
+    if (pending === undefined) return END
+    this.#session.blocker = { ready: () => pending }
+    return WAIT
   }
 
   /** END or WAIT. Call before a request ends, so that its client finds the released locks free on every node. */

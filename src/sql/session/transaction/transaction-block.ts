@@ -84,6 +84,7 @@ export class TransactionBlock {
     if (session.deferred.runAll(session) === WAIT) return WAIT
     if (session.temporarySchema !== 0 && session.database.modules.endTemporaryTables(session) === WAIT) return WAIT
     if (session.catalogWriter.mergeIndexAdditions(session) === WAIT) return WAIT
+    if (session.advisory.confirm(tx) === WAIT) return WAIT
     session.replay.checkCommit(tx)
     const record = this.sequenceRecord
     this.sequenceRecord = undefined

@@ -33,6 +33,7 @@ type NodeStatus struct {
 }
 
 type node struct {
+	health
 	address                              string
 	seed, serving                        bool
 	pool                                 *pgxpool.Pool
@@ -56,9 +57,9 @@ func (n *node) usable() bool {
 	return (n.serving || n.seed) && (n.breaker() == Closed || (n.breaker() == HalfOpen && n.active == 0))
 }
 
-func (n *node) preferredTo(other *node) bool {
-	if n.serving != other.serving {
-		return n.serving
+func (b *balancer) prefers(n, other *node) bool {
+	if b.rank(n) != b.rank(other) {
+		return b.rank(n) < b.rank(other)
 	}
 	if n.active != other.active {
 		return n.active < other.active
@@ -72,6 +73,9 @@ type balancer struct {
 	nodes    []*node
 	cooldown time.Duration
 	picks    int
+	lastUse  time.Time
+	// nearest is the shortest round trip to any node.
+	nearest time.Duration
 }
 
 // pick reserves a serving node, or else a seed. It returns nil if there is none.
@@ -79,8 +83,13 @@ func (b *balancer) pick(tried []*node) *node {
 	b.Lock()
 	defer b.Unlock()
 	var best *node
+	b.lastUse = time.Now()
 	for _, n := range b.nodes {
-		if n.usable() && !slices.Contains(tried, n) && (best == nil || n.preferredTo(best)) {
+		if !n.watched && len(b.nodes) > 1 {
+			n.watched = true
+			go b.watch(n)
+		}
+		if n.usable() && !slices.Contains(tried, n) && (best == nil || b.prefers(n, best)) {
 			best = n
 		}
 	}

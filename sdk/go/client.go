@@ -84,6 +84,7 @@ func (c *Client) Nodes() []NodeStatus { return c.balancer.status() }
 func (c *Client) Close() {
 	c.balancer.Lock()
 	c.closed.Store(true)
+	c.balancer.lastUse = time.Time{}
 	nodes := slices.Clone(c.balancer.nodes)
 	c.balancer.Unlock()
 	for _, n := range nodes {
@@ -127,6 +128,7 @@ func (c *Client) pool(n *node) (*pgxpool.Pool, error) {
 		}
 	}
 	conn.Host, conn.Port, conn.Fallbacks = host, uint16(port), own[1:]
+	conn.DialFunc = c.balancer.dialer(n, conn.DialFunc)
 	config.BeforeConnect = func(_ context.Context, next *pgx.ConnConfig) error {
 		if !n.rejectsTokens.Load() {
 			next.RuntimeParams["options"] = "-c lattice.commit_tokens=on " + next.RuntimeParams["options"]

@@ -96,7 +96,27 @@ describe('on a cluster of three processes', () => {
     assert.throws(() => checkTransfers(new Map([[1, 'committed']]), new Map()), /was lost/)
   })
 
+  test('calls leave a frozen node', { timeout: 300_000 }, async () => {
+    for (const { name } of built) await createBank(direct(), `freeze_${name}`)
+    using running = new DisposableStack()
+    const scenarios = built.map(({ name, command }) =>
+      running.use(new Scenario(name, command('scenario', urlOf(addressOf(2), `freeze_${name}`)))),
+    )
+    for (const s of scenarios) await s.until('load on node 3', () => (s.nodes.get(addressOf(3))?.requests ?? 0) >= 20)
+    process.kill(cluster.node(3).pid, 'SIGSTOP')
+    running.defer(() => void process.kill(cluster.node(3).pid, 'SIGCONT'))
+    const due = scenarios.map((s) => s.count('committed') + 30)
+    for (const [i, s] of scenarios.entries()) await s.until('commits without it', () => s.count('committed') > due[i])
+    // A scenario ends only when all its calls have.
+    await Promise.all(scenarios.map((s) => s.stop()))
+    for (const s of scenarios) {
+      assert.equal(s.count('unknown'), 0, s.name)
+      await s.check(direct(), `freeze_${s.name}`)
+    }
+  })
+
   test('transfers ride out the kill of the only seed', async (t) => {
+    await cluster.replicated(3)
     const victim = await cluster.leader(2)
     const seed = addressOf(victim)
     const addresses = [1, 2, 3].map(addressOf)

@@ -1,15 +1,19 @@
 //! Connection pools and discovery.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::pin::pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use deadpool_postgres::{ConfigConnectImpl, Manager, ManagerConfig, Object, Pool, Runtime};
+use deadpool_postgres::{
+    ConfigConnectImpl, Manager, ManagerConfig, Object, Pool, PoolError, Runtime, TimeoutType, Timeouts,
+};
 use tokio_postgres::config::Host;
 use tokio_postgres::tls::{MakeTlsConnect, TlsConnect};
 use tokio_postgres::{Config, NoTls, Socket};
 
 use crate::balancer::Balancer;
+use crate::health::{self, Connections, Watched};
 use crate::tokens::WithTokens;
 use crate::{Error, NodeStatus};
 
@@ -46,11 +50,13 @@ impl Default for Options {
     }
 }
 
+type OpenPool = Box<dyn Fn(&str, Connections) -> Pool + Send + Sync>;
+
 /// A client of one cluster. Share it between tasks with an `Arc`. Dropping it closes its connections.
 pub struct Client {
     pub(crate) options: Options,
-    open_pool: Box<dyn Fn(&str) -> Pool + Send + Sync>,
-    balancer: Mutex<Balancer>,
+    open_pool: OpenPool,
+    balancer: Arc<Mutex<Balancer>>,
     next_refresh: Mutex<Instant>,
 }
 
@@ -86,10 +92,10 @@ impl Client {
         if size == 0 {
             return Err(Error::InvalidArgument("max_connections must be at least 1"));
         }
-        let balancer = Mutex::new(Balancer::new(seeds(&config)?, options.breaker_cooldown));
+        let balancer = Arc::new(Mutex::new(Balancer::new(seeds(&config)?, options.breaker_cooldown)));
         let timeout = config.get_connect_timeout().copied().unwrap_or(Duration::from_secs(5));
-        let open_pool = Box::new(move |address: &str| {
-            let connect = WithTokens(ConfigConnectImpl { tls: tls.clone() });
+        let open_pool = Box::new(move |address: &str, connections| {
+            let connect = Watched(WithTokens(ConfigConnectImpl { tls: tls.clone() }), connections);
             let manager = Manager::from_connect(node_config(&config, address), connect, ManagerConfig::default());
             let builder = Pool::builder(manager);
             let builder = builder.max_size(size).runtime(Runtime::Tokio1).create_timeout(Some(timeout));
@@ -108,6 +114,9 @@ impl Client {
     /// Tries each usable node once.
     pub(crate) async fn acquire(&self) -> Result<(Reservation<'_>, Object), Error> {
         let (mut tried, mut cause) = (Vec::new(), None);
+        for address in lock(&self.balancer).unwatched() {
+            tokio::spawn(health::watch(Arc::downgrade(&self.balancer), address));
+        }
         loop {
             let Some((address, pool)) = lock(&self.balancer).pick(&tried, &self.open_pool) else {
                 return Err(Error::Unavailable(cause));
@@ -120,7 +129,7 @@ impl Client {
             if lock(&self.balancer).has_fallback(&reservation.address, &tried) {
                 timeouts.create = timeouts.create.min(Some(FIRST_CONTACT));
             }
-            match pool.timeout_get(&timeouts).await {
+            match self.take(&reservation.address, &pool, &timeouts).await {
                 Ok(connection) => {
                     reservation.failed = None;
                     self.discover(&reservation.address, &connection).await;
@@ -130,6 +139,20 @@ impl Client {
             }
             reservation.failed = Some(true);
             tried.push(reservation.address.clone());
+        }
+    }
+
+    /// Waits for a connection, unless the client leaves the node first.
+    async fn take(&self, address: &str, pool: &Pool, timeouts: &Timeouts) -> Result<Object, PoolError> {
+        let mut taking = pin!(pool.timeout_get(timeouts));
+        loop {
+            match tokio::time::timeout(health::INTERVAL, &mut taking).await {
+                Ok(result) => return result,
+                Err(_) if lock(&self.balancer).has_left(address) => {
+                    return Err(PoolError::Timeout(TimeoutType::Create));
+                }
+                Err(_) => {}
+            }
         }
     }
 
@@ -150,7 +173,7 @@ impl Client {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -3,6 +3,7 @@
 
 mod balancer;
 mod client;
+mod health;
 mod tokens;
 mod transaction;
 

@@ -11,6 +11,7 @@ import type { Host, RemoteAddress } from '../../wire/pg-client/connection-string
 import type { NodeStatus } from '../client.ts'
 import { warnOnce } from '../options.ts'
 import type { Channel } from './channel.ts'
+import { NodeMonitor, type Watch } from './node-monitor.ts'
 import { RemoteChannel } from './remote-channel.ts'
 
 export interface DiscoveryOptions {
@@ -48,8 +49,6 @@ interface Node {
   openUntilMs: number
 }
 
-const isHealthy = ({ serving, failures }: Node): boolean => serving && failures === 0
-
 function parseHost(address: string): Host | undefined {
   const [, host, port] = /^\[?(.+?)\]?:(\d+)$/.exec(address) ?? []
   return host === undefined ? undefined : { host, port: Number(port) }
@@ -64,10 +63,19 @@ export class Balancer {
   readonly #nodeOf = new WeakMap<Channel, Node>()
   /** The sessions that were opened on a node because their predecessors' locks were contended there. */
   readonly #attracted = new WeakSet<Channel>()
+  readonly #monitor: NodeMonitor
+  readonly #watch: Watch
   #nextRefreshMs = 0
   #refreshing: Promise<void> | undefined
 
-  constructor(io: Io, address: RemoteAddress, { refreshMs = 5000, breakerCooldownMs = 1000 }: DiscoveryOptions) {
+  constructor(
+    io: Io,
+    address: RemoteAddress,
+    { refreshMs = 5000, breakerCooldownMs = 1000 }: DiscoveryOptions,
+    monitor = new NodeMonitor(io),
+  ) {
+    this.#monitor = monitor
+    this.#watch = monitor.among(() => Array.from(this.#nodes.values(), ({ host }) => host))
     this.#io = io
     this.#address = address
     this.#refreshMs = refreshMs
@@ -100,7 +108,7 @@ export class Balancer {
   }
 
   #takeExpected(): Node | undefined {
-    const node = [...this.#nodes.values()].find((one) => one.expected > 0 && isHealthy(one))
+    const node = [...this.#nodes.values()].find((one) => one.expected > 0 && this.#isPreferred(one))
     if (node !== undefined) node.expected--
     return node
   }
@@ -112,7 +120,7 @@ export class Balancer {
   /** Whether one more session on the node keeps the sessions balanced. */
   hasRoom(address: string): boolean {
     const node = this.#nodes.get(address)
-    return node !== undefined && isHealthy(node) && node.sessions <= (this.#pick([])?.sessions ?? 0)
+    return node !== undefined && this.#isPreferred(node) && node.sessions <= (this.#pick([])?.sessions ?? 0)
   }
 
   /**
@@ -128,12 +136,12 @@ export class Balancer {
     if (stays) return false
     const address = connection.settings.get(affinityReport)
     const preferred = address === undefined && this.#attracted.has(connection) ? node : this.#nodes.get(address ?? '')
-    if (preferred !== undefined && isHealthy(preferred)) {
+    if (preferred !== undefined && this.#isPreferred(preferred)) {
       if (preferred !== node) preferred.expected++
       return preferred !== node
     }
     const best = this.#pick([])
-    return best?.serving === true && (!node.serving || node.sessions > best.sessions + 1)
+    return best?.serving === true && (this.#rank(node) - this.#rank(best) || node.sessions - best.sessions - 1) > 0
   }
 
   /** Reads the node list if that is due, on a session of its own. Without the view, the known nodes stay. */
@@ -155,6 +163,7 @@ export class Balancer {
   async close(): Promise<void> {
     this.#nextRefreshMs = Number.POSITIVE_INFINITY
     await this.#refreshing?.catch(() => {})
+    this.#monitor.close()
   }
 
   async #readMembers(): Promise<void> {
@@ -191,6 +200,15 @@ export class Balancer {
     })
   }
 
+  #isPreferred(node: Node): boolean {
+    return node.failures === 0 && this.#rank(node) === 0
+  }
+
+  /** Sessions go to the nodes of the lowest rank. A healthy node in another region is better than a sick one nearby. */
+  #rank({ host, serving }: Node): number {
+    return 4 * this.#monitor.sickness(host) + 2 * Number(!serving) + Number(this.#monitor.isFar(host))
+  }
+
   #pick(tried: readonly Node[]): Node | undefined {
     const all = [...this.#nodes.values()]
     // Ties are broken at random, so that clients with one session do not all choose the same node.
@@ -201,25 +219,26 @@ export class Balancer {
       const breaker = this.#breaker(node)
       if (breaker === 'open' || (breaker === 'half-open' && node.sessions > 0)) continue
       if (!(node.serving || node.seed) || tried.includes(node)) continue
-      if (best === undefined || (node.serving === best.serving ? node.sessions < best.sessions : node.serving))
-        best = node
+      if (best === undefined || (this.#rank(node) - this.#rank(best) || node.sessions - best.sessions) < 0) best = node
     }
     return best
   }
 
   async #connectTo(node: Node, login: Login | undefined): Promise<RemoteChannel> {
     node.sessions++
-    const channel = await RemoteChannel.connect(this.#io, { ...this.#address, ...login, hosts: [node.host] }).catch(
-      (error) => {
-        this.#ended(node, true)
-        if (!node.seed && error.cause?.code === 'ERR_TLS_CERT_ALTNAME_INVALID')
-          warnOnce(
-            'LATTICE_UNVERIFIED_NODE',
-            `Discovery skips the node at ${node.address}: its certificate has none of its names. Start the node with --advertise and a name in its certificate.`,
-          )
-        throw error
-      },
-    )
+    const channel = await RemoteChannel.connect(
+      this.#io,
+      { ...this.#address, ...login, hosts: [node.host] },
+      this.#watch,
+    ).catch((error) => {
+      this.#ended(node, true)
+      if (!node.seed && error.cause?.code === 'ERR_TLS_CERT_ALTNAME_INVALID')
+        warnOnce(
+          'LATTICE_UNVERIFIED_NODE',
+          `Discovery skips the node at ${node.address}: its certificate has none of its names. Start the node with --advertise and a name in its certificate.`,
+        )
+      throw error
+    })
     node.failures = 0
     channel.onEnd = (lost) => this.#ended(node, lost)
     this.#nodeOf.set(channel, node)

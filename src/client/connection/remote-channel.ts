@@ -25,6 +25,7 @@ import { formatValue } from '../values/values.ts'
 import { type Channel, type ChannelCopyIn, type ChannelCursor, isStale, type StatementResult } from './channel.ts'
 import { Exchange } from './exchange.ts'
 import { connectToAny } from './host-selection.ts'
+import type { Watch } from './node-monitor.ts'
 
 const { backend, frontend } = wire
 
@@ -73,6 +74,7 @@ export class RemoteChannel implements Channel {
   #tap: ((frame: FrameReader) => void) | undefined
   /** Set by `over`, and then the same as `#socket`. */
   #moving: MovingSocket | undefined
+  #unwatch: (() => void) | undefined
   #authenticator: Authenticator | undefined
   #exchange: Exchange | undefined
   #processId = 0
@@ -107,13 +109,20 @@ export class RemoteChannel implements Channel {
   }
 
   /** Connects to the first suitable host. Throws connection_failure, or the server's error. */
-  static connect(io: Io, address: RemoteAddress): Promise<RemoteChannel> {
+  static connect(io: Io, address: RemoteAddress, watch?: Watch): Promise<RemoteChannel> {
     return connectToAny(address, io.random, async (attempt, place) => {
       const channel = new RemoteChannel(io, attempt, place)
+      const severed = new AbortController()
+      channel.#unwatch = watch?.(place, (error) => {
+        channel.#lose(error)
+        if (channel.#socket === undefined) severed.abort()
+        else channel.#socket.destroy()
+      })
       try {
-        await channel.#withinTimeout((signal) => channel.#open(signal))
+        await channel.#withinTimeout((signal) => channel.#open(signal), severed)
         return channel
       } catch (error) {
+        channel.#unwatch?.()
         channel.#closing = true
         channel.#socket?.destroy()
         throw error
@@ -170,9 +179,8 @@ export class RemoteChannel implements Channel {
   }
 
   /** Aborts the signal when connect_timeout expires. */
-  async #withinTimeout(body: (signal: AbortSignal) => Promise<void>): Promise<void> {
+  async #withinTimeout(body: (signal: AbortSignal) => Promise<void>, expiry = new AbortController()): Promise<void> {
     const { connectTimeoutMs } = this.#address
-    const expiry = new AbortController()
     let timer: Timer | undefined
     const expired = new Promise<never>((_, reject) => {
       if (connectTimeoutMs === 0) return
@@ -333,6 +341,7 @@ export class RemoteChannel implements Channel {
   #lose(cause: Error | undefined): void {
     if (this.broken) return
     this.broken = true
+    this.#unwatch?.()
     this.#release?.()
     this.#end(true)
     const error =

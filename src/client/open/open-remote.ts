@@ -8,6 +8,7 @@ import { nodeIo } from '../../io/node/index.ts'
 import { parseConnectionString } from '../../wire/pg-client/connection-string.ts'
 import type { Client } from '../client.ts'
 import { Balancer, type DiscoveryOptions, type Login } from '../connection/balancer.ts'
+import { NodeMonitor } from '../connection/node-monitor.ts'
 import { RemoteChannel } from '../connection/remote-channel.ts'
 import type { FailoverOptions } from '../failover/failover-options.ts'
 import { checkFailover, connectWithFailover } from '../failover/index.ts'
@@ -94,9 +95,13 @@ export async function openRemote(target: string, options: OpenOptions = {}): Pro
   checkFailover(failover)
   const io = nodeIo({ log: silent })
   const discovery = options.discovery ?? parsed.discovery
+  const monitor = new NodeMonitor(io)
+  const watch = options.failover === false ? undefined : monitor.among(() => address.hosts)
+  const connectDirectly = (login?: Login): Promise<RemoteChannel> =>
+    RemoteChannel.connect(io, { ...address, ...login, hosts: monitor.ordered(address.hosts) }, watch)
   // A pool for an ORM discovers nodes unless told not to.
   const poolBalancer =
-    discovery === false ? undefined : new Balancer(io, address, typeof discovery === 'object' ? discovery : {})
+    discovery === false ? undefined : new Balancer(io, address, typeof discovery === 'object' ? discovery : {}, monitor)
   const balancer = discovery ? poolBalancer : undefined
   const connectAs = (
     by: Balancer | undefined,
@@ -109,15 +114,16 @@ export async function openRemote(target: string, options: OpenOptions = {}): Pro
       const all = { ...login, parameters: new Map([...added, ...(login.parameters ?? parameters)]) }
       const preferred = node
       node = undefined
-      return by?.connect(all, preferred, moves) ?? RemoteChannel.connect(io, { ...address, ...all })
+      return by?.connect(all, preferred, moves) ?? connectDirectly(all)
     }
     return moves ? connectWithFailover(io, open, failover) : open(new Map())
   }
   const endpoint = new RemoteEndpoint(address, poolBalancer, (login) => connectAs(poolBalancer, login))
-  const connect = () => balancer?.connect() ?? RemoteChannel.connect(io, address)
+  const connect = () => balancer?.connect() ?? connectDirectly()
   const onClose = async (): Promise<void> => {
     endpoint.close()
     await poolBalancer?.close()
+    monitor.close()
     await io.stop()
   }
   const maxSessions = options.maxSessions ?? defaultSessions

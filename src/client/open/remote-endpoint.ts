@@ -10,7 +10,7 @@ import { FrameReader } from '../../wire/index.ts'
 import { writeError } from '../../wire/pg/server-messages.ts'
 import { readFirstMessage, type StartupMessage } from '../../wire/pg/startup.ts'
 import type { RemoteAddress } from '../../wire/pg-client/connection-string.ts'
-import type { Balancer, Login } from '../connection/balancer.ts'
+import type { Login } from '../connection/balancer.ts'
 import { closed } from '../connection/pool.ts'
 import type { RemoteChannel } from '../connection/remote-channel.ts'
 import { DriverStream } from './driver-stream.ts'
@@ -45,17 +45,23 @@ export function relayStartup(
 /** Opens a session. It asks for the login again whenever it reconnects. */
 type Open = (login: () => Promise<Login>) => Promise<RemoteChannel>
 
+/** The part of `Balancer` that a pool needs. */
+export interface SessionBalancer {
+  completed(channel: RemoteChannel): boolean
+  refresh(): Promise<void>
+}
+
 export class RemoteEndpoint implements PgEndpoint {
   readonly user: string
   readonly database: string
   readonly isRemote = true
   readonly #open: Open
   readonly #address: RemoteAddress
-  readonly #balancer: Balancer | undefined
+  readonly #balancer: SessionBalancer | undefined
   readonly #streams = new Map<Duplex, RemoteChannel | undefined>()
   #closed = false
 
-  constructor(address: RemoteAddress, balancer: Balancer | undefined, open: Open) {
+  constructor(address: RemoteAddress, balancer: SessionBalancer | undefined, open: Open) {
     this.user = address.user
     this.database = address.database
     this.#open = open
@@ -99,7 +105,9 @@ export class RemoteEndpoint implements PgEndpoint {
       parameters: new Map([...address.parameters, ...startup.parameters]),
       keepAliveMs: (keepAlive ?? address.keepAliveMs !== undefined) ? delayMs : undefined,
     })
-    await this.#balancer?.refresh().catch(() => {})
+    // Only the first session waits for the node list, whose node may be silent.
+    const refreshed = this.#balancer?.refresh().catch(() => {})
+    if (this.#streams.size === 1) await refreshed
     const channel = await this.#open(login)
     if (stream.destroyed) return channel.close()
     this.#streams.set(stream, channel)

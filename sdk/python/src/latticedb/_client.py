@@ -1,5 +1,6 @@
 """The client: connection pools, discovery and the retry rules."""
 
+import math
 import random
 import threading
 import time
@@ -12,9 +13,10 @@ from psycopg.abc import Params, QueryNoTemplate
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from psycopg.pq import TransactionStatus
 from psycopg.rows import TupleRow
-from psycopg_pool import ConnectionPool
+from psycopg_pool import ConnectionPool, PoolTimeout
 
 from ._balancer import Balancer, Node, NodeStatus
+from ._health import INTERVAL
 
 T = TypeVar("T")
 Consistency = Literal["one", "two", "quorum", "local_quorum", "all"]
@@ -134,6 +136,7 @@ class Client:
     def close(self) -> None:
         with self._balancer.lock:
             self._closed = True
+            self._balancer.last_use = -math.inf
             nodes = list(self._balancer.nodes.values())
         _close_pools(nodes)
 
@@ -169,6 +172,7 @@ class Client:
 
     def _attempt(self, body: Callable[[Connection], T], begin: str | None, read_only: bool) -> T:
         node, pool, connection = self._connect()
+        node.in_use.add(connection)
         committing = failed = False
         token: str | None = None
         try:
@@ -199,6 +203,7 @@ class Client:
                     connection.rollback()
                 except psycopg.Error:
                     connection.close()
+            node.in_use.discard(connection)
             pool.putconn(connection)
             if failed:
                 pool.drain()
@@ -210,7 +215,7 @@ class Client:
         while not self._closed and (node := self._balancer.pick(tried)):
             try:
                 pool = self._pool(node)
-                return node, pool, pool.getconn()
+                return node, pool, self._take(node, pool)
             except psycopg.OperationalError as error:
                 self._balancer.release(node, failed=True)
                 tried.append(node)
@@ -218,6 +223,15 @@ class Client:
         if self._closed:
             raise psycopg.InterfaceError("the client is closed")
         raise _Retry(UnavailableError(f"no node is available: {cause or 'all circuit breakers are open'}"))
+
+    def _take(self, node: Node, pool: ConnectionPool) -> Connection:
+        deadline = time.monotonic() + pool.timeout
+        while True:
+            try:
+                return pool.getconn(INTERVAL)
+            except PoolTimeout:
+                if time.monotonic() > deadline or self._balancer.has_left(node):
+                    raise
 
     def _pool(self, node: Node) -> ConnectionPool:
         if node.pool is not None and node.failures == 0:

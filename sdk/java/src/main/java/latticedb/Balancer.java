@@ -1,24 +1,28 @@
 package latticedb;
 
 import com.zaxxer.hikari.HikariDataSource;
+import java.sql.Connection;
+import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import latticedb.NodeStatus.Breaker;
+import org.postgresql.core.BaseConnection;
 
 /** Least-requests load balancing, with a circuit breaker for each node. */
 final class Balancer {
   private static final int FAILURES_TO_OPEN = 3;
   private static final int MAX_DOUBLINGS = 5;
-  private static final Comparator<Node> PREFERENCE =
-      Comparator.<Node, Boolean>comparing(node -> !node.serving)
-          .thenComparingInt(node -> node.active)
-          .thenComparingLong(node -> node.lastPick);
+  private static final long IDLE_NANOS = Duration.ofSeconds(5).toNanos();
 
   static final class Node {
     final String address;
+    final Health health = new Health();
+    final Set<Connection> inUse = ConcurrentHashMap.newKeySet();
     volatile HikariDataSource pool;
     volatile int failures;
     private final boolean seed;
@@ -54,6 +58,7 @@ final class Balancer {
   private final Map<String, Node> nodes = new LinkedHashMap<>();
   private final long cooldownNanos;
   private long picks;
+  private long lastUseNanos;
 
   Balancer(List<String> seeds, Duration cooldown) {
     seeds.forEach(address -> nodes.put(address, new Node(address, true)));
@@ -62,16 +67,50 @@ final class Balancer {
 
   /** Reserves a serving node, or else a seed. Returns null if there is none. */
   synchronized Node pick(List<Node> tried) {
+    lastUseNanos = System.nanoTime();
+    if (nodes.size() > 1) {
+      nodes.values().forEach(node -> node.health.watch(node.address, () -> checked(node)));
+    }
     Node best =
         nodes.values().stream()
             .filter(node -> (node.serving || node.seed) && node.admits() && !tried.contains(node))
-            .min(PREFERENCE)
+            .min(preference())
             .orElse(null);
     if (best != null) {
       best.lastPick = ++picks;
       best.active++;
     }
     return best;
+  }
+
+  private Comparator<Node> preference() {
+    long nearest = nodes.values().stream().mapToLong(n -> n.health.quickestNanos).min().orElse(0);
+    return Comparator.<Node, Boolean>comparing(node -> node.health.isUnavailable())
+        .thenComparing(node -> node.health.isShedding())
+        .thenComparing(node -> !node.serving)
+        .thenComparing(node -> node.health.isFar(nearest))
+        .thenComparingInt(node -> node.active)
+        .thenComparingLong(node -> node.lastPick);
+  }
+
+  /** Returns whether the node is silent or unavailable, and another is well. */
+  synchronized boolean hasLeft(Node node) {
+    return node.health.isUnavailable() && nodes.values().stream().anyMatch(n -> n.health.isWell());
+  }
+
+  /** Acts on a health check, and returns whether the checks go on. */
+  private boolean checked(Node node) {
+    for (Connection connection : hasLeft(node) ? node.inUse : Set.<Connection>of()) {
+      try {
+        connection.unwrap(BaseConnection.class).abort(Runnable::run);
+      } catch (SQLException closed) {
+        node.inUse.remove(connection);
+      }
+    }
+    synchronized (this) {
+      boolean isBusy = nodes.values().stream().anyMatch(n -> n.active > 0);
+      return nodes.containsValue(node) && (isBusy || System.nanoTime() - lastUseNanos < IDLE_NANOS);
+    }
   }
 
   synchronized void release(Node node, boolean failed) {

@@ -2,6 +2,7 @@ package latticedb;
 
 import com.zaxxer.hikari.HikariConfig;
 import com.zaxxer.hikari.HikariDataSource;
+import com.zaxxer.hikari.pool.HikariPool;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.PreparedStatement;
@@ -69,7 +70,9 @@ final class Cluster {
     SQLException cause = null;
     for (Node node; !closed && (node = balancer.pick(tried)) != null; tried.add(node)) {
       try {
-        return new Lease(node, pool(node).getConnection());
+        Connection connection = take(node, pool(node));
+        node.inUse.add(connection);
+        return new Lease(node, connection);
       } catch (SQLException error) {
         balancer.release(node, true);
         cause = error;
@@ -80,6 +83,18 @@ final class Cluster {
     }
     String why = cause == null ? "all circuit breakers are open" : cause.getMessage();
     throw new SQLTransientConnectionException("no node is available: " + why, "08001", cause);
+  }
+
+  private Connection take(Node node, HikariDataSource pool) throws SQLException {
+    for (long left = pool.getConnectionTimeout(); ; left -= Health.INTERVAL_MILLIS) {
+      try {
+        return ((HikariPool) pool.getHikariPoolMXBean()).getConnection(Health.INTERVAL_MILLIS);
+      } catch (SQLTransientConnectionException timeout) {
+        if (left <= 0 || closed || balancer.hasLeft(node)) {
+          throw timeout;
+        }
+      }
+    }
   }
 
   private HikariDataSource pool(Node node) throws SQLException {
@@ -160,6 +175,7 @@ final class Cluster {
     } catch (SQLException error) {
       failed = true;
     }
+    lease.node.inUse.remove(lease.connection);
     if (failed && !closed) {
       lease.node.pool.getHikariPoolMXBean().softEvictConnections();
     }

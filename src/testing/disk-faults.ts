@@ -53,6 +53,18 @@ export class NodeDisk {
     this.#disk.extraMicros = microsOf(by)
   }
 
+  /** No operation completes until `resume`. */
+  stall(): void {
+    this.#disk.stalled ??= []
+  }
+
+  /** Ends a stall. The operations that waited complete now. */
+  resume(): void {
+    const waiting = this.#disk.stalled ?? []
+    this.#disk.stalled = undefined
+    for (const complete of waiting) complete()
+  }
+
   /**
    * Flips one bit, drawn from the seed, in a file whose path matches; without a pattern in a table file or, when there
    * is none, in the commit log. Raises undefined_file when no file that is not empty matches.
@@ -85,6 +97,7 @@ export class NodeDisk {
 
   /** Ends all faults; what is corrupt stays so. */
   heal(): void {
+    this.resume()
     this.#faults.clear()
     this.#disk.onOperation = undefined
     this.#disk.capacityBytes = Number.POSITIVE_INFINITY

@@ -43,6 +43,20 @@ export class NetworkFaults {
     return this.#fault(ways.map(([from, to]) => this.#internet.slow(from, to, micros)))
   }
 
+  throttle(a: readonly string[], b: readonly string[], bitsPerSecond: number): Fault {
+    if (!(bitsPerSecond > 0 && Number.isFinite(bitsPerSecond)))
+      throw new DbError(
+        'invalid_parameter_value',
+        `a bandwidth must be a positive number of bits per second, not ${bitsPerSecond}`,
+      )
+    const ways = [...pairs(a, b), ...pairs(b, a)]
+    return this.#fault(ways.map(([from, to]) => this.#internet.throttle(from, to, bitsPerSecond / 8)))
+  }
+
+  silence(host: string, other?: string): Fault {
+    return this.#fault([this.#internet.silence(host, other)])
+  }
+
   /** The latest one counts. */
   delay(lowMicros: number, highMicros: number): Fault {
     if (highMicros < lowMicros)

@@ -35,7 +35,8 @@ export function isSettled(nodes: readonly SimNode[]): boolean {
       if (!replica.serving) continue
       const { voters, outgoing, learners } = configuration
       if (outgoing.length > 0 || voters.length < (wanted.get(partition.id) ?? 0)) return false
-      if (learners.some((learner) => !readers.includes(nodeOfReplica(learner)))) return false
+      const isReference = node.opened.opened.controller.map.spanRules.at(replica.partition.start).readLeaseRegions
+      if (!isReference && learners.some((learner) => !readers.includes(nodeOfReplica(learner)))) return false
       covered.set(partition.id, partition.generation)
     }
   }

@@ -105,6 +105,7 @@ const maxNodes = 128
 const defaultCallMicros = 60_000_000
 /** Between two looks at a condition. */
 const pollMicros = 10_000
+const deferMicros = 5_000_000
 const leaderMicros = 30_000_000
 /** How long a change of a partition is tried for. */
 const changeMicros = 15_000_000
@@ -134,6 +135,7 @@ export class SimCluster implements AsyncDisposable {
   readonly #log: SimLogEntry[] = []
   readonly #streams = new Set<SimStream>()
   readonly #sessions = new Map<SimNode | undefined, SessionClient>()
+  readonly #deferredStarts: Promise<void>[] = []
   #turn = 0
   /** All clusters of the world, in starting order. */
   readonly #neighbours: SimCluster[]
@@ -167,7 +169,12 @@ export class SimCluster implements AsyncDisposable {
     }
     this.#network = new NetworkFaults(this.#world.internet)
     this.#clients = this.#world.node(this.#world.disk(`${this.#hostPrefix}clients`), `${this.#hostPrefix}clients`)
-    this.#endpoint = new SimEndpoint(this.#clients, this.#pump, () => this.#nextNode().host)
+    this.#endpoint = new SimEndpoint(
+      this.#clients,
+      this.#pump,
+      () => this.#nextNode().host,
+      () => this.#hosts(this.nodes),
+    )
     this.random = this.#world.random.fork(`${this.#hostPrefix}test`)
     for (let n = 1; n <= nodes; n++) this.#make(options.localities?.[n - 1])
   }
@@ -239,10 +246,9 @@ export class SimCluster implements AsyncDisposable {
    */
   connect(node?: number): Client {
     const there = node === undefined ? undefined : this.#node(node)
-    const choose = (): SimNode => there ?? this.#nextNode()
     let sessions = this.#sessions.get(there)
     if (sessions === undefined) {
-      const connect = async () => choose().connect()
+      const connect = async () => there?.connect() ?? this.#endpoint.openPlain()
       const failsOver = there === undefined
       sessions = new SessionClient({
         io: this.#clients,
@@ -263,7 +269,9 @@ export class SimCluster implements AsyncDisposable {
   /** With no node running, one that refuses the connection. */
   #nextNode(): SimNode {
     const running = this.#nodes.filter((node) => node.up && !node.paused)
-    return running[this.#turn++ % running.length] ?? this.#nodes[0]
+    const well = running.filter(({ host }) => this.#endpoint.isWell(host))
+    const chosen = well.length > 0 ? well : running
+    return chosen[this.#turn++ % chosen.length] ?? this.#nodes[0]
   }
 
   /**
@@ -339,6 +347,11 @@ export class SimCluster implements AsyncDisposable {
     this.#node(node).crash()
   }
 
+  /** As `crash`, but the host falls silent, as a real one does: nodes and drivers get no reset until its restart. */
+  async vanish(node: number): Promise<void> {
+    this.#node(node).vanish()
+  }
+
   /** A node's process ends at once; its machine goes on, so its page cache survives. */
   async kill(node: number): Promise<void> {
     this.#node(node).kill()
@@ -361,8 +374,25 @@ export class SimCluster implements AsyncDisposable {
       if (there.paused) there.resume()
       if (there.up) await there.stop()
       else if (there.starting) there.kill()
-      await there.start()
+      const started = there.start()
+      if (await this.#defersStart(started)) return
+      await Promise.all([started, ...this.#deferredStarts.splice(0)])
     })
+  }
+
+  /**
+   * A large cluster's catalog has more replicas than its tables. A node that completes only a majority of the latter goes on
+   * starting in the background, so that the test can restart the next one.
+   */
+  async #defersStart(started: Promise<void>): Promise<boolean> {
+    if (this.#nodes.length < 5) return false
+    const isUp = await Promise.race([started.then(() => true), this.#pause(deferMicros)])
+    const running = this.#nodes.filter((node) => node.up || node.starting).map(({ number }) => number)
+    const voters = this.#nodes.find(({ up }) => up)?.opened.opened.host.router.find(firstKey)?.nodes ?? this.nodes
+    const hasMajority = 2 * voters.filter((node) => running.includes(node)).length > voters.length
+    if (isUp || hasMajority || 2 * running.length <= (this.#options.replicas ?? 3)) return false
+    this.#deferredStarts.push(started.catch(() => {}))
+    return true
   }
 
   /** Adds a node to the cluster and resolves to its number when it serves; replicas move to it later. */
@@ -444,6 +474,26 @@ export class SimCluster implements AsyncDisposable {
   /** Makes messages between two nodes take so much longer, both ways. */
   slow(a: number | readonly number[], b: number | readonly number[], by: Duration): Fault {
     return this.#network.slow(this.#hosts(a), this.#hosts(b), microsOf(by))
+  }
+
+  /**
+   * Limits the bandwidth between nodes, in each direction.
+   *
+   *   using narrow = cluster.throttle(3, [1, 2], 400_000)
+   */
+  throttle(a: number | readonly number[], b: number | readonly number[], bitsPerSecond: number): Fault {
+    return this.#network.throttle(this.#hosts(a), this.#hosts(b), bitsPerSecond)
+  }
+
+  /**
+   * Drops all packets of a running node, or only those between it and its clients. `connect(node)` uses no network.
+   *
+   *   using cut = cluster.unplug(1, 'clients')
+   */
+  unplug(node: number, from: 'all' | 'clients' = 'all'): Fault {
+    if (from !== 'all' && from !== 'clients')
+      throw new DbError('invalid_parameter_value', `a node is unplugged from 'all' or 'clients', not '${from}'`)
+    return this.#network.silence(this.#node(node).host, from === 'clients' ? this.#clients.host : undefined)
   }
 
   /** Ends all faults of the network, and pauses. Nodes that are down stay down, disks as they are. */

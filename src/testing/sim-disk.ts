@@ -71,6 +71,8 @@ export class SimDisk {
   capacityBytes = Number.POSITIVE_INFINITY
   /** Every operation takes so much longer. */
   extraMicros = 0
+  /** Set while the disk is stalled: the operations that wait for it. */
+  stalled: (() => void)[] | undefined
   /** How the next power cut treats what was not synced; drawn at random when absent. */
   crashMode: CrashMode | undefined
   #files = new Map<string, SimFile>()
@@ -290,7 +292,8 @@ export class SimDiskPort implements Disk {
         world.schedule(0, () => io.crash())
         return
       }
-      io.later(latency(disk.random, kind, length) + disk.extraMicros, () => {
+      const complete = (): void => {
+        if (disk.stalled !== undefined) return void disk.stalled.push(() => io.later(0, complete))
         settle?.()
         try {
           if (fault === undefined) done(effect())
@@ -302,7 +305,8 @@ export class SimDiskPort implements Disk {
         } catch (error) {
           fail(error)
         }
-      })
+      }
+      io.later(latency(disk.random, kind, length) + disk.extraMicros, complete)
     })
   }
 }

@@ -1,6 +1,7 @@
 /** The shipped failover client on a simulated network. */
 import type { Duplex } from 'node:stream'
 import type { Login } from '../client/connection/balancer.ts'
+import { NodeMonitor, type Watch } from '../client/connection/node-monitor.ts'
 import { RemoteChannel } from '../client/connection/remote-channel.ts'
 import { connectWithFailover } from '../client/failover/index.ts'
 import type { PgEndpoint } from '../client/open/pg-endpoint.ts'
@@ -19,25 +20,50 @@ export class SimEndpoint implements PgEndpoint {
   readonly #pump: Pump
   readonly #nextHost: () => string
   readonly #address: RemoteAddress
+  readonly #monitor: NodeMonitor
+  readonly #watch: Watch
+  /** The host of each session's connection. */
+  readonly #hostOf = new WeakMap<RemoteChannel, string>()
   readonly #remote: RemoteEndpoint
   /** By the stream that a driver has. */
   readonly #inner = new WeakMap<Duplex, Duplex>()
 
-  constructor(io: SimIo, pump: Pump, nextHost: () => string) {
+  constructor(io: SimIo, pump: Pump, nextHost: () => string, hosts: () => string[]) {
+    this.#monitor = new NodeMonitor(io)
+    this.#watch = this.#monitor.among(() => hosts().map((host) => ({ host, port: pgPort })))
     this.#io = io
     this.#pump = pump
     this.#nextHost = nextHost
     this.#address = parseConnectionString('postgres://lattice@localhost/lattice?sslmode=disable')
-    this.#remote = new RemoteEndpoint(this.#address, undefined, (login) => this.open(login))
+    const completed = ({ connection }: RemoteChannel): boolean =>
+      !this.isWell(this.#hostOf.get(connection)!) && this.isWell(nextHost())
+    this.#remote = new RemoteEndpoint(this.#address, { completed, refresh: async () => {} }, (login) =>
+      this.open(login),
+    )
   }
 
   open(login: () => Promise<Login> = async () => ({})): Promise<RemoteChannel> {
     return connectWithFailover(this.#io, async (added) => {
       const given = await login()
       const parameters = new Map([...added, ...(given.parameters ?? [])])
-      const hosts = [{ host: this.#nextHost(), port: pgPort }]
-      return RemoteChannel.connect(this.#io, { ...this.#address, ...given, parameters, hosts })
+      return this.openPlain({ ...given, parameters })
     })
+  }
+
+  /** Opens a session that ends with its node. */
+  async openPlain(login: Login = {}): Promise<RemoteChannel> {
+    const connect = async (host: string): Promise<RemoteChannel> => {
+      const hosts = [{ host, port: pgPort }]
+      const channel = await RemoteChannel.connect(this.#io, { ...this.#address, ...login, hosts }, this.#watch)
+      this.#hostOf.set(channel, host)
+      return channel
+    }
+    const first = this.#nextHost()
+    return connect(first).catch((error) => (this.isWell(first) ? Promise.reject(error) : connect(this.#nextHost())))
+  }
+
+  isWell(host: string): boolean {
+    return this.#monitor.sickness({ host, port: pgPort }) === 0
   }
 
   /** The outer stream lets simulated time pass while the driver waits. */
@@ -58,6 +84,7 @@ export class SimEndpoint implements PgEndpoint {
 
   close(): void {
     this.#remote.close()
+    this.#monitor.close()
   }
 }
 

@@ -1,11 +1,10 @@
 /**
- * A simulated network of byte streams between named hosts: seeded delays, chunks split at random, hosts cut off from
- * each other. A cut stalls what is under way, as lost packets do; `heal` lets it arrive; a dead host resets.
- *
- * Not here: protocols.
+ * A simulated network of byte streams between named hosts. A link has a seeded latency and may have a bandwidth, and carries
+ * many segments at once, which it splits at random. A cut holds them back, as TCP's retransmissions would, until it heals.
+ * A dead process resets its connections.
  */
 import { DbError } from '../base/index.ts'
-import type { Listener, Network, Socket } from '../io/index.ts'
+import type { ConnectOptions, Listener, Network, Socket } from '../io/index.ts'
 import type { SimIo } from './sim-io.ts'
 import type { SimRandom } from './sim-random.ts'
 import type { SimWorld } from './sim-world.ts'
@@ -14,6 +13,18 @@ import type { SimWorld } from './sim-world.ts'
 const window = 256 * 1024
 /** Bytes that arrive together, at least one chunk. */
 const mostAtOnce = 64 * 1024
+
+/** Bytes that arrive together over a throttled link. */
+const throttledSegment = 4096
+/** How often and how long a connection attempt is repeated to a host that does not respond. */
+const synMicros = 1_000_000
+const synAttempts = 30
+
+export interface Throttle {
+  readonly bytesPerSecond: number
+  /** When the link has sent all that it was given. */
+  idleMicros: number
+}
 
 interface SimListener {
   readonly io: SimIo
@@ -30,6 +41,10 @@ export class SimInternet {
   readonly #cuts = new Map<string, number>()
   /** Additional delays by direction. */
   readonly #slowed = new Map<string, number>()
+  readonly #throttles = new Map<string, Throttle>()
+  /** The pairs of hosts between which not even a reset or a refusal passes. */
+  readonly #silences = new Set<(a: string, b: string) => boolean>()
+  readonly #afterSilence: (() => void)[] = []
   readonly #sockets = new Map<SimIo, Set<SimSocket>>()
   #nextPort = 50_000
 
@@ -42,7 +57,7 @@ export class SimInternet {
     this.#sockets.set(io, new Set())
     return {
       listen: (host, port, accept) => this.#listen(io, host, port, accept),
-      connect: (host, port) => this.#connect(io, host, port),
+      connect: (host, port, options) => this.#connect(io, host, port, options),
     }
   }
 
@@ -82,6 +97,41 @@ export class SimInternet {
     }
   }
 
+  /** Limits the bandwidth from one host to another, for all their connections together. Returns a function that ends that. */
+  throttle(from: string, to: string, bytesPerSecond: number): () => void {
+    const [way, throttle] = [`${from} ${to}`, { bytesPerSecond, idleMicros: 0 }]
+    this.world.trace.note('throttle', bytesPerSecond, 0, way)
+    this.#throttles.set(way, throttle)
+    return () => void (this.#throttles.get(way) === throttle && this.#throttles.delete(way))
+  }
+
+  throttleOf(from: string, to: string): Throttle | undefined {
+    return this.#throttles.size === 0 ? undefined : this.#throttles.get(`${from} ${to}`)
+  }
+
+  /** Drops every packet between a host and the others, by default all. Returns a function that ends that. */
+  silence(host: string, other?: string): () => void {
+    const drops = (a: string, b: string): boolean => a === host && b !== host && b === (other ?? b)
+    this.world.trace.note('silence', 0, 0, host)
+    this.#silences.add(drops)
+    return () => {
+      if (!this.#silences.delete(drops)) return
+      this.#pumpAll()
+      for (const run of this.#afterSilence.splice(0)) run()
+    }
+  }
+
+  isSilent(a: string, b: string): boolean {
+    for (const drops of this.#silences) if (drops(a, b) || drops(b, a)) return true
+    return false
+  }
+
+  /** Runs once packets pass between the hosts. */
+  whenAudible(a: string, b: string, run: () => void): void {
+    if (this.isSilent(a, b)) this.#afterSilence.push(() => this.whenAudible(a, b, run))
+    else run()
+  }
+
   /** Ends all cuts. */
   heal(): void {
     this.#cuts.clear()
@@ -89,7 +139,7 @@ export class SimInternet {
   }
 
   isCut(from: string, to: string): boolean {
-    return this.#cuts.size > 0 && this.#cuts.has(`${from} ${to}`)
+    return (this.#cuts.size > 0 && this.#cuts.has(`${from} ${to}`)) || this.isSilent(from, to)
   }
 
   #pumpAll(): void {
@@ -127,13 +177,24 @@ export class SimInternet {
     }
   }
 
-  #connect(io: SimIo, host: string, port: number): Promise<Socket> {
+  async #connect(io: SimIo, host: string, port: number, { signal }: ConnectOptions = {}): Promise<Socket> {
     this.world.trace.note('connect', port, 0, host)
+    for (let left = synAttempts; left > 0 && !signal?.aborted && this.isSilent(io.host, host); left--)
+      await new Promise<void>((done) => {
+        io.later(synMicros, done)
+        signal?.addEventListener('abort', () => done(), { once: true })
+      })
     return new Promise((done, fail) => {
       io.later(this.delay(io.host, host) + this.delay(host, io.host), () => {
         const listener = this.listeners.get(`${host}:${port}`)
         const there = listener?.io.host ?? host
-        if (listener === undefined || listener.io.dead || this.isCut(io.host, there) || this.isCut(there, io.host)) {
+        if (
+          listener === undefined ||
+          listener.io.dead ||
+          signal?.aborted ||
+          this.isCut(io.host, there) ||
+          this.isCut(there, io.host)
+        ) {
           fail(new DbError('connection_failure', `could not connect to ${host}:${port}`))
           return
         }
@@ -162,9 +223,12 @@ export class SimSocket implements Socket {
   #onClose: ((error: Error | undefined) => void) | undefined
   /** What has arrived and waits for a reader. */
   readonly #arrived: Uint8Array[] = []
-  /** What was written and is under way to the peer; an empty chunk is the end. */
-  #outgoing: Uint8Array[] = []
+  /** What was written and has not arrived. */
+  readonly #outgoing: Uint8Array[] = []
   #outgoingBytes = 0
+  /** The segments in flight, in order, each as its count of the first `#outgoing` bytes. 0 is the end. */
+  readonly #segments: { bytes: number; readonly sentMicros: number; readonly dueMicros: number }[] = []
+  #flyingBytes = 0
   #moving = false
   #paused = false
   #ended = false
@@ -213,72 +277,98 @@ export class SimSocket implements Socket {
   end(): void {
     if (this.#ended || this.#closed) return
     this.#ended = true
-    this.#outgoing.push(new Uint8Array(0))
     this.pump()
   }
 
   destroy(): void {
     this.#close(undefined)
-    const { peer } = this
-    if (peer) peer.io.later(this.#delay(), () => peer.#close(undefined))
+    this.#closePeer(undefined)
   }
 
   /** The other side's machine or process died. */
   reset(): void {
-    const { peer } = this
     this.#closed = true
-    if (peer) peer.io.later(this.#delay(), () => peer.#close(new Error('connection reset by peer')))
+    this.#closePeer(new Error('connection reset by peer'))
   }
 
-  /**
-   * Moves what was written towards the peer, all of it together, unless something is on the way, the network is cut or
-   * the peer is full.
-   */
+  #closePeer(error: Error | undefined): void {
+    const { peer } = this
+    if (peer === undefined) return
+    this.#internet.whenAudible(this.io.host, peer.io.host, () => peer.io.later(this.#delay(), () => peer.#close(error)))
+  }
+
+  /** Sends what was written, unless the link is cut or the receiver's buffer is full. */
   pump(): void {
     const { peer } = this
-    if (this.#moving || this.#outgoing.length === 0 || peer === undefined || this.#closed) return
-    if (this.#internet.isCut(this.io.host, peer.io.host)) return
-    if (peer.#paused && peer.#arrived.length > 4) return
+    if (peer === undefined) return
+    const { world } = this.#internet
+    const isOpen = !this.#closed && !this.#internet.isCut(this.io.host, peer.io.host)
+    if (isOpen && !(peer.#paused && peer.#arrived.length > 4)) this.#launch(peer)
+    if (this.#moving || this.#segments.length === 0) return
     this.#moving = true
-    const count = this.#outgoing.length
-    const arrive = () => {
-      this.#moving = false
-      if (peer.io.dead || peer.#closed) return
-      const chunk = this.#take(count)
-      if (chunk.length === 0) {
-        peer.#close(undefined)
-        this.#close(undefined)
-        return
-      }
-      const cut =
-        chunk.length > 1 && this.#internet.random.chance(0.2) ? this.#internet.random.between(1, chunk.length - 1) : 0
-      if (cut > 0) this.#outgoing.unshift(chunk.subarray(cut))
-      const piece = cut > 0 ? chunk.slice(0, cut) : chunk.slice()
-      this.#outgoingBytes -= piece.length
-      peer.#arrived.push(piece)
-      peer.#deliver()
-      if (this.#blocked && this.#outgoingBytes <= window / 2) {
-        this.#blocked = false
-        for (const handler of this.#drain) handler()
-      }
-      this.pump()
-    }
-    this.#internet.world.schedule(this.#delay(), arrive, peer.io)
+    world.schedule(Math.max(0, this.#segments[0].dueMicros - world.nowMicros), () => this.#arrive(peer), peer.io)
   }
 
-  /** The first chunks written, joined; an empty one is the end. */
-  #take(count: number): Uint8Array {
-    let joined = 0
-    let bytes = 0
-    while (joined < count && this.#outgoing[joined].length > 0 && (joined === 0 || bytes < mostAtOnce))
-      bytes += this.#outgoing[joined++].length
-    if (joined <= 1) return this.#outgoing.shift()!
+  #launch(peer: SimSocket): void {
+    const { nowMicros } = this.#internet.world
+    const throttle = this.#internet.throttleOf(this.io.host, peer.io.host)
+    const most = throttle === undefined ? mostAtOnce : throttledSegment
+    // A throttled connection queues little in the link, so that others get their share.
+    const limit = Math.min(
+      this.#outgoingBytes,
+      window,
+      Math.max(most, (throttle?.bytesPerSecond ?? Number.POSITIVE_INFINITY) / 4),
+    )
+    while (this.#flyingBytes < limit) {
+      const bytes = Math.min(most, this.#outgoingBytes - this.#flyingBytes)
+      const last = this.#segments.at(-1)
+      let sentMicros = nowMicros
+      if (throttle !== undefined)
+        sentMicros = throttle.idleMicros =
+          Math.max(nowMicros, throttle.idleMicros) + Math.ceil((bytes * 1e6) / throttle.bytesPerSecond)
+      this.#flyingBytes += bytes
+      if (last?.sentMicros === sentMicros && last.bytes + bytes <= most) last.bytes += bytes
+      else this.#segments.push({ bytes, sentMicros, dueMicros: sentMicros + this.#delay() })
+    }
+    if (this.#ended && this.#flyingBytes === this.#outgoingBytes && this.#segments.at(-1)?.bytes !== 0)
+      this.#segments.push({ bytes: 0, sentMicros: nowMicros, dueMicros: nowMicros + this.#delay() })
+  }
+
+  #arrive(peer: SimSocket): void {
+    const { random, world } = this.#internet
+    const segments = this.#segments
+    if (peer.io.dead || peer.#closed) return
+    const [first] = segments
+    if (first.bytes === 0) {
+      peer.#close(undefined)
+      this.#close(undefined)
+      return
+    }
+    while (first.bytes < mostAtOnce && segments[1]?.bytes > 0 && segments[1].dueMicros <= world.nowMicros)
+      first.bytes += segments.splice(1, 1)[0].bytes
+    const bytes = first.bytes > 1 && random.chance(0.2) ? random.between(1, first.bytes - 1) : first.bytes
+    first.bytes -= bytes
+    if (first.bytes === 0) segments.shift()
+    this.#moving = false
+    peer.#arrived.push(this.#take(bytes))
+    peer.#deliver()
+    if (this.#blocked && !this.#closed && this.#outgoingBytes <= window / 2) {
+      this.#blocked = false
+      for (const handler of this.#drain) handler()
+    }
+    this.pump()
+  }
+
+  #take(bytes: number): Uint8Array {
     const out = new Uint8Array(bytes)
-    let at = 0
-    for (const chunk of this.#outgoing.splice(0, joined)) {
-      out.set(chunk, at)
+    for (let at = 0; at < bytes; ) {
+      const chunk = this.#outgoing.shift()!
+      if (chunk.length > bytes - at) this.#outgoing.unshift(chunk.subarray(bytes - at))
+      out.set(chunk.subarray(0, bytes - at), at)
       at += chunk.length
     }
+    this.#outgoingBytes -= bytes
+    this.#flyingBytes -= bytes
     return out
   }
 

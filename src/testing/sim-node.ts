@@ -10,12 +10,14 @@ import { DbError } from '../base/index.ts'
 import { EmbeddedChannel } from '../client/connection/embedded-channel.ts'
 import type { HostRole, Locality } from '../cluster/index.ts'
 import type { StreamOptions } from '../database/index.ts'
+import { conditionOf } from '../node/cluster/cluster-status.ts'
 import { Decommissioning } from '../node/cluster/decommission.ts'
 import { drain } from '../node/cluster/drain.ts'
 import type { QuorumConfig } from '../node/cluster/quorum.ts'
 import type { AtRestOptions } from '../node/config/at-rest.ts'
 import { type OpenedClusterDatabase, openClusterDatabase } from '../node/database.ts'
 import { PgServer } from '../wire/index.ts'
+import type { Condition } from '../wire/pg/health-check.ts'
 import { type Life, SimChannel } from './sim-channel.ts'
 import type { SimDisk } from './sim-disk.ts'
 import type { LogLevel, SimIo } from './sim-io.ts'
@@ -89,6 +91,7 @@ export class SimNode {
   #opened: OpenedClusterDatabase | undefined
   #server: PgServer | undefined
   #ending = 'it crashed'
+  #reappear: (() => void) | undefined
 
   constructor(world: SimWorld, options: SimNodeOptions) {
     this.#world = world
@@ -123,6 +126,7 @@ export class SimNode {
   /** Begins a life. Raises what opening the node raises; connection_failure when the life ends before it is up. */
   async start(): Promise<void> {
     const { log } = this.#options
+    this.#reappear?.()
     const io = this.#world.node(this.disk, this.host)
     const life = new NodeLife(io)
     this.#life = life
@@ -177,7 +181,8 @@ export class SimNode {
     })
     const { database } = opened
     this.decommissioning = new Decommissioning(opened)
-    this.#server = await PgServer.start({ io, database, host: this.host, port: pgPort, insecure: true })
+    const condition = (): Condition => conditionOf(opened.opened)
+    this.#server = await PgServer.start({ io, database, condition, host: this.host, port: pgPort, insecure: true })
     return opened
   }
 
@@ -202,6 +207,13 @@ export class SimNode {
   /** The power goes: what was not synced is lost, torn or reordered. */
   crash(): void {
     this.#alive().io.crash()
+  }
+
+  /** As `crash`, but no connection is reset until the next start. */
+  vanish(): void {
+    const { io } = this.#alive()
+    this.#reappear = this.#world.internet.silence(this.host)
+    io.crash()
   }
 
   /** The process ends, its machine and page cache do not. */

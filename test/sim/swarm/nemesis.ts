@@ -14,6 +14,7 @@ import type { Engine } from '../../../src/storage/index.ts'
 import type { SimRandom } from '../../../src/testing/sim-random.ts'
 import type { Disruption } from '../checkers/errors.ts'
 import { CompoundFaults } from './compound-faults.ts'
+import { SickHosts } from './sick-hosts.ts'
 import { NodeDied, type SimNode, type SimNodes } from './sim-nodes.ts'
 
 const machineFaults = [
@@ -35,6 +36,9 @@ const machineFaults = [
   'link',
   'stall',
   'killWorker',
+  'stallDisk',
+  'vanish',
+  'narrowLinks',
 ] as const
 const structuralFaults = ['transfer', 'split', 'move', 'replace', 'merge', 'reclaim'] as const
 /** Of the first lane, seldom: each makes a sequence that random ones hardly ever hit (compound-faults.ts). */
@@ -59,6 +63,7 @@ export class Nemesis {
   /** Faults done, by kind. */
   readonly counts = new Map<FaultName, number>()
   readonly disruptions: Disruption[] = []
+  readonly sickHosts: SickHosts
   stopped = false
   readonly #nodes: SimNodes
   readonly #faults: readonly FaultName[]
@@ -69,6 +74,7 @@ export class Nemesis {
     this.#nodes = nodes
     this.#faults = faults
     this.#random = random
+    this.sickHosts = new SickHosts(nodes, random.fork('sick hosts'))
     this.#compound = new CompoundFaults(nodes, random.fork('compound'))
   }
 
@@ -228,6 +234,18 @@ export class Nemesis {
 
   async stall(): Promise<boolean> {
     return await this.#compound.stall()
+  }
+
+  stallDisk(): Promise<boolean> {
+    return this.sickHosts.stallDisk()
+  }
+
+  vanish(): Promise<boolean> {
+    return this.sickHosts.vanish()
+  }
+
+  narrowLinks(): Promise<boolean> {
+    return this.sickHosts.narrowLinks()
   }
 
   async killWorker(): Promise<boolean> {

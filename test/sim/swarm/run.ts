@@ -17,6 +17,7 @@ import { Bench, makeWorkload, type Workload } from '../workloads/index.ts'
 import { audit } from './audit.ts'
 import { draw, type Plan, type Wishes } from './draw.ts'
 import { Nemesis } from './nemesis.ts'
+import { canarySetup } from './sick-hosts.ts'
 import { SimNodes } from './sim-nodes.ts'
 import { Watch } from './watch.ts'
 
@@ -117,7 +118,7 @@ class Run {
     }
     for (const error of strays) this.#say('stray-rejection', error instanceof Error ? error.stack! : String(error))
     for (const reason of this.#nodes.fatal) this.#say('fatal', reason)
-    this.#violations.push(...this.#watch.violations)
+    this.#violations.push(...this.#watch.violations, ...this.#nemesis.sickHosts.violations)
     this.#violations.push(
       ...checkErrors(this.#bench.unexpected, this.#nemesis.disruptions, this.#nodes.options.retentionMs),
     )
@@ -134,7 +135,8 @@ class Run {
     nodes.note(0, 'plan', { ...this.#plan, knobs: formatKnobs(this.#plan.knobs) })
     await nodes.start()
     if (!this.#plan.readLeases) await nodes.nodes[0].client!.script('alter system set lattice.read_leases = off')
-    await nodes.nodes[0].client!.script(this.#workloads.map((w) => w.setup).join('\n'))
+    await nodes.nodes[0].client!.script(canarySetup + this.#workloads.map((w) => w.setup).join('\n'))
+    this.#nemesis.sickHosts.checksLiveness = true
     await this.#nemesis.spread(this.#plan.initialSplits, this.#plan.initialTransfers)
     this.#enter('chaos')
     const { nowMicros } = nodes.world

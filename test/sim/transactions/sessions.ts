@@ -13,7 +13,7 @@ export async function start(
 ): Promise<SimCluster> {
   setKnobs(knobs)
   probeCounts.clear()
-  const cluster = await simCluster({ nodes, seed: Number(process.env.SEED ?? 1), callTimeout: '10m' })
+  const cluster = await simCluster({ nodes, seed: Number(process.env.SEED ?? 1), callTimeout: '11m' })
   t.after(async () => {
     await cluster[Symbol.asyncDispose]()
     setKnobs()

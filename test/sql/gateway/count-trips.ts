@@ -4,7 +4,7 @@ import { SimSocket } from '../../../src/testing/sim-network.ts'
 
 const roundTripMs = 100
 
-/** Simulated sockets have one chunk in flight. Delaying each write instead gives pure latency, which counts round trips exactly. */
+/** Delays each write by the same time, which counts round trips exactly. */
 export async function countTrips(cluster: SimCluster, work: () => Promise<unknown>): Promise<number> {
   const { write } = SimSocket.prototype
   const queues = new Map<SimSocket, Uint8Array[]>()

@@ -36,6 +36,7 @@ import { resourcePlants } from './resources.ts'
 import { resultPlants } from './results.ts'
 import { scalePlants } from './scale.ts'
 import { sharedLogPlants } from './shared-logs.ts'
+import { sickHostPlants } from './sick-hosts.ts'
 import { sqlPlants } from './sql.ts'
 import { storagePlants } from './storage.ts'
 import { streamPlants } from './stream.ts'
@@ -84,6 +85,7 @@ export const plants: readonly Plant[] = [
   ...swarmPlants,
   ...modeMigrationPlants,
   ...handoverPlants,
+  ...sickHostPlants,
   ...longTransactionPlants,
   ...ddlLockPlants,
   ...definitionPlants,

@@ -39,7 +39,8 @@ spec:
   replicas: 3
   # After a full stop no node is ready until a majority runs.
   podManagementPolicy: Parallel
-  minReadySeconds: 10
+  # With that policy, a rolling update may restart a pod while another is unready. Use ./roll instead.
+  updateStrategy: { type: OnDelete }
   selector:
     matchLabels: { app.kubernetes.io/name: lattice }
   template:

@@ -1,11 +1,14 @@
 /** A node with the files of deploy/lattice-setup meets the production checklist. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { X509Certificate } from 'node:crypto'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { get } from 'node:https'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { test } from 'node:test'
+import { nodeIo } from '../../src/io/node/index.ts'
+import { issueCertificate } from '../../src/security/index.ts'
 import { until } from '../wait.ts'
 import { launcher, startNode } from './node-process.ts'
 import { connect, freePort } from './process-cluster.ts'
@@ -15,11 +18,24 @@ for (const isMember of [false, true])
     const cwd = mkdtempSync(join(tmpdir(), 'lattice-deploy-'))
     const [backups, config] = [join(cwd, "Ann's backups"), join(cwd, 'node')]
     const env = { ...process.env, PATH: `${dirname(launcher)}:${process.env.PATH}`, LATTICE_CONFIG: config }
-    const setUp = () =>
-      execFileSync(resolve(import.meta.dirname, '../../deploy/lattice-setup'), [backups, 'db'], { cwd, env })
+    const setUp = (...hosts) =>
+      execFileSync(resolve(import.meta.dirname, '../../deploy/lattice-setup'), [backups, 'db', ...hosts], { cwd, env })
     setUp()
     const [ca, token] = ['ca.crt', 'monitor.token'].map((name) => readFileSync(join(cwd, name), 'utf8'))
+    const text = (name) => readFileSync(join(cwd, name), 'utf8')
+    const first = text('node.crt')
     setUp()
+    assert.equal(text('node.crt'), first)
+    setUp('db2')
+    assert.ok(['db', 'db2'].every((host) => new X509Certificate(text('node/node.crt')).checkHost(host)))
+    const { random, clock } = nodeIo({ logLevel: 'silent' })
+    const lastYear = { random, clock: { wallMicros: () => clock.wallMicros() - 350 * 86_400e6 } }
+    const subject = { name: 'node', kind: 'node', hosts: ['localhost', '127.0.0.1', 'db'], days: 365 }
+    const aged = await issueCertificate(subject, { certificate: ca, key: text('ca.key') }, lastYear)
+    for (const folder of [cwd, config]) {
+      writeFileSync(join(folder, 'node.crt'), aged.certificate)
+      writeFileSync(join(folder, 'node.key'), aged.key)
+    }
     const peer = isMember ? ['--peer', `127.0.0.1:${await freePort()}`] : []
     const args = ['--config', join(config, 'node.json'), '--memory', '1GiB', '--http', '0.0.0.0:0', ...peer]
     const node = await startNode(join(cwd, 'data'), { args })
@@ -37,6 +53,11 @@ for (const isMember of [false, true])
     )
     const client = await connect(node)
     assert.equal((await client.query("select from lattice_backup_schedules where name = 'nightly'")).rowCount, 1)
+    const expiring = async () =>
+      (await client.query("select subject from lattice_problems where kind = 'certificate'")).rows
+    assert.deepEqual(await expiring(), [{ subject: join(config, 'node.crt') }])
+    setUp()
+    await until('the renewed certificate', 120_000, async () => (await expiring()).length === 0)
     const list = ['backup', 'list', '--from', backups, '--key-file', join(cwd, 'backup.key')]
     await until('the first backup', 120_000, () => /full/.test(String(execFileSync(launcher, list))))
     void node.end('SIGTERM')

@@ -6,6 +6,8 @@ import { scaled } from '../scale.ts'
 
 /** Files that are too long for `npm test`. */
 const extended = [
+  'test/sim/regions.test.ts',
+  'test/sim/sick-nodes.test.ts',
   'test/sim/sessions/regions.test.ts',
   'test/sql/migrations/migrations.test.ts',
   'test/sql/effort/effort.test.ts',

@@ -1,24 +1,27 @@
 /**
  * `npm run bench:availability`: the errors that an application without retry code sees while three real nodes restart,
- * crash and upgrade. It fails if a payment is lost or doubled, or a scenario misses its floor.
+ * crash, fall silent and upgrade. It fails if a payment is lost or doubled, or a scenario misses its floor.
  *
- *   node bench/run.ts availability [--only restarts,kills,soak,upgrade] [--rounds 5] [--kills 20]
+ *   node bench/run.ts availability [--only restarts,kills,silent,overload,soak,upgrade] [--rounds 5] [--kills 20] [--outage-seconds 10]
  *                                  [--soak-seconds 2700] [--fault-seconds 120] [--projects 100] [--memory-mib 1024]
  */
-import { execFile } from 'node:child_process'
+import { execFile, spawnSync } from 'node:child_process'
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import type pg from 'pg'
-import { lastRelease } from '../src/base/index.ts'
+import { lastRelease, probeCounts } from '../src/base/index.ts'
 import { type Client, open } from '../src/client/index.ts'
 import { createPool } from '../src/client/pg.ts'
 import { launcher } from '../test/cluster/node-process.ts'
 import { ProcessCluster } from '../test/cluster/process-cluster.ts'
 import { checkOutPrevious } from '../test/recovery/previous-release.ts'
 import { Ledger } from './availability/ledger.ts'
+import { LiveSilence } from './availability/live-silence.ts'
 import { Load } from './availability/load.ts'
+import { failures, prepareHosts } from './availability/silent-hosts.ts'
 import { soak } from './availability/soak.ts'
 import { Options } from './report.ts'
 import { record } from './results.ts'
@@ -30,6 +33,7 @@ interface Site {
   readonly pool: pg.Pool
   readonly ledger: Ledger
   readonly load: Load
+  readonly live: LiveSilence
   /** Prints and records a figure. The command fails unless it meets its floor. */
   figure(name: string, value: number, unit?: string, meetsFloor?: boolean): void
 }
@@ -37,6 +41,17 @@ interface Site {
 const options = new Options(process.argv.slice(2))
 const memoryMiB = options.number('memory-mib', 1024)
 const nodes = [1, 2, 3]
+/** The floors of the longest request, and of a live query's longest silence. */
+const floorsMs: Record<string, number> = { restarts: 1_000, kills: 3_000, silent: 3_000 }
+
+const addressesOf = (cluster: ProcessCluster): string[] => nodes.map((node) => `127.0.0.1:${cluster.node(node).pgPort}`)
+
+function reportPauses({ load, live, figure }: Site, scenario: string, prefix = ''): void {
+  const [silenceMs, floorMs = Number.POSITIVE_INFINITY] = [live.take(), floorsMs[scenario]]
+  figure(`${prefix}longest request`, load.longestMs, 'ms', load.longestMs <= floorMs)
+  if (scenario in floorsMs) figure(`${prefix}longest silence of a live query`, silenceMs, 'ms', silenceMs <= floorMs)
+  load.longestMs = 0
+}
 
 async function restart({ cluster, load }: Site, node: number, signal: NodeJS.Signals): Promise<void> {
   await cluster.node(node).end(signal)
@@ -67,6 +82,45 @@ const scenarios: Record<string, (site: Site) => Promise<void>> = {
       const leader = await site.cluster.leader(1)
       await restart(site, kill % 2 === 0 ? leader : (leader % 3) + 1, 'SIGKILL')
     }
+  },
+
+  /** Each failure strikes the leader. The figures include its return. */
+  async silent(site) {
+    const { cluster, load, live } = site
+    for (const [name, begin] of Object.entries(failures)) {
+      await live.start(addressesOf(cluster))
+      await load.progress()
+      const end = begin(cluster, await cluster.leader(1))
+      await setTimeout(1000 * options.number('outage-seconds', 10))
+      end()
+      await cluster.replicated(3)
+      await setTimeout(5_000)
+      reportPauses(site, 'silent', `${name}: `)
+    }
+  },
+
+  /** Runs five times as many busy sessions as saturate the machine. */
+  async overload({ cluster, db, ledger, figure }) {
+    probeCounts.clear()
+    const pool = createPool(db, { max: 80 })
+    const [request, seconds] = [ledger.application(pool, 10), 10]
+    const peak = new Load().add(16, 0, request)
+    await setTimeout(1000 * seconds)
+    await peak.stop()
+    const excess = new Load().add(80, 0, request)
+    await setTimeout(3000 * seconds)
+    await excess.stop()
+    const logs = nodes.map((node) => cluster.node(node).log()).join('')
+    const metrics = await Promise.all(
+      nodes.map(async (node) => (await fetch(`http://127.0.0.1:${cluster.node(node).httpPort}/metrics`)).text()),
+    )
+    const counts = {
+      'leases lost': metrics.reduce((sum, text) => sum + Number(/^lattice_\w*leases_lost\w* (\d+)/m.exec(text)![1]), 0),
+      'nodes taken for sick': logs.split('"node-sick"').length - 1,
+      'sessions moved': probeCounts.get('silentNodeLeft') ?? 0,
+    }
+    figure('rate of 80 busy sessions ÷ that of 16', excess.succeeded / 3 / peak.succeeded)
+    for (const [name, count] of Object.entries(counts)) figure(name, count, '', count === 0)
   },
 
   async soak({ cluster, db, pool, load, figure }) {
@@ -104,7 +158,7 @@ const scenarios: Record<string, (site: Site) => Promise<void>> = {
 
 async function run(name: string): Promise<void> {
   const cluster = new ProcessCluster(mkdtempSync(join(tmpdir(), 'lattice-availability-')))
-  const load = new Load()
+  const [load, live] = [new Load(), new LiveSilence()]
   const figure: Site['figure'] = (row, ours, unit = '', meetsFloor = true) => {
     record({ row: `${name}: ${row}`, ours, unit })
     console.log(`${name}: ${row}: ${Number(ours.toFixed(4))} ${unit}${meetsFloor ? '' : ' (misses the floor)'}`)
@@ -112,13 +166,24 @@ async function run(name: string): Promise<void> {
   }
   try {
     const first = name === 'upgrade' ? checkOutPrevious(lastRelease.commit, cluster.directory) : launcher
-    await cluster.form(3, () => ({ launcher: first, args: name === 'soak' ? ['--memory', `${memoryMiB}MiB`] : [] }))
-    const url = `postgres://lattice@${nodes.map((node) => `127.0.0.1:${cluster.node(node).pgPort}`)}/lattice`
+    const hostOf = name === 'silent' ? prepareHosts(cluster) : undefined
+    await cluster.form(3, (node) => ({
+      ...hostOf?.(node),
+      launcher: first,
+      args: name === 'soak' ? ['--memory', `${memoryMiB}MiB`] : [],
+    }))
+    const url = `postgres://lattice@${addressesOf(cluster)}/lattice`
     await using db = await open(url, { discovery: true })
     const [pool, ledger] = [createPool(db, { max: 16 }), await Ledger.create(db)]
+    if (name in floorsMs) await live.start(addressesOf(cluster))
     await load.add(6, 10, ledger.application(pool)).progress()
     load.longestMs = 0
-    await scenarios[name]({ cluster, url, db, pool, ledger, load, figure }).finally(() => load.stop())
+    live.take()
+    const site = { cluster, url, db, pool, ledger, load, live, figure }
+    await scenarios[name](site).finally(() => load.stop())
+    if (name !== 'silent') reportPauses(site, name)
+    await live.stop()
+    load.errors.push(...live.errors)
     const { errors } = load
     const unknown = errors.filter((error) => error.startsWith('40003')).length
     figure('requests', load.succeeded + errors.length)
@@ -133,7 +198,6 @@ async function run(name: string): Promise<void> {
     figure('other errors', others, '', others === 0 || name === 'soak' || name === 'upgrade')
     printErrors('application', load)
     figure('unknown outcomes', unknown, '', unknown === 0 || name === 'upgrade')
-    figure('longest request', load.longestMs, 'ms')
     const { lost, doubled, wrongBalances } = await ledger.audit(pool)
     figure(
       'payments lost or doubled, and wrong balances',
@@ -142,6 +206,7 @@ async function run(name: string): Promise<void> {
       !(lost || doubled || wrongBalances),
     )
   } finally {
+    await live.stop()
     await cluster.close()
     await load.stop()
   }
@@ -149,4 +214,15 @@ async function run(name: string): Promise<void> {
 
 const chosen = options.text('only')?.split(',') ?? Object.keys(scenarios)
 if (chosen.some((name) => !(name in scenarios))) throw new Error(`--only takes ${Object.keys(scenarios).join(', ')}`)
-for (const name of chosen) await run(name)
+for (const name of chosen) {
+  if (name !== 'silent' || process.env.IN_OWN_NETWORK !== undefined) await run(name)
+  else {
+    const args = ['--only', name, '--outage-seconds', String(options.number('outage-seconds', 10))]
+    const env = { ...process.env, IN_OWN_NETWORK: '1' }
+    const { status } = spawnSync('unshare', ['--net', process.execPath, import.meta.filename, ...args], {
+      env,
+      stdio: 'inherit',
+    })
+    if (status !== 0) process.exitCode = 1
+  }
+}

@@ -65,6 +65,7 @@ export const typedRows = `import type { NodePgDatabase } from 'drizzle-orm/node-
   import { createLiveClient, useLiveQuery } from 'latticedb/live/react'
   import { z } from 'zod'
   import { todo } from './todos'
+  import { createServer } from 'node:http'
   declare const db: Client, orm: NodePgDatabase<{ todo: typeof todo }>, kysely: Kysely<{ t: { at: Date; n: number } }>
   type Same<A, B> = 0 extends 1 & A ? false : [A, B] extends [B, A] ? true : false
   declare function has<Row>(): <Found>(of: LiveQuery<Found> | { rows: readonly Found[] }, same: Same<Found, Row>) => void
@@ -80,6 +81,8 @@ export const typedRows = `import type { NodePgDatabase } from 'drizzle-orm/node-
       first: withArgs((input) => Number(input), (n) => kysely.selectFrom('t').select('n').limit(n)),
     },
   })
+  createServer(live)
+  live satisfies (request: Request, context: { params: object }) => Promise<Response>
   const client = createLiveClient<typeof live>('/live')
   has<{ done: boolean }>()(useLiveQuery(client, 'all'), true)
   has<{ n: number }>()(useLiveQuery(client, 'mine'), true)

@@ -2,7 +2,7 @@
 import { pageFetch, pageLocks } from '../../io/browser/page.ts'
 import { webTasks } from '../../io/browser/web-io.ts'
 import type { Timer } from '../../io/ports.ts'
-import type { Demand, LiveState, Page } from './page-messages.ts'
+import { type Demand, type LiveState, type Page, withKnownRows } from './page-messages.ts'
 import { decode, type LiveSnapshot, type QueryTypes, queryKey, version, type WithArgs } from './protocol.ts'
 import { type Post, StreamLink } from './stream-link.ts'
 import { TabLink } from './tab-link.ts'
@@ -167,29 +167,25 @@ export class LiveClient<Types extends QueryTypes = QueryTypes> {
   #connect(): StreamLink | TabLink {
     const locks = pageLocks()
     if (locks === undefined || this.#group === undefined) return new StreamLink(this.#post)
-    return new TabLink(this.#group, locks, this.#post, { page: this.#show, demand: () => this.#demand() })
+    return new TabLink(this.#group, locks, this.#post, this.#show, () => this.#demand())
   }
 
   #demand(): Demand {
-    const wants = Array.from(this.#entries.values(), ({ id, query, state, digest }) => ({
-      id,
-      key: query,
-      rows: state.rows,
-      digest,
-    }))
+    const wants = [...this.#entries.values()].map(({ id, query, state, digest }) => ({ id, query, state, digest }))
     return { wants, ticket: this.#ticket }
   }
 
   readonly #show: Page = ({ updates, ticket }) => {
     const changed = [...this.#entries.values()].filter((entry) => {
       const update = updates.find(({ id }) => id === entry.id)
-      const { rows, status, error } = entry.state
-      if (update === undefined || (update.state === undefined && error !== undefined)) return false
-      const state = update.state ?? { rows, status: 'offline' }
-      if (update.state !== undefined) entry.digest = update.digest
-      if (state.rows === rows && state.status === status) return false
-      entry.state = state
-      return true
+      const { state } = entry
+      if (update?.state) {
+        entry.digest = update.digest
+        const rows = withKnownRows(update.state.rows, state.rows)
+        if (rows !== state.rows || update.state.status !== state.status || state.error)
+          entry.state = { ...update.state, rows }
+      } else if (update && !state.error && state.status !== 'offline') entry.state = { ...state, status: 'offline' }
+      return entry.state !== state
     })
     announce(changed)
     while (this.#waiters[0]?.ticket <= ticket) this.#waiters.shift()!.resolve()

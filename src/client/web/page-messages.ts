@@ -13,10 +13,10 @@ export interface Want {
   /** A new id asks for the query afresh. */
   readonly id: number
   /** Its `queryKey`. */
-  readonly key: string
+  readonly query: string
   /** The page's rows, which the handler then need not send. */
-  readonly rows?: readonly unknown[]
-  readonly digest?: string | undefined
+  readonly state: LiveState<unknown>
+  readonly digest: string | undefined
 }
 
 export interface Demand {
@@ -41,12 +41,12 @@ export interface Report {
 
 export type Page = (report: Report) => void
 
-/** Replaces each row by an equal known object, and the whole list if nothing has changed. */
+/** A new stream or another tab sends copies. Replaces each by an equal known object, and the whole list if nothing has changed. */
 export function withKnownRows(rows: readonly unknown[], known: readonly unknown[]): readonly unknown[] {
-  if (rows === known || known.length === 0) return rows
-  const byText = new Map(known.map((row) => [encode(row), row]))
+  const added = new Set(rows)
+  const byText = new Map(known.filter((row) => !added.delete(row)).map((row) => [encode(row), row]))
   const kept = rows.map((row) => {
-    const text = encode(row)
+    const text = added.has(row) ? encode(row) : ''
     const twin = byText.get(text)
     return byText.delete(text) ? twin : row
   })

@@ -9,7 +9,7 @@ import type { Timer } from '../../io/ports.ts'
 import { Backoff } from '../../io/timers.ts'
 import { applyEdits } from '../live/edits.ts'
 import { readEvents } from './event-reader.ts'
-import { type Demand, type LiveState, type Page, type Update, withKnownRows } from './page-messages.ts'
+import type { Demand, LiveState, Page, Update } from './page-messages.ts'
 import {
   decode,
   encode,
@@ -26,13 +26,14 @@ const handoverMs = 2000
 export type Post = (init: RequestInit) => Promise<Response>
 
 interface Query {
-  readonly request: QueryRequest
+  /** Its `queryKey`. */
+  readonly query: string
   state: LiveState<unknown>
   digest: string | undefined
   /** The number of the stream that its state comes from. */
   stream: number
-  /** Requests leave it out after an error, until the next retry. */
-  isSkipped: boolean
+  /** The first stream after a page or a retry last asked for it. */
+  fromStream: number
 }
 
 interface Stream {
@@ -46,13 +47,14 @@ interface Stream {
 }
 
 interface Follower {
+  readonly id: number
   readonly query: Query
   readonly fromStream: number
   shown?: LiveState<unknown>
 }
 
 interface PageState {
-  followers: Map<number, Follower>
+  readonly followers: readonly Follower[]
   /** Its unconfirmed demands, oldest first. */
   readonly tickets: { readonly ticket: number; readonly fromStream: number }[]
 }
@@ -63,8 +65,7 @@ export class StreamLink {
   readonly #post: Post
   readonly #id = String(randomFraction())
   readonly #pages = new Map<Page, PageState>()
-  /** By `queryKey`. */
-  #queries = new Map<string, Query>()
+  #queries: Query[] = []
   /** The open streams by number. */
   readonly #streams = new Map<number, Stream>()
   #newest = 0
@@ -84,35 +85,27 @@ export class StreamLink {
 
   /** Replaces the page's queries. Without any, the page leaves. */
   serve(page: Page, { wants, ticket }: Demand): void {
-    const { followers, tickets = [] } = this.#pages.get(page) ?? {}
+    const before = this.#pages.get(page)
     const fromStream = this.#newest + 1
-    const kept = new Map<number, Follower>()
-    for (const { id, key, rows = [], digest } of wants) {
-      const query = this.#queries.get(key) ?? {
-        request: decode(key),
-        state: { rows, status: 'loading' },
-        digest,
-        stream: 0,
-        isSkipped: false,
-      }
-      this.#queries.set(key, query)
-      if (!followers?.has(id)) query.isSkipped = false
-      kept.set(id, followers?.get(id) ?? { query, fromStream })
-    }
-    if (tickets.at(-1)?.fromStream === fromStream) tickets.pop()
-    tickets.push({ ticket, fromStream })
-    if (kept.size > 0) this.#pages.set(page, { followers: kept, tickets })
+    const followers = wants.map((want): Follower => {
+      const known = before?.followers.find(({ id }) => id === want.id)
+      if (known) return known
+      const query = this.#queries.find(({ query }) => query === want.query) ?? { ...want, stream: 0, fromStream }
+      query.fromStream = fromStream
+      return { id: want.id, query, fromStream }
+    })
+    if (wants.length > 0)
+      this.#pages.set(page, { followers, tickets: [...(before?.tickets ?? []), { ticket, fromStream }] })
     else this.#pages.delete(page)
-    const used = new Set(
-      [...this.#pages.values()].flatMap((one) => Array.from(one.followers.values(), ({ query }) => query)),
-    )
-    this.#queries = new Map([...this.#queries].filter(([, query]) => used.has(query)))
+    this.#queries = [
+      ...new Set([...this.#pages.values()].flatMap(({ followers }) => followers.map(({ query }) => query))),
+    ]
     this.#request()
   }
 
   close(): void {
     this.#pages.clear()
-    this.#queries.clear()
+    this.#queries = []
     this.#drop(Number.POSITIVE_INFINITY)
     this.#reconnect?.cancel()
     this.#retry?.cancel()
@@ -138,8 +131,8 @@ export class StreamLink {
       if (newest !== undefined) this.#drop(newest.number)
       if (this.#needsRequest) void this.#open()
     }
-    const isPatient = this.#streams.get(this.#newest)?.isLate === false && !newest?.isLate
-    for (const query of isPatient ? [] : this.#queries.values()) {
+    const isPatient = this.#streams.get(this.#newest)?.isLate === false && (hasCaughtUp || !newest?.isLate)
+    for (const query of isPatient ? [] : this.#queries) {
       const { status } = query.state
       const isLoading = status === 'loading' && newest?.hasResponse && query.digest === undefined
       if (
@@ -154,7 +147,7 @@ export class StreamLink {
   }
 
   async #open(): Promise<void> {
-    const queries = [...this.#queries.values()].filter(({ isSkipped }) => !isSkipped)
+    const queries = this.#queries.filter(isRequested)
     const number = ++this.#newest
     this.#needsRequest = false
     this.#reconnect?.cancel()
@@ -184,7 +177,7 @@ export class StreamLink {
   }
 
   async #send(stream: Stream): Promise<Response> {
-    const queries = stream.queries.map(({ request, digest }) => ({ ...request, digest }))
+    const queries = stream.queries.map(({ query, digest }) => ({ ...decode<QueryRequest>(query), digest }))
     const response = await this.#post({
       body: encode({ version, client: this.#id, queries }),
       signal: stream.abort.signal,
@@ -202,15 +195,13 @@ export class StreamLink {
         continue
       }
       const query = stream.queries[event.query]
-      let rows = stream.rows[event.query]
-      if (event.rows) rows = applyEdits(rows, event.rows, (row) => row)
-      if (query.stream < stream.number) rows = withKnownRows(rows, query.state.rows)
-      stream.rows[event.query] = rows
+      const known = stream.rows[event.query]
+      const rows = (stream.rows[event.query] = event.rows ? applyEdits(known, event.rows, (row) => row) : known)
       if (query.stream > stream.number) continue
-      const status = event.stale ? 'offline' : 'live'
       if (query.state.error) this.#retries.reset()
-      if (rows !== query.state.rows || status !== query.state.status) query.state = { rows, status }
-      Object.assign(query, { digest: event.digest, stream: stream.number, isSkipped: false })
+      query.state = { rows, status: event.stale ? 'offline' : 'live' }
+      query.digest = event.digest
+      query.stream = stream.number
     }
     this.#advance()
   }
@@ -219,32 +210,32 @@ export class StreamLink {
     // Over the limit, all later queries are refused too.
     for (const query of queries.slice(index, index === undefined || status === 429 ? undefined : index + 1)) {
       if (query.stream > number) continue
-      if (query.state.error?.message !== message)
-        query.state = { rows: [], status: 'error', error: { status, message } }
-      // A page that has asked since may have another login.
-      const isAwaited = [...this.#pages.values()].some(({ followers }) =>
-        [...followers.values()].some((follower) => follower.query === query && follower.fromStream > number),
-      )
-      Object.assign(query, { digest: undefined, stream: number, isSkipped: !isAwaited })
+      query.state = { rows: [], status: 'error', error: { status, message } }
+      query.digest = undefined
+      query.stream = number
     }
     if (isLasting({ status, message })) return
     this.#retry ??= webTasks.after(this.#retries.next(), () => {
       this.#retry = undefined
-      for (const query of this.#queries.values()) query.isSkipped &&= isLasting(query.state.error!)
+      for (const query of this.#queries) if (!isLasting(query.state.error)) query.fromStream = this.#newest + 1
       this.#request()
     })
   }
 }
 
 /** A deployment, a migration or a GRANT may end any other error. */
-const isLasting = ({ status, message }: Refusal): boolean => status === 401 || message === invalidArguments
+const isLasting = (error?: Refusal): boolean => error?.status === 401 || error?.message === invalidArguments
+
+/** Requests leave out a query that has failed since it was asked for. */
+const isRequested = ({ state, stream, fromStream }: Query): boolean => !state.error || stream < fromStream
 
 function tell(page: Page, { followers, tickets }: PageState): void {
   const updates: Update[] = []
   let oldest = Number.POSITIVE_INFINITY
-  for (const [id, follower] of followers) {
-    const { state, digest, stream, isSkipped } = follower.query
-    if (!isSkipped) oldest = Math.min(oldest, stream)
+  for (const follower of followers) {
+    const { id, query } = follower
+    const { state, digest, stream } = query
+    if (isRequested(query)) oldest = Math.min(oldest, stream)
     if (stream < follower.fromStream) {
       if (state.status === 'offline') updates.push({ id })
     } else if (follower.shown !== state) updates.push({ id, state: (follower.shown = state), digest })

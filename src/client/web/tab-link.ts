@@ -3,27 +3,26 @@
  * that becomes visible takes the lock, because browsers throttle and freeze hidden ones.
  */
 import { isPageVisible, onPageEvent, type PageLocks, randomFraction } from '../../io/browser/page.ts'
-import { type Demand, type Page, type Report, withKnownRows } from './page-messages.ts'
+import type { Demand, Page, Report } from './page-messages.ts'
 import { type Post, StreamLink } from './stream-link.ts'
 
-type Message =
-  | { readonly kind: 'leading' | 'hidden' }
-  | { readonly kind: 'demand'; readonly tab: string; readonly demand: Demand }
-  | { readonly kind: 'report'; readonly tab: string; readonly report: Report }
-
-export interface TabClient {
-  readonly page: Page
-  demand(): Demand
+/** A follower's demand, the leader's report to it, or the leader's announcement that it is new or has been hidden. */
+interface Message {
+  readonly id?: string
+  readonly demand?: Demand
+  readonly report?: Report
+  readonly hidden?: boolean
 }
 
 export class TabLink {
   readonly #name: string
   readonly #locks: PageLocks
   readonly #post: Post
-  readonly #client: TabClient
+  readonly #page: Page
+  readonly #demand: () => Demand
   readonly #channel: BroadcastChannel
   /** Also the name of a lock, which the browser releases when the tab ends. */
-  readonly #id = `lattice tab ${randomFraction()}`
+  readonly #id = String(randomFraction())
   readonly #closing = new AbortController()
   readonly #stopListening = onPageEvent('visibilitychange', () => this.#visibilityChanged())
   /** Ends the tab's claim on the leader's lock. Undefined until it has its own. */
@@ -32,20 +31,17 @@ export class TabLink {
   #link: StreamLink | undefined
   readonly #others = new Map<string, Page>()
 
-  constructor(name: string, locks: PageLocks, post: Post, client: TabClient) {
+  constructor(name: string, locks: PageLocks, post: Post, page: Page, demand: () => Demand) {
     this.#name = name
     this.#locks = locks
     this.#post = post
-    this.#client = client
+    this.#page = page
+    this.#demand = demand
     this.#channel = new BroadcastChannel(name)
     this.#channel.onmessage = ({ data }) => this.#receive(data as Message)
     const { signal } = this.#closing
-    const join = (): void => {
-      this.#compete(isPageVisible())
-      if (!isPageVisible()) this.serve()
-    }
     // A sandboxed frame gets no locks, and keeps its own stream.
-    this.#hold(this.#id, { signal }, signal, join).catch(() => {
+    this.#hold(this.#id, { signal }, signal, () => this.#compete(isPageVisible())).catch(() => {
       this.#channel.onmessage = null
       if (!signal.aborted) this.#lead()
     })
@@ -53,14 +49,9 @@ export class TabLink {
 
   /** Sends the client's present demand. */
   serve(): void {
-    const demand = this.#client.demand()
-    if (this.#link !== undefined) this.#link.serve(this.#client.page, demand)
-    else if (this.#claim !== undefined)
-      this.#send({
-        kind: 'demand',
-        tab: this.#id,
-        demand: { ...demand, wants: demand.wants.map(({ id, key }) => ({ id, key })) },
-      })
+    const demand = this.#demand()
+    if (this.#link) this.#link.serve(this.#page, demand)
+    else if (this.#claim) this.#send({ id: this.#id, demand })
   }
 
   close(): void {
@@ -88,15 +79,14 @@ export class TabLink {
     this.#resign()
     const { signal } = (this.#claim = new AbortController())
     this.#hold(this.#name, steal ? { steal } : { signal }, signal, () => this.#lead()).catch(() => {
-      if (signal.aborted) return
-      this.#compete(false)
-      this.serve()
+      if (!signal.aborted) this.#compete(false)
     })
+    if (!steal) this.serve()
   }
 
   #lead(): void {
     this.#link = new StreamLink(this.#post)
-    this.#send({ kind: 'leading' })
+    this.#send({})
     this.serve()
   }
 
@@ -107,37 +97,23 @@ export class TabLink {
     this.#others.clear()
   }
 
+  /** A device that has slept may have lost the stream unnoticed, so a leader starts afresh too. */
   #visibilityChanged(): void {
-    if (this.#claim === undefined) return
-    if (!isPageVisible()) {
-      if (this.#link !== undefined) this.#send({ kind: 'hidden' })
-    } else if (this.#link === undefined) this.#compete(true)
-    // The device may have slept, and lost the stream unnoticed.
-    else this.serve()
+    if (this.#claim && isPageVisible()) this.#compete(true)
+    else if (this.#link) this.#send({ hidden: true })
   }
 
-  #receive(message: Message): void {
-    if (message.kind === 'demand') return this.#link?.serve(this.#pageOf(message.tab), message.demand)
-    if (this.#link !== undefined) return
-    if (message.kind === 'leading') this.serve()
-    else if (message.kind === 'hidden') this.#visibilityChanged()
-    else if (message.kind === 'report' && message.tab === this.#id) this.#show(message.report)
-  }
-
-  /** The channel has copied the rows. */
-  #show({ updates, ticket }: Report): void {
-    const known = new Map(this.#client.demand().wants.map(({ id, rows }) => [id, rows]))
-    const kept = updates.map(({ id, state, digest }) => ({
-      id,
-      digest,
-      state: state && { ...state, rows: withKnownRows(state.rows, known.get(id) ?? []) },
-    }))
-    this.#client.page({ updates: kept, ticket })
+  #receive({ id, demand, report, hidden }: Message): void {
+    if (demand) this.#link?.serve(this.#pageOf(id!), demand)
+    if (this.#link) return
+    if (id === this.#id) this.#page(report!)
+    else if (hidden) this.#visibilityChanged()
+    else if (!id) this.serve()
   }
 
   #pageOf(tab: string): Page {
     if (this.#others.has(tab)) return this.#others.get(tab)!
-    const page: Page = (report) => this.#send({ kind: 'report', tab, report })
+    const page: Page = (report) => this.#send({ id: tab, report })
     const leave = (): void => {
       if (this.#others.delete(tab)) this.#link?.serve(page, { wants: [], ticket: 0 })
     }

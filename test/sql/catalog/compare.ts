@@ -34,7 +34,7 @@ export function normalRows(answer: Answer): string[] {
     .filter(
       (row) =>
         !row.some((value) =>
-          /^lattice_(subscriptions|nodes|partitions|problems|alert_rules|alerts|capacity_forecast|cluster_\w+|estimate_errors|index_advice|latency_histogram|lock_waits|logs|memory|stalls|role_usage|metrics\w*|slow_queries|sstables|archives|backup_schedules|jobs|peers|standby|stream_tables|conflicts|quarantine|ring|hints|repairs|tombstones)$/.test(
+          /^lattice_(subscriptions|nodes|partitions|problems|alert_rules|alerts|capacity_forecast|cluster_\w+|estimate_errors|index_advice|latency_histogram|live_queries|lock_waits|logs|memory|stalls|role_usage|metrics\w*|slow_queries|sstables|archives|backup_schedules|jobs|peers|standby|stream_tables|conflicts|quarantine|ring|hints|repairs|tombstones)$/.test(
             String(value),
           ),
         ),

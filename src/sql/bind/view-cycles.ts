@@ -19,13 +19,14 @@ function viewsBelow(catalog: Catalog, query: Query): RelationDescriptor[] {
   return sources.get(query)!.flatMap((oid) => (catalog.relation(oid)?.relkind === 'v' ? catalog.relationOf(oid) : []))
 }
 
+/** True for the oldest view of a cycle, which any walk through the cycle meets. Most views read only older ones, and need no search. */
 export function readsItself(catalog: Catalog, { oid, view, relkind }: RelationDescriptor): boolean {
   if (relkind !== 'v' || view === undefined) return false
   const reached = new Set([view])
   for (const query of reached)
     for (const below of viewsBelow(catalog, query)) {
       if (below.oid === oid) return true
-      reached.add(below.view!)
+      if (below.oid > oid) reached.add(below.view!)
     }
   return false
 }

@@ -38,7 +38,7 @@ import {
   requireFree,
 } from './context.ts'
 import { ownDatabase } from './database/databases.ts'
-import { schemaOf } from './database/schemas.ts'
+import { refuseReservedSchema, schemaOf } from './database/schemas.ts'
 import { renamePublication, setPublicationOwner } from './publication/publications.ts'
 import { isRoutine, ownRoutine, wordOf } from './routine/routines.ts'
 import { renameRule } from './routine/rules.ts'
@@ -94,7 +94,6 @@ function* rename(session: DdlContext, node: any): Command {
       refuseTaken(table, to)
       if (table.partitionOf !== undefined) throw inheritedName('column', column.name)
       if (table.ofType !== undefined) throw new DbError('wrong_object_type', 'cannot rename column of typed table')
-      yield* changingField(session, table, 'field renamed')
       for (const t of tablesChangedWith(session, table, node.behavior === 'DROP_CASCADE')) {
         yield* lockRelation(session, t.oid)
         yield* renameColumn(session, t, liveColumn(t, column.name)!.number, to)
@@ -104,7 +103,6 @@ function* rename(session: DdlContext, node: any): Command {
         if (t !== table) refuseTaken(t, to)
         yield* renameColumn(session, t, liveColumn(t, column.name)!.number, to)
       }
-      yield* renewHolders(session, table.oid)
       return {
         tag: { OBJECT_VIEW: 'ALTER VIEW', OBJECT_TYPE: 'ALTER TYPE' }[node.relationType as string] ?? 'ALTER TABLE',
       }
@@ -146,6 +144,7 @@ function* rename(session: DdlContext, node: any): Command {
       requireDatabaseCreate(session)
       if (session.catalog.schemaNamed(to) !== undefined)
         throw new DbError('duplicate_schema', `schema "${to}" already exists`)
+      refuseReservedSchema(to)
       // The schema's name is part of the names of event databases.
       for (const r of session.catalog.inSchema('relation', schema.oid)) requireRenamable(r)
       session.change('schema', schema.oid, { ...schema, name: to })
@@ -290,6 +289,8 @@ function renameRelation(session: DdlContext, relation: RelationDescriptor, to: s
   placeType(session, relation.rowType, relation.schema, to)
   // A constraint's index carries the constraint's name.
   const owner = relation.index?.constraint === undefined ? undefined : session.catalog.relation(relation.index.table)
+  if (owner?.constraints.some((c) => c.name === to))
+    throw new DbError('duplicate_object', `constraint "${to}" for relation "${owner.name}" already exists`)
   if (owner !== undefined)
     saved(session, {
       ...owner,
@@ -306,7 +307,9 @@ function* renameColumn(
   const columns = table.columns.map((c) =>
     c.number === column ? { ...withNotNullName(session, table, c), name: to } : c,
   )
+  yield* changingField(session, table, 'field renamed')
   saved(session, adapted({ ...table, columns }, 'column renamed'))
+  yield* renewHolders(session, table.oid)
   for (const part of table.partitioning?.parts ?? []) {
     yield* lockRelation(session, part)
     yield* renameColumn(session, session.catalog.relationOf(part), column, to)

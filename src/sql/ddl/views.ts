@@ -44,6 +44,7 @@ import { checkParameters, optionsOf } from './storage-parameters.ts'
 import { columnType, stripped } from './table/columns.ts'
 import { saved } from './table/constraints.ts'
 import { replacedStoragesOf } from './table/older-snapshots.ts'
+import { refitRows, renewHolders } from './table/stored-rows.ts'
 import { emptyTable, newTable } from './table/tables.ts'
 import { sharedTableHooks, storageReplaced, tableCreated, tableDefiners } from './table-hooks.ts'
 import { type RowSink, ViewDifference } from './view-difference.ts'
@@ -145,6 +146,10 @@ function* createView(session: DdlContext, node: any, text: string): Command {
     // Defaults and rights of its columns stay.
     const kept = columns.map((c, i) => before.columns[i] ?? c)
     saveView(session, { ...before, columns: kept, view: query, options: options.length > 0 ? options : undefined })
+    if (kept.length > before.columns.length) {
+      refitRows(session, before.oid)
+      yield* renewHolders(session, before.oid)
+    }
     return { tag }
   }
   requireFree(session, schema.oid, name)

@@ -32,6 +32,7 @@ import { schemaOfFact } from '../catalog/extensions.ts'
 import { declaredType } from '../catalog/index-traits.ts'
 import { effectivePath, pgCatalog, schemaName } from '../catalog/names.ts'
 import { notNullCheck } from '../catalog/not-null.ts'
+import { isQueryTree, mapTree } from '../catalog/tree.ts'
 import { defaultOperatorClass, operatorClassByOid } from '../functions/registry.ts'
 import type { Expr, Query } from '../query.ts'
 import type { DeparseContext } from './context.ts'
@@ -344,12 +345,19 @@ export function sqlBodyText(s: DeparseContext, f: FunctionDescriptor): string | 
   if (f.sqlBody === undefined) return null
   const { expression, statements } = f.sqlBody
   const inputs = inputsOf(f)
+  // A table of the function's name would capture a qualified parameter.
+  let isShadowed = false
+  mapTree(statements, (node) => {
+    for (const e of isQueryTree(node) ? node.entries : [])
+      isShadowed ||= e.alias === f.name || (e.kind === 'relation' && s.catalog.relation(e.relation)?.name === f.name)
+    return node
+  })
   const context: TextContext = {
     ...s.bindContext('', new ParameterTypes([], false)),
     flat: expression,
     parameter: (number, amongTables) => {
       const { name } = inputs[number - 1]
-      if (name === '') return `$${number}`
+      if (name === '' || isShadowed) return `$${number}`
       return amongTables ? `${quoteIdentifier(f.name)}.${quoteIdentifier(name)}` : quoteIdentifier(name)
     },
   }

@@ -25,11 +25,11 @@ export const comparedType = (schema: Schema, { name, parent, type }: SchemaObjec
   name === 'id' && /^[vm]$/.test(schema.named(parent)?.kind ?? '') ? type.replace(/\(.*\)/, '') : type
 
 /** PostgreSQL 15's errors for statements that earlier releases accepted, and whose results are right. The step is skipped. */
-export const acceptedHere: readonly RegExp[] = [
+const acceptedHere: readonly RegExp[] = [
   // Limits of its implementation, some of which later versions lift.
   /^cannot alter (table|type) .* because column .* uses (it|its row type)$/,
   /^cannot (recursively add identity column|add NOT VALID foreign key on partitioned)|used by active queries|pending trigger events$/,
-  /has no default operator class for access method|^could not determine which collation/,
+  /has no default operator class for access method|^could not (determine which collation|identify a comparison function)/,
   /^INSERT with ON CONFLICT clause cannot be used with table that has|^sequence must (be in same schema|have same owner)/,
   // A deferrable key is still enforced.
   /^cannot use a deferrable .* for referenced table|^ON CONFLICT does not support deferrable|^permission denied: "(PK|Unique)_ConstraintTrigger/,
@@ -37,6 +37,11 @@ export const acceptedHere: readonly RegExp[] = [
   /is not a foreign key or check constraint$|^cannot (mark index clustered|cluster on)|^unrecognized parameter "fillfactor"/,
   /^multiple assignments to same column/,
 ]
+
+/** PostgreSQL's rule for a typed table's columns also stops the renaming of its constraints. */
+export const isAcceptedHere = (step: string, { error }: Outcome): boolean =>
+  acceptedHere.some((message) => message.test(error?.message ?? '')) ||
+  (error?.message === 'cannot rename column of typed table' && step.includes('rename constraint'))
 
 /** LatticeDB's refusals. The step is rolled back on PostgreSQL, and the comparison then shows that it changed nothing. */
 export const refusedHere: readonly RegExp[] = [

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import pg from 'pg'
+import { open } from '../../../src/client/index.ts'
 import { simCluster } from '../../../src/testing/index.ts'
 import { startOurs } from '../../clients/server.ts'
 
@@ -38,4 +39,22 @@ test('a quoted SQL body with a mistake is accepted with a warning', async (t) =>
     create table later as select 1 as n`)
   assert.deepEqual(codes, ['42P01', '42P13'])
   assert.deepEqual((await client.query('select early()')).rows, [{ early: 1 }])
+})
+
+test('a function that is named like its table keeps its parameters in a dump', async () => {
+  await using db = await open(':memory:')
+  await db.script(`create table price (net int); insert into price values (1);
+    create function price(rate int) returns int return (select net + rate from price); alter table price add rate int default 50`)
+  await db.script((await db.query("select pg_get_functiondef('price'::regproc) as text")).rows[0].text as string)
+  assert.deepEqual((await db.query('select price(2)')).rows, [{ price: 3 }])
+})
+
+test('an upsert of NULL into a deferrable primary key fails alike on every node', async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 1 })
+  await cluster.connect(1).query('create table t (id int primary key deferrable)')
+  for (const node of [1, 2, 3])
+    await assert.rejects(
+      cluster.connect(node).script('begin; insert into t values (1), (null), (null) on conflict do nothing'),
+      { sqlstate: '23502' },
+    )
 })

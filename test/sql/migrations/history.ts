@@ -1,9 +1,9 @@
 /** Runs a migration history on LatticeDB and on PostgreSQL, and compares them after each step and after a restore. */
 import { Draw } from '../differential/random.ts'
 import {
-  acceptedHere,
   comparedType,
   failsEarlier,
+  isAcceptedHere,
   isSameFailure,
   lostByRelease,
   refusedHere,
@@ -198,7 +198,7 @@ export class Histories implements AsyncDisposable {
 
   async #apply(role: Role, step: string): Promise<boolean> {
     const theirs = await this.#begin(this.#theirs, role, forPostgres(step))
-    const isSkipped = failsEarlier(theirs) || acceptedHere.some((message) => message.test(theirs.error?.message ?? ''))
+    const isSkipped = failsEarlier(theirs) || isAcceptedHere(step, theirs)
     const ours = isSkipped ? theirs : await this.#ours.run(role, step)
     const isRefused = isRefusal(ours)
     await this.#theirs.run(role, isRefused ? 'rollback' : 'commit')

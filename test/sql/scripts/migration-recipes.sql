@@ -109,3 +109,38 @@ create index on truck (id, axles);
 create index on truck using gin (tags);
 insert into truck values (1, 3);
 select * from vehicle where id = 1 order by id
+
+create table snapshot as select t, c from truck t, item_count c;
+select to_jsonb(s) from snapshot s
+
+alter table vehicle add wheels int;
+select t from snapshot
+
+alter table vehicle rename id to number;
+select to_jsonb(t) from snapshot
+
+create or replace view item_count as select count(*), max(id) from item;
+select c from snapshot
+
+create type mood as enum ('z');
+alter type mood add value '' before 'z';
+alter type mood add value 'b' after '';
+alter type mood add value 'last';
+alter type mood rename value '' to 'a'
+
+select enum_range(null::mood)
+
+create table device (serial int not null constraint positive check (serial > 0), spec text, constraint by_serial unique (serial));
+alter table device replica identity using index by_serial;
+create statistics device_stats on serial, spec from device;
+create schema archive
+
+alter table device alter serial drop not null
+
+alter table device alter spec type json using null
+
+alter index by_serial rename to positive
+
+alter schema archive rename to pg_archive
+
+alter table item_count enable row level security

@@ -63,10 +63,7 @@ function* createSchema(session: DdlContext, node: any, text: string): Command {
     session.notice(`schema "${name}" already exists, skipping`, 'NOTICE', { code: 'duplicate_schema' })
     return { tag: 'CREATE SCHEMA' }
   }
-  if (name.startsWith('pg_'))
-    throw new DbError('reserved_name', `unacceptable schema name "${name}"`, {
-      detail: 'The prefix "pg_" is reserved for system schemas.',
-    })
+  refuseReservedSchema(name)
   const oid = session.newOid()
   const acl = initialAcl(session, 0, 'schema')
   session.change('schema', oid, { kind: 'schema', oid, name, owner: role?.oid ?? session.role, acl })
@@ -265,4 +262,12 @@ function commentTarget(session: DdlContext, node: any): { oid: number; sub: numb
     default:
       throw new DbError('feature_not_supported', `COMMENT ON ${objectTitle(node.objtype)} is not supported`)
   }
+}
+
+/** Dumps omit such schemas. */
+export function refuseReservedSchema(name: string): void {
+  if (name.startsWith('pg_'))
+    throw new DbError('reserved_name', `unacceptable schema name "${name}"`, {
+      detail: 'The prefix "pg_" is reserved for system schemas.',
+    })
 }

@@ -187,6 +187,7 @@ const ofTables: Readonly<Record<string, string>> = {
   AT_DropNotNull: 'ALTER COLUMN ... DROP NOT NULL',
   AT_AddConstraint: 'ADD CONSTRAINT',
   AT_DropConstraint: 'DROP CONSTRAINT',
+  AT_EnableRowSecurity: 'ENABLE ROW SECURITY',
   AT_AddIdentity: 'ALTER COLUMN ... ADD IDENTITY',
   AT_SetExpression: 'ALTER COLUMN ... SET EXPRESSION',
 }
@@ -210,8 +211,7 @@ function* action(session: DdlContext, oid: number, cmd: any, recurses = false): 
   const cascade = cmd.behavior === 'DROP_CASCADE'
   switch (cmd.subtype) {
     case 'AT_AddColumn':
-      yield* assumingRows(session, table, addColumn(session, table, cmd))
-      return yield* renewHolders(session, oid)
+      return yield* assumingRows(session, table, addColumn(session, table, cmd))
     case 'AT_DropColumn':
       if (cmd.missing_ok && !table.columns.some((c) => !c.dropped && c.name === cmd.name)) {
         session.notice(`column "${cmd.name}" of relation "${table.name}" does not exist, skipping`)
@@ -478,6 +478,7 @@ function* addColumn(
   } else saved(session, next)
   refitRows(session, table.oid)
   yield* columnsChanged(session, table.oid, column.name)
+  yield* renewHolders(session, table.oid)
   declareNotNulls(session, table.oid, written)
   const names = new ConstraintNames(session, session.catalog.relationOf(table.oid))
   for (const w of mergeAttributes(written)) {

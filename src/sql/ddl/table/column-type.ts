@@ -45,7 +45,7 @@ import { requireBuiltinsOnly } from './generated-columns.ts'
 import { keepsValues } from './kept-values.ts'
 import { emptiedStorageOf } from './older-snapshots.ts'
 import { requireOutsideKey } from './partitions.ts'
-import { forgetStatisticsOf } from './statistics.ts'
+import { forgetStatisticsOf, requireOrderForStatistics } from './statistics.ts'
 import { refuseSelfHolding, requireNoHolders } from './stored-rows.ts'
 import { checkRows, rewriteWith, rowExpression } from './table-rewrite.ts'
 import { requirePeriodType } from './temporal-keys.ts'
@@ -132,6 +132,8 @@ function retyping(session: DdlContext, table: RelationDescriptor, cmd: any): Ret
   const target = targetOf(session, table, cmd)
   requireOutsideKey(table, column, 'alter')
   refuseUsers(session, table, column)
+  if (table.statisticsObjects?.some(({ columns }) => columns.includes(column.number)))
+    requireOrderForStatistics(session, column.name, target.type)
   if (column.generated !== undefined && def.raw_default)
     throw new DbError('invalid_column_definition', 'cannot specify USING when altering type of generated column', {
       detail: `Column "${column.name}" is a generated column.`,

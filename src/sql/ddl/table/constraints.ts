@@ -296,7 +296,7 @@ function* adoptIndex(
   if (name !== index.name) {
     session.notice(`ALTER TABLE / ADD CONSTRAINT USING INDEX will rename index "${index.name}" to "${name}"`)
     names.take(name, [], '', true)
-  } else names.used.add(name)
+  } else names.take(name, [], '', false)
   const oid = session.newOid()
   const columns = info.columns.map((c) => c.column)
   session.change('relation', index.oid, { ...index, name, index: { ...info, primary, constraint: oid } })

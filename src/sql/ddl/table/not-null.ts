@@ -312,6 +312,9 @@ export function dropNotNull(session: DdlContext, table: RelationDescriptor, name
     throw new DbError('invalid_table_definition', `column "${name}" is in a primary key`)
   if (column.identity !== undefined)
     throw new DbError('syntax_error', `column "${name}" of relation "${table.name}" is an identity column`)
+  const indexes = table.indexes.map((oid) => session.catalog.relationOf(oid).index!)
+  if (indexes.some((index) => index.replicaIdentity && index.columns.some((c) => c.column === column.number)))
+    throw new DbError('invalid_table_definition', `column "${name}" is in index used as replica identity`)
   replaceColumn(session, table.oid, {
     ...column,
     notNull: false,

@@ -176,11 +176,7 @@ function columnsWritten(session: DdlContext, table: RelationDescriptor, elements
     }
     if (column.virtual)
       throw new DbError('feature_not_supported', 'statistics creation on virtual generated columns is not supported')
-    if (!session.types.types.type(column.type).ordered) {
-      const type = formatType(contextOf(session), column.type, -1)
-      const message = `column "${written}" cannot be used in statistics because its type ${type} has no default btree operator class`
-      throw new DbError('feature_not_supported', message)
-    }
+    requireOrderForStatistics(session, column.name, column.type)
     return column.number
   })
 }
@@ -269,4 +265,12 @@ export function likeStatistics(
       columns: columns.toSorted((a, b) => a - b),
     })
   }
+}
+
+export function requireOrderForStatistics(session: DdlContext, column: string, type: number): void {
+  if (session.types.types.type(type).ordered) return
+  throw new DbError(
+    'feature_not_supported',
+    `column "${column}" cannot be used in statistics because its type ${formatType(contextOf(session), type, -1)} has no default btree operator class`,
+  )
 }

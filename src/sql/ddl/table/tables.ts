@@ -10,7 +10,7 @@ import { leavesOf } from '../../catalog/partitions.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import { referencesToRows } from '../../execute/constraints/foreign-keys.ts'
 import { initialAcl } from '../access/grants.ts'
-import { requireRelationOwner, requireRight } from '../access/privileges.ts'
+import { requireRelationOwner, requireRight, requireTypeUsage } from '../access/privileges.ts'
 import {
   type Command,
   type CommandTable,
@@ -72,6 +72,7 @@ function* createOne(
 ): Generator<Step, void, void> {
   if (node.partbound) {
     const partition = yield* createPartition(session, node, schema.oid, temporary)
+    for (const { type } of partition.columns) requireTypeUsage(session, type)
     requireCapability(partition, 'partitioning', 'PARTITION OF', { relkind: 'r', options: partition.options })
     yield* tableCreated(session, partition)
   } else if (node.ofTypename) {

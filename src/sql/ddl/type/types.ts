@@ -96,7 +96,17 @@ function checkLabel(label: string): void {
     throw new DbError('invalid_name', `invalid enum label "${label}"`, { detail: 'Labels must be 63 bytes or less.' })
 }
 
-function* alterEnum(session: DdlContext, node: any): Command {
+/** The parse tree omits an empty string, so that RENAME VALUE '' would look like ADD VALUE. */
+function emptyLabels(text: string): object {
+  return {
+    newVal: '',
+    oldVal: /\brename\s+value\s*''(?!')/i.test(text) ? '' : undefined,
+    newValNeighbor: /'\s*(before|after)\s*''(?!')/i.test(text) ? '' : undefined,
+  }
+}
+
+function* alterEnum(session: DdlContext, parsed: any, text: string): Command {
+  const node = { ...emptyLabels(text), ...parsed }
   const context = contextOf(session)
   const parts = nameParts(node.typeName)
   const oid = findType(context, parts)

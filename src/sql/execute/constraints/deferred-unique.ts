@@ -75,8 +75,10 @@ export function* findDeferrableConflict(
 ): Writing<ConflictingRow | undefined> {
   if (arbiters?.has(index.access.descriptor.oid) === false) return undefined
   const { alone } = writer.indexEntry(x, index, values, key)!
+  // A dry run has not checked NOT NULL.
+  if (alone === undefined) return undefined
   for (let locked: Uint8Array | undefined; ; ) {
-    const [row] = yield* rowsWith(x, writer, alone!)
+    const [row] = yield* rowsWith(x, writer, alone)
     if (row === undefined) return undefined
     if (locked !== undefined && sameBytes(locked, row)) return { key: row, index: index.access }
     // The holder of the lock may delete the row, or change its key.

@@ -38,10 +38,17 @@ const acceptedHere: readonly RegExp[] = [
   /^multiple assignments to same column/,
 ]
 
-/** PostgreSQL's rule for a typed table's columns also stops the renaming of its constraints. */
+/** The same, for errors that other statements must raise here too. */
+const acceptedIn: readonly (readonly [step: RegExp, message: RegExp])[] = [
+  [/rename constraint/, /^cannot rename column of typed table/],
+  [/update \S+\.v\d+ x set \w+ = default/, /can only be updated to DEFAULT$/],
+]
+
 export const isAcceptedHere = (step: string, { error }: Outcome): boolean =>
-  acceptedHere.some((message) => message.test(error?.message ?? '')) ||
-  (error?.message === 'cannot rename column of typed table' && step.includes('rename constraint'))
+  error !== undefined &&
+  [...acceptedHere, ...acceptedIn.flatMap(([form, message]) => (form.test(step) ? message : []))].some((message) =>
+    message.test(error.message),
+  )
 
 /** LatticeDB's refusals. The step is rolled back on PostgreSQL, and the comparison then shows that it changed nothing. */
 export const refusedHere: readonly RegExp[] = [

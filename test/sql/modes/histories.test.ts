@@ -1,7 +1,7 @@
 /** Generated histories of migrations and writes in every table mode. `SEED` is the first seed, and `HISTORIES` their number. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { scaled } from '../../scale.ts'
+import { releaseTest } from '../../scale.ts'
 import { siteHistory } from './site-history.ts'
 import { type TableKind, tableHistory, tableKinds } from './table-history.ts'
 
@@ -10,13 +10,16 @@ const first = Number(process.env.SEED ?? 1)
 const shrinks = process.env.HISTORIES !== undefined
 
 function histories(name: string, count: number, run: (seed: number) => Promise<string | undefined>): void {
-  test(name, async () => {
-    for (let seed = first; seed < first + Number(process.env.HISTORIES ?? scaled(count, 200)); seed++) {
+  const check = async (from: number, to: number): Promise<void> => {
+    for (let seed = first + from; seed < first + to; seed++) {
       const failure = await run(seed)
       const replay = `SEED=${seed} HISTORIES=1 node --test --test-name-pattern='${name}' test/sql/modes/histories.test.ts`
       if (failure !== undefined) assert.fail(`${failure}\nReplay and shrink: ${replay}`)
     }
-  })
+  }
+  test(name, () => check(0, Number(process.env.HISTORIES ?? count)))
+  // Under another name, because planted bugs run the test above at release scale.
+  releaseTest(`further histories: ${name.replace(/^\w+ /, '')}`, () => check(count, 200))
 }
 
 for (const kind of Object.keys(tableKinds) as TableKind[])

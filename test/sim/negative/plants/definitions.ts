@@ -43,6 +43,12 @@ export const definitionPlants: readonly Plant[] = [
     "A rule's action tests the rows that a security barrier hides.",
     edit('bind/rewrite', 'const { barriers = [] } = this.#query.modify', 'const barriers = []'),
   ),
+  guardedBy('test/sql/scripts/scripts.test.ts')(
+    'rule-bypasses-update-policy',
+    'An ON UPDATE rule acts on rows that the role may only read.',
+    /migration-recipes/,
+    edit('plan/row-security', "'isUpdated' in scope.query.entries[entry]", 'false'),
+  ),
   guardedBy('test/formats/definitions.test.ts')(
     'definitions-not-migrated',
     'The definitions of a release keep their names and indexes.',

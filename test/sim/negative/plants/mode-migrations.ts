@@ -24,6 +24,12 @@ export const modeMigrationPlants: readonly Plant[] = [
     { test: 'test/sql/stream/migrations.test.ts', guards: /domain/ },
     ['operations/apply/applier.ts', '!isConstrained(type)', 'true'],
   ),
+  bug(
+    'assigned-cell-backfilled',
+    'A backfill replaces a value that an UPDATE has confirmed.',
+    { test: 'test/sql/stream/migrations.test.ts', guards: /that it showed/ },
+    ['modes/stream/local-writes.ts', '|| isConfirmed(name, i)', ''],
+  ),
   bug('backfill-is-a-write', "A peer's backfill undoes other peers' writes.", sites, [
     'modes/stream/local-writes.ts',
     'changed.every(isFill)',

@@ -37,7 +37,7 @@ test('a transaction of createPool and a live query go on without their node', { 
   await sessions[0].query('begin')
   await sessions[0].query('update tally set n = n + 1')
   using frozen = new DisposableStack()
-  for await (const rows of db.live('select n from tally')) {
+  for await (const { rows } of db.live('select n from tally')) {
     if (rows[0].n === 1) break
     frozen.use(freeze(1))
     await sessions[0].query('commit')

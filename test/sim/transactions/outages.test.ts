@@ -38,10 +38,13 @@ test('a leaseholder without a catalog lease serves its table only while the defi
   assert.equal(await read.ended, '42703')
 })
 
-test('an advisory lock whose leader does not respond fails as an outage, not as a cancellation', async (t) => {
+test('an advisory lock follows a new leader, and without one fails as an outage, not as a cancellation', async (t) => {
   const cluster = await start(t, accounts)
   const [client] = await sessions(cluster, 2)
   await cluster.advance('3s')
   cluster.pause(1)
-  assert.equal(await send(client, 'select pg_try_advisory_lock(1)').ended, '08006')
+  assert.equal(await send(client, 'select pg_try_advisory_lock(1)').ended, 'ok')
+  cluster.pause(3)
+  await cluster.advance('1s')
+  assert.equal(await send(client, 'select pg_try_advisory_lock(2)').ended, '08006')
 })

@@ -9,6 +9,7 @@ import { transactionKnobs } from '../../src/base/knobs/transaction.ts'
 import { open } from '../../src/client/index.ts'
 import { nodeThreads } from '../../src/io/node/node-threads.ts'
 import { WorkerPool } from '../../src/io/node/worker-pool.ts'
+import { LearnedIndex } from '../../src/storage/lsm/learned-index.ts'
 import { configuration, defaultKnobs, drawKnobs, formatKnobs, tinyKnobs, withKnobs } from './configurations.ts'
 import { script } from './suites.ts'
 
@@ -31,6 +32,7 @@ async function takenPaths(values: Knobs): Promise<Probe[]> {
     for (let i = 0; i < 2; i++) await db.query('table t')
     await using live = db.live('table t')
     await live.next()
+    LearnedIndex.fit(Uint32Array.from({ length: 1000 }, (_, i) => 7 * i))
     await using directory = await mkdtempDisposable(`${tmpdir()}/lattice-`)
     await using stored = await open(directory.path)
     await stored.script('create table t as select md5(i::text) from generate_series(1, 500) i; create index on t (md5)')

@@ -30,5 +30,9 @@ test('planted: a renamed row is reported as missing and as unknown', () => {
 test('the benchmark measures every path of the table that exists for speed', () => {
   const byPath = [counted, ...timed.flatMap(([, byApplication]) => Object.values(byApplication))]
   const measured = byPath.flatMap(Object.keys).map((path) => path.split('=')[0])
-  assert.deepEqual([...measured, ...isolationSwitches, 'slowStatementReplan'].sort(), listed(page).sort())
+  // bench/block-index.ts measures the learned index.
+  assert.deepEqual(
+    [...measured, ...isolationSwitches, 'learnedIndex', 'slowStatementReplan'].sort(),
+    listed(page).sort(),
+  )
 })

@@ -2,6 +2,8 @@
 import { fastPath, threshold } from './knob.ts'
 
 export const storageKnobs = {
+  /** A linear model predicts a key's block in an SSTable. */
+  learnedIndex: fastPath(),
   /** Scans remember and skip spans of deleted keys. */
   deadSpans: fastPath(),
   /** A commit that would fill much of a memtable is added to level 0 as SSTables. */
@@ -131,6 +133,7 @@ export const storageKnobs = {
 }
 
 export const storageProbes = [
+  'learnedIndex',
   'deadSpans',
   'directCommits',
   'overlyingLoads',

@@ -1,7 +1,7 @@
 /**
  * An open table: its index and filter in memory, its blocks through the cache.
  *
- *   point read   filter → binary search in the index → block slot → binary search in the block
+ *   point read   filter → index (learned, or binary search) → block slot → binary search in the block
  *
  * Not here: which tables make up the store (version.ts), order across tables (table-feed.ts).
  */
@@ -18,6 +18,7 @@ import { type BlockSection, blockSections } from './block-sections.ts'
 import { decodeSection, isCompressed, tableCorrupted } from './codec.ts'
 import { openOutline } from './columnar/columnar-block.ts'
 import { KeyCounts, storageIdBytes } from './key-counts.ts'
+import { LearnedIndex, searchAbove, searchBelow } from './learned-index.ts'
 import { type BoundView, commonPrefix, compareAt, keyWord } from './order.ts'
 import { keyLengthMask, type Run } from './run.ts'
 import { footerBytes, tableMagic } from './table-builder.ts'
@@ -37,6 +38,7 @@ export interface TableIndex {
   /** Bytes that all keys share, and the words behind them, as in a run. */
   readonly prefix: number
   readonly words: Uint32Array
+  readonly learned: LearnedIndex | undefined
   /** By storage id. */
   readonly sections: ReadonlyMap<number, BlockSection> | undefined
 }
@@ -172,7 +174,7 @@ export class TableFile {
   /** The last block whose first version is at or before (key, at); 0 when all are behind it. */
   blockOf(key: DataView, keyStart: number, keyLength: number, at: number): number {
     const { index } = this
-    const { view, keyStart: starts, first } = index
+    const { view, keyStart: starts, first, learned } = index
     const section = keyLength < storageIdBytes ? undefined : index.sections?.get(key.getUint32(keyStart))
     const prefix = section === undefined ? index.prefix : section.prefix
     const words = section === undefined ? index.words : section.words
@@ -184,6 +186,11 @@ export class TableFile {
       if (side !== 0) return side > 0 ? low : high
     }
     const wanted = keyWord(key, keyStart, keyLength, prefix)
+    if (learned !== undefined && section === undefined) {
+      const predicted = learned.predict(wanted)
+      low = Math.max(low, predicted - searchBelow)
+      high = Math.min(high, predicted + searchAbove)
+    }
     while (low < high) {
       const middle = (low + high + 1) >>> 1
       let atOrBefore: boolean
@@ -537,6 +544,7 @@ export function openIndex(bytes: Uint8Array): TableIndex {
     keyStart,
     prefix,
     words: keyWords,
+    learned: LearnedIndex.fit(keyWords),
     sections: blockSections(view, keyStart),
   }
 }

@@ -17,6 +17,14 @@ const recycling = {
 
 export const storagePlants: readonly Plant[] = [
   {
+    name: 'learned-index-unbounded',
+    breaks: 'A segment of the learned index takes words that its line does not fit.',
+    edits: [{ file: 'storage/lsm/learned-index.ts', find: 'if (low > high) break', replace: '' }],
+    wishes: {},
+    test: 'src/storage/lsm/learned-index.test.ts',
+    guards: /window around a prediction/,
+  },
+  {
     name: 'recycled-source-keeps-snapshot',
     breaks: "A recycled iterator reads at its previous cursor's timestamp.",
     edits: [

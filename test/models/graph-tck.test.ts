@@ -154,5 +154,5 @@ test('read scenarios of the TCK', { skip: !existsSync(directory) && 'tck' }, asy
   }
   t.diagnostic(JSON.stringify(counts))
   assert.equal(wrong.join('\n'), '')
-  assert.ok(counts.passed >= 796)
+  assert.ok(counts.passed >= 1380)
 })

@@ -20,6 +20,13 @@ const patterns = {
   'MATCH (a) OPTIONAL MATCH (a)-->(b) WITH a, count(b) AS n WHERE n <> 1 RETURN a.id, n ORDER BY n': '4,0 1,2',
   'MATCH p = shortestPath((a {id: 1})-[*]->(b {id: 4})) RETURN length(p), nodes(p)[1].name, size(relationships(p))':
     '2,c,2',
+  'MATCH p = ({id: 1})-[*]->({id: 4}) WHERE all(r IN relationships(p) WHERE r.cost < 5) RETURN [n IN nodes(p) WHERE n.id > 1 | n.name]':
+    'b,c,d',
+  'MATCH (a)-->(b) RETURN a.id, size([x IN collect(b.id) WHERE x > 2]) ORDER BY a.id': '1,1 2,1 3,1',
+  'MATCH (a) RETURN [x IN [a.id % 2] | x * 2] AS k, count(*) ORDER BY k': '0,2 2,2',
+  'RETURN any(x IN [1, null] WHERE x = 2), none(x IN [] WHERE true), single(x IN [2, 2, null] WHERE x = 2), [x IN null | 1]':
+    ',true,false,',
+  'WITH 5 AS x RETURN [x IN range(1, 2) | [y IN [x, 10] | x + y]], x': '2,11,4,12,5',
   'MATCH (a) WHERE NOT (a)-->() RETURN a.name': 'd',
   'MATCH ({id: 1})-->(f) WITH collect(f) AS fs MATCH (x) WHERE NOT x IN fs RETURN x.id ORDER BY x.id': '1 4',
   'MATCH ({id: 2})-[*]->(b) RETURN DISTINCT b.name, labels(b) ORDER BY b.name': 'c,P d,P',

@@ -2,7 +2,8 @@
 import { DbError } from '../../../base/index.ts'
 import type { Clause, Expression, GraphQuery, Match, Projection } from '../pattern/syntax.ts'
 import { ignoresDuplicates } from './duplicates.ts'
-import { type ExpressionCompiler, itemsOf } from './expressions.ts'
+import type { ExpressionCompiler } from './expressions.ts'
+import { itemOf, itemsOf } from './lists.ts'
 import { compileMatch } from './match.ts'
 import { Select } from './sql-builder.ts'
 import {
@@ -12,7 +13,6 @@ import {
   mapValue,
   mismatch,
   requireDistinguishable,
-  scalar,
   toScalar,
   typedSql,
   type Value,
@@ -72,13 +72,10 @@ class Pipeline {
 
   #unwind(expression: Expression, name: string): void {
     const list = this.#compiler.scalar(expression, this.#variables)
-    if (!['list', 'json', 'null', 'other'].includes(list.type)) throw mismatch('UNWIND needs a list')
     if (this.#variables.has(name)) throw new DbError('duplicate_alias', `variable "${name}" is already defined`)
     const alias = this.#compiler.builder.alias()
     this.#select.join(() => `${itemsOf(list)} as ${alias}(_item)`)
-    const type = list.type === 'list' || list.type === 'other' ? (list.item ?? 'other') : 'json'
-    const sql = type === 'json' ? `nullif(${alias}._item, 'null')` : `${alias}._item`
-    this.#variables.set(name, { ...scalar(sql, type), labels: list.labels })
+    this.#variables.set(name, itemOf(list, alias, 'UNWIND'))
   }
 
   #project({ distinct, star, items, order, skip, limit, where }: Projection): void {

@@ -14,6 +14,7 @@ import {
   unify,
   unwrapped,
 } from './functions.ts'
+import { compileIteration, itemsOf } from './lists.ts'
 import { compileMatch, hasLabel, type MatchContext } from './match.ts'
 import { limited, Select, type SqlBuilder } from './sql-builder.ts'
 import {
@@ -78,13 +79,6 @@ function arithmetic(operator: string, a: Scalar, b: Scalar): Scalar {
   if (types.every((type) => type === 'integer')) return scalar(`(${x}::int8 ${operator} ${y})`, 'integer')
   if (operator === '%' && types.includes('float')) return scalar(`(${x}::numeric % ${y}::numeric)::float8`, 'float')
   return scalar(`(${x} ${operator} ${y})`, types.includes('other') ? 'other' : 'float')
-}
-
-/** Returns the SQL that yields a list's items as rows. */
-export function itemsOf(list: Scalar): string {
-  if (list.type === 'json' || list.type === 'null') return `jsonb_array_elements(${jsonSql(list)})`
-  // A parameter without a type is a list of strings.
-  return `unnest(${list.sql}${list.type === 'other' ? '::text[]' : ''})`
 }
 
 export class ExpressionCompiler implements MatchContext {
@@ -177,6 +171,8 @@ export class ExpressionCompiler implements MatchContext {
       }
       case 'case':
         return this.#case(e, variables)
+      default:
+        return compileIteration(this, e, variables)
     }
   }
 

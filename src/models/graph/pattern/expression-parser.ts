@@ -1,5 +1,5 @@
 /** Parses the expressions of a graph query by precedence climbing. */
-import type { Expression, Match, Properties } from './syntax.ts'
+import type { Expression, Match, Properties, Quantifier } from './syntax.ts'
 import { type Tokens, tooComplex, unsupported } from './tokens.ts'
 
 const maxDepth = 200
@@ -97,7 +97,8 @@ export abstract class ExpressionParser {
     if (tokens.accept('COUNT', '{') || tokens.accept('COLLECT', '{')) throw unsupported(`the ${text} subquery`)
     if (tokens.sees('{')) return { kind: 'map', entries: this.properties() }
     if (tokens.accept('[')) {
-      if (tokens.seesName() && tokens.sees('IN', 1)) throw unsupported('list comprehension')
+      if (tokens.seesName() && tokens.sees('IN', 1) && !/^(true|false|null)$/i.test(tokens.peek().text))
+        return this.#iteration('comprehension')
       if (this.#seesPath(0) || (tokens.sees('=', 1) && this.#seesPath(2))) throw unsupported('pattern comprehension')
       return { kind: 'list', items: this.#until(']') }
     }
@@ -110,8 +111,23 @@ export abstract class ExpressionParser {
     if (!tokens.seesName()) throw tokens.expected('an expression')
     tokens.next()
     if (!tokens.accept('(')) return { kind: 'variable', name: text }
-    if (/^(all|any|none|single|reduce|shortestpath)$/i.test(text)) throw unsupported(`the expression ${text}()`)
+    if (/^(all|any|none|single)$/i.test(text)) return this.#iteration(text.toLowerCase() as Quantifier)
+    if (/^(reduce|shortestpath)$/i.test(text)) throw unsupported(`the expression ${text}()`)
     return { kind: 'call', name: text, distinct: tokens.accept('DISTINCT'), args: this.#until(')') }
+  }
+
+  /** Parses `x IN list WHERE condition | result` and its closing bracket. */
+  #iteration(kind: 'comprehension' | Quantifier): Expression {
+    const { tokens } = this
+    const isList = kind === 'comprehension'
+    const name = tokens.name()
+    tokens.expect('IN')
+    const list = this.expression()
+    if (!isList) tokens.expect('WHERE')
+    const where = !isList || tokens.accept('WHERE') ? this.expression() : undefined
+    const result = isList && tokens.accept('|') ? this.expression() : undefined
+    tokens.expect(isList ? ']' : ')')
+    return { kind, name, list, where, result }
   }
 
   #until(closer: string): Expression[] {

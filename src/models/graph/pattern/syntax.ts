@@ -50,6 +50,8 @@ export interface GraphQuery {
   readonly all: boolean
 }
 
+export type Quantifier = 'all' | 'any' | 'none' | 'single'
+
 export type Expression =
   | { readonly kind: 'string' | 'integer' | 'float' | 'boolean' | 'null'; readonly text: string }
   | { readonly kind: 'variable' | 'parameter'; readonly name: string }
@@ -61,6 +63,14 @@ export type Expression =
   | { readonly kind: 'binary'; readonly operator: string; readonly left: Expression; readonly right: Expression }
   | { readonly kind: 'call'; readonly name: string; readonly distinct: boolean; readonly args: readonly Expression[] }
   | { readonly kind: 'count rows' }
+  | {
+      /** A list comprehension, or a list predicate over the results of `where`. */
+      readonly kind: 'comprehension' | Quantifier
+      readonly name: string
+      readonly list: Expression
+      readonly where: Expression | undefined
+      readonly result: Expression | undefined
+    }
   | { readonly kind: 'exists'; readonly match: Match }
   | {
       readonly kind: 'case'

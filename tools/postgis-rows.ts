@@ -15,6 +15,8 @@ const types: Readonly<Record<string, number>> = {
   geometry: geometryOid,
   geography: geographyOid,
   'geometry[]': first.arrays,
+  box2d: 14_005,
+  record: 2249,
   bool: 16,
   bytea: 17,
   int: 23,
@@ -146,7 +148,13 @@ st_force2d(geometry) geometry
 postgis_lib_version() text libversion
 postgis_typmod_dims(int) int typmoddims
 postgis_typmod_srid(int) int typmodsrid
-postgis_typmod_type(int) text typmodtype`
+postgis_typmod_type(int) text typmodtype
+st_extent(geometry) box2d aggregate
+box2d(geometry) box2d
+geometry(box2d) geometry frombox
+st_expand(box2d, float) box2d expandbox
+st_dump(geometry) record
+st_makevalid(geometry) geometry`
 
 /** NAME FUNCTION COMMUTATOR NEGATOR ESTIMATOR ACCESS-METHOD STRATEGY. Both operands have the function's type. */
 const operatorList = `
@@ -174,7 +182,9 @@ G bytea i
 point geometry e
 geometry point e
 geometry json e
-geometry jsonb e`
+geometry jsonb e
+geometry box2d i
+box2d geometry i`
 
 const accessMethods: Readonly<Record<string, number>> = { btree: 403, gist: 783 }
 /** NAME ACCESS-METHOD TYPE. Each has a family of its own, whose OID follows its own. */
@@ -207,9 +217,23 @@ const functions = expand(signatures)
 
 function functionRow({ oid, name, args, result, source, isAggregate }: (typeof functions)[number]): string {
   const strict = isAggregate || source === 'geometry_collect' ? 'f' : 't'
-  const traits = [isAggregate ? 'a' : 'f', 'f', 'f', strict, 'f', 'i', 's']
-  const signature = [args.length, 0, types[result], args.map((type) => types[type]).join(' '), null, null, null, null]
-  return row(oid, name, namespace, 12, 1, 0, 0, '-', ...traits, ...signature, isAggregate ? 'aggregate_dummy' : source)
+  const isDump = result === 'record'
+  const outputs = isDump ? [`${geometryOid} 1007 ${geometryOid}`, 'i o o', 'input path geom'] : [null, null, null]
+  const traits = [isAggregate ? 'a' : 'f', 'f', 'f', strict, isDump ? 't' : 'f', 'i', 's']
+  const signature = [args.length, 0, types[result], args.map((type) => types[type]).join(' '), ...outputs, null]
+  return row(
+    oid,
+    name,
+    namespace,
+    12,
+    1,
+    isDump ? 1000 : 0,
+    0,
+    '-',
+    ...traits,
+    ...signature,
+    isAggregate ? 'aggregate_dummy' : source,
+  )
 }
 
 function aggregateRow({ oid }: { oid: number }): string {
@@ -241,19 +265,32 @@ function memberRow({ oid, name, type, method, strategy }: Operator, i: number): 
 
 /** `geometry` is preferred, so that a call with only untyped literals resolves to it. */
 function typeRows(name: string, i: number): string[] {
-  const [oid, array] = [types[name], first.arrays + i]
+  const [oid, array] = [types[name], name === 'box2d' ? types.box2d + 1 : first.arrays + i]
+  const delimiter = name === 'box2d' ? ',' : ':'
   const storage = ['d', 'x', 'f', 0, -1, 0, 0]
   const io = (prefix: string): string[] => ['in', 'out', 'recv', 'send'].map((suffix) => `${prefix}_${suffix}`)
-  const own = ['U', name === 'geometry' ? 't' : 'f', ':', 0, '-', 0, array, ...io(name), '-', '-', '-']
-  const ofArray = ['A', 'f', ':', 0, 'array_subscript_handler', oid, 0, ...io('array'), '-', '-', 'array_typanalyze']
+  const own = ['U', name === 'geometry' ? 't' : 'f', delimiter, 0, '-', 0, array, ...io(name), '-', '-', '-']
+  const ofArray = [
+    'A',
+    'f',
+    delimiter,
+    0,
+    'array_subscript_handler',
+    oid,
+    0,
+    ...io('array'),
+    '-',
+    '-',
+    'array_typanalyze',
+  ]
   return [
-    row(oid, name, namespace, -1, 'f', 'b', ...own, ...storage),
+    row(oid, name, namespace, name === 'box2d' ? 32 : -1, 'f', 'b', ...own, ...storage),
     row(array, `_${name}`, namespace, -1, 'f', 'b', ...ofArray, ...storage),
   ]
 }
 
 export const postgisRows: Readonly<Record<string, readonly string[]>> = {
-  pg_type: ['geometry', 'geography'].flatMap(typeRows),
+  pg_type: ['geometry', 'geography', 'box2d'].flatMap(typeRows),
   pg_proc: functions.map(functionRow),
   pg_aggregate: functions.filter(({ isAggregate }) => isAggregate).map(aggregateRow),
   pg_operator: operators.map(operatorRow),

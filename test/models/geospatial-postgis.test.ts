@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { type Client, open } from '../../src/client/index.ts'
 import { scaled } from '../scale.ts'
 import { hasPostgis, startPostgis } from './postgis-peer.ts'
+import { seededRandom } from './random.ts'
 import { Shapes, seed } from './random-shapes.ts'
 
 const steps = Number(process.env.STEPS ?? scaled(50, 150))
@@ -24,6 +25,12 @@ const ofAny = [
   ...['&&', '~', '@', '=', '<->'].map((operator) => `a ${operator} b`),
   'st_dwithin(a, b, r)',
   'st_expand(a, r)',
+  '(select st_extent(g)::text from unnest(array[a, b, null]) g)',
+  '(select st_astext(st_extent(g)) from unnest(array[a]) g)',
+  'st_expand(a::box2d::text::box2d, r)::text',
+  "(select string_agg(path::text || st_asewkt(geom), ' ') from st_dump(st_setsrid(st_collect(a, b), 3857)))",
+  'array(select st_astext((st_dump(a)).geom))::text',
+  'st_makevalid(a)',
   'st_astext(st_multi(a))',
   'st_astext(st_centroid(a))',
   'st_geomfromewkb(st_asewkb(a))',
@@ -149,4 +156,29 @@ test('functions agree with PostGIS', { skip: !hasPostgis && 'postgis' }, async (
     const boundaryInside = await differences('geometry', grid, ['st_covers(a, b) | st_contains(a, b)'])
     assert.deepEqual([sphereForSpheroid.length, boundaryInside.length], [1, 1])
   })
+})
+
+test('ST_MakeValid repairs random rings as PostGIS does', { skip: !hasPostgis && 'postgis' }, async () => {
+  using server = await startPostgis()
+  await using theirs = await open(server.url)
+  await using ours = await open(':memory:')
+  for (const db of [ours, theirs]) await db.query('create extension postgis')
+  const { below, pick } = seededRandom()
+  const some = (make: () => string) => `(${Array.from({ length: 1 + below(2) }, make)})`
+  const ring = () => {
+    const size = pick(1, 2, 3, 3, 1000, 1000)
+    const points = Array.from({ length: 3 + below(3) }, () => `${below(size)} ${below(size)}`)
+    return `(${points},${points[0]})`
+  }
+  const sql = `select geometrytype(g), st_srid(g), st_isvalid(g), round(st_area(g)::numeric, 4)::float8 as area,
+    round(st_length(g)::numeric, 4)::float8 as length, (select count(*) from st_dump(g) where st_dimension(geom) <> 1) from st_makevalid($1::text::geometry) g`
+  for (let i = 0; i < 4 * steps; i++) {
+    const shape = pick(
+      `POLYGON${some(ring)}`,
+      `MULTIPOLYGON${some(() => some(ring))}`,
+      `GEOMETRYCOLLECTION(MULTILINESTRING${some(ring)},POLYGON${some(ring)})`,
+    )
+    const [actual, expected] = await Promise.all([ours, theirs].map((db) => db.query(sql, [`SRID=3857;${shape}`])))
+    assert.deepEqual(actual.rows, expected.rows, `SEED=${seed} ${shape}`)
+  }
 })

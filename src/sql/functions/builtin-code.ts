@@ -52,7 +52,7 @@ import { randomRangeCode } from './number/random-range.ts'
 import { rangeCode, rangeMakers } from './ranges.ts'
 import { setMakers } from './sets.ts'
 import { pointBoxCode } from './spatial/point-box.ts'
-import { postgisAggregates, postgisMakers } from './spatial/postgis.ts'
+import { dumpGeometry, postgisAggregates, postgisMakers } from './spatial/postgis.ts'
 import { byteaCode } from './string/bytea.ts'
 import { encodingCode } from './string/encoding.ts'
 import { likeCode, likeMakers } from './string/like.ts'
@@ -143,6 +143,7 @@ export const builtinSetMakers: Record<string, FunctionMaker> = {
   ...multirangeSetMakers,
   ...regexpSetMakers,
   ...setMakers,
+  geometry_dump: () => dumpGeometry,
   ...textSearchSetMakers,
 }
 

@@ -37,6 +37,7 @@ import { Int8Type, SmallIntegerType, UnsignedType } from './number/integers.ts'
 import { MoneyType } from './number/money.ts'
 import { NumericType } from './number/numeric-type.ts'
 import { SnapshotType } from './snapshot.ts'
+import { Box2dType } from './spatial/box2d.ts'
 import { GeometryType } from './spatial/geometry-type.ts'
 import { PointOrBoxType } from './spatial/point-box.ts'
 import { BitType } from './string/bit.ts'
@@ -100,6 +101,7 @@ const makers: Record<string, (facts: TypeFacts) => Type> = {
   money: (f) => new MoneyType(f),
   point: (f) => new PointOrBoxType(f),
   box: (f) => new PointOrBoxType(f),
+  box2d: (f) => new Box2dType(f),
   geometry: (f) => new GeometryType(f),
   geography: (f) => new GeometryType(f),
   hstore: (f) => new HstoreType(f),

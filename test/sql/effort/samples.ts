@@ -142,6 +142,7 @@ export const samples: Readonly<Record<string, readonly string[]>> = {
   macaddr8: ['08:00:2b:01:02:03:04:05'],
   uuid: ['a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'],
   point: ['(1,1)'],
+  box2d: ['BOX(0 0,1 1)'],
   box: ['(1,1),(0,0)'],
   _aclitem: ['{}'],
   wide: ['(1,a)', `(1,${'a'.repeat(n)})`],

@@ -74,6 +74,7 @@ export const extensionTypeValues: Readonly<Record<string, typeof typeValues>> = 
   postgis: {
     geometry: ['POINT(1 2)', 'SRID=4326;LINESTRING(0 0,0.1 1)', 'POINT EMPTY'],
     geography: ['POINT(1 2)', 'POINT(-180 90)'],
+    box2d: ['BOX(1 2,3 4.5)', 'BOX(0 0,0 0)'],
   },
 }
 

@@ -48,6 +48,7 @@ export interface Jsts {
   readonly algorithm: { locate: { IndexedPointInAreaLocator: new (polygons: Shape) => Locator } }
   readonly simplify: { TopologyPreservingSimplifier: { simplify(shape: Shape, tolerance: number): Shape } }
   readonly operation: {
+    polygonize: { Polygonizer: new () => { add(lines: Shape): void; getPolygons(): { toArray(): Shape[] } } }
     valid: { IsValidOp: new (shape: Shape) => Validator }
     distance: { DistanceOp: { nearestPoints(a: Shape, b: Shape): Coordinate[] } }
   }

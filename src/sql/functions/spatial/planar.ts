@@ -94,7 +94,7 @@ export function requireValid(geometry: Geometry): void {
   if (problem === undefined) return
   throw invalidGeometry(
     `${problem.reason} at (${problem.x} ${problem.y})`,
-    'Find such polygons with ST_IsValid. ST_Buffer(geometry, 0) repairs many.',
+    'Find such polygons with ST_IsValid, and repair them with ST_MakeValid.',
   )
 }
 

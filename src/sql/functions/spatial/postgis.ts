@@ -2,9 +2,12 @@
  * The code of the postgis extension. tools/postgis-rows.ts declares the signatures. A function's prosrc is
  * `geometry_NAME` or `geography_NAME`, by the table below that holds it.
  */
-import type { SqlArray } from '../../types/container/array.ts'
+import { arrayOf, type SqlArray } from '../../types/container/array.ts'
+import { SqlRecord } from '../../types/container/record.ts'
 import { parseJson } from '../../types/json/json-parser.ts'
 import { formatJsonb, type Jsonb } from '../../types/json/jsonb.ts'
+import { geometryOid, int4Oid } from '../../types/oids.ts'
+import { builtinType } from '../../types/registry.ts'
 import { formatCoordinate } from '../../types/spatial/coordinate-text.ts'
 import { formatGeoJson, parseGeoJson } from '../../types/spatial/geojson.ts'
 import {
@@ -36,6 +39,7 @@ import type { Value } from '../../types/type.ts'
 import type { AggregateCode, FunctionCode, FunctionMaker } from '../function.ts'
 import * as edit from './editors.ts'
 import { jsts } from './libraries.ts'
+import { makeValid } from './make-valid.ts'
 import * as plane from './planar.ts'
 import { encloses, expanded, overlaps } from './point-box.ts'
 import * as sphere from './spherical.ts'
@@ -207,6 +211,10 @@ const geometry: Record<string, FunctionCode> = {
   centroid: (g: G) => plane.construct([g], (shape) => shape.getCentroid()),
   convexhull: (g: G) => (g.isEmpty ? g : plane.construct([g], (shape) => shape.convexHull())),
   envelope: edit.envelope,
+  box2d: (g: G) => (g.isEmpty ? null : g.box),
+  frombox: (box: Box) => edit.envelope(edit.rectangle(box, 0)),
+  expandbox: (box: Box, by: number) => expanded(box, by),
+  makevalid: makeValid,
   expand: (g: G, by: number) => (g.isEmpty ? g : edit.rectangle(expanded(g.box, by), g.srid)),
   intersection: (a: G, b: G) => plane.overlay('intersection', a, b),
   difference: (a: G, b: G) => plane.overlay('difference', a, b),
@@ -287,7 +295,34 @@ function collecting(combine: (members: G[]) => G): AggregateCode<G[]> {
   }
 }
 
+const extent: AggregateCode<Box | null> = {
+  strict: true,
+  init: () => null,
+  step(all, { box, isEmpty }: G) {
+    if (isEmpty) return all
+    const { minX, minY, maxX, maxY } = all ?? box
+    return {
+      minX: Math.min(minX, box.minX),
+      minY: Math.min(minY, box.minY),
+      maxX: Math.max(maxX, box.maxX),
+      maxY: Math.max(maxY, box.maxY),
+    }
+  },
+  finish: (all) => all,
+}
+
+/** ST_Dump: each point, line string and polygon, with its positions in the collections around it. */
+export function dumpGeometry(whole: G): SqlRecord[] {
+  const types = [builtinType(1007), builtinType(geometryOid)]
+  const rowsOf = (g: G, path: number[]): SqlRecord[] =>
+    g.kind > Kind.polygon
+      ? g.parts.flatMap((part, i) => rowsOf(part, [...path, i + 1]))
+      : [new SqlRecord(types, [arrayOf(int4Oid, path), g.withSrid(whole.srid)], ['path', 'geom'])]
+  return whole.isEmpty ? [] : rowsOf(whole, [])
+}
+
 export const postgisAggregates: Record<string, AggregateCode> = {
+  st_extent: extent,
   st_collect: collecting(edit.collect),
   st_makeline: collecting(edit.makeLine),
   st_union: collecting(unionAll),

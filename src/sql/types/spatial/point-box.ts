@@ -41,7 +41,7 @@ export class PointOrBoxType extends BaseType {
 
   constructor(facts: TypeFacts) {
     super(facts, 'bytes')
-    this.#isBox = facts.name === 'box'
+    this.#isBox = facts.name !== 'point'
   }
 
   override get ordered(): boolean {

@@ -236,6 +236,8 @@ export class DbError extends Error {
   column: string | undefined
   dataType: string | undefined
   constraint: string | undefined
+  /** MongoDB's number for the error of a collection: 11000 for a duplicate key. */
+  declare mongoCode?: number
   readonly #sqlstate: string | undefined
 
   constructor(code: ErrorCode, message: string, fields?: ErrorFields) {

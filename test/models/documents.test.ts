@@ -54,17 +54,18 @@ test('in a simulated cluster', async () => {
   await scenario(cluster.connect(2))
 })
 
+const rowsRead = (plan: any): number =>
+  (plan.Plans ?? []).reduce(
+    (most: number, input: any) => Math.max(most, rowsRead(input)),
+    plan['Actual Rows'] + (plan['Rows Removed by Filter'] ?? 0),
+  )
+
 test('indexes serve filters, $or and sorts with a limit', async (t) => {
   await using db = await open(':memory:')
   const items = db.collection('items')
   await items.insertMany(Array.from({ length: 3000 }, (_, n) => ({ _id: `k${n}`, n, m: -n, odd: n % 2 })))
   for (const path of ['n', 'm']) await items.createIndex({ [path]: 1 })
   const query = t.mock.method(db, 'query')
-  const rowsRead = (plan: any): number =>
-    (plan.Plans ?? []).reduce(
-      (most: number, input: any) => Math.max(most, rowsRead(input)),
-      plan['Actual Rows'] + (plan['Rows Removed by Filter'] ?? 0),
-    )
   const cases: [any, object, number[]][] = [
     [{ n: 7 }, {}, [7]],
     [{ n: { $gt: 6, $lt: 8 } }, {}, [7]],
@@ -321,7 +322,7 @@ test('concurrent findOneAndUpdate calls take different documents, and a bulk wri
 test('unknown stages and operators are errors, also on an empty collection', async () => {
   await using db = await open(':memory:')
   const rejected: [object, RegExp][] = [
-    [{ $facet: {} }, /stage "\$facet"/],
+    [{ $bucket: {} }, /stage "\$bucket"/],
     [{ $set: { a: { $pow: [1, 2] } } }, /expression operator "\$pow"/],
     [{ $group: { _id: 1, a: { $stdDevPop: 1 } } }, /accumulator "\$stdDevPop"/],
     [{ $group: {} }, /needs "_id"/],
@@ -341,4 +342,73 @@ test('unknown stages and operators are errors, also on an empty collection', asy
   await assert.rejects(c.aggregate(doubling).toArray(), { sqlstate: /^5[34]/ })
   const nesting = Array.from({ length: 49 }, () => ({ $set: { a: ['$a', '$a'] } }))
   await assert.rejects(c.aggregate(nesting).toArray(), { sqlstate: /^5[34]/ })
+})
+
+test('a compound index filters and sorts, and lists and prefixes use an index', async (t) => {
+  await using db = await open(':memory:')
+  const posts = db.collection('posts')
+  await posts.insertMany(
+    Array.from({ length: 3000 }, (_, i) => ({
+      _id: i,
+      tenant: i % 2,
+      kind: i % 3,
+      at: i,
+      tags: [i, 'all'],
+      slug: `p${i}`,
+    })),
+  )
+  for (const keys of [{ tenant: 1, at: -1 }, { tenant: 1, kind: 1, _id: 1 }, { tags: 1 }, { slug: 1 }])
+    await posts.createIndex(keys)
+  const query = t.mock.method(db, 'query')
+  for (const handle of [posts, db.collection('posts')]) {
+    for (const [cursor, count] of [
+      [handle.find({ tenant: 1 }).sort({ at: -1 }).limit(20), 20],
+      [
+        handle
+          .find({ tenant: 1, at: { $lt: 1000 } })
+          .sort({ at: -1, _id: 1 })
+          .limit(20),
+        20,
+      ],
+      [handle.find({ tenant: 1, kind: 2 }).sort({ _id: -1 }).limit(20), 20],
+      [handle.find({ tenant: 1, at: 77 }), 1],
+      [handle.find({ tenant: 1, at: { $gt: 10, $lt: 20 } }), 5],
+      [handle.find({ tags: { $in: [5, 6] } }), 2],
+      [handle.find({ slug: /^p123/ }), 11],
+    ] as const) {
+      assert.equal((await cursor.toArray()).length, count)
+      const [text, values] = query.mock.calls.at(-1)!.arguments
+      const [{ Plan }] = (await db.query(`explain (analyze, format json) ${text}`, values)).rows[0]['QUERY PLAN']
+      if (rowsRead(Plan) > 40)
+        assert.fail((await db.query(`explain analyze ${text}`, values, { arrays: true })).rows.join('\n'))
+    }
+    await db.query('analyze')
+  }
+})
+
+test("$currentDate stores the server's time, a duplicate has MongoDB's number, and drop starts afresh", async () => {
+  await using cluster = await simCluster({ nodes: 3, seed: 1 })
+  const db = cluster.connect(2)
+  const now = async () => (await db.sql`select now()`)[0].now.getTime()
+  for (const bson of [false, true]) {
+    const c = db.collection('visits', { bson })
+    for (const upsert of [true, false]) {
+      await cluster.advance('1s')
+      const before = await now()
+      const { at } = await c.findOneAndUpdate(
+        { _id: 1 },
+        { $currentDate: { at: true } },
+        { upsert, returnDocument: 'after' },
+      )
+      assert.equal(at instanceof Date, bson)
+      assert.ok(+new Date(at) >= before - 1 && +new Date(at) <= (await now()))
+    }
+    await assert.rejects(c.insertOne({ _id: 1 }), { code: 'unique_violation', mongoCode: 11000 })
+    await assert.rejects(db.collection('visits', { replication: 'stream' }).ready(), { code: 'wrong_object_type' })
+    await c.drop()
+    assert.equal(await c.countDocuments(), 0)
+    await c.drop()
+  }
+  await db.query('create table plain ()')
+  await assert.rejects(db.collection('plain').drop(), { code: 'wrong_object_type' })
 })

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import { isDeepStrictEqual } from 'node:util'
+import { inspect, isDeepStrictEqual } from 'node:util'
 import { type Client, open } from '../../src/client/index.ts'
 import { scaled } from '../scale.ts'
 import { driver, findProgram, startPeer } from './peers.ts'
@@ -274,6 +274,110 @@ describe('beside MongoDB', { skip: !findProgram('mongod') && 'mongodb is not ins
       return Object.assign(db.collection(name, { bson: true }), { aggregate })
     }
     await assert.rejects(compare(mongo.db('planted'), { collection }, 100), /SEED=/)
+  })
+
+  test('compound indexes give the same documents in the same order', async () => {
+    ;({ below, pick } = seededRandom())
+    await using db = await open(':memory:')
+    const [theirs, ours] = [mongo.db('compound').collection('c'), db.collection('c', { bson: true })]
+    const all = Array.from({ length: 200 }, (_, _id) => ({
+      _id,
+      t: pick<any>(1, 1n, 'x', [1, 'x']),
+      u: pick<any>(1, 2, [2]),
+      a: value(1),
+    }))
+    for (const c of [theirs, ours]) await c.insertMany(all)
+    for (const keys of [
+      { t: 1, a: -1 },
+      { t: 1, u: 1, a: 1 },
+      { u: 1, _id: 1 },
+    ])
+      await ours.createIndex(keys)
+    for (let i = 0; i < 3 * steps; i++) {
+      const tests = list(
+        () => ({ [pick('a', 'a', '_id')]: pick(condition(), condition(), pick(/^x/, /^xy?/, /^y/i)) }),
+        3,
+      )
+      const filter = { $and: [pick<any>({ t: 1 }, { t: 'x', u: 2 }, { u: 2 }), ...tests] }
+      const options = { sort: { _id: 1, ...pick({}, { _id: -1 }) }, limit: pick(0, 3, 16) }
+      if (below(3) > 0) options.sort = { a: pick(1, -1), ...options.sort }
+      const [expected, actual] = await Promise.all(
+        [theirs, ours].map((c) => c.find(filter, { ...options, projection: { _id: 1 } }).toArray()),
+      )
+      assert.deepEqual(actual, expected, `SEED=${seed} ${inspect([filter, options], { depth: 9 })}`)
+    }
+  })
+
+  test('positional updates, $map and $facet give the same documents', async () => {
+    await using db = await open(':memory:')
+    const sides = [mongo.db('positions').collection('c'), db.collection('c', { bson: true })]
+    const items = [
+      { k: 1, n: 5, l: [1, 2] },
+      { k: 2, n: 6, l: [2, 3] },
+      { k: 2, n: 7, l: [] },
+    ]
+    const same = async (what: unknown, run: (c: any) => Promise<unknown>) => {
+      const [expected, actual] = await Promise.all(
+        sides.map(async (c) => {
+          await c.deleteMany({})
+          await c.insertMany([
+            { _id: 1, items, v: [3, 8, 8] },
+            { _id: 2, items: [], s: 'x' },
+          ])
+          return run(c).catch((error) => (error.sqlstate === 'XX000' ? error : 'rejected'))
+        }),
+      )
+      assert.deepEqual(actual, expected, JSON.stringify(what))
+    }
+    for (const [filter, update, arrayFilters] of [
+      [{ v: 8 }, { $set: { 'v.$': 0 } }],
+      [{ v: { $gt: 3 } }, { $unset: { 'v.$': 1 } }],
+      [
+        { _id: 1, 'items.k': 2 },
+        { $inc: { 'items.$.k': 1, 'items.$.n': 1 }, $push: { 'items.$.l': 9 } },
+      ],
+      [{ items: { $elemMatch: { k: 2, n: 7 } } }, { $set: { 'items.$.a.b': 1 } }],
+      [{ 'items.l': 3 }, { $mul: { 'items.$.l.$[]': 2 } }],
+      [{ _id: 1 }, { $set: { 'v.$': 0 } }],
+      [{ v: { $ne: 1 }, _id: 1 }, { $set: { 'v.$': 0 } }],
+      [{ _id: 1 }, { $pull: { 'items.$[].l': 2 } }],
+      [{ _id: 2 }, { $set: { 'items.$[].n': 2 } }],
+      [{ _id: 2 }, { $set: { 'v.$[]': 2 } }],
+      [{ _id: 1 }, { $inc: { 'items.$[i].l.$[j]': 10 } }, [{ 'i.k': 2 }, { $or: [{ j: 1 }, { j: { $gt: 2 } }] }]],
+      [{ _id: 1 }, { $set: { 'v.$[a]': 1, 'v.$[b]': 2 } }, [{ a: 3 }, { b: 8 }]],
+      [{ _id: 1 }, { $set: { 'v.$[a]': 1, 'v.$[]': 2 } }, [{ a: 3 }]],
+      [{ _id: 1 }, { $set: { 'v.$[a]': 1 } }],
+      [{ _id: 1 }, { $set: { s: 1 } }, [{ a: 3 }]],
+      [{ _id: 3, v: [1, 2] }, { $inc: { 'v.$[]': 1 } }],
+      [{ _id: 3, v: 1 }, { $inc: { 'v.$': 1 } }],
+    ])
+      await same(update, (c) =>
+        c.findOneAndUpdate(filter, update, {
+          ...(arrayFilters && { arrayFilters }),
+          upsert: true,
+          returnDocument: 'after',
+        }),
+      )
+    const sums = { $map: { input: '$$i.l', in: { $add: ['$$this', '$$i.n', '$_id'] } } }
+    const pages = {
+      $facet: {
+        page: [{ $skip: 1 }, { $limit: 2 }],
+        total: [{ $count: 'n' }],
+        none: [{ $match: { s: 0 } }],
+        groups: [{ $group: { _id: '$items.k', n: { $first: '$items.n' } } }, { $sort: { _id: 1 } }],
+      },
+    }
+    for (const stages of [
+      [{ $project: { r: { $map: { input: '$items', as: 'i', in: { k: '$$i.k', sums } } } } }],
+      [{ $set: { r: { $map: { input: '$v', in: '$$this.absent' } } } }],
+      [{ $set: { r: { $map: { input: '$s', in: 1 } } } }],
+      [{ $set: { r: sums } }],
+      [{ $unwind: '$items' }, { $sort: { 'items.n': -1 } }, pages],
+      [{ $match: { _id: 9 } }, pages],
+      [pages, { $unwind: '$total' }, { $facet: { again: [{ $project: { total: 1 } }] } }],
+      [{ $facet: { nested: [pages] } }],
+    ])
+      await same(stages, (c) => c.aggregate([{ $sort: { _id: 1 } }, ...stages]).toArray())
   })
 
   test('$text finds the same documents', async () => {

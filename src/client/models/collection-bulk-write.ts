@@ -7,11 +7,11 @@ import type { Collection } from './collection.ts'
 import type { BulkWriteError, BulkWriteResult, Document, UpdateResult } from './collection-types.ts'
 
 const maxInsertBatch = 1000
-/** The fields of each operation. All but `upsert` are required. */
+/** The fields of each operation. All but `upsert` and `arrayFilters` are required. */
 const operationFields: Readonly<Record<string, readonly string[]>> = {
   insertOne: ['document'],
-  updateOne: ['filter', 'update', 'upsert'],
-  updateMany: ['filter', 'update', 'upsert'],
+  updateOne: ['filter', 'update', 'upsert', 'arrayFilters'],
+  updateMany: ['filter', 'update', 'upsert', 'arrayFilters'],
   replaceOne: ['filter', 'replacement', 'upsert'],
   deleteOne: ['filter'],
   deleteMany: ['filter'],
@@ -26,7 +26,9 @@ function operationOf(operation: unknown): Operation {
   const [name, fields] = entries[0] as Operation
   if (!Object.hasOwn(operationFields, name)) throw unsupported('bulk operation', name, Object.keys(operationFields))
   checkOptions(fields, operationFields[name], name)
-  const missing = operationFields[name].find((field) => field !== 'upsert' && fields[field] === undefined)
+  const missing = operationFields[name].find(
+    (field) => field !== 'upsert' && field !== 'arrayFilters' && fields[field] === undefined,
+  )
   if (missing !== undefined) throw invalid(`${name} needs "${missing}"`)
   return [name, fields]
 }
@@ -54,7 +56,7 @@ export async function bulkWrite<Id>(
     if (upsertedCount > 0) result.upsertedIds[index] = upsertedId
   }
   const run = async (index: number, count: number): Promise<void> => {
-    const [name, { filter, update, replacement, upsert }] = operations[index]
+    const [name, { filter, update, replacement, ...options }] = operations[index]
     if (name === 'insertOne') {
       const documents = operations.slice(index, index + count).map(([, { document }]) => document)
       for (const [i, id] of (await collection.insertMany(documents)).insertedIds.entries())
@@ -62,7 +64,7 @@ export async function bulkWrite<Id>(
       result.insertedCount += count
     } else if (name === 'deleteOne' || name === 'deleteMany')
       result.deletedCount += (await collection[name](filter)).deletedCount
-    else noteUpdate(index, await collection[name as 'updateOne'](filter, update ?? replacement, { upsert }))
+    else noteUpdate(index, await collection[name as 'updateOne'](filter, update ?? replacement, options))
   }
   const writeErrors: BulkWriteError['writeErrors'][number][] = []
   let firstError: DbError | undefined
@@ -86,7 +88,12 @@ export async function bulkWrite<Id>(
         continue
       }
       if (!(error instanceof DbError)) throw error
-      writeErrors.push({ index, sqlstate: error.sqlstate, message: error.message })
+      writeErrors.push({
+        index,
+        sqlstate: error.sqlstate,
+        message: error.message,
+        ...(error.mongoCode && { mongoCode: error.mongoCode }),
+      })
       if (ordered || inTransaction || !isWriteError(error)) throw Object.assign(error, { result, writeErrors })
       firstError ??= error
     }

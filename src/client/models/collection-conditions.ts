@@ -10,14 +10,18 @@ export type Conjunct = readonly [path: string, operand: Jsonb]
 
 const rangeOperators = Object.entries({ $gt: '>', $gte: '>=', $lt: '<', $lte: '<=' })
 const maxAlternatives = 32
+const maxElementLookups = 16
 
 const isScalar = (value: Jsonb | undefined): value is Jsonb =>
   value !== undefined && value !== jsonNull && !isNested(value)
 const operatorsOf = (operand: Jsonb): JsonObject =>
   isOperatorObject(operand) ? operand : new JsonObject(['$eq'], [operand])
 
+/** Stands for `_id` within a compound index, which has its key as for any other path. */
+export const indexedId = '$_id'
+
 export const keyOf = (path: string): string =>
-  path === '_id' ? 'id' : `lattice_document_key(doc, ${quoteLiteral(path)})`
+  path === '_id' ? 'id' : `lattice_document_key(doc, ${quoteLiteral(path === indexedId ? '_id' : path)})`
 
 /** The keys of strings that begin like a date outside the years 0 to 9999. */
 export const farDateRange = ['"+0"', '"-3"'] as const
@@ -49,6 +53,22 @@ export function boundsOf(operand: Jsonb): [sign: string, value: Jsonb][] {
   })
 }
 
+/** Whether an operand fixes a path's scalar key. */
+export const isEquality = (operand: Jsonb): boolean => isScalar(operatorsOf(operand).get('$eq'))
+
+/** Returns the text that every match of an anchored `$regex` begins with. */
+function prefixOf(given: JsonObject): string | undefined {
+  const pattern = given.get('$regex')
+  if (
+    typeof pattern !== 'string' ||
+    pattern.includes('|') ||
+    pattern.includes('(?#') ||
+    /[imx]/.test(String(given.get('$options') ?? ''))
+  )
+    return undefined
+  return /^\^((?:[\p{L}\p{N} _@:,/-]|\\[./-])+)(?![*?{])/u.exec(pattern)?.[1].replaceAll('\\', '')
+}
+
 export class IndexConditions {
   readonly #parameters: Parameters
   /** Whether `_id` may be a number of another type than the operand's. */
@@ -61,7 +81,7 @@ export class IndexConditions {
 
   /** Returns conditions of which each matching document meets one, or none if there are no such conditions. */
   alternatives([path, operand]: Conjunct): string[] {
-    if (path !== '$or') return this.#ofPath(path, operand)
+    if (path !== '$or') return this.ofPath(path, operand)
     const { values } = this.#parameters
     const before = values.length
     const all: string[] = []
@@ -80,8 +100,8 @@ export class IndexConditions {
     return all
   }
 
-  /** The first alternative is that for scalars. */
-  #ofPath(path: string, operand: Jsonb): string[] {
+  /** The first alternative is that for scalars. @param hasElements false for a path that does not lead its index */
+  ofPath(path: string, operand: Jsonb, hasElements = path !== '_id'): string[] {
     const given = operatorsOf(operand)
     const json = (value: Jsonb): string => this.#parameters.add(formatJsonb(value), 'jsonb')
     const key = keyOf(path)
@@ -92,16 +112,26 @@ export class IndexConditions {
     // Dates of mongoexport are objects. Their last form has one key inside, so an object with two bounds it.
     const dates = between(key, [tagRange(path, '$date')[0], tagKey(path, '$date', '{"a": 0, "b": 0}')])
     const exported = (values: Jsonb[]): string[] => (!this.#bson && values.some(isPlainDate) ? [dates] : [])
+    const others = (values: Jsonb[]): string[] =>
+      !hasElements || exported(values).length > 0 || values.length > maxElementLookups
+        ? [...exported(values), ...arrays]
+        : values.map(
+            (value) => `lattice_document_elements(doc, ${quoteLiteral(path)}) @> ${json([numberOf(value) ?? value])}`,
+          )
     const equal = given.get('$eq') ?? (given.get('$all') as Jsonb[] | undefined)?.[0]
     if (isScalar(equal) && !isOperatorObject(equal)) {
       const keys = keysOf(equal)
       const test = keys.length === 1 ? `${key} = ${json(keys[0])}` : anyOf(keys)
-      if (path === '_id' || exported([equal]).length > 0) return [test, ...exported([equal]), ...arrays]
-      return [test, `lattice_document_elements(doc, ${quoteLiteral(path)}) @> ${json([numberOf(equal) ?? equal])}`]
+      return [test, ...others([equal])]
     }
     const list = given.get('$in')
-    if (Array.isArray(list) && list.every(isScalar)) return [anyOf(list.flatMap(keysOf)), ...exported(list), ...arrays]
+    if (Array.isArray(list) && list.every(isScalar)) return [anyOf(list.flatMap(keysOf)), ...others(list)]
     const bounds = boundsOf(operand).filter(([, value], _, [[, first]]) => valueKind(value) === valueKind(first))
+    const prefix = bounds.length === 0 ? prefixOf(given) : undefined
+    if (prefix !== undefined) {
+      const above = prefix.replace(/.$/u, (last) => String.fromCodePoint(last.codePointAt(0)! + 1))
+      return [`${key} >= ${json(prefix)} and ${key} < ${json(above)}`, ...arrays]
+    }
     if (bounds.length === 0) return []
     const [[, first]] = bounds
     const ranges = keysOf(first).map((form, i) => {

@@ -12,6 +12,7 @@ import { foldWords } from '../../models/documents/words.ts'
 import { parseJson } from '../../sql/types/json/json-parser.ts'
 import type { Jsonb } from '../../sql/types/json/jsonb.ts'
 import { checkOptions } from '../options.ts'
+import { chooseCompound, compoundPrefix, pathInIndex } from './collection-compound.ts'
 import {
   between,
   boundsOf,
@@ -60,8 +61,19 @@ export interface Selection {
   readonly filter: string
   /** The text score, if the filter has `$text`. */
   readonly score: string | undefined
-  /** Set if an index has the sort path. `where` then holds for its ordered ranges, and `bound` limits them to one kind. */
-  readonly sorted?: { readonly where: string; readonly bound: Jsonb | undefined }
+  /** Set if an index has the sort path. */
+  readonly sorted?: SortedRanges
+}
+
+interface SortedRanges {
+  readonly path: string
+  /** The conditions for the ranges that are read in order, and for the others. */
+  readonly ordered: string
+  readonly unordered: string
+  /** Limits the ranges to one kind. */
+  readonly bound: Jsonb | undefined
+  /** The condition for the documents outside a compound index's prefix. */
+  readonly outside: string | undefined
 }
 
 /** @param sortPath the first path of a sort with a limit */
@@ -82,13 +94,17 @@ export async function select(
     ({ partial }) => !partial || implies(conjuncts, partial),
   )
   const isIndexed = (path: string | undefined): boolean => usable.some((index) => index.path === path)
-  const isSorted = isIndexed(sortPath)
+  const compound = chooseCompound(usable, conjuncts, sortPath)
+  const sortsCompound = compound !== undefined && compound.next === sortPath
+  const isSorted = sortsCompound || isIndexed(sortPath)
   const conditions = filter === '{}' ? ['true'] : [`lattice_document_matches(doc, ${parameters.add(filter, 'jsonb')})`]
   for (const { partial } of usable) if (partial !== undefined) conditions.push(partialCondition(partial))
   const orderedConditions = [...conditions]
   const derived = new IndexConditions(parameters, codec.bson)
   for (const conjunct of conjuncts.slice(0, maxIndexedPaths)) {
     const [path] = conjunct
+    const hasOwnIndex = !sortsCompound && usable.some((index) => index.path === path && index.following.length === 0)
+    if (!hasOwnIndex && (compound?.equalities.includes(conjunct) || path === compound?.next)) continue
     // A condition that no index serves would only lower the estimate, and make a sort look cheap.
     const alternatives = isSorted && path !== '$or' && !isIndexed(path) ? [] : derived.alternatives(conjunct)
     if (alternatives.length === 0) continue
@@ -96,10 +112,30 @@ export async function select(
     const isOneRange = path === sortPath && !(path === '_id' && codec.bson)
     orderedConditions.push(isOneRange ? alternatives[0] : conditions.at(-1)!)
   }
-  const where = conditions.join(' and ')
+  const common = conditions.join(' and ')
+  let [where, ordered, unordered] = [common, orderedConditions.join(' and '), common]
+  let outside: string | undefined
+  if (compound !== undefined) {
+    const { prefix, exceptions } = compoundPrefix(derived, compound)
+    const tests = conjuncts
+      .filter(([path]) => path === compound.next)
+      .map(([path, operand]) => derived.ofPath(pathInIndex(path), operand, false))
+      .filter((one) => one.length > 0)
+    const scalars = [prefix, ...tests.map(([first]) => first)].join(' and ')
+    const others = tests.flatMap((one) => one.slice(1)).map((test) => `${prefix} and ${test}`)
+    const any = `(${[scalars, ...new Set(others), ...exceptions].join(' or ')})`
+    where = `${common} and ${any}`
+    ordered += ` and ${sortsCompound ? scalars : any}`
+    unordered = sortsCompound ? `${common} and ${prefix}` : where
+    if (sortsCompound) outside = `${common} and (${exceptions.join(' or ')})`
+    // The last test is implied. It names the parameters even if a bound leaves no ordered range.
+    if (sortsCompound) outside += ` and (${scalars}) is not true`
+  }
   if (!Object.hasOwn(given, '$text')) {
     const bound = conjuncts.flatMap(([path, operand]: Conjunct) => (path === sortPath ? boundsOf(operand) : []))[0]?.[1]
-    const sorted = isSorted ? { where: orderedConditions.join(' and '), bound } : undefined
+    const sorted = isSorted
+      ? { path: sortsCompound ? pathInIndex(sortPath!) : sortPath!, ordered, unordered, bound, outside }
+      : undefined
     return { where, filter, score: undefined, sorted }
   }
   if (!isPlainObject($text) || typeof $text.$search !== 'string') throw invalid('$text needs { $search: string }')
@@ -147,12 +183,14 @@ function keyRanges(path: string, bson: boolean): KeyRange[] {
 }
 
 /** Returns the rows among which are the first `rows` in the order: the first of each range of the index. */
-function firstRows(source: DocumentTable, selection: Selection, path: string, order: string[], rows: number): string {
+function firstRows(source: DocumentTable, ranges: SortedRanges, order: string[], rows: number): string {
+  const { path, ordered, unordered, bound, outside } = ranges
   // The planner needs a constant. Rounding it up keeps the statement texts few.
   const count = ` limit ${2 ** Math.ceil(Math.log2(rows))}`
   const key = keyOf(path)
   const byKey = [order[0].endsWith(' desc') ? `${key} desc` : key, ...order.slice(1)]
-  const { where, bound } = selection.sorted!
+  const first = (condition: string, by: string[]): string =>
+    `(select doc from ${source.table.name} where ${condition} order by ${by.join(', ')}${count})`
   // A bound matches only its own kind, and the planner might start another range from it.
   const kind =
     bound === undefined ? undefined : valueKind(bound) === 'number' ? 'number' : (tagOf(bound) ?? valueKind(bound))
@@ -163,10 +201,8 @@ function firstRows(source: DocumentTable, selection: Selection, path: string, or
       ({ kinds }) =>
         kind === undefined || kinds === undefined || kinds.includes(kind) || (readsObjects && kinds.length === 0),
     )
-    .map(({ test, isOrdered }) => {
-      const [condition, by] = isOrdered ? [where, byKey] : [selection.where, order]
-      return `(select doc from ${source.table.name} where ${condition} and ${test} order by ${by.join(', ')}${count})`
-    })
+    .map(({ test, isOrdered }) => first(`${isOrdered ? ordered : unordered} and ${test}`, isOrdered ? byKey : order))
+  if (outside !== undefined) parts.push(first(outside, order))
   return `(${parts.join(' union all ')}) candidates`
 }
 
@@ -222,14 +258,11 @@ export async function findQuery(
   checkOptions(options, ['sort', 'projection', 'skip', 'limit'], 'find')
   const { limit, skip } = options
   const path = limit ? entriesOfOption(options.sort, 'sort')[0]?.[0] : undefined
-  const selection = await select(source, filter, parameters, path)
-  const { where, score, sorted } = selection
+  const { where, score, sorted } = await select(source, filter, parameters, path)
   const output = projected(options.projection, source.codec, parameters, score)
   const order = sortKeys(options.sort, parameters, score)
   if (order.length === 0 && score !== undefined) order.push(`${score} desc`)
   const range = parameters.count('limit', limit === 0 ? undefined : limit) + parameters.count('offset', skip)
-  const rows = sorted
-    ? firstRows(source, selection, path!, order, limit! + (skip ?? 0))
-    : `${source.table.name} where ${where}`
+  const rows = sorted ? firstRows(source, sorted, order, limit! + (skip ?? 0)) : `${source.table.name} where ${where}`
   return { output, from: `from ${rows}${order.length === 0 ? '' : ` order by ${order.join(', ')}`}${range}` }
 }

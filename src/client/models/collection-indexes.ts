@@ -62,11 +62,14 @@ async function readIndexes(table: ModelTable): Promise<StoredIndex[]> {
 
 export interface PathIndex {
   readonly path: string
+  /** The further paths of a compound index. */
+  readonly following: readonly string[]
   /** The filter of a sparse or partial index. */
   readonly partial?: Jsonb
 }
 
-export const hasPartialIndex = 'exists (select from pg_catalog.pg_index where indrelid = c.oid and indpred is not null)'
+export const hasPartialOrCompoundIndex = `exists (select from pg_catalog.pg_index where indrelid = c.oid
+  and (indpred is not null or indnatts > 1 + indisunique::int))`
 
 /** The planner uses a partial index only for a statement that repeats its condition. */
 export const partialCondition = (filter: Jsonb): string =>
@@ -76,7 +79,8 @@ const unquoted = (literal: string): string => literal.replaceAll("''", "'")
 
 /** Knows which paths lead a B-tree index. It is a hint for choosing among equivalent statements, so it may be stale. */
 export class KnownIndexes {
-  mayBePartial = false
+  /** Whether there may be a partial or compound index, which a filter's conditions must be written for. */
+  affectFilters = false
   readonly #table: ModelTable
   #indexes: readonly PathIndex[] = []
   #usesLeft = 0
@@ -85,27 +89,35 @@ export class KnownIndexes {
     this.#table = table
   }
 
-  /** @param onlyIfPartial returns nothing, and reads no catalog, unless the table may have a partial index */
-  async list(onlyIfPartial: boolean): Promise<readonly PathIndex[]> {
+  /** @param forFilter returns nothing, and reads no catalog, unless `affectFilters` */
+  async list(forFilter: boolean): Promise<readonly PathIndex[]> {
     await this.#table.ready()
-    if (onlyIfPartial && !this.mayBePartial) return []
+    if (forFilter && !this.affectFilters) return []
     if (this.#usesLeft-- > 0) return this.#indexes
     this.#usesLeft = usesPerRead
-    const indexes = (await readIndexes(this.#table)).flatMap(({ expression, predicate, valid }): PathIndex[] => {
-      const [call, path] = termsOf(expression)
-      const [test, filter, ...others] = termsOf(predicate ?? '')
-      const isKnown = predicate === null || (test === 'lattice_document_matches' && others.length === 0)
-      if (!valid || call !== 'lattice_document_key' || !isKnown) return []
-      return [{ path: unquoted(path), partial: predicate === null ? undefined : parseJson(unquoted(filter)) }]
-    })
-    this.mayBePartial = indexes.some(({ partial }) => partial !== undefined)
-    return (this.#indexes = [{ path: '_id' }, ...indexes])
+    const indexes = (await readIndexes(this.#table)).flatMap(
+      ({ expression, definition, predicate, valid }): PathIndex[] => {
+        const [call, path] = termsOf(expression)
+        const [test, filter, ...others] = termsOf(predicate ?? '')
+        const isKnown = predicate === null || (test === 'lattice_document_matches' && others.length === 0)
+        if (!valid || call !== 'lattice_document_key' || !isKnown) return []
+        const [, ...following] = termsOf(definition)
+          .filter((_, i, terms) => i % 2 === 1 && terms[i - 1] === call)
+          .map(unquoted)
+        return [
+          { path: unquoted(path), following, partial: predicate === null ? undefined : parseJson(unquoted(filter)) },
+        ]
+      },
+    )
+    this.affectFilters = indexes.some(({ partial, following }) => partial !== undefined || following.length > 0)
+    return (this.#indexes = [{ path: '_id', following: [] }, ...indexes])
   }
 
   /** Call after an index was dropped, or created with these options. */
-  forget(created?: IndexOptions): void {
+  forget(keys?: IndexKeys, created?: IndexOptions): void {
     this.#usesLeft = 0
-    if (created?.sparse || created?.partialFilterExpression) this.mayBePartial = true
+    if (created?.sparse || created?.partialFilterExpression || Object.keys(keys ?? {}).length > 1)
+      this.affectFilters = true
   }
 }
 

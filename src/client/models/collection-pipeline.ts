@@ -25,7 +25,8 @@ import {
 import { Parameters, type Statement } from './model-table.ts'
 
 const maxStages = 50
-const stageNames = '$match $project $set $addFields $unset $group $sort $skip $limit $count $unwind $lookup'.split(' ')
+const stageNames =
+  '$match $project $set $addFields $unset $group $sort $skip $limit $count $unwind $lookup $facet'.split(' ')
 
 type Stage = readonly [name: string, operand: unknown]
 /** Returns another collection of the same database, or undefined if it has no table. */
@@ -173,6 +174,8 @@ class PipelineCompiler {
         return this.#group(input, operand)
       case '$lookup':
         return this.#lookup(input, operand as Document)
+      case '$facet':
+        return this.#facet(input, operand)
       case '$count': {
         const field = parameters.add(fieldName(operand, 'the operand of $count'), 'text')
         return `select jsonb_build_object(${field}, count(*)) as doc, 1 as n from ${input} having count(*) > 0`
@@ -193,6 +196,31 @@ class PipelineCompiler {
         return `select ${document} as doc, n from ${input}${fence}`
       }
     }
+  }
+
+  /** Runs several pipelines over one copy of the input. */
+  async #facet(input: string, operand: unknown): Promise<string> {
+    const facets = isPlainObject(operand) ? Object.entries(operand) : []
+    if (facets.length === 0 || facets.length > maxStages)
+      throw invalid(`$facet needs 1 to ${maxStages} named pipelines`)
+    const before = [this.#isSorted, this.#order] as const
+    const fields: string[] = []
+    const order: [string, FieldOrder][] = []
+    for (const [name, pipeline] of facets) {
+      const stages = stagesOf(pipeline as Document[])
+      if (stages.some(([stage]) => stage === '$facet')) throw invalid('$facet cannot contain another $facet')
+      ;[this.#isSorted, this.#order] = before
+      let query = 'select doc, n from "facet.input"'
+      while (stages.length > 0) query = await this.#next(`(${query}) s`, stages)
+      const key = this.parameters.add(fieldName(name, 'the name of a facet'), 'text')
+      fields.push(`${key}, (select coalesce(jsonb_agg(doc order by n), '[]') from (${query}) s)`)
+      order.push([name, this.#order])
+    }
+    // A following $unwind keeps the order of a facet.
+    this.#isSorted = true
+    this.#order = order
+    return `with "facet.input" as materialized (select doc, n from ${input})
+      select ${evaluated(`jsonb_build_object(${fields.join(', ')})`, `'"$$ROOT"'`)} as doc, 1 as n${fence}`
   }
 
   #stage(name: string, operand: unknown): string {

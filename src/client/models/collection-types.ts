@@ -86,6 +86,7 @@ export interface Update<T> {
   readonly $set?: Partial<T> & DottedPaths
   readonly $setOnInsert?: Partial<T> & DottedPaths
   readonly $unset?: Fields<T, unknown>
+  readonly $currentDate?: Fields<T, true | { readonly $type: 'date' }>
   readonly $inc?: Fields<T, Amount>
   readonly $mul?: Fields<T, Amount>
   readonly $min?: Partial<T> & DottedPaths
@@ -147,12 +148,19 @@ export interface BulkWriteResult<Id> extends Omit<UpdateResult<Id>, 'upsertedId'
 /** The error of a failed operation, with what the others achieved. */
 export interface BulkWriteError extends DbError {
   readonly result: BulkWriteResult<unknown>
-  readonly writeErrors: readonly { readonly index: number; readonly sqlstate: string; readonly message: string }[]
+  readonly writeErrors: readonly {
+    readonly index: number
+    readonly sqlstate: string
+    readonly mongoCode?: number
+    readonly message: string
+  }[]
 }
 
 export interface UpdateOptions {
   /** Inserts a document if none matches. */
   readonly upsert?: boolean
+  /** For each `$[name]` in the update's paths, a filter on `name` that selects the array's elements. */
+  readonly arrayFilters?: readonly Document[]
 }
 
 export interface UpdateResult<Id> {
@@ -180,6 +188,8 @@ export interface IndexOptions {
 export interface CollectionOptions {
   /** Keeps Dates, ObjectIds, bigints, Decimal128s and bytes as such, and makes the default `_id` an ObjectId. */
   readonly bson?: boolean
+  /** The replication mode of a new collection's table. An existing one must have it. */
+  readonly replication?: 'consensus' | 'stream'
   /** A JSON Schema for all writes. It replaces a different one after validating the documents; null removes it. */
   readonly schema?: Readonly<Record<string, unknown>> | null
 }

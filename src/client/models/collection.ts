@@ -9,9 +9,10 @@ import { checkOptions } from '../options.ts'
 import { quoteIdentifier } from '../values/values.ts'
 import { bulkWrite } from './collection-bulk-write.ts'
 import { type DocumentTable, findQuery, projected, select, sortKeys } from './collection-find-query.ts'
-import { createIndex, dropIndex, hasPartialIndex, KnownIndexes } from './collection-indexes.ts'
+import { createIndex, dropIndex, hasPartialOrCompoundIndex, KnownIndexes } from './collection-indexes.ts'
 import { pipelineQuery } from './collection-pipeline.ts'
 import { applySchema } from './collection-schema.ts'
+import { collectionTable, idFunction, requireReplication } from './collection-table.ts'
 import type {
   BulkOperation,
   BulkWriteResult,
@@ -33,12 +34,11 @@ import type {
 import { bsonCodec, type DocumentCodec, jsonCodec } from './document-codec.ts'
 import { checkName, ModelTable, Parameters, type Results, resultsOf, type Statement } from './model-table.ts'
 
-const bodyOf = (id: string): string => `(doc jsonb not null, id jsonb generated always as (${id}) stored primary key,
-  constraint id_is_not_an_array check (jsonb_typeof(doc -> '_id') <> 'array'))`
-const plainId = "doc -> '_id'"
-/** Equal numbers of different types are one key. */
-const bsonId = `coalesce(${plainId} -> '$numberLong', ${plainId} -> '$numberDecimal', ${plainId})`
-const returningId = `returning (${plainId})::text as id`
+const returningId = "returning (doc -> '_id')::text as id"
+const duplicateKey = 11_000
+/** The server's time as a collection stores a Date. */
+const nowAsText = `to_char(statement_timestamp() at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')`
+const nowAsBson = "jsonb_build_object('$date', floor(extract(epoch from statement_timestamp()) * 1000))"
 /** MongoDB's driver takes options here, such as `ordered` or `session`. They are rejected, not ignored. */
 type NoOptions = Record<string, never>
 
@@ -56,20 +56,26 @@ export class Collection<T extends object = Document, Bson extends boolean = fals
   readonly #foreign = new Map<string, DocumentTable>()
 
   constructor(db: Queryable, name: string, options: CollectionOptions = {}) {
-    checkOptions(options, ['schema', 'bson'], 'collection')
-    const { schema, bson = false } = options
+    checkOptions(options, ['schema', 'bson', 'replication'], 'collection')
+    const { schema, bson = false, replication } = options
+    if (![undefined, 'consensus', 'stream'].includes(replication))
+      throw invalid(`the option "replication" must be 'consensus' or 'stream'`)
     if (typeof bson !== 'boolean') throw invalid('the option "bson" must be true or false')
-    const configure = async (_: unknown, hasPartial: unknown): Promise<void> => {
-      this.#source.indexes.mayBePartial = hasPartial === true
+    const configure = async (parameters: readonly string[], isSpecial: unknown): Promise<void> => {
+      requireReplication(name, parameters, replication)
+      this.#source.indexes.affectFilters = isSpecial === true
       if (bson) await db.query('select pg_catalog.lattice_document_require_bson()')
       if (schema !== undefined) await applySchema(db, this.#table.name, schema)
     }
     this.name = name
     this.#db = db
     this.#table = new ModelTable(db, name, {
-      body: bodyOf(bson ? bsonId : plainId),
+      ...collectionTable(name, bson, replication === 'stream'),
       column: 'doc',
-      fact: hasPartialIndex,
+      fact: hasPartialOrCompoundIndex,
+      annotate(error) {
+        if (error.code === 'unique_violation') error.mongoCode = duplicateKey
+      },
       configure,
     })
     this.#codec = bson ? bsonCodec : jsonCodec
@@ -289,11 +295,22 @@ export class Collection<T extends object = Document, Bson extends boolean = fals
    *   await people.createIndex({ email: 1 }, { unique: true, sparse: true })
    */
   createIndex(keys: IndexKeys, options: IndexOptions = {}): Promise<string> {
-    return createIndex(this.#source, this.name, keys, options).finally(() => this.#source.indexes.forget(options))
+    return createIndex(this.#source, this.name, keys, options).finally(() => this.#source.indexes.forget(keys, options))
   }
 
   dropIndex(name: string): Promise<void> {
     return dropIndex(this.#table, name).finally(() => this.#source.indexes.forget())
+  }
+
+  /**
+   * Drops the collection with its indexes. The next use creates it again.
+   *
+   *   await people.drop()
+   */
+  async drop(): Promise<boolean> {
+    await this.#table.drop(`drop function if exists ${idFunction(this.name)}`)
+    this.#source.indexes.forget()
+    return true
   }
 
   #documents<Result>(plan: () => Promise<Statement>): Results<Result> {
@@ -337,44 +354,61 @@ export class Collection<T extends object = Document, Bson extends boolean = fals
     return { deletedCount: rowCount }
   }
 
+  /** Adds what the positional operators read. */
+  #withPositions(update: string, filter: string, { arrayFilters }: UpdateOptions): string {
+    const hasOperators = update.startsWith('{"$')
+    if (arrayFilters !== undefined && !hasOperators) throw invalid('a replacement takes no arrayFilters')
+    const found = hasOperators && /\.\$[."]/.test(update) ? `,"$_filter":${filter}` : ''
+    const filters = arrayFilters === undefined ? '' : `,"$_arrayFilters":${this.#codec.operands(arrayFilters)}`
+    return `${update.slice(0, -1)}${found}${filters}}`
+  }
+
+  /** Returns the SQL of an update's parameter, with the time if it needs that. */
+  #withTime(update: string, parameter: string): string {
+    if (!update.startsWith('{"$') || !update.includes('"$currentDate"')) return parameter
+    return `${parameter}::jsonb || jsonb_build_object('$_now', ${this.#codec.bson ? nowAsBson : nowAsText})`
+  }
+
   /** Returns the CTEs `found`, `next` (id, old, doc) and `changed`. */
   #updating(source: string, update: string, parameters: Parameters): string {
     compileUpdate(parseJson(update))
     return `with found as materialized (select id, doc ${source}),
-      next as materialized (select id, doc as old, lattice_document_update(doc, ${parameters.add(update, 'jsonb')}) as doc from found),
+      next as materialized (select id, doc as old, lattice_document_update(doc, ${this.#withTime(update, parameters.add(update, 'jsonb'))}) as doc from found),
       changed as (update ${this.#table.name} t set doc = next.doc from next where t.id = next.id and next.doc <> next.old returning 1)`
   }
 
   /** Takes the filter and the update as $1 and $2. */
-  #upserting(isFirstPass: boolean): string {
+  #upserting(update: string, isFirstPass: boolean): string {
     // If a concurrent upsert inserts first, the second pass updates its document. A second conflict is a real duplicate.
     const onConflict = isFirstPass ? ' on conflict do nothing' : ''
-    return `insert into ${this.#table.name} (doc) values (${this.#withId} lattice_document_upsert($1, $2))${onConflict}`
+    return `insert into ${this.#table.name} (doc) values (${this.#withId} lattice_document_upsert($1, ${this.#withTime(update, '$2')}))${onConflict}`
   }
 
   async #update(
     given: unknown,
-    update: string,
+    written: string,
     options: UpdateOptions,
     limit: string,
   ): Promise<UpdateResult<Id<T, Bson>>> {
-    checkOptions(options, ['upsert'], 'update')
+    checkOptions(options, ['upsert', 'arrayFilters'], 'update')
     const table = this.#table
     const parameters = new Parameters()
     const { where, filter } = await select(this.#source, given, parameters)
+    const update = this.#withPositions(written, filter, options)
     const text = `${this.#updating(`from ${table.name} where ${where}${limit} for update`, update, parameters)}
       select (select count(*) from found) as matched, (select count(*) from changed) as modified`
     for (let isFirstPass = true; ; isFirstPass = false) {
       const [{ matched, modified }] = (await table.query(text, parameters.values)).rows
       const result = { matchedCount: matched, modifiedCount: modified, upsertedCount: 0, upsertedId: null }
       if (matched > 0 || !options.upsert) return result
-      const [inserted] = (await table.query(`${this.#upserting(isFirstPass)} ${returningId}`, [filter, update])).rows
+      const [inserted] = (await table.query(`${this.#upserting(update, isFirstPass)} ${returningId}`, [filter, update]))
+        .rows
       if (inserted !== undefined) return { ...result, upsertedCount: 1, upsertedId: this.#codec.read(inserted.id) }
     }
   }
 
-  async #findAndModify<Result>(given: unknown, update: string, options: FindAndModifyOptions): Promise<Result | null> {
-    checkOptions(options, ['sort', 'projection', 'upsert', 'returnDocument'], 'findOneAndUpdate')
+  async #findAndModify<Result>(given: unknown, written: string, options: FindAndModifyOptions): Promise<Result | null> {
+    checkOptions(options, ['sort', 'projection', 'upsert', 'arrayFilters', 'returnDocument'], 'findOneAndUpdate')
     const { returnDocument = 'before', projection } = options
     if (returnDocument !== 'before' && returnDocument !== 'after')
       throw invalid("returnDocument must be 'before' or 'after'")
@@ -382,6 +416,7 @@ export class Collection<T extends object = Document, Bson extends boolean = fals
       `(${projected(projection, this.#codec, parameters)})::text as json`
     const parameters = new Parameters()
     const { first, filter } = await this.#lockFirst(given, options.sort, parameters)
+    const update = this.#withPositions(written, filter, options)
     const text = `${this.#updating(first, update, parameters)}
       select ${output(parameters)} from ${returnDocument === 'before' ? 'found' : 'next'}`
     for (let isFirstPass = true; ; isFirstPass = false) {
@@ -390,7 +425,7 @@ export class Collection<T extends object = Document, Bson extends boolean = fals
       const operands = new Parameters()
       operands.values.push(filter, update)
       const inserted = await this.#firstOf<Result>(
-        `${this.#upserting(isFirstPass)} returning ${output(operands)}`,
+        `${this.#upserting(update, isFirstPass)} returning ${output(operands)}`,
         operands.values,
       )
       if (inserted !== null) return returnDocument === 'after' ? inserted : null

@@ -26,7 +26,7 @@ function merged(orders: readonly FieldOrder[]): FieldOrder {
 
 /** Returns the order of an expression's result. `root` is that of the document. */
 export function orderOf(spec: unknown, root: FieldOrder): FieldOrder {
-  if (typeof spec === 'string' && spec.startsWith('$'))
+  if (typeof spec === 'string' && /^\$([^$]|\$ROOT|\$CURRENT)/.test(spec))
     return orderAt(
       root,
       spec
@@ -38,6 +38,7 @@ export function orderOf(spec: unknown, root: FieldOrder): FieldOrder {
   if (!isPlainObject(spec)) return []
   const [name, operand] = operatorOf(spec) ?? []
   if (name === undefined) return Object.entries(spec).map(([key, value]) => [key, orderOf(value, root)])
+  if (name === '$map' && isPlainObject(operand)) return orderOf([operand.in, operand.input], root)
   if (name === '$cond')
     return orderOf(isPlainObject(operand) ? [operand.then, operand.else] : [operand].flat().slice(1), root)
   return selecting.test(name) ? orderOf(operand, root) : []

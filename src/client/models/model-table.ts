@@ -24,6 +24,8 @@ export interface TableDefinition {
   script?(create: string): string
   /** An expression over the table's row `c` of pg_class, which is read with its storage parameters. */
   readonly fact?: string
+  /** Adds fields to a statement's error. */
+  annotate?(error: DbError): void
   /** Applies the handle's options to the table. */
   configure(parameters: readonly string[], fact: unknown): Promise<void>
 }
@@ -76,10 +78,7 @@ export class ModelTable {
       found = await read().catch((error) => Promise.reject(failure ?? error))
       if (found === undefined && failure !== undefined) throw failure
     }
-    if (!found?.fits)
-      throw new DbError('wrong_object_type', `relation ${this.name} exists and has no column "${column}"`, {
-        hint: 'Choose another name.',
-      })
+    this.#requireFit(found)
     await this.#definition.configure(found.parameters, found.fact)
   }
 
@@ -101,9 +100,31 @@ export class ModelTable {
     }
   }
 
+  /** Drops the table, if there is one, together with what the further statements drop. The next call creates it again. */
+  async drop(further: string): Promise<void> {
+    const [found] = (await this.#db.query(inspect(), [this.name, this.#definition.column])).rows
+    if (found !== undefined) {
+      this.#requireFit(found)
+      await this.#db.script(`drop table if exists ${this.name}; ${further}`)
+    }
+    this.#ready = undefined
+  }
+
+  #requireFit(found: AnyRow | undefined): asserts found is AnyRow {
+    if (!found?.fits)
+      throw new DbError(
+        'wrong_object_type',
+        `relation ${this.name} exists and has no column "${this.#definition.column}"`,
+        {
+          hint: 'Choose another name.',
+        },
+      )
+  }
+
   /** After a DROP TABLE or a rolled-back creation, the next call creates the table again. */
   #noted(error: unknown): unknown {
     if (error instanceof DbError && error.code === 'undefined_table') this.#ready = undefined
+    if (error instanceof DbError) this.#definition.annotate?.(error)
     return error
   }
 }

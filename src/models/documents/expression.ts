@@ -172,6 +172,9 @@ const dateFields: Readonly<Record<string, readonly [start: number, end: number]>
   L: [-4, -1],
 }
 
+/** The variables around the expression that is being compiled, innermost last. */
+const variables: { readonly name: string; value: Field }[] = []
+
 const operators: Readonly<Record<string, Operator>> = {
   $literal: (operand) => () => operand,
   $add: strict(0, many, (values, name) => {
@@ -238,6 +241,28 @@ const operators: Readonly<Record<string, Operator>> = {
     charge(asArray(array, name).length)
     return value !== undefined && asArray(array, name).some((item) => equalValues(item, value))
   }),
+  $map(operand, name) {
+    const [input, body, as = 'this'] = namedArguments(operand, name, ['input', 'in', 'as'], 2)
+    if (typeof as !== 'string' || !/^[a-z\P{ASCII}][\w\P{ASCII}]*$/u.test(as))
+      throw invalid('the variable of $map needs a name that begins with a lower-case letter')
+    const items = compileExpression(input!)
+    const variable = { name: as, value: undefined as Field }
+    variables.push(variable)
+    try {
+      const result = compileExpression(body!)
+      return (document) => {
+        const array = items(document)
+        if (isAbsent(array)) return jsonNull
+        return asArray(array, name).map((item) => {
+          charge(16)
+          variable.value = item
+          return result(document) ?? jsonNull
+        })
+      }
+    } finally {
+      variables.pop()
+    }
+  },
   $concatArrays: strict(0, many, concatenated),
   $setUnion: strict(0, many, (values, name) => {
     const byKey = new Map(concatenated(values, name).map((item) => [valueKey(item), item]))
@@ -298,10 +323,11 @@ function valueAt(value: Field, path: Path, at = 0): Field {
 function compileReference(text: string): Expression {
   const [, variable = 'ROOT', rest] = /^\$(?:\$([^.]*)(?:\.|$))?(.*)$/s.exec(text)!
   if (variable === 'REMOVE') return () => undefined
-  if (variable !== 'ROOT' && variable !== 'CURRENT')
+  const bound = variables.findLast(({ name }) => name === variable)
+  if (bound === undefined && variable !== 'ROOT' && variable !== 'CURRENT')
     throw unsupported('variable', `$$${variable}`, ['$$ROOT', '$$CURRENT', '$$REMOVE'])
   const path = text === `$$${variable}` ? [] : parsePath(rest)
-  return (document) => valueAt(document, path)
+  return (document) => valueAt(bound === undefined ? document : bound.value, path)
 }
 
 /** Throws for an unknown operator or a malformed operand. */

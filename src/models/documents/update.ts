@@ -20,6 +20,7 @@ import {
   unsupported,
   valueKey,
 } from './paths.ts'
+import { isPositional, Positions } from './positional.ts'
 import { isDocument, numberOf, valueKind } from './typed-values.ts'
 
 /** Returns a field's new value, or undefined to remove the field. */
@@ -66,7 +67,7 @@ function requireViable(document: Jsonb, path: Path): Jsonb {
   return document
 }
 
-type Operator = (operand: Jsonb, path: string, name: string) => Change
+type Operator = (operand: Jsonb, path: string, name: string, now: Field) => Change
 
 function arithmetic(compute: (a: Numeric, b: Numeric) => Numeric): Operator {
   return (operand, path, name) => {
@@ -101,6 +102,15 @@ function additions(operand: Jsonb, name: string, modifiers: readonly string[]): 
 const operators: Readonly<Record<string, Operator>> = {
   $set: (operand) => () => operand,
   $setOnInsert: (operand) => () => operand,
+  $currentDate(operand, path, name, now) {
+    if (typeof operand !== 'boolean' && !equalValues(operand, new JsonObject(['$type'], ['date'])))
+      throw invalid(`${name} of "${path}" needs true or { $type: 'date' }`)
+    return () => {
+      if (now === undefined)
+        throw invalid(`${name} is available only through a collection`, 'In SQL, use $set with now().')
+      return now
+    }
+  },
   $unset: () => () => undefined,
   $inc: arithmetic(add),
   $mul: arithmetic(multiply),
@@ -135,7 +145,7 @@ const operators: Readonly<Record<string, Operator>> = {
   },
 }
 
-function rename(from: Path, to: Path): Update {
+function rename(from: Path, to: Path): (document: Jsonb) => Jsonb {
   const inArray = (document: Jsonb, path: Path): boolean => Array.isArray(fieldOrArray(document, path.slice(0, -1)))
   return (document) => {
     let moved: Field
@@ -151,27 +161,48 @@ function rename(from: Path, to: Path): Update {
   }
 }
 
+/** A collection adds these to an update's operators. */
+const contextKeys = ['$_filter', '$_arrayFilters', '$_now']
+
 function compileOperators(update: Jsonb): Update {
-  const paths: string[] = []
-  const steps = entriesOf(update, 'an update').flatMap(([name, fields]) => {
+  const entries = new Map(entriesOf(update, 'an update'))
+  const [filter, arrayFilters, now] = contextKeys.map((key) => entries.get(key))
+  for (const key of contextKeys) entries.delete(key)
+  const positions = new Positions(filter, arrayFilters)
+  const targets: string[] = []
+  const steps = [...entries].flatMap(([name, fields]) => {
     if (name !== '$rename' && !Object.hasOwn(operators, name))
       throw unsupported('update operator', name, [...Object.keys(operators), '$rename'])
-    return entriesOf(fields, `the operand of ${name}`).map(([text, operand]): Update => {
-      const path = parsePath(text)
-      paths.push(text)
+    return entriesOf(fields, `the operand of ${name}`).map(([text, operand]) => {
       if (name === '$rename') {
         if (typeof operand !== 'string') throw invalid(`$rename of "${text}" needs a path`)
-        paths.push(operand)
-        return rename(path, parsePath(operand))
+        targets.push(operand)
+        return { name, path: parsePath(text), apply: rename(parsePath(text), parsePath(operand)) }
       }
-      const change = operators[name](operand, text, name)
-      if (/^\$(pop|pull)/.test(name)) return (document) => changeAt(requireViable(document, path), path, change)!
-      return (document, inserting) =>
-        name === '$setOnInsert' && !inserting ? document : changeAt(document, path, change)!
+      const change = operators[name](operand, text, name, now)
+      const removes = /^\$(pop|pull)/.test(name)
+      const apply = (document: Jsonb, path: Path): Jsonb =>
+        changeAt(removes ? requireViable(document, path) : document, path, change)!
+      return { name, path: positions.parse(text), apply }
     })
   })
-  requireDisjoint(paths)
-  return (document, inserting) => steps.reduce((result, step) => step(result, inserting), document)
+  const disjoint = (all: typeof steps): typeof steps => {
+    requireDisjoint([...targets, ...all.map(({ path }) => path.join('.'))])
+    return all
+  }
+  positions.requireUsed()
+  const hasPositions = disjoint(steps).some(({ path }) => path.some(isPositional))
+  const expanded = (document: Jsonb): typeof steps =>
+    steps.flatMap((step) =>
+      positions
+        .expand(document, step.path, (path, array) => changeAt(document, path, () => array)!)
+        .map((path) => ({ ...step, path })),
+    )
+  return (document, inserting) =>
+    (hasPositions ? disjoint(expanded(document)) : steps).reduce(
+      (result, { name, path, apply }) => (name === '$setOnInsert' && !inserting ? result : apply(result, path)),
+      document,
+    )
 }
 
 const idOf = (document: Jsonb): Field => (document as JsonObject).get('_id')

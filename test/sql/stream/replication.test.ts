@@ -317,3 +317,26 @@ test(
     await world.expect([a, b], rows, ['1 blue {}', '2 blue {glad,blue}', '3 blue null'])
   }),
 )
+
+test(
+  'a collection can be a stream table',
+  scenario(async (world) => {
+    const [a, b] = await world.peers('ab', 'select')
+    const [here, there] = [a, b].map((peer) => peer.client!.collection('notes', { replication: 'stream', bson: true }))
+    for (const notes of [here, there]) await notes.createIndex({ n: 1 })
+    const stored = "select id::text, doc ->> 'n' from notes order by 1"
+    await here.insertMany([
+      { _id: 1n, n: 1 },
+      { _id: 2, n: 2 },
+    ])
+    await world.expect(b, stored, ['1 1', '2 2'])
+    await assert.rejects(there.insertOne({ _id: 1 }), { mongoCode: 11000 })
+    for (const _id of [1, 3]) await there.updateOne({ _id }, { $inc: { n: 10 } }, { upsert: true })
+    await there.deleteOne({ n: 2 })
+    await world.expect(a, stored, ['1 11', '3 10'])
+    await assert.rejects(here.createIndex({ m: 1 }, { unique: true }), { sqlstate: '0A000' })
+    await assert.rejects(here.createIndex({ at: 1 }, { expireAfterSeconds: 1 }))
+    await here.drop()
+    assert.deepEqual(await a.rows("select proname from pg_proc where proname like 'collection_id%'"), [])
+  }),
+)

@@ -133,6 +133,7 @@ export const since = {
   placedTokens: 6,
   latestDefinitions: 6,
   localMigrations: 6,
+  leaderlessPolicies: 6,
   streamMigrations: 6,
 } as const
 

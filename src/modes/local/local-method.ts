@@ -1,6 +1,6 @@
 /** The table methods of local tables and of the continuous views over them. Both keep their rows in event databases. */
 
-import { DbError } from '../../base/index.ts'
+import { DbError, since } from '../../base/index.ts'
 import { replicationOf } from '../../sql/catalog/table-traits.ts'
 import { saved } from '../../sql/ddl/table/constraints.ts'
 import { pendingKey } from '../../sql/ddl/table/pending-key.ts'
@@ -8,7 +8,7 @@ import { sharedTableHooks } from '../../sql/ddl/table-hooks.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import { findParticipant } from '../../sql/execute/participant.ts'
 import { registerTableMethod, type TableMethod } from '../../sql/methods/table-method.ts'
-import { checkRights } from '../../sql/plan/query-privileges.ts'
+import { checkRights, requireAllRows } from '../../sql/plan/query-privileges.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
 import {
   checkLocalAlteration,
@@ -40,7 +40,6 @@ const eventBacked = {
     partitioning: 'Its rows are stored in one event database. Omit the replication option.',
     rewrite: 'Other stores may still send rows in the old form.',
     rowLocks: 'Concurrent changes merge without row locks.',
-    rowSecurity: 'Sync and HTTP reads would bypass the policies.',
     rules: 'Sync and HTTP writes would bypass the rules.',
     statistics: 'ANALYZE skips it.',
     triggers: 'Subscribe to its events instead.',
@@ -70,7 +69,8 @@ const localMethod: TableMethod = {
   ...eventBacked,
   ...localMigrations,
   name: 'local',
-  capabilities: new Set(['insert', 'update', 'delete', 'primaryKey', 'alter', 'offline']),
+  capabilities: new Set(['insert', 'update', 'delete', 'primaryKey', 'alter', 'offline', 'rowSecurity']),
+  mergesByKey: isMerging,
   owns: (relation) => replicationOf(relation) === 'local',
   service: (database, { events }) => events && new LocalService(database, events),
   estimateRows: (context, table) =>
@@ -103,7 +103,11 @@ const localMethod: TableMethod = {
   },
   alter(session, table, action) {
     if (suspendKey(session, table, action)) return true
-    checkLocalAlteration(table, action)
+    if (action.subtype === 'AT_EnableRowSecurity') {
+      session.database.store.versionGate.check('row-level security on a local table', since.leaderlessPolicies)
+      session.notice(`the policies of "${table.name}" apply to SQL sessions; sync peers and HTTP clients see all rows`)
+    }
+    if (!action.subtype!.endsWith('RowSecurity')) checkLocalAlteration(table, action)
     return settlePendingKey(session, table, action)
   },
   // A parallel pg_restore truncates each table that it has just created. The events stay.
@@ -129,6 +133,7 @@ const continuousMethod: TableMethod = {
     const { views } = requireLocal({ session })
     const { catalog, databaseOid } = session
     checkRights(session.rights, view.view!)
+    requireAllRows(session.rights, view)
     const eventView = yield* awaited(session, views.check(databaseOid, storeName(catalog, view), view.view!, catalog))
     return { ...view, eventView }
   },

@@ -1,6 +1,6 @@
 /** DDL for quorum tables. It allows only what stays true when replicas merge cells independently. */
 import type { AlterTableCmd } from '@pgsql/types'
-import { DbError } from '../../base/index.ts'
+import { DbError, since } from '../../base/index.ts'
 import { ttlMicros } from '../../models/ttl/time-to-live.ts'
 import type { IndexInfo, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { optionOf } from '../../sql/catalog/table-traits.ts'
@@ -34,6 +34,10 @@ const alterations = new Set([
   'AT_DropIdentity',
   'AT_DisableTrigAll',
   'AT_EnableTrigAll',
+  'AT_EnableRowSecurity',
+  'AT_DisableRowSecurity',
+  'AT_ForceRowSecurity',
+  'AT_NoForceRowSecurity',
 ])
 const layoutOption = /^(replicas|partition_key|clustering_order|merge\..*)$/
 const recreate = 'Create another table and fill it with INSERT … SELECT.'
@@ -57,6 +61,8 @@ export const quorumDefinition = {
     if (settleKey(session, table, action)) return true
     if (dropsKeyInRestore(session, table, action)) return saved(session, withKeyOption(table)) !== undefined
     checkAlteration(table, action)
+    if (action.subtype === 'AT_EnableRowSecurity')
+      session.database.store.versionGate.check('row-level security on a quorum table', since.leaderlessPolicies)
     return false
   },
   droppingColumn(_session, table, { number }) {

@@ -130,6 +130,7 @@ function build(rel: Rel, codec: RowCodec, access: Access, conditions: readonly C
       command === 'delete' &&
       modify!.target === entry &&
       from.length === 1 &&
+      scope.policies.length === 0 &&
       rest.length === 0 &&
       conditions.every(({ rels, hasSublink }) => rels.size === 1 && !hasSublink) &&
       conjuncts(where).length === conditions.length,

@@ -18,7 +18,7 @@ import { refuseCycle } from '../bind/view-cycles.ts'
 import { isInvoker, openView, type ViewEvent } from '../bind/view-target.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { FunctionDescriptor, RelationDescriptor } from '../catalog/descriptors.ts'
-import { builtinSubject, Rights } from '../catalog/privileges.ts'
+import { builtinSubject, isSecured, Rights } from '../catalog/privileges.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
 import type { FunctionRow } from '../functions/function.ts'
 import type { Entry, Expr, Modify, Query } from '../query.ts'
@@ -77,6 +77,21 @@ export function checkRights(rights: Rights, query: Query): void {
   new Check(rights).run(query)
   for (const { rule } of query.rewritten ?? [])
     if (rule !== undefined) new Check(ownerRights(rights.catalog, rule.relation)).run(rule.query)
+}
+
+/** A continuous view is computed from all events, so no policy may apply to its owner. */
+export function requireAllRows(owner: Rights, { name, view }: RelationDescriptor): void {
+  for (const entry of view!.entries) {
+    const table = entry.kind === 'relation' ? owner.catalog.relation(entry.relation) : undefined
+    if (table !== undefined && isSecured(owner, table))
+      throw new DbError(
+        'insufficient_privilege',
+        `continuous view "${name}" would bypass the row-level security of "${table.name}"`,
+        {
+          hint: 'Give it an owner that sees all rows, or use a plain view.',
+        },
+      )
+  }
 }
 
 export function ownerRights(catalog: Catalog, relation: number): Rights {
@@ -166,7 +181,10 @@ class Check {
     this.#needs.push(need)
     const { relation, letters, inserted, updated, reads } = need
     // A continuous view keeps reading its table, so its owner must keep the privilege.
-    if (tablePlanners.of(relation).readsSources) this.#open(need, false)
+    if (tablePlanners.of(relation).readsSources) {
+      requireAllRows(ownerRights(this.#rights.catalog, relation.oid), relation)
+      this.#open(need, false)
+    }
     if (relation.relkind !== 'v' || relation.oid < firstUser) return need
     if (byWay) {
       const outputs = relation

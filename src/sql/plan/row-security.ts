@@ -18,12 +18,14 @@ import { refuseCycle } from '../bind/view-cycles.ts'
 import { isInvoker, openView, substitute, type ViewEvent } from '../bind/view-target.ts'
 import type { Policy, RelationDescriptor } from '../catalog/descriptors.ts'
 import { isSecured, Rights } from '../catalog/privileges.ts'
+import { mapTree } from '../catalog/tree.ts'
 import type { RowRule } from '../execute/modify/modify.ts'
 import type { Expr, Query } from '../query.ts'
 import { boolOid, firstUserOid } from '../types/oids.ts'
 import { compile } from './expressions/compile.ts'
 import { checkRights } from './query-privileges.ts'
 import type { PlanScope } from './scope.ts'
+import { tablePlanners } from './table-planner.ts'
 import { withVirtualValues } from './virtual-columns.ts'
 
 const roleFunctions = /^((current_|session_)?user|current_role|getpgusername|pg_has_role|has_.*_privilege)$/
@@ -75,6 +77,24 @@ function requireFilter(scope: PlanScope, rights: Rights, table: RelationDescript
         : undefined,
     },
   )
+}
+
+/** Without locks, another node may hold other values of a row than those that a write policy has tested. */
+function requireKeyPolicies(table: RelationDescriptor, rules: readonly Rule[]): void {
+  if (!tablePlanners.of(table).mergesByKey?.(table)) return
+  const key = table.constraints.find(({ type }) => type === 'p')!.columns
+  mapTree(rules, (node, depth) => {
+    const e = node as Expr
+    if (e.kind !== 'var' || e.up !== depth || key.includes(e.column)) return node
+    throw new DbError(
+      'feature_not_supported',
+      `a write policy of "${table.name}" reads a column outside the primary key`,
+      {
+        detail: 'Checking it would need coordination between nodes.',
+        hint: 'Put the tenant or owner in the primary key, or use a consensus table.',
+      },
+    )
+  })
 }
 
 /** Stored tests read the table as entry 0; here it stands elsewhere. */
@@ -173,6 +193,7 @@ export function rowConditions(scope: PlanScope, entry: number, table: RelationDe
   if (isTarget && command === 'update') commands.push('w')
   else if (isTarget && command === 'delete') commands.push('d')
   else if ('isUpdated' in scope.query.entries[entry] || marks.some((m) => m.entries.includes(entry))) commands.push('w')
+  for (const one of commands) requireKeyPolicies(table, rulesFor(rights, table, one, false))
   if (!isTarget || command === 'merge' || readsTarget(scope.query)) commands.push('r')
   const tests = commands.flatMap((c) => rulesFor(rights, table, c, false).map((r) => r.test))
   checkTests(scope, rights, table, tests)
@@ -227,6 +248,9 @@ export function rowRules(
   if (!isSecured(rights, table) || table.oid === scope.builder.context.replicated) return undefined
   requireFilter(scope, rights, table)
   const rules = rulesFor(rights, table, command, state === 'new')
+  if (command === 'a' && tablePlanners.of(table).mergesByKey?.(table))
+    rules.push(...[false, true].flatMap((written) => rulesFor(rights, table, 'w', written)))
+  requireKeyPolicies(table, rules)
   // What the statement shows must be visible to it.
   if (state !== 'merge' && readsTarget(scope.query)) rules.push(...rulesFor(rights, table, 'r', false))
   checkTests(

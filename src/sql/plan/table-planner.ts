@@ -39,6 +39,8 @@ export interface TablePlanner extends TableTraits {
   paths(request: ScanRequest): Path[]
   /** Returns a condition that hides stored rows from every statement. `entry` is the table's place in the query. */
   visibleRows?(table: RelationDescriptor, entry: number, builder: PlanBuilder): Expr | undefined
+  /** Set if writes of one key merge without locks, so that an INSERT may overwrite a row, and only its key is certain. */
+  mergesByKey?(table: RelationDescriptor): boolean
   /** Rejects writes that the capabilities allow but this table does not. */
   checkModify?(table: RelationDescriptor, query: Query): void
   /** @param query the statement that writes, if there is one */

@@ -3,6 +3,14 @@ import type { Plant } from '../plant.ts'
 
 export const idiomPlants: readonly Plant[] = [
   {
+    name: 'insert-overwrites-hidden-row',
+    breaks: 'An INSERT replaces a quorum row that the role may not update.',
+    edits: [{ file: 'sql/plan/row-security.ts', find: "command === 'a' && ", replace: 'false && ' }],
+    wishes: {},
+    test: 'test/sql/modes/row-security.test.ts',
+    guards: /in every mode/,
+  },
+  {
     name: 'connection-limit-per-node',
     breaks: 'A connection limit counts the sessions of one node.',
     edits: [

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { type Client, Decimal128, ObjectId, open } from '../../src/client/index.ts'
 import { StatementCache } from '../../src/sql/session/statements/statements.ts'
 import { simCluster } from '../../src/testing/index.ts'
+import { startOurs } from '../clients/server.ts'
 
 const collect = (items: AsyncIterable<unknown>) => Readable.from(items).toArray()
 
@@ -411,4 +412,17 @@ test("$currentDate stores the server's time, a duplicate has MongoDB's number, a
   }
   await db.query('create table plain ()')
   await assert.rejects(db.collection('plain').drop(), { code: 'wrong_object_type' })
+})
+
+test("a database's locale does not change which documents are found", async () => {
+  const server = await startOurs()
+  await using _ = { [Symbol.asyncDispose]: server.close }
+  await using admin = await open(server.url)
+  await admin.query("create database danish template template0 locale_provider icu icu_locale 'da'")
+  await using db = await open(server.url.replace(/\w+$/, 'danish'))
+  const c = db.collection('c')
+  await c.insertMany(['azb', 'aab', 'Z9', 'a-b'].map((v) => ({ v })))
+  await c.createIndex({ v: 1 })
+  assert.deepEqual(await Promise.all([/^az/, /^a/, { $gt: 'Z' }].map((v) => c.countDocuments({ v }))), [1, 3, 4])
+  assert.equal((await c.findOne({}, { sort: { v: 1 } })).v, 'Z9')
 })

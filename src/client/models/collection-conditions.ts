@@ -73,8 +73,10 @@ export class IndexConditions {
   readonly #parameters: Parameters
   /** Whether `_id` may be a number of another type than the operand's. */
   readonly #bson: boolean
+  readonly #isCollated: boolean
 
-  constructor(parameters: Parameters, bson: boolean) {
+  constructor(parameters: Parameters, bson: boolean, isCollated: boolean) {
+    this.#isCollated = isCollated
     this.#parameters = parameters
     this.#bson = bson
   }
@@ -127,12 +129,13 @@ export class IndexConditions {
     const list = given.get('$in')
     if (Array.isArray(list) && list.every(isScalar)) return [anyOf(list.flatMap(keysOf)), ...others(list)]
     const bounds = boundsOf(operand).filter(([, value], _, [[, first]]) => valueKind(value) === valueKind(first))
-    const prefix = bounds.length === 0 ? prefixOf(given) : undefined
+    const prefix = bounds.length === 0 && !this.#isCollated ? prefixOf(given) : undefined
     if (prefix !== undefined) {
       const above = prefix.replace(/.$/u, (last) => String.fromCodePoint(last.codePointAt(0)! + 1))
       return [`${key} >= ${json(prefix)} and ${key} < ${json(above)}`, ...arrays]
     }
     if (bounds.length === 0) return []
+    if (this.#isCollated && bounds.some(([, value]) => typeof value === 'string' && !isPlainDate(value))) return []
     const [[, first]] = bounds
     const ranges = keysOf(first).map((form, i) => {
       const tests = bounds.map(([sign, value]) => `${key} ${sign} ${json(keysOf(value)[i])}`)

@@ -100,7 +100,7 @@ export async function select(
   const conditions = filter === '{}' ? ['true'] : [`lattice_document_matches(doc, ${parameters.add(filter, 'jsonb')})`]
   for (const { partial } of usable) if (partial !== undefined) conditions.push(partialCondition(partial))
   const orderedConditions = [...conditions]
-  const derived = new IndexConditions(parameters, codec.bson)
+  const derived = new IndexConditions(parameters, codec.bson, indexes.areCollated)
   for (const conjunct of conjuncts.slice(0, maxIndexedPaths)) {
     const [path] = conjunct
     const hasOwnIndex = !sortsCompound && usable.some((index) => index.path === path && index.following.length === 0)
@@ -157,7 +157,7 @@ interface KeyRange {
   readonly kinds?: readonly string[]
 }
 
-function keyRanges(path: string, bson: boolean): KeyRange[] {
+function keyRanges(path: string, bson: boolean, isCollated: boolean): KeyRange[] {
   const key = keyOf(path)
   const range = (low: string, high: string, isOrdered: boolean, ...kinds: string[]): KeyRange => ({
     test: between(key, [low, high]),
@@ -170,6 +170,7 @@ function keyRanges(path: string, bson: boolean): KeyRange[] {
     range(farDateRange[1], '-1e400', true, 'string'),
     { test: `${key} >= '-1e400' and ${key} <= 'true'`, isOrdered: true, kinds: ['number', 'boolean'] },
   ]
+  if (isCollated) ranges.splice(0, 3, range('null', '-1e400', false, 'string'))
   // In the order of their keys, among the other objects.
   const tags = !bson ? [] : path === '_id' ? ['$date', '$numberDecimal', '$numberLong', '$oid'] : ['$date', '$oid']
   let low = path === '_id' ? '{}' : '[{}]'
@@ -196,7 +197,7 @@ function firstRows(source: DocumentTable, ranges: SortedRanges, order: string[],
     bound === undefined ? undefined : valueKind(bound) === 'number' ? 'number' : (tagOf(bound) ?? valueKind(bound))
   // The range of objects has no kinds, and may hold dates of mongoexport.
   const readsObjects = !source.codec.bson && isPlainDate(bound)
-  const parts = keyRanges(path, source.codec.bson)
+  const parts = keyRanges(path, source.codec.bson, source.indexes.areCollated)
     .filter(
       ({ kinds }) =>
         kind === undefined || kinds === undefined || kinds.includes(kind) || (readsObjects && kinds.length === 0),

@@ -68,8 +68,10 @@ export interface PathIndex {
   readonly partial?: Jsonb
 }
 
-export const hasPartialOrCompoundIndex = `exists (select from pg_catalog.pg_index where indrelid = c.oid
-  and (indpred is not null or indnatts > 1 + indisunique::int))`
+/** The initial values of the public fields of `KnownIndexes`. */
+export const indexFacts = `jsonb_build_object('areCollated', '"a"'::jsonb < '"B"', 'affectFilters',
+  exists (select from pg_catalog.pg_index where indrelid = c.oid
+  and (indpred is not null or indnatts > 1 + indisunique::int)))`
 
 /** The planner uses a partial index only for a statement that repeats its condition. */
 export const partialCondition = (filter: Jsonb): string =>
@@ -81,6 +83,8 @@ const unquoted = (literal: string): string => literal.replaceAll("''", "'")
 export class KnownIndexes {
   /** Whether there may be a partial or compound index, which a filter's conditions must be written for. */
   affectFilters = false
+  /** Whether the database's locale orders the keys of strings. Filters and sorts compare them by code points. */
+  areCollated = false
   readonly #table: ModelTable
   #indexes: readonly PathIndex[] = []
   #usesLeft = 0

@@ -9,7 +9,7 @@ import { checkOptions } from '../options.ts'
 import { quoteIdentifier } from '../values/values.ts'
 import { bulkWrite } from './collection-bulk-write.ts'
 import { type DocumentTable, findQuery, projected, select, sortKeys } from './collection-find-query.ts'
-import { createIndex, dropIndex, hasPartialOrCompoundIndex, KnownIndexes } from './collection-indexes.ts'
+import { createIndex, dropIndex, indexFacts, KnownIndexes } from './collection-indexes.ts'
 import { pipelineQuery } from './collection-pipeline.ts'
 import { applySchema } from './collection-schema.ts'
 import { collectionTable, idFunction, requireReplication } from './collection-table.ts'
@@ -61,9 +61,9 @@ export class Collection<T extends object = Document, Bson extends boolean = fals
     if (![undefined, 'consensus', 'stream'].includes(replication))
       throw invalid(`the option "replication" must be 'consensus' or 'stream'`)
     if (typeof bson !== 'boolean') throw invalid('the option "bson" must be true or false')
-    const configure = async (parameters: readonly string[], isSpecial: unknown): Promise<void> => {
+    const configure = async (parameters: readonly string[], facts: unknown): Promise<void> => {
       requireReplication(name, parameters, replication)
-      this.#source.indexes.affectFilters = isSpecial === true
+      Object.assign(this.#source.indexes, facts)
       if (bson) await db.query('select pg_catalog.lattice_document_require_bson()')
       if (schema !== undefined) await applySchema(db, this.#table.name, schema)
     }
@@ -72,7 +72,7 @@ export class Collection<T extends object = Document, Bson extends boolean = fals
     this.#table = new ModelTable(db, name, {
       ...collectionTable(name, bson, replication === 'stream'),
       column: 'doc',
-      fact: hasPartialOrCompoundIndex,
+      fact: indexFacts,
       annotate(error) {
         if (error.code === 'unique_violation') error.mongoCode = duplicateKey
       },

@@ -24,6 +24,7 @@ import type { Conflict, Expr, FromNode, Modify, Query, Target } from '../query.t
 import * as oid from '../types/oids.ts'
 import { assignPart, completed, noDefault, partOf } from './assign-part.ts'
 import { tryCoerce } from './coerce.ts'
+import { columnExpr, deferrableArbiter, matchingIndexes } from './conflict-target.ts'
 import { type BindContext, errorAt, placeOf, requireSupported } from './context.ts'
 import { currentOf } from './current-of.ts'
 import { bounded, isBounded } from './effort.ts'
@@ -32,7 +33,7 @@ import { bindFrom, lookUpRelation, relationColumns, relationEntry } from './from
 import { bindMerge } from './merge.ts'
 import { bindReturning } from './returning.ts'
 import { hasInsteadRule, refuseRules, rewrite, rulesFor } from './rewrite.ts'
-import { conjuncts, exprKey, mapVars, QueryScope } from './scope.ts'
+import { mapVars, QueryScope } from './scope.ts'
 import { bindAssignedValues, bindSelect, bindWhere, emptyQuery } from './select.ts'
 import { target as makeTarget, spread } from './target.ts'
 import { formatType } from './type-name.ts'
@@ -557,46 +558,6 @@ function bindArbiter(
       },
     )
   return context.isStored ? { indexes: [], inferred } : { indexes: matchingIndexes(context, relation, inferred) }
-}
-
-/** Returns the unique indexes that a conflict target describes. Throws if there is none. */
-export function matchingIndexes(
-  { names: { catalog } }: BindContext,
-  relation: RelationDescriptor,
-  target: NonNullable<Conflict['inferred']>,
-): number[] {
-  const known = new Set(conjuncts(target.where).map(exprKey))
-  const keys = new Set(target.keys.map(exprKey))
-  const out = relation.indexes.filter((id) => {
-    const index = catalog.relationOf(id).index!
-    if (
-      index.build ||
-      !(index.unique || index.deferrable) ||
-      !conjuncts(index.predicate).every((c) => known.has(exprKey(c)))
-    )
-      return false
-    const own = new Set(index.columns.map((c) => exprKey(c.column > 0 ? columnExpr(relation, c.column) : c.expr!)))
-    return own.size === keys.size && [...own].every((k) => keys.has(k))
-  })
-  if (out.length === 0)
-    throw new DbError(
-      'invalid_column_reference',
-      'there is no unique or exclusion constraint matching the ON CONFLICT specification',
-    )
-  // Earlier releases accepted a deferrable primary key.
-  if (out.map((id) => catalog.relationOf(id).index!).some(({ deferrable, primary }) => deferrable && !primary))
-    throw deferrableArbiter()
-  return out
-}
-
-function deferrableArbiter(): DbError {
-  const message = 'ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters'
-  return new DbError('object_not_in_prerequisite_state', message)
-}
-
-export function columnExpr(relation: RelationDescriptor, number: number): Expr {
-  const c = relation.columns[number - 1]
-  return { kind: 'var', up: 0, entry: 0, column: number, type: c.type, typmod: c.typmod }
 }
 
 // ---- UPDATE and DELETE

@@ -9,6 +9,7 @@ import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { isQueryTree, mapEntryVars, mapTree } from '../catalog/tree.ts'
 import type { Conflict, Entry, Expr, MergeClause, Modify, Query } from '../query.ts'
 import { withField } from './assign-part.ts'
+import { columnExpr, matchingIndexes } from './conflict-target.ts'
 import type { BindContext } from './context.ts'
 import { relationColumns, relationEntry } from './from.ts'
 import { openForMerge } from './merge.ts'
@@ -17,10 +18,8 @@ import {
   checkAssignable,
   checksOf,
   checkUpdatable,
-  columnExpr,
   columnWritten,
   defaultWritten,
-  matchingIndexes,
   openTarget,
   shownRows,
   updateDefault,

@@ -1,0 +1,47 @@
+/** Which unique indexes the target of an ON CONFLICT clause stands for. */
+
+import { DbError } from '../../base/index.ts'
+import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import type { Conflict, Expr } from '../query.ts'
+import type { BindContext } from './context.ts'
+import { conjuncts, exprKey } from './scope.ts'
+
+/** Returns the unique indexes that a conflict target describes. Throws if there is none. */
+export function matchingIndexes(
+  { names: { catalog } }: BindContext,
+  relation: RelationDescriptor,
+  target: NonNullable<Conflict['inferred']>,
+): number[] {
+  const known = new Set(conjuncts(target.where).map(exprKey))
+  const keys = new Set(target.keys.map(exprKey))
+  const out = relation.indexes.filter((id) => {
+    const index = catalog.relationOf(id).index!
+    if (
+      index.build ||
+      !(index.unique || index.deferrable) ||
+      !conjuncts(index.predicate).every((c) => known.has(exprKey(c)))
+    )
+      return false
+    const own = new Set(index.columns.map((c) => exprKey(c.column > 0 ? columnExpr(relation, c.column) : c.expr!)))
+    return own.size === keys.size && [...own].every((k) => keys.has(k))
+  })
+  if (out.length === 0)
+    throw new DbError(
+      'invalid_column_reference',
+      'there is no unique or exclusion constraint matching the ON CONFLICT specification',
+    )
+  // Earlier releases accepted a deferrable primary key.
+  if (out.map((id) => catalog.relationOf(id).index!).some(({ deferrable, primary }) => deferrable && !primary))
+    throw deferrableArbiter()
+  return out
+}
+
+export function deferrableArbiter(): DbError {
+  const message = 'ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters'
+  return new DbError('object_not_in_prerequisite_state', message)
+}
+
+export function columnExpr(relation: RelationDescriptor, number: number): Expr {
+  const c = relation.columns[number - 1]
+  return { kind: 'var', up: 0, entry: 0, column: number, type: c.type, typmod: c.typmod }
+}

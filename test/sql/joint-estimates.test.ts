@@ -35,3 +35,11 @@ test('rows that are expected of columns that depend on each other', async () => 
     await db.close()
   }
 })
+
+test('a range of an expression with two unknown ends keeps 0.5 % of the rows, as in PostgreSQL', async () => {
+  await using db = await open(':memory:')
+  await db.query('create table spans as select generate_series(1, 2000) n')
+  await db.query('analyze spans')
+  const { rows } = await db.query('explain select * from spans where abs(n) >= $1 and abs(n) < $2', [5, 9])
+  assert.match(rows[0]['QUERY PLAN'], / rows=10 /)
+})

@@ -68,8 +68,29 @@ export function conjunctionSelectivity(conditions: readonly Condition[]): number
     fraction *= group.fraction
     for (const { condition } of group.members) left.delete(condition)
   }
+  for (const ends of computedRanges(left)) {
+    fraction *= boundedGuess
+    for (const end of ends) left.delete(end)
+  }
   for (const c of left) fraction *= selectivity(c)
   return fraction
+}
+
+/** Finds the pairs `f(x) >= $1 AND f(x) < $2`, about which statistics say nothing. */
+function computedRanges(conditions: ReadonlySet<Condition>): Condition[][] {
+  if (conditions.size < 2) return []
+  const ends = [...conditions].flatMap((condition) => {
+    const { scope, expr } = condition
+    if (expr.kind !== 'func' || expr.operator === undefined || selectivity(condition) !== rangeGuess) return []
+    const kind = kinds[operatorByOid(expr.operator)?.name ?? '']?.[0]
+    if (kind === undefined || relsOf(scope, expr.args[1]).size > 0) return []
+    return [{ condition, kind, key: exprKey(expr.args[0]) }]
+  })
+  return [...Map.groupBy(ends, (end) => end.key).values()].flatMap((same) => {
+    const lower = same.find((end) => end.kind === 'lower')?.condition
+    const upper = same.find((end) => end.kind === 'upper' && end.condition.scope === lower?.scope)?.condition
+    return lower && upper ? [[lower, upper]] : []
+  })
 }
 
 interface Group {

@@ -19,7 +19,7 @@ test('relative links and anchors resolve', () => {
 
 test('links resolve within the published package', () => {
   const { files } = JSON.parse(tree.read('package.json')) as { files: string[] }
-  const paths = [...tree.paths].filter((path) => files.includes(path.split('/')[0]))
+  const paths = [...tree.paths].filter((path) => files.some((entry) => `${path}/`.startsWith(`${entry}/`)))
   const published = { ...tree, paths: new Set(paths) }
   assert.ok(published.paths.has('README.md'))
   const violations = paths.filter((path) => path.endsWith('.md')).flatMap((page) => checkLinks(page, published))

@@ -185,6 +185,9 @@ for (const [kind, lock] of Object.entries(locks)) {
 
 test('a delayed commit does not arrive behind the next holder of its advisory lock', async (t) => {
   const cluster = await start(t, 'create table winner (id uuid primary key default gen_random_uuid())')
+  // The row locks must outlast the advisory lock, so they lie at another node.
+  await cluster.splitAt('winner')
+  await cluster.transferPartition(0, 2)
   const [holder, waiter] = await sessions(cluster, 3, 2)
   const claim = `begin; ${locks.advisory}; insert into winner select where not exists (table winner)`
   await holder.query(claim)

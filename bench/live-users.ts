@@ -8,6 +8,7 @@ import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempDisposableSync, readFileSync } from 'node:fs'
+import { request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -63,6 +64,19 @@ async function atRate(rate: number, isOver: (count: number) => boolean, write: (
   await Promise.all(writes)
 }
 
+/** The part of `fetch` that the client uses. Real browsers bring their own CPU, which here would be taken from the servers. */
+function lightFetch(url: string, { method, headers, body, signal }: RequestInit): Promise<Response> {
+  return new Promise((resolve, reject) => {
+    const options = { method, headers: headers as Record<string, string>, signal: signal!, agent: false }
+    const sent = request(url, options, (response) => {
+      const chunks = response[Symbol.asyncIterator]()
+      const head = { ok: response.statusCode === 200, headers: new Map(Object.entries(response.headers)) }
+      resolve({ ...head, body: { getReader: () => ({ read: () => chunks.next() }) } } as never)
+    })
+    sent.on('error', reject).end(body)
+  })
+}
+
 class Browsers {
   users = 0
   /** From a write's due time until a browser has it, for each query of each member. */
@@ -93,7 +107,7 @@ class Browsers {
   async #connect(user: number): Promise<void> {
     const team = Math.floor(user / teamSize)
     const [messages, topics] = [(this.#messages[team] ??= []), (this.#topics[team] ??= [])]
-    const client = createLiveClient(`${this.#url}?${user}`)
+    const client = createLiveClient(`${this.#url}?${user}`, { fetch: lightFetch })
     const follow = (name: string, writes: { dueMs: number }[], countOf: (row: any) => number): void => {
       let shown = 0
       const listener = ({ rows, error }: LiveState<any>): void => {

@@ -1,6 +1,7 @@
 /** A live query runs again only after a change of what it read, follows every read or refuses it, and shows its cost. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { probeCounts } from '../../src/base/knobs/probes.ts'
 import type { Client, LiveQuery } from '../../src/client/index.ts'
 import { simCluster } from '../../src/testing/index.ts'
 
@@ -184,4 +185,29 @@ test('the view, the statement statistics and the index advisor see live queries,
   await cluster.advance('1s')
   assert.deepEqual(await runsOf(admin), [])
   await assert.rejects(db.script('set role member; table lattice_live_queries'), { sqlstate: '42501' })
+})
+
+test('teammates share a run, unless the query reads their identity elsewhere', async () => {
+  await using cluster = await simCluster({ nodes: 1 })
+  const db = cluster.connect(1)
+  await db.script(`${chat}; ${indexes}; analyze;
+    create function shown() returns int language plpgsql as $$ declare v text; begin execute 'show app.id' into v; return v; end $$;
+    create function who() returns int stable language plpgsql as 'begin return shown(); end'`)
+  const follow = (text: string) =>
+    [5, 6, 10].map((id) => db.live(text, [], { role: 'member', settings: { 'app.id': id } }))
+  const next = async (lives: LiveQuery[]) => (await Promise.all(lives.map(rowsOf))).flat()
+  for (const text of [
+    ...[me, `(select ${me})`, 'who()'].map((id) => `select distinct ${id} from message`),
+    `with c as materialized (select ${me} as id) select id from c where (select count(*) from c) = 1`,
+  ])
+    assert.deepEqual(await next(follow(text)), [5, 6, 10], text)
+  const lives = follow('select body from message order by id desc limit 1')
+  await next(lives)
+  probeCounts.delete('liveRunShared')
+  await db.query("insert into message (team_id, body) values (1, 'one'), (2, 'two')")
+  assert.deepEqual([await next(lives), probeCounts.get('liveRunShared')], [['one', 'one', 'two'], 1])
+  await db.query("update message set body = 'edited' where body = 'one'")
+  assert.deepEqual(await next(lives.slice(0, 2)), ['edited', 'edited'])
+  await db.query('delete from membership where user_id = 6')
+  assert.deepEqual(await rowsOf(lives[1]), [])
 })

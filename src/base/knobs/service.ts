@@ -95,6 +95,8 @@ export const serviceKnobs = {
   liveRoundMs: threshold(200, 5),
   /** The time for which results wait for those of other identities that are queued. */
   liveBatchMs: threshold(8, 0),
+  /** The largest result of a run that other identities may share. */
+  maxLiveSharedRunBytes: threshold(64 * 1024, 16),
   /** A live query that has run for longer next runs behind requests, and outside its identity's rounds. */
   slowLiveRunMicros: threshold(100_000, 100),
   /** The age at which a result that depends on the time is refreshed. */
@@ -227,6 +229,7 @@ export const serviceProbes = [
   'sharedLiveBinding',
   'liveReadsWidened',
   'liveJoinKeys',
+  'liveRunShared',
   'liveChangeReplayed',
   'liveQueryParked',
   'liveRunOvertaken',

@@ -28,6 +28,8 @@ export class BoundQuery {
   readonly query: Query
   readonly outputs: readonly Target[]
   readonly values: readonly Value[]
+  /** As JSON. */
+  readonly parameters: string
   readonly binding: Binding
   readonly #outputTypes: readonly Type[]
 
@@ -35,6 +37,7 @@ export class BoundQuery {
   constructor(binding: Binding, parameters: readonly (string | null)[]) {
     const { session } = binding.borrower
     this.binding = binding
+    this.parameters = JSON.stringify(parameters)
     this.query = binding.query
     const { oids } = binding.context.parameters
     if (oids.length !== parameters.length)
@@ -85,7 +88,7 @@ export class BoundQuery {
   }
 
   /** Returns registers for the expressions that were compiled in the scope. */
-  execution({ builder }: PlanScope): Execution {
+  execution({ builder }: PlanScope | Plan): Execution {
     const x = new Execution(builder.registers, this.values, this.session.transaction(), this.session)
     builder.running = x
     for (const reset of builder.resets) reset(x)

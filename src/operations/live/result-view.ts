@@ -6,6 +6,7 @@ import type { Value } from '../../sql/types/type.ts'
 import { rowBytes } from '../../sql/types/value-bytes.ts'
 import type { RowChange } from '../cdc/row-changes.ts'
 import type { BoundQuery } from './bound-query.ts'
+import { readOrShare } from './shared-run.ts'
 
 export const maxRows = 100_000
 export const maxBytes = 64 * 1024 * 1024
@@ -79,8 +80,7 @@ export class RerunView implements ResultView {
     for (const row of this.rows) before.set(row.id, row)
     this.rows = []
     this.bytes = 0
-    return this.#bound.read(plan, none, (values) => {
-      const text = this.#bound.format(values)
+    return readOrShare(this.#bound, plan, (text) => {
       const copy = copies.get(text) ?? 0
       const id = copy === 0 ? text : `${copy}${text}`
       copies.set(text, copy + 1)

@@ -21,8 +21,10 @@ export const maxQueriesPerRole = 100_000
 const maxBytesPerRole = 512 * 1024 * 1024
 /** Estimate: a binding with its plans. */
 const bindingBytes = 32 * 1024
-/** Deadline: the client hears that a result is late between one and two of these after a change. */
+/** Deadline: for a result, after which the client hears that it is late. */
 const lateMs = 1000
+/** Limit: such notices in one sweep for queries that only wait for a refresh. After DDL they would crowd out other results. */
+const maxRefreshNotices = 100
 
 /** What a role's live queries hold on this node. */
 export interface RoleUsage {
@@ -96,7 +98,7 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
       usage.queries++
       this.#subscriptions.set(query.id, subscription)
       this.#resize(subscription, query.bytes)
-      this.#sweeper ??= repeat(session.database.io.tasks, lateMs, () => this.#sweep())
+      this.#sweeper ??= repeat(session.database.io.tasks, lateMs / 4, () => this.#sweep())
       this.review(subscription)
       return query.id
     } finally {
@@ -225,6 +227,7 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
     if (!this.#behind.has(subscription)) this.#behind.set(subscription, nowMicros)
     if (wantedLane === 'update' && !this.#rounds.join(subscription, this.router.resolved)) return
     subscription.state = 'active'
+    subscription.target = subscription.round?.target
     this.#queue.add((subscription.lane = wantedLane), subscription)
   }
 
@@ -232,7 +235,11 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
   #sweep(): void {
     const now = this.#session.clock.monotonicMicros()
     const { isStalled } = this.router
-    for (const [late, since] of this.#behind) if (now - since >= 1000 * lateMs) this.#rounds.send(late.delay())
+    let notices = 0
+    for (const [late, since] of this.#behind) {
+      if (late.isDelayed || now - since < 1000 * lateMs) continue
+      if (late.lane !== 'refresh' || notices++ < maxRefreshNotices) this.#rounds.send(late.delay())
+    }
     for (const subscription of isStalled || this.#wasStalled ? this.#subscriptions.values() : []) {
       if (isStalled) this.#rounds.send(subscription.delay())
       else this.review(subscription)

@@ -41,6 +41,8 @@ export class Subscription implements Runnable {
   state: 'idle' | 'active' | 'postponed' | 'done' = 'idle'
   lane: LaneName = 'first'
   round: Round | undefined
+  /** The timestamp of its round, also after it has left that. */
+  target: Timestamp | undefined
   /** Its part of the memory accounts. */
   bytes = 0
   /** On the monotonic clock. */
@@ -83,7 +85,7 @@ export class Subscription implements Runnable {
         block.open()
         const restore = query.identity.assume(session)
         try {
-          isDone = yield* query.advance(this.round?.target)
+          isDone = yield* query.advance(this.target)
           if (isDone) this.#json = query.message()
         } finally {
           restore()

@@ -1,8 +1,22 @@
 /** The read set of one run of a live query. Every plan of the run reports to it, also those of functions and graph traversals. */
 import { DbError, knobs, probe } from '../../../base/index.ts'
+import type { Type, Value } from '../../types/type.ts'
+import type { Eval, Execution } from '../execution.ts'
 import { KeySet, type Opening, type ScanSite } from './read-predicate.ts'
 
+/** An uncorrelated subquery of the query's own plan, and the value that it had. */
+export interface RunInput {
+  readonly compute: Eval
+  readonly type: Type
+  readonly value: Value
+}
+
 export class ReadRecorder {
+  readonly inputs: RunInput[] = []
+  isInInput = false
+  /** The plan whose inputs are recorded, and the sites that it has scanned outside them. */
+  #plan: object | undefined
+  readonly #commonSites = new Set<ScanSite>()
   readonly scans = new Map<ScanSite, Opening[]>()
   /** Whether time alone may change the result. */
   readsClock = false
@@ -22,6 +36,7 @@ export class ReadRecorder {
 
   add(site: ScanSite, opening: Opening): void {
     const openings = this.scans.get(site)
+    if (this.#plan !== undefined && !this.isInInput) this.#commonSites.add(site)
     if (openings === undefined) this.scans.set(site, [opening])
     else if (openings.length < knobs.maxLiveReadKeys && openings[0] !== wholeTable) openings.push(opening)
     else if (openings[0] !== wholeTable) {
@@ -35,6 +50,28 @@ export class ReadRecorder {
     this.#keySets ??= new Map()
     if (!this.#keySets.has(source)) this.#keySets.set(source, new KeySet())
     return this.#keySets.get(source)!
+  }
+
+  separateInputs(plan: object): void {
+    this.#plan = plan
+  }
+
+  evaluateInput(x: Execution, plan: object, compute: Eval, type: Type): Value {
+    if (plan !== this.#plan || this.isInInput) return compute(x)
+    this.isInInput = true
+    try {
+      const value = compute(x)
+      this.inputs.push({ compute, type, value })
+      return value
+    } finally {
+      this.isInInput = false
+    }
+  }
+
+  /** Adds what another run read outside its inputs. */
+  adopt(other: ReadRecorder): void {
+    for (const site of other.#commonSites)
+      this.scans.set(site, other.scans.get(site)!.concat(this.scans.get(site) ?? []))
   }
 
   refuse(error: DbError): never {

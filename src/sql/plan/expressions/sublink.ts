@@ -17,6 +17,7 @@ import { isDry, requireRealRun } from '../../execute/speculation.ts'
 import { operatorByOid } from '../../functions/registry.ts'
 import type { Expr, SubLink } from '../../query.ts'
 import { arrayOf, isTrueArray, mostFilled, tooLarge } from '../../types/container/array.ts'
+import { isReadable } from '../../types/container/record.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { rowBytes, valueBytes } from '../../types/value-bytes.ts'
 import { isCorrelated, runCounters } from '../correlation.ts'
@@ -128,10 +129,26 @@ function makeSublink(scope: PlanScope, expr: SubLink, sub: Build): SublinkCode {
   const compute = computation(scope, expr, sub, outputs, plan, counters)
   if (expr.left !== undefined || (correlated && builder.unsteady > unsteady)) return { eval: compute, uses }
   const readsSession = correlated && builder.sessionReads > sessionReads
-  const made = { eval: remembered(builder, compute, counters ?? [...uses], readsSession), uses }
+  const made = {
+    eval: remembered(
+      builder,
+      counters?.length === 0 ? asInput(scope, expr, compute) : compute,
+      counters ?? [...uses],
+      readsSession,
+    ),
+    uses,
+  }
   // A condition is compiled for each partition and index. They must share one run of a volatile or locking subquery.
   scope.sublinks.set(expr, made)
   return made
+}
+
+/** In a live query, records the value of an uncorrelated subquery. One that reads a CTE shares rows with the rest of the plan. */
+function asInput(scope: PlanScope, expr: SubLink, compute: Eval): Eval {
+  const { builder } = scope
+  if (builder.context.reads === undefined || JSON.stringify(expr.query).includes('"kind":"cte"')) return compute
+  const type = typeOf(scope, expr.type)
+  return isReadable(type) ? (x) => x.session.reads!.evaluateInput(x, builder, compute, type) : compute
 }
 
 /** Columns that are assigned from one volatile sub-query get their values from one run of it. */

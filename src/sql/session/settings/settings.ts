@@ -310,6 +310,8 @@ export type SavedSettings = Record<'values' | 'initial', ReadonlyMap<string, str
 export class Settings {
   /** Rises whenever `save` or `committed` may return something else. */
   revision = 0
+  /** Called with the lower-case name of each setting that is read. */
+  onRead: ((name: string) => void) | undefined
   #values = new Map<string, string>()
   #initial = new Map<string, string>()
   /** The values of ALTER SYSTEM, which all other sources override. */
@@ -332,6 +334,7 @@ export class Settings {
 
   find(name: string): string | undefined {
     const key = name.toLowerCase()
+    this.onRead?.(key)
     return (
       this.#values.get(key) ?? this.#initial.get(key) ?? this.#system.get(key) ?? overrides[key] ?? facts.get(key)?.boot
     )

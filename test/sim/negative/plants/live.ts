@@ -63,6 +63,14 @@ export const livePlants: readonly Plant[] = [
     'if (reads.refusal !== undefined) throw reads.refusal',
     '',
   ),
+  ofReads(
+    'live-run-shared-across-teams',
+    "a user gets the rows of another team's run",
+    /teammates share/,
+    'operations/live/shared-run.ts',
+    'value)) return false',
+    'value)) continue',
+  ),
   ofWeb(
     'live-queries-not-rebuilt',
     'a demoted user keeps the queries that were built for the former one',

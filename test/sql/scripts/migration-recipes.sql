@@ -144,3 +144,12 @@ alter index by_serial rename to positive
 alter schema archive rename to pg_archive
 
 alter table item_count enable row level security
+
+create table payment (cents amount);
+insert into payment values (-1), (null);
+alter domain amount add constraint positive check (value > 0) not valid;
+alter domain amount add check (case value % 2 when 0 then value < 10 else value < 100 end)
+
+alter domain amount add check (value is not null)
+
+alter domain amount validate constraint positive

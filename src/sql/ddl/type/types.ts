@@ -12,6 +12,7 @@ import { typeIn } from '../../catalog/names.ts'
 import type { Node } from '../../parse/parser.ts'
 import type { Expr } from '../../query.ts'
 import { asOwner } from '../../session/restricted.ts'
+import { boolOid } from '../../types/oids.ts'
 import { initialAcl } from '../access/grants.ts'
 import { requireTypeOwner, requireTypeUsage } from '../access/privileges.ts'
 import {
@@ -315,7 +316,8 @@ function* alterDomain(session: DdlContext, node: any): Command {
       change({
         checks: [...(type.checks ?? []), domainCheck(session, added, base, type)],
       })
-      if (!added.skip_validation) yield* checkValues(session, type, 'check')
+      if (!added.skip_validation)
+        yield* checkValues(session, type, session.catalog.type(type.oid)!.checks!.at(-1)!.check)
       break
     case 'X': {
       const checks = (type.checks ?? []).filter((c) => c.name !== node.name)
@@ -326,16 +328,16 @@ function* alterDomain(session: DdlContext, node: any): Command {
     }
     default:
       change({ checks: (type.checks ?? []).map((c) => (c.name === node.name ? { ...c, validated: true } : c)) })
-      yield* checkValues(session, type, 'check')
+      for (const { name, check } of type.checks ?? []) if (name === node.name) yield* checkValues(session, type, check)
   }
   return { tag: 'ALTER DOMAIN' }
 }
 
-/** What tables hold of a domain must be what it allows now. Raises check_violation, not_null_violation. */
+/** Validates the stored values of a domain against one constraint. Raises check_violation, not_null_violation. */
 function* checkValues(
   session: DdlContext,
   domain: TypeDescriptor,
-  added: 'check' | 'not null',
+  added: Expr | 'not null',
 ): Generator<Step, void, void> {
   const holds = holding(session, domain.oid)
   const isDomain = (type: number): boolean => {
@@ -366,26 +368,25 @@ function* checkColumn(
   session: DdlContext,
   table: RelationDescriptor,
   column: Column,
-  added: 'check' | 'not null',
+  added: Expr | 'not null',
 ): Generator<Step, void, void> {
   const arg: Expr = { kind: 'var', up: 0, entry: 0, column: column.number, type: column.type, typmod: column.typmod }
-  const check = rowExpression(session, table, { kind: 'domain', arg, type: column.type, typmod: -1, form: 'implicit' })
+  const truth = { type: boolOid, typmod: -1 }
+  const when: Expr = { kind: 'booltest', arg: added as Expr, test: 'false', negated: false, ...truth }
+  const then: Expr = { kind: 'const', text: 't', ...truth }
+  // A check reads VALUE as a CASE reads its operand.
+  const violates =
+    added === 'not null'
+      ? undefined
+      : rowExpression(session, table, { kind: 'case', arg, whens: [{ when, then }], otherwise: undefined, ...truth })
   const refused = (code: 'check_violation' | 'not_null_violation', values: string) =>
     new DbError(code, `column "${column.name}" of table "${table.name}" contains ${values}`, {
       ...tableFields(session.catalog, table),
       column: column.name,
     })
   yield* checkEachRow(session, table, (values) => {
-    if (values[column.number - 1] === null) {
-      if (added === 'not null') throw refused('not_null_violation', 'null values')
-    } else if (added === 'check') {
-      try {
-        check(values)
-      } catch (error) {
-        if (!(error instanceof DbError) || error.code !== 'check_violation') throw error
-        throw refused('check_violation', 'values that violate the new constraint')
-      }
-    }
+    if (added === 'not null' && values[column.number - 1] === null) throw refused('not_null_violation', 'null values')
+    if (violates?.(values)) throw refused('check_violation', 'values that violate the new constraint')
     return undefined
   })
 }

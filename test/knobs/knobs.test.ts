@@ -16,10 +16,12 @@ import { script } from './suites.ts'
 /** These need competing work. scheduler.test.ts and default-threads.test.ts switch them on and off. */
 const contended = ['anticipation', 'movedQueries']
 /** The swarm reaches the fast paths of transactions and replication. */
+/** These need several regions: test/sim/regions.test.ts. */
+const regional = ['remoteQueries', 'referenceGuards']
 const switches = Object.entries(defaultKnobs)
   .filter(([name, value]) => value === true && !(name in transactionKnobs || name in replicationKnobs))
   .map(([name]) => name as Probe)
-  .filter((name) => !contended.includes(name))
+  .filter((name) => !contended.includes(name) && !regional.includes(name))
 
 async function takenPaths(values: Knobs): Promise<Probe[]> {
   probeCounts.clear()

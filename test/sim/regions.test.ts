@@ -1,7 +1,7 @@
 /** Three regions, 80 ms apart: the round trips of an application in `west`, its constraints, and the loss of a region. */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { probeCounts } from '../../src/base/index.ts'
+import { knobs, probeCounts, setKnobs } from '../../src/base/index.ts'
 import { Balancer } from '../../src/client/connection/balancer.ts'
 import { unreadyReason } from '../../src/node/cluster/cluster-status.ts'
 import { type SimCluster, simCluster } from '../../src/testing/index.ts'
@@ -81,6 +81,24 @@ test("a statement on another region's rows takes one round trip", async () => {
     'commit',
   ]
   assert.equal(await roundTrips(5, writes), 3)
+})
+
+test('the regional fast paths are taken while their switches are on, and only then', async () => {
+  for (const isOn of [false, true]) {
+    setKnobs({ ...knobs, remoteQueries: isOn, referenceGuards: isOn })
+    probeCounts.clear()
+    await roundTrips(4, [`select ${isOn} as ${isOn}, name from depot where name = 'd#'`, ride])
+    assert.deepEqual([probeCounts.has('remoteQueries'), probeCounts.has('referenceGuards')], [isOn, isOn])
+  }
+})
+
+test("a node's first block of a sequence lasts for hundreds of rows", async () => {
+  const client = await session(cluster, 6)
+  await client.query('create sequence ticket')
+  await client.query("select nextval('ticket')")
+  const start = cluster.now
+  for (let i = 0; i < 5; i++) await client.query("select nextval('ticket') from generate_series(1, 40)")
+  assert.ok(cluster.now - start < 80)
 })
 
 test("a remote query has the session's settings, snapshot, writes and errors", async () => {

@@ -32,7 +32,7 @@ export class SequenceBlocks {
     const last = this.#last.get(storage)
     const limit = Math.floor(((Number(info.max) - Number(info.min)) / Math.abs(Number(info.increment))) * maxShare)
     const isBusy = last?.contended && nowMicros - last.atMicros < busyMicros
-    const wanted = last === undefined ? 0 : isFar ? maxValues : isBusy ? 2 * last.values : 0
+    const wanted = isFar ? minValues * (last?.values ?? minValues) : isBusy ? 2 * last.values : 0
     const values = Math.max(minValues, Math.min(maxValues, limit, wanted))
     this.#last.set(storage, { values, atMicros: nowMicros, owner: transaction, contended: false })
     return values

@@ -339,11 +339,13 @@ class StartingNode {
     for (const webhook of this.#webhooks) webhook.stop()
     const noticeMs = wasReady ? this.#config.drainSeconds * 1000 : 0
     await Promise.all([this.#member && drain(this.#member.opened), noticeMs > 0 && sleep(io.tasks, noticeMs)])
+    const retired = this.#member?.opened.host.readLeases.retire()
     await this.#pg?.stop(this.#config.graceSeconds * 1000)
     await this.#http?.endConsoleSessions()
     await this.#options.supervision?.drained()
     this.#unwatchStalls?.()
     await this.#threads?.stop()
+    await retired
     await this.#opened?.close()
     await this.#http?.close()
     if (this.#opened !== undefined) io.log.info('stopped')

@@ -200,6 +200,23 @@ test('a delayed commit does not arrive behind the next holder of its advisory lo
   assert.deepEqual(await column(waiter, 'select count(*)::int from winner'), [1])
 })
 
+for (const retires of [true, false])
+  test(`a stopped follower ${retires ? 'that has retired its read leases delays no' : 'with a read lease delays a'} commit`, async (t) => {
+    const cluster = await start(t, accounts)
+    const [reader, writer] = await sessions(cluster, 3, 1)
+    await transfer(cluster, [reader], 500)
+    let isDone = !retires
+    if (retires)
+      void cluster
+        .opened(3)
+        .opened.host.readLeases.retire()
+        .then(() => (isDone = true))
+    await reader.query('select from account')
+    await cluster.until(() => isDone)
+    await cluster.kill(3)
+    assert.equal((await timed(cluster, () => writer.query('update account set balance = 0'))) < 50, retires)
+  })
+
 test('a lease transfer keeps the advisory locks, and hardly delays a free one', async (t) => {
   const cluster = await start(t, accounts)
   const [holder, other] = await sessions(cluster, 3, 1)

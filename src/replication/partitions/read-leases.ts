@@ -8,7 +8,7 @@ import type { Timestamp } from '../../base/index.ts'
 import { knobs, probe } from '../../base/index.ts'
 import { channelRaft } from '../../cluster/index.ts'
 import { type ByteReader, endMessage } from '../../encoding/index.ts'
-import { PeriodicTask } from '../../io/index.ts'
+import { PeriodicTask, sleep } from '../../io/index.ts'
 import { compareKeys } from '../../storage/index.ts'
 import { firstKey, type PartitionDescriptor } from './descriptor.ts'
 import type { Host } from './host.ts'
@@ -75,6 +75,7 @@ export class ReadLeases {
   readonly #written = new Map<number, Timestamp>()
   /** The times of the requests whose grants may still be valid. */
   #requests: readonly number[] = []
+  #isRetired = false
 
   constructor(host: HolderHost) {
     this.#host = host
@@ -98,9 +99,18 @@ export class ReadLeases {
   want({ leaderNode: leader, partition }: PartitionReplica): void {
     const { readLeaseRules: rules, nodeId } = this.#host
     if (this.#wanted.get(leader) === knobs.idleReadLeaseRenewals || !rules?.isEnabled()) return
+    if (this.#isRetired) return
     if (!rules.isNear(leader) && !rules.extendsTo(nodeId, partition)) return
     if (this.#wanted.size === 0) this.task.start(0)
     this.#wanted.set(leader, knobs.idleReadLeaseRenewals)
+  }
+
+  /** Asks for no more leases. Resolves once the last has expired, so that no commit waits for this node when it stops. */
+  async retire(): Promise<void> {
+    const hasLeases = this.#wanted.size > 0
+    this.#isRetired = true
+    this.#wanted.clear()
+    if (hasLeases) await sleep(this.#host.io.tasks, readLeaseMicros / 1000)
   }
 
   noteRead(replica: PartitionReplica, count = 1): void {

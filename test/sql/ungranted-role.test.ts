@@ -16,7 +16,7 @@ const entries = new Map<string, Entry>([
   ),
   ...each(
     `archives backup_schedules cluster_activity cluster_statements conflicts hints index_advice jobs lock_waits nodes
-    partitions peers quarantine repairs ring slow_queries standby stream_tables subscriptions tombstones`,
+    live_queries partitions peers quarantine repairs ring slow_queries standby stream_tables subscriptions tombstones`,
     ['allowed'],
   ),
   ...each(

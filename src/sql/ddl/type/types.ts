@@ -97,17 +97,23 @@ function checkLabel(label: string): void {
     throw new DbError('invalid_name', `invalid enum label "${label}"`, { detail: 'Labels must be 63 bytes or less.' })
 }
 
+interface Labels {
+  readonly newVal: string
+  readonly oldVal: string | undefined
+  readonly newValNeighbor: string | undefined
+}
+
 /** The parse tree omits an empty string, so that RENAME VALUE '' would look like ADD VALUE. */
-function emptyLabels(text: string): object {
+function labelsOf({ newVal, oldVal, newValNeighbor }: Partial<Labels>, text: string): Labels {
   return {
-    newVal: '',
-    oldVal: /\brename\s+value\s*''(?!')/i.test(text) ? '' : undefined,
-    newValNeighbor: /'\s*(before|after)\s*''(?!')/i.test(text) ? '' : undefined,
+    newVal: newVal ?? '',
+    oldVal: oldVal ?? (/\brename\s+value\s*''(?!')/i.test(text) ? '' : undefined),
+    newValNeighbor: newValNeighbor ?? (/'\s*(before|after)\s*''(?!')/i.test(text) ? '' : undefined),
   }
 }
 
-function* alterEnum(session: DdlContext, parsed: any, text: string): Command {
-  const node = { ...emptyLabels(text), ...parsed }
+function* alterEnum(session: DdlContext, node: any, text: string): Command {
+  const { newVal, oldVal, newValNeighbor } = labelsOf(node, text)
   const context = contextOf(session)
   const parts = nameParts(node.typeName)
   const oid = findType(context, parts)
@@ -116,21 +122,21 @@ function* alterEnum(session: DdlContext, parsed: any, text: string): Command {
   if (type.form !== 'enum') throw new DbError('wrong_object_type', `"${type.name}" is not an enum`)
   requireTypeOwner(session, type)
   const labels = [...type.labels!]
-  checkLabel(node.newVal)
-  if (node.oldVal !== undefined) {
-    yield* renameLabel(session, type, node.oldVal, node.newVal)
+  checkLabel(newVal)
+  if (oldVal !== undefined) {
+    yield* renameLabel(session, type, oldVal, newVal)
     return { tag: 'ALTER TYPE' }
   }
-  if (labels.some((l) => l.label === node.newVal)) {
-    if (!node.skipIfNewValExists) throw new DbError('duplicate_object', `enum label "${node.newVal}" already exists`)
-    session.notice(`enum label "${node.newVal}" already exists, skipping`, 'NOTICE', { code: 'duplicate_object' })
+  if (labels.some((l) => l.label === newVal)) {
+    if (!node.skipIfNewValExists) throw new DbError('duplicate_object', `enum label "${newVal}" already exists`)
+    session.notice(`enum label "${newVal}" already exists, skipping`, 'NOTICE', { code: 'duplicate_object' })
     return { tag: 'ALTER TYPE' }
   }
   labels.sort((a, b) => a.order - b.order)
   let order = (labels.at(-1)?.order ?? 0) + 1
-  if (node.newValNeighbor !== undefined) {
-    const at = labels.findIndex((l) => l.label === node.newValNeighbor)
-    if (at < 0) throw new DbError('invalid_parameter_value', `"${node.newValNeighbor}" is not an existing enum label`)
+  if (newValNeighbor !== undefined) {
+    const at = labels.findIndex((l) => l.label === newValNeighbor)
+    if (at < 0) throw new DbError('invalid_parameter_value', `"${newValNeighbor}" is not an existing enum label`)
     const here = labels[at].order
     const next = node.newValIsAfter ? labels[at + 1]?.order : labels[at - 1]?.order
     order = next === undefined ? here + (node.newValIsAfter ? 1 : -1) : (here + next) / 2
@@ -138,7 +144,7 @@ function* alterEnum(session: DdlContext, parsed: any, text: string): Command {
     if (order === here || order === next)
       throw new DbError(
         'program_limit_exceeded',
-        `no sort position is left for another enum label next to "${node.newValNeighbor}"`,
+        `no sort position is left for another enum label next to "${newValNeighbor}"`,
         {
           hint: 'Add it at another position, or create a new type.',
         },
@@ -146,7 +152,7 @@ function* alterEnum(session: DdlContext, parsed: any, text: string): Command {
   }
   session.change('type', type.oid, {
     ...type,
-    labels: [...labels, newLabel(session, labels, node.newVal, order)],
+    labels: [...labels, newLabel(session, labels, newVal, order)],
   })
   return { tag: 'ALTER TYPE' }
 }

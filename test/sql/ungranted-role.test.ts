@@ -11,12 +11,12 @@ const each = (names: string, entry: Entry): [string, Entry][] =>
 
 const entries = new Map<string, Entry>([
   ...each(
-    'alert_rules alerts capacity_forecast estimate_errors latency_histogram logs memory metrics metrics_history problems role_usage sstables stalls',
+    'alert_rules alerts capacity_forecast estimate_errors latency_histogram live_queries logs memory metrics metrics_history problems role_usage sstables stalls',
     ['denied'],
   ),
   ...each(
     `archives backup_schedules cluster_activity cluster_statements conflicts hints index_advice jobs lock_waits nodes
-    live_queries partitions peers quarantine repairs ring slow_queries standby stream_tables subscriptions tombstones`,
+    partitions peers quarantine repairs ring slow_queries standby stream_tables subscriptions tombstones`,
     ['allowed'],
   ),
   ...each(

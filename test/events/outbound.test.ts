@@ -101,6 +101,15 @@ test('a ping detects a silent peer, and live sync reconnects', async (t) => {
   await peer.until('synced')
 })
 
+test('live sync carries a backlog over HTTP when its first response is too slow', async (t) => {
+  const peer = await setUp(t)
+  const sockets = new WebSocketServer({ server: peer.server })
+  peer.live()
+  await new Promise((asked) => sockets.on('connection', (socket) => socket.on('message', asked)))
+  const [[request]] = await Promise.all([once(peer.server, 'request'), peer.expire()])
+  assert.equal(`${request.method} ${request.url}`, 'POST /db/x/sync')
+})
+
 for (const [name, client] of Object.entries({ ws: nodeWeb, 'the built-in WebSocket': web }))
   test(`live sync retries a refused connection with ${name}`, async (t) => {
     const peer = await setUp(t, undefined, client)

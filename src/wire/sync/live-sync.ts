@@ -97,7 +97,7 @@ function pause({ tasks, web }: LivePorts, delayMs: number, signal: AbortSignal):
 class Meeting {
   /** The peer or the network closed the connection before the handshake completed. */
   rejected = false
-  /** A response did not arrive in time. */
+  /** The first sync of an open connection timed out. A later timeout more likely means a dead connection. */
   isSlow = false
   readonly #tasks: SyncPorts['tasks']
   readonly #url: string
@@ -180,7 +180,7 @@ class Meeting {
   async #expect(condition: () => boolean, sentBytes = 0): Promise<void> {
     await this.#waitFor(condition, responseTimeoutMs + sendingMs(sentBytes))
     if (condition()) return
-    this.isSlow = this.#open
+    this.isSlow = this.#open && this.#peer === undefined
     this.#end(timedOut(this.#url))
     throw this.#error
   }

@@ -197,6 +197,7 @@ describe('the web console', { skip: withoutChromium }, () => {
   })
 
   test('a lock wait on another node shows its blocker, and can be cancelled', async () => {
+    await tab.visit('SQL editor')
     await tab.run('begin; update counter set n = 0 where id = 99')
     const waiter = assert.rejects(db.query('update counter set n = 1 where id = 99'), { sqlstate: '57014' })
     await tab.visit('Connections and locks')

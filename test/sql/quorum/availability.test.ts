@@ -188,7 +188,7 @@ test('EXPLAIN (CONSISTENCY) describes every mode', async () => {
   const explain = async (level: string, text: string) =>
     (await on(1, level)(`explain (consistency) ${text}`))
       .join('\n')
-      .replace(/[\d.]+ ms in the network/g, (ms) => String(Math.floor(Number.parseFloat(ms) / 20)))
+      .replace(/[\d.]+ ms in the network/g, (ms) => String(Math.round(Number.parseFloat(ms) / 20)))
       .split('\nConsistency of ')
       .slice(1)
       .map((entry) => entry.replace(/\n {2}[\w ]+: /g, ' | ').replace(/;.*/, ''))

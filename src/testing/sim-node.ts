@@ -230,7 +230,7 @@ export class SimNode {
     this.#ending = 'it was stopped'
     const closing = async () => {
       await drain(opened.opened)
-      await server.stop(graceMs)
+      await Promise.all([opened.opened.host.readLeases.retire(), server.stop(graceMs)])
       await opened.close()
     }
     // A life that ends otherwise meanwhile is awaited for ever.

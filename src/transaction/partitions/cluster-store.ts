@@ -125,6 +125,10 @@ export class ClusterStore extends StoreState implements TransactionStore {
     this.leaseholder.pending.allowsJointCommits = () => this.versionGate.allows(since.jointCommits)
     this.host.sharedLogs.isAllowed = () => this.versionGate.allows(since.sharedLogs)
     this.leaseholder.handover.recall = (route) => this.#recallLocks(route)
+    this.leaseholder.handover.onImport = (route) => {
+      if (this.versionGate.allows(since.retakenLocks))
+        this.resolution.background(this.#recallLocks(route).then(() => this.#releaseEnded()))
+    }
     this.leaseholder.handover.onRecall = (route) => {
       this.host.lifecycle.learn(route)
       return this.#retakeLocks((lease) => lease.partition === route.partition.id && lease.term < route.term)

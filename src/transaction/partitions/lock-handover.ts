@@ -33,6 +33,8 @@ export class LockHandover {
   recall!: (route: Route) => Promise<unknown>
   /** Retakes the locks of this node's transactions there. */
   onRecall!: (route: Route) => Promise<void>
+  /** Locks have come from another node. Their gateways may still send their releases there. */
+  onImport!: (route: Route) => void
   readonly #host: LeaseHost
   readonly #leases: Leases
   readonly #pending: PendingWrites
@@ -152,5 +154,6 @@ export class LockHandover {
       (text, mode) =>
         !this.#locks.wasContested(text, mode, tenure.since) && this.#host.replicaFor(textKey(text)) === replica,
     )
+    if (this.#locks.hasAnyIn(replica.partition)) this.onImport(this.#host.routes.routeOf(replica))
   }
 }

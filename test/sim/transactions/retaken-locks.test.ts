@@ -116,3 +116,15 @@ test('a lock is lost if the former leader has granted it', async (t) => {
   await other.query('update account set balance = 1 where id = 2')
   await fails()
 })
+
+test('a lock that has moved with its lease ends with its transaction', async (t) => {
+  const cluster = await start(t, accounts)
+  const [holder, other] = await sessions(cluster, 1, 3)
+  for (const to of [2, 3, 1, 3, 2]) {
+    await holder.query(`begin; ${lockOne}`)
+    await cluster.transferLeader('account', to)
+    await holder.query('rollback')
+    await cluster.advance('30ms')
+    await other.query(`${lockOne} nowait`)
+  }
+})

@@ -24,6 +24,7 @@ import { clusterStatus, conditionOf, unreadyReason } from './cluster/cluster-sta
 import { Decommissioning } from './cluster/decommission.ts'
 import { drain } from './cluster/drain.ts'
 import { clusterOptions, isMember } from './cluster/membership-mode.ts'
+import { warmUp } from './cluster/warm-up.ts'
 import { explainTakenPort } from './config/address.ts'
 import { startArchive } from './config/archive.ts'
 import { atRestOptions } from './config/at-rest.ts'
@@ -169,6 +170,7 @@ class StartingNode {
     if (opened.standby !== undefined) registerStandbyMetrics(metrics, opened.standby, io.problems)
     else if (isFounder && !opened.database.startedFromCopy) await this.#options.prepare?.(opened, config.data)
     await startArchive(io, config, opened.database, opened.standby?.promoted)
+    await this.#warmUp()
     this.#pg.serve(opened.database)
     if (config.data !== undefined) io.disk.acceptAtLock?.(config.data, this.#pg.accept)
     this.#unready = undefined
@@ -192,6 +194,8 @@ class StartingNode {
     const streams = await streamOptions(this.#config)
     const standbyOf = await standbySource(io, this.#config)
     if (open === undefined && (await isMember(io, this.#config))) {
+      // Later it would block a node that has duties for long enough to be suspected.
+      if (io.machine !== undefined) await this.#http!.preload()
       const ports = { pg: this.#pg!.port, http: this.#http!.port }
       this.#member = await openClusterDatabase({
         ...(await clusterOptions(io, this.#config, ports, await this.#tls('peerTls'))),
@@ -218,6 +222,15 @@ class StartingNode {
       syncPeers,
       streams,
     })
+  }
+
+  /** Only while other nodes serve the clients. */
+  async #warmUp(): Promise<void> {
+    if (this.#member === undefined || this.#options.io.machine === undefined) return
+    const { opened, database, standby } = this.#member
+    const others = opened.membership.members.filter(({ nodeId }) => nodeId !== opened.host.nodeId)
+    if (database.startedFromCopy || standby !== undefined || others.length < 2) return
+    if (database instanceof Database) await warmUp(database)
   }
 
   #manageResources({ database, opened }: OpenedDatabase): void {

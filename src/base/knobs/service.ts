@@ -106,7 +106,13 @@ export const serviceKnobs = {
   /** A join with more changed keys than this, and than a quarter of its rows, is loaded again. */
   maxLiveJoinKeys: threshold(64, 1),
   /** Duration of a long poll of the change feed for live queries. */
-  liveFeedWaitMs: threshold(5_000, 200),
+  liveFeedWaitMs: threshold(1_000, 200),
+  /** The period at which live queries run while the feed lacks one of their tables. */
+  livePollMs: threshold(1_000, 500),
+  /** The notices of late results that one call returns. After DDL they would otherwise crowd out other results. */
+  liveNoticesPerCall: threshold(64, 2),
+  /** The longest that a starting node spends on its warm-up. */
+  warmUpMs: threshold(4_000, 1),
   /** The longest pause between two rounds of routing changes. */
   maxLiveRoutingPauseMs: threshold(750, 10),
   /** Duration of a walsender's long poll of the change feed. */
@@ -234,6 +240,8 @@ export const serviceProbes = [
   'liveQueryParked',
   'liveRunOvertaken',
   'liveRoundExpired',
+  'liveTablePolled',
+  'nodeWarmedUp',
   'indexRangesMerged',
   'transferThrottled',
 ] as const

@@ -125,6 +125,11 @@ export class HttpServer {
     return (this.#server.address() as { port: number }).port
   }
 
+  /** Loads the pages, which otherwise block the event loop at their first request. */
+  async preload(): Promise<void> {
+    await this.#opened()
+  }
+
   /** Rolls back the console's transactions. Call it before the database closes. */
   async endConsoleSessions(): Promise<void> {
     await (await this.#pages)?.consoleSessions.close()

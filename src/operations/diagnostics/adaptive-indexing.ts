@@ -1,5 +1,5 @@
 /** Adaptive indexing: builds the indexes that the advisor keeps finding, within a budget, and drops those that no node uses. */
-import { DbError, END, WAIT } from '../../base/index.ts'
+import { DbError } from '../../base/index.ts'
 import { adaptiveIndexName, IndexUse, isAdaptiveIndexName } from '../../monitoring/index-use.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { storageSpan } from '../../sql/execute/tables.ts'
@@ -7,6 +7,7 @@ import { quoteIdentifier } from '../../sql/functions/string/quote.ts'
 import type { WorkerContext } from '../../sql/session/contexts.ts'
 import { type Database, superuser } from '../../sql/session/database/database.ts'
 import { ownSession } from '../../sql/session/database/internal-sessions.ts'
+import { runStatement } from '../../sql/session/database/run-statement.ts'
 import { SystemSettings } from '../../sql/session/settings/system-settings.ts'
 import type { Value } from '../../sql/types/type.ts'
 import { type IndexAdvice, indexBytes, indexTarget } from './index-advisor.ts'
@@ -140,20 +141,6 @@ export class AdaptiveIndexing {
   /** Runs one statement, and returns the first value of its result. */
   async #execute(session: WorkerContext, text: string): Promise<Value | undefined> {
     if (this.#stopped) throw new DbError('admin_shutdown', 'the node is stopping')
-    const portal = session.script(text).next()!
-    const slot = portal.fields?.[0].slot ?? 0
-    let value: Value | undefined
-    const row = (registers: readonly Value[]): boolean => {
-      value = registers[slot]
-      return true
-    }
-    try {
-      const sink = { row, copyOut: () => true }
-      for (let step = portal.run(sink, 0); step !== END; step = portal.run(sink, 0))
-        await (step === WAIT ? portal.ready() : this.#database.io.scheduler.pace('adaptive indexing'))
-      return value
-    } finally {
-      portal.close()
-    }
+    return runStatement(session, text, 'adaptive indexing')
   }
 }

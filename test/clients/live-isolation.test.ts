@@ -85,3 +85,32 @@ test('a query is stale while its node is down', async () => {
   await cluster.advance('10s')
   assert.deepEqual(state, { value: 1, isStale: false })
 })
+
+test('an unavailable partition delays only the queries that read it', async () => {
+  const localities = ['near', 'near', 'near', 'far'].map((region, i) => `region=${region},zone=z${i}`)
+  await using cluster = await simCluster({ nodes: 4, seed: 1, localities })
+  const db = cluster.connect(2)
+  await db.script(`create table a (id int) with (regions = 'near');
+    create table p (region text, id int) partition by list (region);
+    create table p_near partition of p for values in ('near') with (regions = 'near');
+    create table p_far partition of p for values in ('far') with (regions = 'far', replicas = 1)`)
+  await cluster.advance('30s')
+  const states = ['a', "p where region = 'near'", 'p_far'].map((from) => follow(db, `select count(*) from ${from}`))
+  const shown = () => states.map(({ value, isStale }) => (isStale ? `${value}, stale` : value))
+  await cluster.advance('2s')
+  await cluster.kill(4)
+  await cluster.advance('7s')
+  for (let count = 1; count <= 6; count++) {
+    await db.script("insert into a values (1); insert into p values ('near', 1)")
+    await cluster.advance('200ms')
+    assert.equal(shown()[0], count)
+    await cluster.advance('2s')
+    assert.deepEqual(shown(), [count, count, '0, stale'])
+  }
+  await cluster.restart(4)
+  for (let count = 1; count <= 20; count++) {
+    await db.query("insert into p values ('far', 1)")
+    await cluster.advance('300ms')
+  }
+  assert.deepEqual(shown(), [6, 6, 20])
+})

@@ -27,19 +27,24 @@ interface Slot {
   /** The newest rows, and the browser's. */
   rows?: readonly object[]
   sent?: readonly object[]
+  /** Of the rows in `sent`. */
+  rowDigests?: string
   isStale?: boolean
   /** It ends the query for this stream. */
   refusal?: Refusal
 }
 
-const rowDigests = new WeakMap<object, string>()
-export const shortHash = (text: string): string => hash('sha256', text, 'base64url').slice(0, 12)
+/** Format: the characters of a digest. */
+const digestLength = 12
+export const shortHash = (text: string): string => hash('sha256', text, 'base64url').slice(0, digestLength)
 
-export function digestOf(rows: readonly object[]): string {
-  return shortHash(
-    rows.map((row) => rowDigests.get(row) ?? rowDigests.set(row, shortHash(encode(row))).get(row)).join(''),
-  )
+/** Returns the digests of a result's rows as one string, from those of the previous result. */
+function rowDigests(edits: readonly Edit<object>[], old = ''): string {
+  const ofRun = ([start, count]: number[]): string => old.slice(start * digestLength, (start + count) * digestLength)
+  return edits.map((edit) => (Array.isArray(edit) ? ofRun(edit) : shortHash(encode(edit)))).join('')
 }
+
+export const digestOf = (rows: readonly object[]): string => shortHash(rowDigests(rows))
 
 export class ResultStream {
   readonly body: ReadableStream<Uint8Array>
@@ -191,11 +196,18 @@ export class ResultStream {
     const { index, refusal, sent, rows = [] } = slot
     if (refusal !== undefined) return eventText({ error: refusal, more })
     try {
-      const digest = digestOf(rows)
-      const isKnown = sent === undefined ? digest === slot.known : sent === rows
-      const edits = isKnown ? undefined : editsBetween(sent ?? [], rows)
+      const edits = sent === rows ? undefined : editsBetween(sent ?? [], rows)
+      if (edits !== undefined) slot.rowDigests = rowDigests(edits, slot.rowDigests)
+      const digest = shortHash(slot.rowDigests!)
+      const isKnown = sent === undefined && digest === slot.known
       slot.sent = rows
-      return eventText({ query: index, digest, stale: slot.isStale || undefined, more, rows: edits })
+      return eventText({
+        query: index,
+        digest,
+        stale: slot.isStale || undefined,
+        more,
+        rows: isKnown ? undefined : edits,
+      })
     } catch (error) {
       // An ORM's custom type may have no JSON form.
       void this.#stop(slot)

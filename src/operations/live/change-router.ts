@@ -2,11 +2,13 @@
 import { asDbError, type DbError, knobs, type MemoryAccount, probe, type Timestamp } from '../../base/index.ts'
 import { sleep } from '../../io/timers.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
+import { databaseCatalogSpan } from '../../sql/catalog/catalog-history.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { supports } from '../../sql/catalog/table-traits.ts'
 import type { QueryContext } from '../../sql/session/contexts.ts'
 import { rowBytes } from '../../sql/types/value-bytes.ts'
 import { type RowBatch, type RowChange, RowChanges } from '../cdc/row-changes.ts'
+import { isAvailable, isTableAvailable } from './availability.ts'
 import { Pacer } from './pacer.ts'
 import { WatchIndex } from './watch-index.ts'
 import type { Watch, Watcher } from './watches.ts'
@@ -53,6 +55,9 @@ export class ChangeRouter {
   #feed: RowChanges | undefined
   /** By OID. */
   readonly #followed = new Map<number, FollowedTable>()
+  /** The followed tables that the feed omits, because one of their partitions is unavailable. Their watchers are polled. */
+  readonly #polled = new Set<number>()
+  #diagnosis: Promise<void> | undefined
   /** The newest routed changes in commit order, for the runs that were in flight. */
   readonly #recent: RowChange[] = []
   readonly #recentMemory: MemoryAccount
@@ -78,6 +83,52 @@ export class ChangeRouter {
     return this.#feed !== undefined && waitedMs > knobs.liveFeedWaitMs + stallMs
   }
 
+  /** Whether `resolved` says nothing about some of the tables. */
+  get isPartial(): boolean {
+    return this.#polled.size > 0
+  }
+
+  /** Whether the changes of a watch's tables are missing. */
+  readonly isPolled = ({ site }: Watch): boolean =>
+    site.tables.some(({ descriptor }) => this.#polled.has(descriptor.oid))
+
+  /** Lets a stalled or failed feed continue without the tables that hold it up. */
+  dropUnavailable(): Promise<void> {
+    return (this.#diagnosis ??= this.#diagnose().finally(() => (this.#diagnosis = undefined)))
+  }
+
+  async #diagnose(): Promise<void> {
+    const [session, { resolved }, tables] = [this.#session, this, this.#fed]
+    const [hasCatalog, ...available] = await Promise.all([
+      isAvailable(session, databaseCatalogSpan(session.databaseOid)),
+      ...tables.map((oid) => isTableAvailable(session, oid)),
+    ])
+    const lost = tables.filter((oid, i) => !available[i] && this.#followed.has(oid))
+    if (!hasCatalog || lost.length === 0 || this.resolved !== resolved) return
+    for (const oid of lost) void this.#poll(oid)
+    this.#restart()
+  }
+
+  /** A query may need only the table's available partitions. */
+  async #poll(oid: number): Promise<void> {
+    const table = this.#followed.get(oid)!
+    const { tasks } = this.#session.database.io
+    probe('liveTablePolled')
+    this.#polled.add(oid)
+    for (let isBack = false; !isBack; ) {
+      for (const watcher of this.#index.watchersOf(oid)) watcher.expire()
+      ;[isBack] = await Promise.all([isTableAvailable(this.#session, oid), sleep(tasks, knobs.livePollMs)])
+      if (this.#followed.get(oid) !== table) return
+    }
+    this.#polled.delete(oid)
+    this.#outdate(oid, table)
+    this.#restart()
+  }
+
+  get #fed(): number[] {
+    return [...this.#followed.keys()].filter((oid) => !this.#polled.has(oid))
+  }
+
   attach(query: RoutedQuery): void {
     this.#queries.add(query)
   }
@@ -91,6 +142,7 @@ export class ChangeRouter {
     this.#barriers.length = 0
     this.#forget(0)
     this.#followed.clear()
+    this.#polled.clear()
   }
 
   /** Adds the relations that have rows to the feed. Before a run, it spares the query a second one. */
@@ -152,11 +204,12 @@ export class ChangeRouter {
       for (const watcher of this.#touched) watcher.invalidate(this.#seen)
       this.#forget(0)
     }
-    const followed = [...this.#followed.keys()]
+    const followed = this.#fed
     const tables = (catalog: Catalog): RelationDescriptor[] => followed.flatMap((oid) => catalog.relation(oid) ?? [])
     const feed = new RowChanges({ session: this.#session, after: this.resolved, tables, unordered: true })
     this.#feed = feed
-    this.#read(feed).catch((error: unknown) => {
+    this.#read(feed).catch(async (error: unknown) => {
+      if (this.#feed === feed && asDbError(error).code === 'connection_failure') await this.dropUnavailable()
       if (this.#feed === feed) this.failAll(asDbError(error))
     })
   }
@@ -165,6 +218,7 @@ export class ChangeRouter {
     const { clock, scheduler, tasks } = this.#session.database.io
     // The number of barriers that are older than the feed's present round. Undefined between rounds.
     let covered: number | undefined
+    let pauseMs = 0
     while (this.#feed === feed) {
       covered ??= this.#barriers.length
       this.#askedMicros = clock.monotonicMicros()
@@ -179,8 +233,9 @@ export class ChangeRouter {
       if (hasUnwatched) return this.#restart()
       if (batch.changes.length === 0 || batch.pending > 0) continue
       this.pacer.charge(clock.monotonicMicros() - began + roundMicros)
-      if (this.#rateAt(began) < coalescingRate) this.pacer.limitPause(batchingMs)
-      const { pauseMs } = this.pacer
+      // Pauses grow gradually, since one slow round may only have met cold code or a garbage collection.
+      this.pacer.limitPause(batchingMs + (this.#rateAt(began) < coalescingRate ? 0 : 2 * pauseMs))
+      pauseMs = this.pacer.pauseMs
       // The results are delivered first, and the commits of this turn share the next round.
       await (pauseMs > 0 ? sleep(tasks, pauseMs) : scheduler.pace('live queries', 'urgent'))
     }
@@ -233,10 +288,14 @@ export class ChangeRouter {
     for (const [oid, table] of this.#followed) {
       const definition = JSON.stringify(catalog.relation(oid) ?? null)
       if (definition === table.definition) continue
-      for (const watcher of this.#index.watchersOf(oid)) watcher.redefine(this.#seen)
       table.definition = definition
-      table.floor = this.#seen
+      this.#outdate(oid, table)
     }
+  }
+
+  #outdate(oid: number, table: FollowedTable): void {
+    for (const watcher of this.#index.watchersOf(oid)) watcher.redefine(this.#seen)
+    table.floor = this.#seen
   }
 
   #forget(keptBytes: number): void {

@@ -105,6 +105,11 @@ export class LiveQuery implements RoutedQuery {
     return this.#sent.header !== ''
   }
 
+  /** While the feed works, the node is not cut off. A client that left it would only interrupt its other queries. */
+  get awaitsPartitions(): boolean {
+    return this.#failure === undefined
+  }
+
   get isSyncing(): boolean {
     return this.#syncAt !== undefined
   }
@@ -121,7 +126,9 @@ export class LiveQuery implements RoutedQuery {
 
   /** Whether its next run computes the whole result. */
   get needsLoad(): boolean {
-    return this.#view?.apply === undefined || this.position < this.#staleBelow || this.#isOutdated
+    return (
+      this.#view?.apply === undefined || this.position < this.#staleBelow || this.#isOutdated || this.#watches.isPolled
+    )
   }
 
   get #isOutdated(): boolean {
@@ -178,6 +185,7 @@ export class LiveQuery implements RoutedQuery {
     this.#syncAt = never
     router.whenCurrent(() => {
       this.#syncAt = router.resolved
+      this.#isExpired ||= router.isPartial
       this.#host.wake(this)
     })
   }
@@ -271,7 +279,7 @@ export class LiveQuery implements RoutedQuery {
   /** Returns the snapshot. */
   *#load(target: Timestamp | undefined): Writing<Timestamp> {
     const { session } = this.#bound
-    const needsPresent = this.#isExpired || !this.#bound.isCurrent
+    const needsPresent = this.#isExpired || this.#watches.isPolled || !this.#bound.isCurrent
     const plan = yield* lockedPlan(session, () => this.#plan())
     const tx = session.block.open()
     const floor = Math.max(this.position, this.#staleBelow, this.#redefinedAt, this.#host.catalogSince)

@@ -21,6 +21,10 @@ export class QueryWatches {
     return this.bytes > 2 * this.#loadedBytes + knobs.maxLiveObsoleteBytes
   }
 
+  get isPolled(): boolean {
+    return this.#router.isPartial && this.#watches.some(this.#router.isPolled)
+  }
+
   /** @param after the snapshot of the run that they come from */
   replace(watches: Watch[], after: Timestamp): void {
     this.#keys = undefined

@@ -23,8 +23,6 @@ const maxBytesPerRole = 512 * 1024 * 1024
 const bindingBytes = 32 * 1024
 /** Deadline: for a result, after which the client hears that it is late. */
 const lateMs = 1000
-/** Limit: such notices in one sweep for queries that only wait for a refresh. After DDL they would crowd out other results. */
-const maxRefreshNotices = 100
 
 /** What a role's live queries hold on this node. */
 export interface RoleUsage {
@@ -55,6 +53,8 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
   readonly #unreviewed = new Set<Subscription>()
   /** Those that are behind, and since when on the monotonic clock. */
   readonly #behind = new Map<Subscription, number>()
+  /** Those that wait for a refresh, and whose client has yet to hear that they are late. */
+  readonly #unannounced = new Set<Subscription>()
   /** Least recently run first. */
   readonly #clockReaders = new Set<Subscription>()
   /** The results, the watches, the queued changes and the bindings. */
@@ -140,11 +140,13 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
   *results(): Writing<LiveMessage[]> {
     const { database } = this.#session
     this.#adoptSettings()
+    this.#announceLate()
     this.#notified = false
     // A node that is cut off must not look healthy to its client.
     while (database.sync?.isCurrent() === false) yield* awaited(this.#session, database.sync.renew())
     const messages = this.#rounds.take()
     if (this.#rounds.hasMessages) database.io.scheduler.soon(() => this.#notifyNow())
+    else if (this.#unannounced.size > 0) this.#notifySoon()
     this.#charge()
     database.memory.changed()
     return messages
@@ -172,7 +174,11 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
   /** While more results are coming, they share the client's round trip. */
   notify(): void {
     if (!this.#queue.hasUpdates) this.#notifyNow()
-    else this.#batching ??= this.#session.database.io.tasks.after(knobs.liveBatchMs, () => this.#notifyNow())
+    else this.#notifySoon()
+  }
+
+  #notifySoon(): void {
+    this.#batching ??= this.#session.database.io.tasks.after(knobs.liveBatchMs, () => this.#notifyNow())
   }
 
   #notifyNow(): void {
@@ -235,11 +241,13 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
   #sweep(): void {
     const now = this.#session.clock.monotonicMicros()
     const { isStalled } = this.router
-    let notices = 0
+    if (isStalled) void this.router.dropUnavailable()
     for (const [late, since] of this.#behind) {
       if (late.isDelayed || now - since < 1000 * lateMs) continue
-      if (late.lane !== 'refresh' || notices++ < maxRefreshNotices) this.#rounds.send(late.delay())
+      if (late.lane === 'refresh') this.#unannounced.add(late)
+      else this.#rounds.send(late.delay())
     }
+    if (this.#unannounced.size > 0) this.notify()
     for (const subscription of isStalled || this.#wasStalled ? this.#subscriptions.values() : []) {
       if (isStalled) this.#rounds.send(subscription.delay())
       else this.review(subscription)
@@ -251,6 +259,16 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
       subscription.query.expire()
     }
     if (this.#behind.size === 0) this.#queue.trim(knobs.maxLiveRunsPerStatement)
+  }
+
+  /** The client's calls pace the notices, so another query's result waits for one batch at most. */
+  #announceLate(): void {
+    let count = 0
+    for (const late of this.#unannounced) {
+      if (count++ === knobs.liveNoticesPerCall) break
+      this.#unannounced.delete(late)
+      if (this.#behind.has(late)) this.#rounds.send(late.delay())
+    }
   }
 
   /** Notices a SET since the client's last call. */

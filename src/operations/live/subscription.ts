@@ -64,8 +64,8 @@ export class Subscription implements Runnable {
 
   get wantedLane(): LaneName {
     const { query } = this
-    if (query.position < 0) return 'first'
     if (this.#isSlow && query.needsLoad) return 'slow'
+    if (query.position < 0) return 'first'
     return query.hasChanges ? 'update' : query.isSyncing ? 'first' : 'refresh'
   }
 
@@ -153,7 +153,9 @@ export class Subscription implements Runnable {
     if (error instanceof TableLocked) return host.postponed(this, host.lockWaits.readable(error.table))
     const { sqlstate, message, detail, hint } = asDbError(error)
     this.#retries ??= new Backoff(5, 1000)
-    if (mayRetry && conflicts.test(sqlstate) && this.#retries.attempts < maxRetries)
+    const isUnavailable = sqlstate === '08006' && this.query.awaitsPartitions
+    this.#isSlow ||= isUnavailable
+    if (mayRetry && (isUnavailable || (conflicts.test(sqlstate) && this.#retries.attempts < maxRetries)))
       return host.postponed(this, sleep(session.database.io.tasks, this.#retries.next()))
     const { id } = this.query
     host.finished(this, [

@@ -33,6 +33,8 @@ export interface Watcher {
   invalidate(at: Timestamp): void
   /** The same after DDL, when the new run is less urgent. */
   redefine(at: Timestamp): void
+  /** The result must be computed at the present time. */
+  expire(): void
 }
 
 /** Selects the changes of a site's columns whose old or new row has one of the keys, and passes one of the openings. */

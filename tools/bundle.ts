@@ -17,10 +17,41 @@ const root = join(import.meta.dirname, '..')
 const source = join(root, 'src')
 const { dependencies, peerDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 
-/** The dependencies of the published package. They have binaries or, in the case of jsts, are read as a file. */
-export const unbundled = ['jsts', 'libpg-query', 'lz4-napi', 'snappy']
+/**
+ * The libraries of src/ that the bundles include. They are devDependencies, because an install from git takes the checkout's
+ * `dependencies`. Those have binaries or, in the case of jsts, are read as a file.
+ */
+export const bundled: readonly string[] = [
+  '@aws-sdk/credential-provider-node',
+  '@clack/prompts',
+  '@fastify/compress',
+  '@fastify/cors',
+  '@fastify/websocket',
+  '@mongodb-js/saslprep',
+  '@noble/hashes',
+  '@peculiar/x509',
+  'ajv',
+  'ajv-draft-04',
+  'ajv-formats',
+  'bcryptjs',
+  'commander',
+  'croner',
+  'fastify',
+  'geographiclib-geodesic',
+  'listr2',
+  'pino',
+  'prom-client',
+  'reflect-metadata',
+  's2js',
+  's3mini',
+  'snowball-stemmers',
+  'string-width',
+  'temporal-polyfill',
+  'valibot',
+  'ws',
+]
 /** The last two are optional accelerators of ws. */
-const external = [...unbundled, ...Object.keys(peerDependencies), 'bufferutil', 'utf-8-validate']
+const external = [...Object.keys(dependencies), ...Object.keys(peerDependencies), 'bufferutil', 'utf-8-validate']
 /** The modules of src/ that are imported for their effect. Any other is left out unless one of its exports is used. */
 const effectful = /node-version\.ts$/
 /** Stands for the path from a chunk to lib/ until the chunk has its place. */
@@ -29,8 +60,7 @@ const libMark = '__LATTICE_LIB__'
 const maxInlineJsonBytes = 8192
 
 const packageOf = (specifier: string): string => /^(@[^/]+\/)?[^/]*/.exec(specifier)![0]
-const isBundled = (specifier: string): boolean =>
-  packageOf(specifier) in dependencies && !unbundled.includes(packageOf(specifier))
+const isBundled = (specifier: string): boolean => bundled.includes(packageOf(specifier))
 const nameOf = (file: string): string => relative(source, file).replaceAll('\\', '/').replace(/\.ts$/, '')
 const inputOf = (names: readonly string[]) =>
   Object.fromEntries(names.map((name) => [name, join(source, `${name}.ts`)]))
@@ -153,8 +183,8 @@ function requireAcyclic(chunks: readonly OutputChunk[]): void {
   for (const { fileName } of chunks) visit(fileName, [])
 }
 
-/** The entries are paths below src/, without an extension. */
-export async function bundle(out: string, entries: Record<'node' | 'browser', readonly string[]>): Promise<void> {
+/** The entries are paths below src/, without an extension. Returns the directories of the included packages. */
+export async function bundle(out: string, entries: Record<'node' | 'browser', readonly string[]>): Promise<string[]> {
   const [vendored, included] = [new Set<string>(), new Set<string>()]
   const write = async (folder: string, options: BuildOptions): Promise<OutputChunk[]> => {
     const { output } = await build({
@@ -205,9 +235,8 @@ export async function bundle(out: string, entries: Record<'node' | 'browser', re
     await write('', { input, output: { format: 'cjs', entryFileNames: name, codeSplitting: false } })
   }
   const packages = packagesOf(included)
-  const missed = Object.keys(dependencies).filter(
-    (name) => isBundled(name) && !packages.some((one) => one.endsWith(`node_modules/${name}`)),
-  )
+  const missed = bundled.filter((name) => !packages.some((one) => one.endsWith(`node_modules/${name}`)))
   if (missed.length > 0) throw new Error(`the bundler did not see how src/ loads ${missed.join(', ')}`)
   writeFileSync(join(out, 'vendor/licences.md'), licences(included))
+  return packages
 }

@@ -2,12 +2,12 @@
  * Bundles the web console.
  *
  *   node tools/console-bundle.ts        prints its files as one JSON object, for a node that runs from a checkout
- *   node tools/console-bundle.ts OUT    writes that object and the bundled libraries' licences to a directory
+ *   node tools/console-bundle.ts OUT    writes that object and the bundled libraries' licences to a directory, and prints their paths
  */
 import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'rolldown'
-import { licences } from './licences.ts'
+import { licences, packagesOf } from './licences.ts'
 
 const root = join(import.meta.dirname, '..')
 const read = (path: string) => readFileSync(join(root, path), 'utf8')
@@ -35,4 +35,5 @@ else {
   mkdirSync(out, { recursive: true })
   writeFileSync(join(out, 'assets.json'), assets)
   writeFileSync(join(out, 'licences.md'), licences(script.moduleIds))
+  process.stdout.write(JSON.stringify(packagesOf(script.moduleIds)))
 }

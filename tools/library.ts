@@ -7,7 +7,8 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { bundle, unbundled } from './bundle.ts'
+import { bundle } from './bundle.ts'
+import { sbomOf } from './sbom.ts'
 
 export const root = fileURLToPath(new URL('..', import.meta.url))
 const source = join(root, 'src')
@@ -34,6 +35,7 @@ const publishedFields = [
   'engines',
   'bin',
   'files',
+  'dependencies',
   'peerDependencies',
   'peerDependenciesMeta',
 ]
@@ -53,8 +55,11 @@ export async function buildLibrary(out: string): Promise<void> {
     if (!entry.isFile() || name.endsWith('.ts') || name.split(/[\\/]/).includes('golden')) continue
     cpSync(join(source, name), join(out, name))
   }
-  execFileSync(process.execPath, [join(root, 'tools/console-bundle.ts'), join(out, 'console')], { stdio: 'inherit' })
-  await bundle(out, { node: Object.values(entries), browser: Object.values(pageEntries) })
+  const ofConsole = execFileSync(process.execPath, [join(root, 'tools/console-bundle.ts'), join(out, 'console')], {
+    encoding: 'utf8',
+  })
+  const packages = await bundle(out, { node: Object.values(entries), browser: Object.values(pageEntries) })
+  writeFileSync(join(out, 'sbom.cdx.json'), sbomOf(root, [...packages, ...JSON.parse(ofConsole)]))
 }
 
 /** Writes the declarations that the entry points refer to, for both module systems. */
@@ -99,11 +104,9 @@ export function publishedManifest(): Manifest {
   const esm = (path: string) => ({ types: `./lib/${path}.d.ts`, default: `./lib/${path}.js` })
   const dual = (path: string) => ({ require: esm(`cjs/${path}`), default: esm(path) })
   const page = (path: string) => ({ ...esm(path), default: `./lib/browser/${path}.js` })
-  const dependencies = Object.entries(checkout.dependencies as object).filter(([name]) => unbundled.includes(name))
   return {
     ...Object.fromEntries(publishedFields.map((field) => [field, checkout[field]])),
     files: checkout.files,
-    dependencies: Object.fromEntries(dependencies),
     exports: {
       '.': dual(entries.client),
       './pg': dual(entries.pg),

@@ -8,6 +8,7 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { version } from '../../src/base/index.ts'
+import { bundled } from '../../tools/bundle.ts'
 import { browserClientBytes, installedBytes } from '../../tools/package-size.ts'
 import { dependenciesOf } from '../../tools/side-packages.ts'
 import { withoutChromium } from '../browser/chromium.ts'
@@ -74,10 +75,19 @@ describe('the installed package', { concurrency: 2 }, () => {
     const named = [...notice.matchAll(/Licence: (\S+)/g)].map(([, path]) => `lib/${path}`)
     const shipped = filesOf(fromTarball).filter((file) => /licen[cs]e/i.test(file))
     assert.deepEqual(shipped, ['LICENSE', ...named].sort())
-    const bundled = readFileSync(join(fromTarball.package, 'lib/vendor/licences.md'), 'utf8')
-    const installed = dependenciesOf(fromTarball.package)
-    for (const name of dependenciesOf(root)) assert.ok(installed.includes(name) || bundled.includes(`# ${name} `), name)
+    const texts = readFileSync(join(fromTarball.package, 'lib/vendor/licences.md'), 'utf8')
+    for (const name of bundled) assert.ok(texts.includes(`# ${name} `), name)
     for (const credit of ['PostgreSQL', 'pgvector', 'Chinook', 'Clarke']) assert.ok(notice.includes(credit), credit)
+  })
+
+  test('its SBOM has the versions of the bundled libraries, which neither route installs', () => {
+    const { components } = JSON.parse(readFileSync(join(fromTarball.package, 'lib/sbom.cdx.json'), 'utf8'))
+    const { devDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+    const listed = components.map((one: { purl: string }) => decodeURIComponent(one.purl))
+    for (const name of [...bundled, 'react-dom', 'uplot']) {
+      assert.ok(listed.includes(`pkg:npm/${name}@${devDependencies[name]}`), name)
+      assert.ok(![root, fromTarball.package].flatMap(dependenciesOf).includes(name), name)
+    }
   })
 
   test('npm pack leaves the checkout as it was, importing its own sources', async () => {
@@ -159,7 +169,7 @@ describe('the installed package', { concurrency: 2 }, () => {
   })
 
   test('it stays small', async () => {
-    assert.ok(installedBytes(withoutPeers.directory) < 40e6)
+    for (const { directory } of [withoutPeers, fromGit]) assert.ok(installedBytes(directory) < 40e6)
     assert.ok((await browserClientBytes(withoutPeers.directory)) < 4000)
   })
 

@@ -1,11 +1,12 @@
 /**
- * The published results in bench/results, and the tables that docs/benchmarks.md shows of them.
+ * The published results in bench/results, and the tables and the chart that the manual shows of them.
  * Each file holds one command's latest run. `node bench/results.ts` regenerates the tables.
  */
 import { execFileSync } from 'node:child_process'
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism, cpus, totalmem, type } from 'node:os'
 import { join } from 'node:path'
+import { chartOf } from './chart.ts'
 
 export interface Figure {
   readonly row: string
@@ -29,7 +30,8 @@ interface Results extends Run {
 }
 
 const checkout = join(import.meta.dirname, '..')
-export const pagePath = 'docs/benchmarks.md'
+export const pagePaths = ['docs/benchmarks.md', 'docs/contributing/fast-paths.md']
+export const chartPath = 'docs/benchmarks.svg'
 
 /** Hands a figure to bench/run.ts, from any of the benchmark's processes. */
 export function record(figure: Figure): void {
@@ -69,8 +71,10 @@ export function publish(file: string, run: Run, root = checkout): void {
 }
 
 function updatePage(root: string): void {
-  const page = join(root, pagePath)
-  writeFileSync(page, withTables(readFileSync(page, 'utf8'), readResults(root)))
+  const results = readResults(root)
+  for (const page of pagePaths.map((path) => join(root, path)))
+    writeFileSync(page, withTables(readFileSync(page, 'utf8'), results))
+  writeFileSync(join(root, chartPath), chartOf(results))
 }
 
 /** Matches a generated block, and captures the name of its file. */
@@ -78,7 +82,7 @@ export const generatedBlock = /<!-- results: (\S+) -->[\s\S]*?<!-- end -->/g
 
 export function withTables(page: string, results: ReadonlyMap<string, Results>): string {
   return page.replace(generatedBlock, (_, file: string) => {
-    if (!results.has(file)) throw new Error(`${pagePath} names bench/results/${file}, which does not exist`)
+    if (!results.has(file)) throw new Error(`a page names bench/results/${file}, which does not exist`)
     return `<!-- results: ${file} -->\n${tableOf(results.get(file)!)}\n<!-- end -->`
   })
 }

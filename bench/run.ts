@@ -7,7 +7,7 @@ import { existsSync, mkdtempDisposableSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ensureInstalled } from '../tools/side-packages.ts'
-import { origin, pagePath, publish, readResults } from './results.ts'
+import { origin, publish, readResults } from './results.ts'
 
 /** The packages of bench/package.json that each benchmark loads. */
 const peers: Record<string, readonly string[]> = {
@@ -33,6 +33,6 @@ if (!/^[a-z-]+$/.test(name) || !existsSync(program)) {
   if (status === 0 && run !== undefined && existsSync(env.BENCH_FIGURES)) {
     const lines = readFileSync(env.BENCH_FIGURES, 'utf8').trimEnd().split('\n')
     publish(file!, { ...run, figures: lines.map((line) => JSON.parse(line)) })
-    process.stderr.write(`updated bench/results/${file} and ${pagePath}\n`)
+    process.stderr.write(`updated bench/results/${file} and its table\n`)
   }
 }

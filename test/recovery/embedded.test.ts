@@ -113,7 +113,7 @@ test('a higher compression level gives a smaller backup of prose', async () => {
   await using db = await open(':memory:')
   await db.script('create table t (n serial, v text)')
   await db.query('insert into t (v) values ($1)', [
-    readFileSync(new URL('../../ARCHITECTURE.md', import.meta.url), 'utf8'),
+    readFileSync(new URL('../../docs/protocols.md', import.meta.url), 'utf8'),
   ])
   const bytes = (to: string) =>
     readdirSync(to, { withFileTypes: true }).reduce(

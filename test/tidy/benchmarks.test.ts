@@ -3,16 +3,28 @@ import { cpSync, mkdtempDisposableSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { generatedBlock, pagePath, publish, readResults, withTables } from '../../bench/results.ts'
+import { chartOf } from '../../bench/chart.ts'
+import { chartPath, generatedBlock, pagePaths, publish, readResults, withTables } from '../../bench/results.ts'
 
 const root = join(import.meta.dirname, '../..')
-const page = readFileSync(join(root, pagePath), 'utf8')
+const pages = pagePaths.map((path) => readFileSync(join(root, path), 'utf8'))
+const page = pages.join('')
 const results = readResults()
 
 test('the tables of the benchmarks are exactly those of the result files', () => {
   assert.ok(page === withTables(page, results), 'run node bench/results.ts')
   assert.deepEqual([...page.matchAll(generatedBlock)].map(([, file]) => file).sort(), [...results.keys()].sort())
-  assert.doesNotMatch(page.replace(generatedBlock, ''), /^\|/m)
+  assert.doesNotMatch(pages[0].replace(generatedBlock, ''), /^\|/m)
+})
+
+test('the chart shows the result files', () => {
+  assert.ok(readFileSync(join(root, chartPath), 'utf8') === chartOf(results), 'run node bench/results.ts')
+  assert.doesNotMatch(chartOf(results), /not measured/)
+})
+
+test('the benchmarks have at most 1,500 words of prose', () => {
+  const words = pages[0].replace(generatedBlock, '').match(/\S*\w\S*/g)!.length
+  assert.ok(words <= 1500, `${words} words: move causes to docs/decisions/performance.md`)
 })
 
 test('an edited figure is detected', () => {
@@ -30,11 +42,12 @@ test('every result names a script, a commit and a machine', () => {
 
 test('a run replaces its results and its table', () => {
   using copy = mkdtempDisposableSync(join(tmpdir(), 'lattice-results-'))
-  for (const path of [pagePath, 'bench/results']) cpSync(join(root, path), join(copy.path, path), { recursive: true })
+  for (const path of [...pagePaths, 'bench/results'])
+    cpSync(join(root, path), join(copy.path, path), { recursive: true })
   const figures = [{ row: 'Reads', ours: 1234.4, unit: '/s', peerName: 'Peer', peer: 2469, ratio: 0.5 }]
   const run = { commit: '0123abcd', machine: '4 cores', figures }
   publish('pg.json', run, copy.path)
   assert.deepEqual(readResults(copy.path).get('pg.json'), { command: 'pg', ...run })
   const table = '--- |\n| Reads | 1,234/s | Peer: 2,469/s | **0.50** |\n\nCommit 0123abcd, on 4 cores.'
-  assert.ok(readFileSync(join(copy.path, pagePath), 'utf8').includes(table))
+  assert.ok(readFileSync(join(copy.path, pagePaths[0]), 'utf8').includes(table))
 })

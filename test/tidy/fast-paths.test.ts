@@ -5,12 +5,12 @@ import { isolationSwitches } from '../../bench/traffic/neighbours.ts'
 import { knobs } from '../../src/base/index.ts'
 import { read } from './rules.ts'
 
-const page = read('ARCHITECTURE.md')
+const page = read('docs/contributing/fast-paths.md')
 const switches = Object.entries(knobs).flatMap(([name, value]) => (typeof value === 'boolean' ? name : []))
 
 /** Returns the switches of the rows that have a condition and a reason. */
 function listed(text: string): string[] {
-  const section = text.split(/^## /m).find((one) => one.startsWith('Fast paths'))!
+  const [section] = text.split(/^## /m)
   return [...section.matchAll(/^\| `(\S+)` \| [^|]+ \| [^|]+ \|$/gm)].map(([, name]) => name)
 }
 

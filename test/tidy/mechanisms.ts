@@ -1,4 +1,4 @@
-/** Rules that keep each basic mechanism in one module. ARCHITECTURE.md lists the mechanisms. */
+/** Rules that keep each basic mechanism in one module. docs/contributing/code-map.md lists the mechanisms. */
 import ts from 'typescript-6'
 import { code, type Violation } from './rules.ts'
 

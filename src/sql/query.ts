@@ -389,6 +389,12 @@ export interface FrameBound {
   readonly inRange?: number
 }
 
+/** A view's query, or a table's policies for its reader, over entry 0. */
+export interface Expansion {
+  readonly view: Query | undefined
+  readonly policies: readonly Expr[]
+}
+
 /** One entry of the range table. `columns` are its output columns, in order. */
 export type Entry = EntryCommon &
   (
@@ -400,6 +406,8 @@ export type Entry = EntryCommon &
         readonly sample?: Sample
         /** In a rule's action: the original statement updates these rows, so its UPDATE policies apply. Never stored. */
         readonly isUpdated?: true
+        /** In a query that runs on another node (plan/distributed/expansions.ts). Never stored. */
+        readonly expansion?: number
       }
     | {
         readonly kind: 'subquery'

@@ -83,6 +83,38 @@ test("a statement on another region's rows takes one round trip", async () => {
   assert.equal(await roundTrips(5, writes), 3)
 })
 
+test("views, CTEs and policies go along, with the session's role and settings", async () => {
+  await cluster.connect(1).script(`create role clerk; grant clerk to app;
+    create table crew (who int, depot int, primary key (who, depot)) with (regions = 'east');
+    create table shift (id int primary key, depot int, hours int) with (regions = 'east'); create index on shift (depot);
+    insert into crew values (1, 1), (2, 2), (2, 3); insert into shift select g, g % 4, g % 4 from generate_series(1, 8) g;
+    alter table crew enable row level security; alter table shift enable row level security;
+    create policy own on crew using (who = nullif(current_setting('app.who', true), '')::int);
+    create policy own on shift to app using (exists (select from crew c where c.depot = shift.depot));
+    create view every_shift as table shift; create view own_shift with (security_invoker) as table shift;
+    grant select on crew, shift, every_shift, own_shift, depot to public`)
+  await cluster.advance('15s')
+  const [near, far] = await sessions(cluster, 2, 5)
+  const queries = [
+    'select count(*)::int from depot d join shift s on s.depot = d.id where 6 / hours > 0',
+    'with mine as materialized (table own_shift) select count(*)::int from mine',
+    'select count(s.id)::int from every_shift e left join shift s using (id) having count(*) = 8',
+  ]
+  for (const [setting, count] of Object.entries({
+    'app.who = 1': 2,
+    "app.who = ''": 0,
+    'app.who = 2': 4,
+    'role clerk': 0,
+  }))
+    for (const client of [near, far]) {
+      await client.query(`set ${setting}`)
+      probeCounts.clear()
+      for (const query of queries) assert.deepEqual(await column(client, query), [count], `${setting}: ${query}`)
+      assert.equal(probeCounts.get('remoteQueries'), client === far ? queries.length : undefined)
+    }
+  for (const query of queries) assert.equal(await roundTrips(5, ['set app.who = 2', query]), 1, query)
+})
+
 test('the regional fast paths are taken while their switches are on, and only then', async () => {
   for (const isOn of [false, true]) {
     setKnobs({ ...knobs, remoteQueries: isOn, referenceGuards: isOn })

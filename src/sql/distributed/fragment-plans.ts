@@ -4,6 +4,7 @@ import { DbError, knobs } from '../../base/index.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Fragment } from '../execute/distributed/fragment.ts'
+import type { ExpandedQuery } from '../plan/distributed/expansions.ts'
 import { FragmentInputs } from '../plan/distributed/fragment-inputs.ts'
 import { isReusable, makePlan, type Plan } from '../plan/plan.ts'
 import type { Query } from '../query.ts'
@@ -15,11 +16,16 @@ import { type Compiler, withConstants } from '../session/database/programs.ts'
 export interface FragmentQuery {
   readonly catalog: Catalog
   readonly query: Query
+  readonly expansions: ExpandedQuery['expansions']
   /** An idle session holds nothing but memory, so one that the cache evicts need not be closed. */
   idle?: FragmentPlanner | undefined
 }
 
-const compileQuery: Compiler<Query, FragmentQuery> = ({ body }, catalog) => ({ catalog, query: body })
+const compileQuery: Compiler<ExpandedQuery, FragmentQuery> = ({ body: { expansions, ...query } }, catalog) => ({
+  catalog,
+  query,
+  expansions,
+})
 
 function isRepeatable({ analyze, inputs }: Fragment): boolean {
   return analyze === 'no' && inputs.every(({ kind }) => kind === 'slice')
@@ -77,6 +83,7 @@ export class FragmentPlanner {
       (builder) => {
         builder.fragmentInputs = inputs
         builder.isRemoteQuery = isWhole === true
+        builder.expansions = this.#source.expansions
         builder.readsLocally = readsLocally
         if (partial) builder.partialQueries.add(query)
       },

@@ -26,6 +26,7 @@ import { compile } from './expressions/compile.ts'
 import { checkRights } from './query-privileges.ts'
 import type { PlanScope } from './scope.ts'
 import { tablePlanners } from './table-planner.ts'
+import { expansionOf } from './view.ts'
 import { withVirtualValues } from './virtual-columns.ts'
 
 const roleFunctions = /^((current_|session_)?user|current_role|getpgusername|pg_has_role|has_.*_privilege)$/
@@ -181,8 +182,16 @@ export function noteViewFilter({ builder }: PlanScope, view: RelationDescriptor,
   if (asksRole && sources > 1) builder.policyReadsRows = `the filter of view "${view.name}"`
 }
 
+/** Returns the conditions under which the role sees a table's rows, over entry 0. */
+export function readPolicies(rights: Rights, table: RelationDescriptor): Expr[] {
+  return isSecured(rights, table) ? rulesFor(rights, table, 'r', false).map(({ test }) => test) : []
+}
+
 /** The conditions under which rows of an entry are there for the query. */
 export function rowConditions(scope: PlanScope, entry: number, table: RelationDescriptor): Expr[] {
+  const { catalog } = scope.builder.context.names
+  const given = expansionOf(scope, entry)?.policies
+  if (given !== undefined) return given.map((test) => withVirtualValues(catalog, over(table, entry, test), scope.query))
   const { modify, command, marks } = scope.query
   const isTarget = modify?.target === entry
   // The rows of a rule come from a copy of the statement, whose target is entry 0.

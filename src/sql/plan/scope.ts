@@ -13,7 +13,7 @@ import type { Rights } from '../catalog/privileges.ts'
 import type { Eval, Execution, Operator } from '../execute/execution.ts'
 import type { PlannedCalls } from '../execute/operators/movable.ts'
 import type { TableAccess, Tables } from '../execute/tables.ts'
-import type { Entry, Expr, Query } from '../query.ts'
+import type { Entry, Expansion, Expr, Query } from '../query.ts'
 import { isReadable } from '../types/container/record.ts'
 import { boolOid, byteaOid, oidOid, xidOid } from '../types/oids.ts'
 import type { Type } from '../types/type.ts'
@@ -110,6 +110,7 @@ export class PlanBuilder {
   isDistributed = false
   /** It plans a whole query for a gateway in another region. */
   isRemoteQuery = false
+  expansions: readonly Expansion[] | undefined
   /** This node has replicas of all tables, so reads are priced as on a standalone node. */
   readsLocally = false
   /** Set in the plan of a fragment. */

@@ -55,6 +55,13 @@ export function isInvariant(context: BindContext, e: Expr): boolean {
       !mayWait(functionRow(context, e.func)!) &&
       e.args.every((arg) => isInvariant(context, arg))
     )
+  if (e.kind === 'nullif') {
+    let holds = isPure(context, e)
+    forEachChild(e, (child) => {
+      holds &&= isInvariant(context, child)
+    })
+    return holds
+  }
   return (e.kind === 'relabel' || e.kind === 'viatext') && isInvariant(context, e.arg)
 }
 

@@ -1,8 +1,10 @@
 /**
  * Whether another node computes the same rows for a query, and the query as that node must see it.
  *
- * A portable query reads only tables of the transactional store, without row security, and calls only immutable built-in
- * functions. The gateway evaluates its parameters and stable expressions, such as `now() - interval '1 day'`, and sends them as
+ * A portable query reads only tables of the transactional store, and calls only immutable built-in functions. Only one that runs
+ * whole may have CTEs, views and row security.
+ *
+ * The gateway evaluates its parameters and stable expressions, such as `now() - interval '1 day'`, and sends them as
  * values. It does the same with a scalar subquery that is not correlated, which every fragment would otherwise repeat.
  */
 
@@ -23,6 +25,7 @@ import { lockList } from '../plan.ts'
 import { encodeProgram, type Program } from '../program.ts'
 import type { PlanScope } from '../scope.ts'
 import { isInvariant, isPure } from '../shipped-expressions.ts'
+import type { ExpandedQuery } from './expansions.ts'
 
 export type TableEntry = Entry & { kind: 'relation' }
 
@@ -56,8 +59,10 @@ export function isShippable(type: Type): boolean {
   return isReadable(type) && !'CPX'.includes(type.category) && !/^_?reg|^_record$/.test(type.name)
 }
 
-function isPlainTable(table: RelationDescriptor | undefined): boolean {
-  if (table === undefined || table.oid < firstUserOid || table.rowSecurity || table.persistence === 't') return false
+function isPlainTable(table: RelationDescriptor | undefined, isWhole: boolean): boolean {
+  if (table === undefined || table.oid < firstUserOid || table.persistence === 't') return false
+  if (table.relkind === 'v') return isWhole
+  if (table.rowSecurity && !isWhole) return false
   return (table.relkind === 'r' || table.relkind === 'm') && supports(table, 'rewrite')
 }
 
@@ -70,7 +75,7 @@ function buildsJson(scope: PlanScope, e: Expr): boolean {
 }
 
 /** @param isWhole one node runs all of it, with the session's settings for output */
-export function portable(scope: PlanScope, query: Query, isWhole = false): Portable | undefined {
+export function portable(scope: PlanScope, query: ExpandedQuery, isWhole = false): Portable | undefined {
   const { context } = scope.builder
   const { catalog } = context.names
   const invariants = new Set<Expr>()
@@ -103,23 +108,30 @@ export function portable(scope: PlanScope, query: Query, isWhole = false): Porta
   }
   const visitQuery = (q: Query): void => {
     depth++
-    holds &&= q.command === 'select' && q.ctes.length === 0 && q.marks.length === 0 && q.rewritten === undefined
+    holds &&=
+      q.command === 'select' && (isWhole || q.ctes.length === 0) && q.marks.length === 0 && q.rewritten === undefined
     // Fragments exchange rows by their bytes.
     holds &&= !q.entries.some(({ columns }) => columns.some(isFolding))
     // A limit may pick other rows on each node.
     holds &&= isWhole || q === query || (q.limit === undefined && q.offset === undefined && !q.distinct?.length)
     holds &&= q.entries.every((entry) =>
       entry.kind === 'relation'
-        ? entry.sample === undefined && isPlainTable(catalog.relation(entry.relation))
-        : entry.kind === 'subquery' || entry.kind === 'values' || entry.kind === 'join' || entry.kind === 'result',
+        ? entry.sample === undefined && isPlainTable(catalog.relation(entry.relation), isWhole)
+        : entry.kind === 'subquery'
+          ? !isWhole || entry.reader === undefined
+          : ['values', 'join', 'result', ...(isWhole ? ['cte'] : [])].includes(entry.kind),
     )
     forEachQueryExpr(q, visit)
     forEachSubquery(q, visitQuery)
     depth--
   }
   visitQuery(query)
+  for (const { view, policies } of query.expansions ?? []) {
+    if (view !== undefined) visitQuery(view)
+    for (const test of policies) visit(test)
+  }
   const tables = holds ? tablesOf(query, catalog) : []
-  if (!holds || !tables.every(isPlainTable)) return undefined
+  if (!holds || !tables.every((table) => isPlainTable(table, isWhole))) return undefined
   const planned = tableEntries(query)
   const evaluated = new Set([...invariants].flatMap((e) => (e.kind === 'sublink' ? tableEntries(e.query) : [])))
   const entries = planned.filter((entry) => !evaluated.has(entry))

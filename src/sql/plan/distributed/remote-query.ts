@@ -17,6 +17,7 @@ import type { Plan } from '../plan.ts'
 import type { Planned } from '../plan-query.ts'
 import { PlanScope } from '../scope.ts'
 import { sharedSettings } from './distribute.ts'
+import { withExpansions } from './expansions.ts'
 import { isShippable, portable } from './portable.ts'
 
 /** The settings that JSON output follows. */
@@ -34,10 +35,11 @@ export function withRemoteQuery(locked: Locked, query: Query, planned: Planned):
   if (!locked.locks.some(({ key }) => isPlaced(names.catalog.relation(Number(key))))) return planned
   if (!cluster?.store.versionGate.allows(since.remoteQueries)) return planned
   const scope = new PlanScope(builder, query, undefined)
-  const sent = portable(scope, query, true)
+  const expanded = withExpansions(scope, query)
+  const sent = expanded && portable(scope, expanded, true)
   const types = query.targets.filter(({ junk }) => !junk).map(({ expr }) => typeOf(scope, expr.type))
   if (sent === undefined || types.length === 0 || !types.every(isShippable)) return planned
-  if (sent.entries.length === 1 && !usesSecondaryIndex(planned.operator)) return planned
+  if (expanded === query && sent.entries.length === 1 && !usesSecondaryIndex(planned.operator)) return planned
   const program = sent.encode()
   const stages = (x: Execution, { at, analyze, id }: Dispatch): Task[][] | undefined => {
     const settings = [
@@ -50,7 +52,7 @@ export function withRemoteQuery(locked: Locked, query: Query, planned: Planned):
         program: program(x),
         micros: [x.types.transactionMicros, x.types.statementMicros],
         settings: Object.fromEntries(settings),
-        rows: sent.tables.map(({ oid }) => [oid, relationRows(scope, oid)]),
+        rows: sent.tables.filter(({ relkind }) => relkind !== 'v').map(({ oid }) => [oid, relationRows(scope, oid)]),
       }
       probe('remoteQueries')
       return [[{ node: operator.target!.node, id: id(), fragment }]]
@@ -87,7 +89,7 @@ function targetOf(locked: Locked, x: Execution): RemoteTarget | undefined {
   const { cluster, names } = locked.builder.context
   const tableOf = ({ key }: { key: string }): RelationDescriptor => names.catalog.relationOf(Number(key))
   const locks = locksFor(x.session, x.tx, locked, x.p).filter((lock) => tableOf(lock).partitioning === undefined)
-  const placed = locks.map(tableOf).filter((table) => !isReferenceTable(table))
+  const placed = locks.map(tableOf).filter((table) => table.relkind !== 'v' && !isReferenceTable(table))
   const leaders = placed.map(({ storage }) => cluster!.store.routing.leaderOf(storageSpan(storage).start))
   const [node = 0] = leaders
   const isThere = (leader: number): boolean => leader !== 0 && cluster!.regionOf(leader) === cluster!.regionOf(node)

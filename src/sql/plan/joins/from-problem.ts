@@ -59,7 +59,7 @@ import { noteViewFilter, rowConditions, viewReader } from '../row-security.ts'
 import { PlanScope } from '../scope.ts'
 import { tablePlanners } from '../table-planner.ts'
 import { withoutUnread } from '../unread-columns.ts'
-import { viewQuery } from '../view.ts'
+import { expansionOf, viewQuery } from '../view.ts'
 import { addBarrier, isDiscreet } from './barrier.ts'
 import { hashKeys, joinWays, lookupJoin } from './join-methods.ts'
 import { type Item, isOneTable, joinAll, joinInOrder } from './join-order.ts'
@@ -149,7 +149,11 @@ function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: b
     if (view !== undefined) {
       const descriptor = scope.builder.context.names.catalog.relation(entry.relation)
       if (descriptor !== undefined) noteViewFilter(scope, descriptor, view)
-      return addQuery(view, viewReader(scope, descriptor), descriptor !== undefined && isBarrier(descriptor))
+      return addQuery(
+        expansionOf(scope, index)?.view ?? view,
+        viewReader(scope, descriptor),
+        descriptor !== undefined && isBarrier(descriptor),
+      )
     }
     // A sequence is read like a system relation: its one row is not in the store.
     if (

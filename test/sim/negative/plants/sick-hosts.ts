@@ -39,6 +39,11 @@ export const sickHostPlants: readonly Plant[] = [
     find: 'tx.checkWhenPrepared?.(check)',
     replace: '',
   }),
+  regional('remote-policy-dropped', 'A query in another region ignores row security.', /policies go along/, {
+    file: 'sql/plan/distributed/expansions.ts',
+    find: 'copy(readPolicies(reader, relation), reader)',
+    replace: '[]',
+  }),
   regional('guard-not-locked', "A regional child does not hold its parent's guard.", /delete from plan/, {
     file: 'sql/execute/constraints/reference-guards.ts',
     find: 'yield* lock(x, guardKey(child.storage, row), forKeyShare)',

@@ -127,6 +127,8 @@ class StartingNode {
   async start(): Promise<RunningNode> {
     const config = this.#config
     const { io } = this.#options
+    // Later this would block the event loop while clients wait to be sent to another node.
+    if (io.machine !== undefined && (await isMember(io, config))) await import('./http/http-pages.ts')
     const tls = await this.#tls('tls')
     this.#pg = await this.#listen(tls)
     const metrics = new PrometheusMetrics()
@@ -194,7 +196,6 @@ class StartingNode {
     const streams = await streamOptions(this.#config)
     const standbyOf = await standbySource(io, this.#config)
     if (open === undefined && (await isMember(io, this.#config))) {
-      // Later it would block a node that has duties for long enough to be suspected.
       if (io.machine !== undefined) await this.#http!.preload()
       const ports = { pg: this.#pg!.port, http: this.#http!.port }
       this.#member = await openClusterDatabase({

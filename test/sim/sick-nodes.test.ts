@@ -7,7 +7,7 @@ import { unreadyReason } from '../../src/node/cluster/cluster-status.ts'
 import { Diagnostics } from '../../src/operations/diagnostics/diagnostics.ts'
 import { simCluster } from '../../src/testing/index.ts'
 import { scaled } from '../scale.ts'
-import { accounts, column, send, session, sessions, start } from './transactions/sessions.ts'
+import { accounts, column, send, session, sessions, spread, start } from './transactions/sessions.ts'
 
 async function timed(cluster, work) {
   const before = cluster.now
@@ -118,6 +118,34 @@ for (const [name, begin] of Object.entries(outages))
       times.length,
     ])
   })
+
+test('a rolling restart pauses createPool and live queries only briefly', async (t) => {
+  const cluster = await start(t, accounts)
+  await spread(cluster)
+  const [clients, silences] = [await pooled(cluster), []]
+  const follow = async () => {
+    let heard = cluster.now
+    for await (const _ of cluster.connect().live('select sum(balance) from account where id < 20')) {
+      silences.push(cluster.now - heard)
+      heard = cluster.now
+    }
+  }
+  for (let i = 0; i < 3; i++) follow().catch(() => {})
+  let isRolling = true
+  const roll = async () => {
+    for (const node of [1, 2, 3]) {
+      await cluster.advance('1s')
+      await cluster.stop(node)
+      await cluster.advance('1s')
+      await cluster.restart(node)
+    }
+  }
+  const [rolled, times] = [roll().finally(() => (isRolling = false)), []]
+  while (isRolling) times.push(...(await transfer(cluster, clients, 300)))
+  await rolled
+  const longest = [Math.max(...times), Math.max(...silences)]
+  assert.ok(silences.length > times.length / 2 && longest[0] < 300 && longest[1] < 450, `${longest} ms`)
+})
 
 const calms = {
   'all disks are slow': (cluster) => cluster.nodes.map((node) => cluster.disk(node).slow('60ms')),

@@ -109,8 +109,8 @@ export const serviceKnobs = {
   liveFeedWaitMs: threshold(1_000, 200),
   /** The period at which live queries run while the feed lacks one of their tables. */
   livePollMs: threshold(1_000, 500),
-  /** The notices of late results that one call returns. After DDL they would otherwise crowd out other results. */
-  liveNoticesPerCall: threshold(64, 2),
+  /** The notices of late results that are sent together. After DDL they would otherwise crowd out other results. */
+  liveNoticesPerBatch: threshold(40, 2),
   /** The longest that a starting node spends on its warm-up. */
   warmUpMs: threshold(4_000, 1),
   /** The longest pause between two rounds of routing changes. */

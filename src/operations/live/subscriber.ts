@@ -23,6 +23,8 @@ const maxBytesPerRole = 512 * 1024 * 1024
 const bindingBytes = 32 * 1024
 /** Deadline: for a result, after which the client hears that it is late. */
 const lateMs = 1000
+/** Period: of a batch of such notices. Each costs the application a write to a browser. */
+const noticeMs = 40
 
 /** What a role's live queries hold on this node. */
 export interface RoleUsage {
@@ -54,7 +56,8 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
   /** Those that are behind, and since when on the monotonic clock. */
   readonly #behind = new Map<Subscription, number>()
   /** Those that wait for a refresh, and whose client has yet to hear that they are late. */
-  readonly #unannounced = new Set<Subscription>()
+  #unannounced: Subscription[] = []
+  #announcer: Timer | undefined
   /** Least recently run first. */
   readonly #clockReaders = new Set<Subscription>()
   /** The results, the watches, the queued changes and the bindings. */
@@ -128,6 +131,7 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
   close(): void {
     this.#notified = true
     this.#sweeper?.cancel()
+    this.#announcer?.cancel()
     for (const id of [...this.#subscriptions.keys()]) this.unsubscribe(id)
     this.#queue.reset({})
     this.lockWaits.close()
@@ -140,13 +144,11 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
   *results(): Writing<LiveMessage[]> {
     const { database } = this.#session
     this.#adoptSettings()
-    this.#announceLate()
     this.#notified = false
     // A node that is cut off must not look healthy to its client.
     while (database.sync?.isCurrent() === false) yield* awaited(this.#session, database.sync.renew())
     const messages = this.#rounds.take()
     if (this.#rounds.hasMessages) database.io.scheduler.soon(() => this.#notifyNow())
-    else if (this.#unannounced.size > 0) this.#notifySoon()
     this.#charge()
     database.memory.changed()
     return messages
@@ -174,11 +176,7 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
   /** While more results are coming, they share the client's round trip. */
   notify(): void {
     if (!this.#queue.hasUpdates) this.#notifyNow()
-    else this.#notifySoon()
-  }
-
-  #notifySoon(): void {
-    this.#batching ??= this.#session.database.io.tasks.after(knobs.liveBatchMs, () => this.#notifyNow())
+    else this.#batching ??= this.#session.database.io.tasks.after(knobs.liveBatchMs, () => this.#notifyNow())
   }
 
   #notifyNow(): void {
@@ -242,12 +240,13 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
     const now = this.#session.clock.monotonicMicros()
     const { isStalled } = this.router
     if (isStalled) void this.router.dropUnavailable()
+    this.#unannounced = []
     for (const [late, since] of this.#behind) {
       if (late.isDelayed || now - since < 1000 * lateMs) continue
-      if (late.lane === 'refresh') this.#unannounced.add(late)
+      if (late.lane === 'refresh') this.#unannounced.push(late)
       else this.#rounds.send(late.delay())
     }
-    if (this.#unannounced.size > 0) this.notify()
+    if (this.#announcer === undefined) this.#announceLate()
     for (const subscription of isStalled || this.#wasStalled ? this.#subscriptions.values() : []) {
       if (isStalled) this.#rounds.send(subscription.delay())
       else this.review(subscription)
@@ -261,14 +260,12 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
     if (this.#behind.size === 0) this.#queue.trim(knobs.maxLiveRunsPerStatement)
   }
 
-  /** The client's calls pace the notices, so another query's result waits for one batch at most. */
+  /** Begins with the queries that will wait longest. */
   #announceLate(): void {
-    let count = 0
-    for (const late of this.#unannounced) {
-      if (count++ === knobs.liveNoticesPerCall) break
-      this.#unannounced.delete(late)
+    for (const late of this.#unannounced.splice(-knobs.liveNoticesPerBatch))
       if (this.#behind.has(late)) this.#rounds.send(late.delay())
-    }
+    const { tasks } = this.#session.database.io
+    this.#announcer = this.#unannounced.length > 0 ? tasks.after(noticeMs, () => this.#announceLate()) : undefined
   }
 
   /** Notices a SET since the client's last call. */

@@ -126,6 +126,7 @@ export const since = {
   storedLabels: 5,
   textDecoding: 5,
   nodeVitals: 6,
+  sortedOnlineBuilds: 6,
   referenceGuards: 6,
   remoteQueries: 6,
   lockDowngrades: 6,

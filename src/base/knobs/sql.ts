@@ -121,6 +121,7 @@ export const sqlKnobs = {
 export const sqlProbes = [
   'sharedLiteralPlans',
   'slowStatementReplan',
+  'indexSnapshotLoaded',
   'compiledRoutines',
   'simpleExpressions',
   'copyCellParsers',

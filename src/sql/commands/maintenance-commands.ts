@@ -1,30 +1,26 @@
 /** VACUUM, ANALYZE, CHECKPOINT, REINDEX: work on tables that changes no rows. */
 
-import type { DefElem } from '@pgsql/types'
-import { DbError, type Step, since } from '../../base/index.ts'
+import { DbError, type Step } from '../../base/index.ts'
 import { sleep, waitAtMost } from '../../io/index.ts'
 import { diskFull } from '../../storage/index.ts'
-import { accessExclusive, share, shareUpdateExclusive } from '../../transaction/index.ts'
+import { accessExclusive, shareUpdateExclusive } from '../../transaction/index.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import { withStemMark } from '../catalog/index-stems.ts'
 import { withParts } from '../catalog/partitions.ts'
-import { replicationOf, supports } from '../catalog/table-traits.ts'
-import { requireMaintain } from '../ddl/access/privileges.ts'
-import { contextOf, lockRelation, refuseInBlock } from '../ddl/context.ts'
-import { indexDefiners, maintainIndexes } from '../ddl/index/index-definer.ts'
-import { fillIndex } from '../ddl/index/indexes.ts'
+import { supports } from '../catalog/table-traits.ts'
+import { contextOf, refuseInBlock } from '../ddl/context.ts'
+import { maintainIndexes } from '../ddl/index/index-definer.ts'
 import { withClaims } from '../ddl/object-locks.ts'
-import { optionText } from '../ddl/storage-parameters.ts'
+import { isOn } from '../ddl/storage-parameters.ts'
 import { rewriteWith } from '../ddl/table/table-rewrite.ts'
-import { hooksOf, storageReplaced } from '../ddl/table-hooks.ts'
+import { hooksOf } from '../ddl/table-hooks.ts'
 import { awaited } from '../execute/awaited.ts'
 import type { CallContext, CatalogAccess, DdlContext, Notices, WorkerContext } from '../session/contexts.ts'
 import { vacuumEverywhere } from '../session/database/vacuum.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
 import { lockTable } from '../session/transaction/table-locks.ts'
-import { parseBool } from '../types/bool.ts'
 import { analyzeTable } from './analyze.ts'
+import { reindex } from './reindex.ts'
 
 export const maintenanceCommands: CommandTable = {
   VacuumStmt: { transactional: 'inside', writes: false, run: vacuum },
@@ -41,13 +37,6 @@ const rewriteWaitMs = 2_000
 
 export function hasStatistics(r: RelationDescriptor): boolean {
   return 'rm'.includes(r.relkind) && r.oid >= 16384 && supports(r, 'statistics')
-}
-
-function isOn(options: readonly { readonly DefElem: DefElem }[] | undefined, name: string): boolean {
-  const option = options?.findLast(({ DefElem }) => DefElem.defname === name)
-  const value = option !== undefined && parseBool(optionText(option.DefElem.arg))
-  if (value === undefined) throw new DbError('syntax_error', `${name} requires a Boolean value`)
-  return value
 }
 
 function* vacuum(session: WorkerContext, node: any): Command {
@@ -186,46 +175,4 @@ function* checkpoint(session: CallContext): Command {
     if (yield* awaited(session, waitAtMost(io.tasks, lookMs, flushed))) return { tag: 'CHECKPOINT' }
   }
   throw diskFull()
-}
-
-function* reindex(session: DdlContext, node: any): Command {
-  const isConcurrent = isOn(node.params, 'concurrently')
-  if (isConcurrent) refuseInBlock(session, 'REINDEX CONCURRENTLY')
-  const { catalog } = session
-  let named: RelationDescriptor[]
-  if (node.relation !== undefined) {
-    named = [lookUpRelation(contextOf(session), node.relation)]
-    requireMaintain(session, named[0])
-  } else {
-    const schema = node.kind === 'REINDEX_OBJECT_SCHEMA' ? catalog.schemaNamed(node.name)?.oid : undefined
-    const isMeant = (r: RelationDescriptor): boolean => node.kind === 'REINDEX_OBJECT_DATABASE' || r.schema === schema
-    named = [...catalog.relations()].filter(
-      (r) => isMeant(r) && r.persistence !== 't' && session.rights.mayWith(r, 'm'),
-    )
-  }
-  const oids = new Set(named.flatMap((relation) => (relation.index === undefined ? relation.indexes : [relation.oid])))
-  for (const oid of oids) {
-    const index = catalog.relationOf(oid)
-    const table = catalog.relationOf(index.index!.table)
-    if (table.partitioning !== undefined) {
-      for (const part of catalog.mentioning('relation', oid)) if (part.index?.partOf === oid) oids.add(part.oid)
-      continue
-    }
-    // A primary key is the table's own storage, and the replicas of a quorum table repair their indexes themselves.
-    const isFilled = (index.index!.build ?? 'filled') === 'filled'
-    if (index.storage === table.storage || !isFilled || replicationOf(table) === 'quorum') continue
-    if (isConcurrent && !indexDefiners.of(index.index!).degrades) {
-      session.notice(`index "${index.name}" is not rebuilt, because it does not degrade with use`, 'NOTICE', {
-        hint: 'To repair it, run REINDEX without CONCURRENTLY, which blocks writes.',
-      })
-      continue
-    }
-    yield* lockRelation(session, table.oid, share, catalog)
-    session.catalogWriter.dropStorage(index.storage)
-    const info = withStemMark(index.index!, session.database.store.versionGate.allows(since.latestDefinitions))
-    session.change('relation', oid, { ...index, storage: session.newOid(), index: info })
-    yield* storageReplaced(session, [table])
-    yield* fillIndex(session, table, table, oid)
-  }
-  return { tag: 'REINDEX' }
 }

@@ -7,6 +7,7 @@
  * Not here: what ours mean (modes/local), their values.
  */
 
+import type { Node } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import { codecs } from '../../storage/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
@@ -159,4 +160,14 @@ export function kindOf({ relkind, index }: RelationDescriptor): Parametrised {
   if (relkind === 'v') return 'view'
   if (index !== undefined) return findAccessMethod(index.method)?.parameters ?? 'index'
   return relkind === 'm' ? 'materialized view' : 'table'
+}
+
+/** Returns the value of a command's Boolean option. */
+export function isOn(options: readonly Node[] | undefined, name: string): boolean {
+  const option = options
+    ?.flatMap((one) => ('DefElem' in one ? one.DefElem : []))
+    .findLast(({ defname }) => defname === name)
+  const value = option !== undefined && parseBool(optionText(option.arg))
+  if (value === undefined) throw new DbError('syntax_error', `${name} requires a Boolean value`)
+  return value
 }

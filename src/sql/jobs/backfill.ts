@@ -33,7 +33,7 @@ export interface BackfillCheckpoint {
 const text = (key: Uint8Array): string => keyText(key, 0, key.length)
 
 export function isCheckpointOf(
-  at: BackfillCheckpoint | undefined,
+  at: Pick<BackfillCheckpoint, 'storages'> | undefined,
   table: RelationDescriptor,
   index: RelationDescriptor,
 ): boolean {
@@ -90,7 +90,7 @@ function* firstCheckpoint(
   return { ...range, storages: [table.storage, index.storage], skipped: [], rows: 0 }
 }
 
-function* readKeys(x: Execution, span: ReturnType<typeof rowSpan>, reverse: boolean): Steps<Uint8Array[]> {
+export function* readKeys(x: Execution, span: ReturnType<typeof rowSpan>, reverse: boolean): Steps<Uint8Array[]> {
   const cursor = x.tx.cursor(span, { reverse })
   const keys: Uint8Array[] = []
   try {

@@ -1,13 +1,15 @@
 /**
  * CREATE INDEX CONCURRENTLY: an online schema change after F1 (Rae et al., VLDB 2013).
  *
- *   state         writers rely on   before the next state          that commit raises
- *   queued        table's fence     wait for other builds
- *   delete-only   index's fence     drain older writers            table's fence
- *   write-only    table's fence     drain older writers            index's fence
- *   backfill      table's fence     index the existing rows
+ *   state         writers rely on   before the next state                                that commit raises
+ *   queued        table's fence     wait for other builds, load a snapshot
+ *   delete-only   index's fence     drain older writers, remove changed rows' entries    table's fence
+ *   write-only    table's fence     drain older writers                                  index's fence
+ *   backfill      table's fence     index the changed rows, or all without a snapshot
  *   filled        table's fence     drain older snapshots
- *   dropping      table's fence     drain older writers            index's fence
+ *   dropping      table's fence     drain older writers                                  index's fence
+ *
+ * Invariant: from `write-only` on, every entry is that of a current row. So a unique index rejects no write for a stale one.
  *
  * DROP INDEX CONCURRENTLY starts at `filled`, which queries do not use, drains the table's users, and goes on to `dropping`.
  *
@@ -15,90 +17,29 @@
  * The index has a descriptor from the start, so start-up never reclaims its storage.
  */
 
-import { DbError, since } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
+import { repeat } from '../../io/timers.ts'
 import type { Job, JobKind } from '../../jobs/index.ts'
 import { shareUpdateExclusive } from '../../transaction/index.ts'
 import type { IndexBuildState, RelationDescriptor } from '../catalog/descriptors.ts'
 import { raiseFence } from '../catalog/schema-fence.ts'
-import { supports } from '../catalog/table-traits.ts'
 import { lockRelation } from '../ddl/context.ts'
 import { maintainIndexes } from '../ddl/index/index-definer.ts'
-import { defineIndex, indexDescriptor } from '../ddl/index/indexes.ts'
 import { withClaims } from '../ddl/object-locks.ts'
-import { referencesTo } from '../execute/constraints/foreign-keys.ts'
-import type { DdlContext, WorkerContext } from '../session/contexts.ts'
+import type { DdlContext } from '../session/contexts.ts'
 import type { Database } from '../session/database/database.ts'
 import type { Command } from '../session/portals/utility-portal.ts'
-import { firstUserOid } from '../types/oids.ts'
 import { type BackfillCheckpoint, backfillBatch, isCheckpointOf } from './backfill.ts'
 import { drainTransactions } from './drain.ts'
-import { jobTransaction, runAsJob } from './job-session.ts'
+import { jobTransaction, type Steps } from './job-session.ts'
+import { clearEntries, isLoadable, SnapshotLoad } from './snapshot-load.ts'
 
-export const indexBuildKind = 'create index'
-export const indexDropKind = 'drop index'
 const tag = 'CREATE INDEX'
 
-export function* createIndexConcurrently(session: WorkerContext, node: unknown): Command {
-  let created: RelationDescriptor | undefined
-  yield* withClaims(session, function* () {
-    created = undefined
-    const definition = yield* defineIndex(session, node, shareUpdateExclusive)
-    if (definition === undefined) return { tag }
-    const { table, name, info, options } = definition
-    const index = indexDescriptor(table, { oid: session.newOid(), storage: session.newOid(), name }, info)
-    created = { ...index, options: options.length > 0 ? options : undefined, index: { ...info, build: 'queued' } }
-    session.catalogWriter.changeUnfenced(created.oid, created)
-    session.catalogWriter.changeUnfenced(table.oid, { ...table, indexes: [...table.indexes, created.oid] })
-    return { tag }
-  })
-  if (created === undefined) return { tag }
-  const table = session.catalog.relationOf(created.index!.table)
-  yield* runAsJob(session, table, {
-    kind: indexBuildKind,
-    description: `${created.name} on ${table.name}`,
-    payload: { index: created.oid },
-  })
-  return { tag }
-}
-
-/** Whether the index can go without its table's strong lock. The plain DROP handles the others, and their errors. */
-export function dropsConcurrently(
-  { catalog, rights, database }: DdlContext,
-  { oid, owner, index }: RelationDescriptor,
-): boolean {
-  if (index === undefined || oid < firstUserOid || (index.build ?? index.partOf ?? index.constraint) !== undefined)
-    return false
-  const table = catalog.relationOf(index.table)
-  return (
-    database.store.versionGate.allows(since.concurrentIndexDrops) &&
-    rights.owns(owner) &&
-    table.persistence !== 't' &&
-    table.partitioning === undefined &&
-    supports(table, 'rewrite') &&
-    !referencesTo(catalog, table.oid).some(({ constraint }) => constraint.index === oid)
-  )
-}
-
-export function* dropIndexConcurrently(
-  session: WorkerContext,
-  { oid, name, index: info }: RelationDescriptor,
-): Command {
-  const result = yield* withClaims(session, function* () {
-    yield* lockRelation(session, info!.table, shareUpdateExclusive)
-    const index = session.catalog.relation(oid)
-    if (index === undefined || !dropsConcurrently(session, index))
-      throw new DbError('serialization_failure', `index "${name}" was changed concurrently`)
-    session.catalogWriter.changeUnfenced(oid, { ...index, index: { ...index.index!, build: 'filled' } })
-    session.catalogWriter.changeUnfenced(info!.table, { ...session.catalog.relationOf(info!.table) })
-    return { tag: 'DROP INDEX' }
-  })
-  const table = session.catalog.relationOf(info!.table)
-  yield* runAsJob(session, table, {
-    kind: indexDropKind,
-    description: `${name} on ${table.name}`,
-    payload: { index: oid },
-  })
-  return result
+interface Payload {
+  readonly index: number
+  /** Of REINDEX: the index of which this one is a copy, and its storage at the start. */
+  readonly replaces?: { readonly oid: number; readonly storage: number }
 }
 
 export function indexDrop(database: Database): JobKind {
@@ -117,11 +58,14 @@ class IndexBuild {
   readonly #job: Job
   readonly #oid: number
   #checkpoint: BackfillCheckpoint | undefined
+  /** Another run would clear its entries, but only after taking the lease, and then this run's next save fails. */
+  #load: SnapshotLoad | undefined
+  #loadedRows: number | undefined
 
   constructor(database: Database, job: Job) {
     this.#database = database
     this.#job = job
-    this.#oid = (job.record.payload as { index: number }).index
+    this.#oid = (job.record.payload as Payload).index
     this.#checkpoint = job.record.checkpoint as BackfillCheckpoint | undefined
   }
 
@@ -130,23 +74,52 @@ class IndexBuild {
   }
 
   async run(): Promise<void> {
+    try {
+      await this.#advance()
+    } finally {
+      this.#closeLoad()
+    }
+  }
+
+  #closeLoad(): void {
+    this.#load?.close()
+    this.#load = undefined
+  }
+
+  /** Of REINDEX: whether the original no longer needs the copy. */
+  get #isReplaced(): boolean {
+    const { database, payload } = this.#job.record
+    const { replaces } = payload as Payload
+    return (
+      replaces !== undefined && this.#database.catalog(database).relation(replaces.oid)?.storage !== replaces.storage
+    )
+  }
+
+  async #advance(): Promise<void> {
     await this.#database.sync?.refresh()
     for (;;) {
+      if (this.#isReplaced) return void (await this.revert())
       const info = this.#index?.index
       if (info === undefined || info.build === 'dropping')
         throw new DbError('undefined_object', 'the index was dropped while it was being built')
       const { build, table } = info
       if (build === undefined) return
-      await this.#job.save({ phase: build, checkpoint: this.#checkpoint, rows: this.#checkpoint?.rows })
+      await this.#job.save({
+        phase: build,
+        checkpoint: this.#checkpoint,
+        rows: this.#checkpoint?.rows ?? this.#loadedRows,
+      })
       if (build === 'queued') {
-        await this.#transition(build, 'delete-only')
+        await this.#loadSnapshot()
         if (this.#index?.index?.build === build) await this.#job.pause(200)
       } else if (build === 'backfill') await this.#backfill(table)
       else if (build === 'filled') {
         await drainTransactions(this.#database, this.#job, { snapshotsIn: this.#job.record.database })
-        await this.#transition(build, undefined)
+        const { replaces } = this.#job.record.payload as Payload
+        await (replaces === undefined ? this.#transition(build, undefined) : this.#swapWith(replaces))
       } else {
         await drainTransactions(this.#database, this.#job, { writersOf: table })
+        if (build === 'delete-only') await this.#removeStaleEntries(table)
         await this.#transition(build, build === 'delete-only' ? 'write-only' : 'backfill')
       }
     }
@@ -157,6 +130,9 @@ class IndexBuild {
     for (let index = this.#index; index !== undefined; index = this.#index) {
       const { build, table } = index.index!
       if (build === undefined) return 'succeeded'
+      // Queries may still read the storage that it has taken from the original.
+      if (build === 'filled' && this.#isReplaced)
+        await drainTransactions(this.#database, this.#job, { writersOf: table, andReaders: true })
       if (build === 'dropping') await drainTransactions(this.#database, this.#job, { writersOf: table })
       await this.#transition(build, build === 'dropping' ? 'dropped' : 'dropping')
     }
@@ -178,7 +154,67 @@ class IndexBuild {
     return this.#index === undefined ? 'succeeded' : undefined
   }
 
+  async #loadSnapshot(): Promise<void> {
+    const job = this.#job
+    await job.awaitWindow()
+    const reporter = repeat(this.#database.io.tasks, knobs.jobHeartbeatMs, () => {
+      const progress = this.#load?.progress
+      // The job's signal reports why a save must fail.
+      if (progress !== undefined) job.save({ phase: progress.phase, rows: progress.done }).catch(() => {})
+    })
+    await this.#transition('queued', 'delete-only').finally(() => reporter.cancel())
+  }
+
+  /** The entries commit together with the state. */
+  *#fill(session: DdlContext): Steps {
+    const index = session.catalog.relationOf(this.#oid)
+    if (!isLoadable(this.#database, session.catalog, index)) return
+    // A storage that the transaction has made takes SSTables directly.
+    const loaded = { ...index, storage: session.newOid() }
+    session.catalogWriter.dropStorage(index.storage)
+    session.catalogWriter.changeUnfenced(index.oid, loaded)
+    this.#closeLoad()
+    this.#load = new SnapshotLoad(session, loaded)
+    this.#loadedRows = yield* this.#load.fill(session)
+  }
+
+  async #removeStaleEntries(table: number): Promise<void> {
+    const [database, job, index, load] = [this.#database, this.#job, this.#index, this.#load]
+    if (index === undefined || !isLoadable(database, database.catalog(job.record.database), index)) return
+    // A writer that the drain could not reach must not change a row after its entries were checked.
+    if (database.sync !== undefined) await this.#transition('delete-only', 'delete-only')
+    if (load?.storages[1] === index.storage) {
+      for await (const rows of load.changedRows())
+        await jobTransaction(database, job, (session) => load.removeEntries(session, rows))
+      return
+    }
+    let from: Uint8Array | undefined
+    do {
+      await job.awaitWindow()
+      from = await jobTransaction(database, job, (session) => clearEntries(session, table, index.oid, from))
+    } while (from !== undefined)
+  }
+
+  /** Indexes the rows that have changed since the snapshot. Returns undefined if a rewrite has voided it. */
+  async #catchUp(load: SnapshotLoad, table: number): Promise<BackfillCheckpoint | undefined> {
+    const done = { storages: load.storages, next: undefined, end: '', skipped: [], rows: this.#loadedRows! }
+    for await (const rows of load.changedRows())
+      for (let skipped: readonly string[] = rows; skipped.length > 0; ) {
+        const batch = { ...done, skipped }
+        const after = await jobTransaction(this.#database, this.#job, (s) => backfillBatch(s, table, this.#oid, batch))
+        if (after?.storages !== load.storages) return undefined
+        if (after.rows === done.rows) await this.#job.pause(50)
+        skipped = after.skipped
+      }
+    return done
+  }
+
   async #backfill(tableOid: number): Promise<void> {
+    if (this.#load !== undefined) {
+      this.#checkpoint = await this.#catchUp(this.#load, tableOid)
+      this.#closeLoad()
+      return this.#transition('backfill', 'filled')
+    }
     const database = this.#database
     const { record, signal } = this.#job
     await this.#job.awaitWindow()
@@ -198,21 +234,43 @@ class IndexBuild {
     else if (after.rows === before?.rows) await this.#job.pause(50)
   }
 
+  /** All writers maintain both indexes, so this needs no fence. */
+  async #swapWith({ oid, storage }: NonNullable<Payload['replaces']>): Promise<void> {
+    const copyOid = this.#oid
+    const withEntries = (one: RelationDescriptor, { storage, index }: RelationDescriptor): RelationDescriptor => ({
+      ...one,
+      storage,
+      index: { ...one.index!, snowball2: index!.snowball2, postingLists: index!.postingLists },
+    })
+    function* swap(session: DdlContext): Command {
+      const { catalog } = session
+      const [original, copy] = [catalog.relation(oid), catalog.relation(copyOid)]
+      if (original?.storage !== storage || copy?.index?.build !== 'filled') return { tag }
+      const table = catalog.relationOf(copy.index.table)
+      yield* lockRelation(session, table.oid, shareUpdateExclusive, catalog)
+      session.catalogWriter.swapStorages(withEntries(original, copy), withEntries(copy, original))
+      session.catalogWriter.changeUnfenced(table.oid, { ...table })
+      return { tag }
+    }
+    await jobTransaction(this.#database, this.#job, (session) => withClaims(session, () => swap(session)))
+  }
+
   /** Compares and sets the state, so a runner that has lost its lease cannot move it back. */
   async #transition(from: IndexBuildState, to: IndexBuildState | 'dropped' | undefined): Promise<void> {
     const oid = this.#oid
     const checkpoint = this.#checkpoint
+    const isStart = from === 'queued' && to === 'delete-only'
+    const fill = (session: DdlContext): Steps => this.#fill(session)
     function* change(session: DdlContext): Command {
       const { catalog } = session
       const index = catalog.relation(oid)
       if (index?.index?.build !== from) return { tag }
       const table = catalog.relationOf(index.index.table)
       yield* lockRelation(session, table.oid, shareUpdateExclusive)
-      if (to === 'delete-only' && table.indexes.some((i) => usesFences.has(catalog.relationOf(i).index!.build)))
-        return { tag }
+      if (isStart && table.indexes.some((i) => usesFences.has(catalog.relationOf(i).index!.build))) return { tag }
       if (to === 'filled' && !isCheckpointOf(checkpoint, table, index)) return { tag }
       if (session.database.sync !== undefined) {
-        if (to === 'write-only') raiseFence(session.transaction(), table.storage)
+        if (to === 'write-only' || to === from) raiseFence(session.transaction(), table.storage)
         if (to === 'backfill' || to === 'dropped') raiseFence(session.transaction(), index.storage)
       }
       if (to === 'dropped' && catalog.comment(oid, 0)) session.change('comment', oid, undefined)
@@ -225,6 +283,7 @@ class IndexBuild {
         ...table,
         indexes: table.indexes.filter((i) => i !== oid || to !== 'dropped'),
       })
+      if (isStart) yield* fill(session)
       return { tag }
     }
     await jobTransaction(this.#database, this.#job, (session) => withClaims(session, () => change(session)))

@@ -1,12 +1,13 @@
 /** The service for the statements of several transactions: the CONCURRENTLY forms and VALIDATE CONSTRAINT. */
 
-import type { AlterTableCmd, DropStmt, RangeVar } from '@pgsql/types'
+import type { AlterTableCmd, DropStmt, RangeVar, ReindexStmt } from '@pgsql/types'
 import { WAIT } from '../../base/index.ts'
 import { accessExclusive } from '../../transaction/index.ts'
 import { nameParts } from '../bind/type-name.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { findRelation } from '../catalog/names.ts'
 import { withClaims } from '../ddl/object-locks.ts'
+import { isOn } from '../ddl/storage-parameters.ts'
 import { alterRelation } from '../ddl/table/alter-table.ts'
 import type { CatalogAccess, WorkerContext } from '../session/contexts.ts'
 import type { Database } from '../session/database/database.ts'
@@ -15,15 +16,15 @@ import type { Command } from '../session/portals/utility-portal.ts'
 import { lockTable } from '../session/transaction/table-locks.ts'
 import { constraintValidation, validateAsJob, validationKind } from './constraint-validation.ts'
 import { serveDrains } from './drain.ts'
+import { indexBuild, indexDrop } from './index-build.ts'
 import {
   createIndexConcurrently,
   dropIndexConcurrently,
   dropsConcurrently,
-  indexBuild,
   indexBuildKind,
-  indexDrop,
   indexDropKind,
-} from './index-build.ts'
+  reindexConcurrently,
+} from './index-statements.ts'
 
 /** The fields of IndexStmt and AlterTableStmt that decide whether a job runs them. */
 interface Statement {
@@ -79,6 +80,9 @@ export function schemaJobs(database: Database): DatabaseService {
       : undefined,
   )
   database.autocommitCommands.set('DropStmt', (session, node) => dropIndex(session, node as DropStmt))
+  database.autocommitCommands.set('ReindexStmt', (session, node) =>
+    isOn((node as ReindexStmt).params, 'concurrently') ? reindexConcurrently(session, node as ReindexStmt) : undefined,
+  )
   return {
     jobKinds: {
       [indexDropKind]: indexDrop(database),

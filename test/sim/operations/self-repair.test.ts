@@ -303,14 +303,20 @@ test('REINDEX restores lost entries, and notices the duplicates that they admitt
     await cluster.advance('1s')
     assert.deepEqual((await db.query('select id from t where n = 1')).rows, [])
   }
-  for (const object of ['index u', 'table t', 'schema public', 'database lattice']) {
+  for (const object of [
+    'index u',
+    'table t',
+    'schema public',
+    'database lattice',
+    'index concurrently u',
+    'schema concurrently public',
+  ]) {
     await loseEntries()
     await db.query(`reindex ${object}`)
     assert.deepEqual((await db.query('select id from t where n = 1')).rows, [{ id: 1 }], object)
   }
   await loseEntries()
   await db.query('insert into t values (2, 1)')
-  // Routine maintenance takes no lock and rebuilds nothing.
-  await db.query('reindex index concurrently u')
+  await assert.rejects(db.query('reindex index concurrently u'), { sqlstate: '23505' })
   await assert.rejects(db.query('reindex index u'), { sqlstate: '23505' })
 })

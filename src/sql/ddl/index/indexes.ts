@@ -3,6 +3,7 @@
 import { DbError, ROW, type Step, since, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter, copyOf } from '../../../encoding/index.ts'
 import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
+import type { Transaction } from '../../../transaction/index.ts'
 import { share } from '../../../transaction/index.ts'
 import { foldingCollation } from '../../bind/collation.ts'
 import { bindExpr } from '../../bind/expression.ts'
@@ -330,14 +331,18 @@ export function writerFor(session: DdlContext, relation: RelationDescriptor): { 
   return { writer, x }
 }
 
-/** Puts all rows of a table into an index that is new and empty. Its functions run as the table's owner, whoever asks. */
+/**
+ * Puts all rows of a table into an index that is new and empty. Its functions run as the table's owner, whoever asks.
+ * @param snapshot reads the rows, if writers are not locked out
+ */
 export function fillIndex(
   session: DdlContext,
   before: RelationDescriptor,
   table: RelationDescriptor,
   oid: number,
+  snapshot?: Transaction,
 ): Generator<Step, void, void> {
-  return asOwner(session, table.owner, () => fillEntries(session, before, table, oid))
+  return asOwner(session, table.owner, () => fillEntries(session, before, table, oid, snapshot))
 }
 
 function* fillEntries(
@@ -345,6 +350,7 @@ function* fillEntries(
   before: RelationDescriptor,
   table: RelationDescriptor,
   oid: number,
+  snapshot: Transaction | undefined,
 ): Generator<Step, void, void> {
   const { writer, x } = writerFor(session, table)
   const access = session.tables.access(session.catalog, before)
@@ -361,7 +367,7 @@ function* fillEntries(
   progress.enter('building index: scanning table', Math.round(session.catalog.statistics(table.oid)?.rows ?? 0))
   const terms = unordered instanceof TermWriter ? unordered : undefined
   const mayList = replicationOf(table) === 'consensus' && session.database.store.versionGate.allows(since.postingLists)
-  const entries = new SortedBuild(session, terms, mayList)
+  const entries = new SortedBuild(session, terms, mayList && snapshot === undefined)
   const index = unordered?.index ?? compiled
   const { columns, include } = index.access.info
   const key = new ByteWriter(64)
@@ -388,15 +394,22 @@ function* fillEntries(
   }
   const only = index.needsRegisters ? undefined : [...columns.map((c) => c.column), ...include]
   try {
+    const cursor = snapshot?.cursor(rowSpan(before)) ?? x.tx.cursor(rowSpan(before), { latest: 'locked' })
+    const largeValues = new LargeValueReader(
+      snapshot ?? x.tx,
+      session,
+      access,
+      snapshot ? 'snapshot' : 'latest',
+      only,
+      false,
+    )
     if (only !== undefined && (unordered === undefined || terms !== undefined)) {
-      const cursor = session.transaction().cursor(rowSpan(before), { latest: 'locked' })
-      const largeValues = new LargeValueReader(session.transaction(), session, access, 'latest', only, false)
       const source = { x, access, writer, index }
       yield* forEachBatch(session, cursor, largeValues, (batch) => entries.addBatch(batch, source, progress))
-    } else yield* forEachRow(session, access, addRow, undefined, undefined, only)
+    } else yield* forEachRow(session, access, addRow, cursor, undefined, only, largeValues)
     const repeated = yield* entries.write(progress)
     if (repeated !== undefined)
-      yield* duplicated(session, writer, x, compiled.access, writer.rowKey(repeated, 0, repeated.length))
+      yield* duplicated(session, writer, x, compiled.access, writer.rowKey(repeated, 0, repeated.length), snapshot)
     const built = session.catalog.relationOf(oid)
     const postingLists = entries.hasLists || undefined
     if (postingLists !== built.index!.postingLists)
@@ -448,13 +461,19 @@ export function* duplicated(
   x: Execution,
   index: IndexAccess,
   row: Uint8Array,
+  snapshot?: Transaction,
 ): Generator<Step, void, void> {
-  const { access } = writer.options
-  while (x.tx.getLatest(row) === WAIT) {
-    session.blocker = x.tx.blocker
+  const [{ access }, tx] = [writer.options, snapshot ?? x.tx]
+  while ((snapshot?.get(row) ?? tx.getLatest(row)) === WAIT) {
+    session.blocker = tx.blocker
     yield WAIT
   }
-  throw yield* duplicateKeyError(writer, x, index, yield* readFoundRow(x.tx, session, access, row))
+  throw yield* duplicateKeyError(
+    writer,
+    x,
+    index,
+    yield* readFoundRow(tx, session, access, row, snapshot && 'snapshot'),
+  )
 }
 
 export function* duplicateKeyError(

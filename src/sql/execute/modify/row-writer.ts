@@ -296,6 +296,8 @@ export class RowWriter {
       }
       for (const index of indexes) {
         if (!index.access.info.unique || (only !== undefined && !only.has(index.access.descriptor.oid))) continue
+        // Its entries may be those of an earlier snapshot.
+        if (isDeleteOnly(index.access.info)) continue
         const entry = this.indexEntry(x, index, values, key)
         if (entry === undefined || !entry.unique || claimNow(x, entry.key)) continue
         const there = yield* this.#claimEntry(x, entry.key, toChange, locks)

@@ -69,6 +69,16 @@ export class CatalogWriter {
     this.#change(this.#databaseOid, { kind: 'relation', oid, sub: 0, descriptor }, false)
   }
 
+  /** As `changeUnfenced`, for two relations that trade their storages. A rollback must reclaim neither. */
+  swapStorages(a: RelationDescriptor, b: RelationDescriptor): void {
+    const made = this.#madeStorages.length
+    try {
+      for (const relation of [a, b]) this.changeUnfenced(relation.oid, relation)
+    } finally {
+      this.#madeStorages.length = made
+    }
+  }
+
   /** The transaction has replaced all rows of a storage, so it can read that at a snapshot older than the storage. */
   noteRefilled(storage: number): void {
     this.#own.noteRefilled(storage)

@@ -17,6 +17,7 @@ import { historyPlants } from './history.ts'
 import { hotRowPlants } from './hot-rows.ts'
 import { idiomPlants } from './idioms.ts'
 import { importPlants } from './imports.ts'
+import { indexBuildPlants } from './index-builds.ts'
 import { knobPlants } from './knobs.ts'
 import { laterSqlPlants } from './later-sql.ts'
 import { leasePlants } from './leases.ts'
@@ -63,6 +64,7 @@ export const plants: readonly Plant[] = [
   ...quorumPlants,
   ...feedPlants,
   ...livePlants,
+  ...indexBuildPlants,
   ...embeddingPlants,
   ...streamPlants,
   ...operationPlants,

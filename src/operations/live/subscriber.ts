@@ -23,7 +23,7 @@ const maxBytesPerRole = 512 * 1024 * 1024
 const bindingBytes = 32 * 1024
 /** Deadline: for a result, after which the client hears that it is late. */
 const lateMs = 1000
-/** Period: of a batch of such notices. Each costs the application a write to a browser. */
+/** Limit: the least time between batches of such notices. Each costs the application a write to a browser. */
 const noticeMs = 40
 
 /** What a role's live queries hold on this node. */
@@ -246,7 +246,8 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
       if (late.lane === 'refresh') this.#unannounced.push(late)
       else this.#rounds.send(late.delay())
     }
-    if (this.#announcer === undefined) this.#announceLate()
+    if (this.#unannounced.length > 0)
+      this.#announcer ??= repeat(this.#session.database.io.tasks, noticeMs, () => this.#announceLate())
     for (const subscription of isStalled || this.#wasStalled ? this.#subscriptions.values() : []) {
       if (isStalled) this.#rounds.send(subscription.delay())
       else this.review(subscription)
@@ -264,8 +265,9 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
   #announceLate(): void {
     for (const late of this.#unannounced.splice(-knobs.liveNoticesPerBatch))
       if (this.#behind.has(late)) this.#rounds.send(late.delay())
-    const { tasks } = this.#session.database.io
-    this.#announcer = this.#unannounced.length > 0 ? tasks.after(noticeMs, () => this.#announceLate()) : undefined
+    if (this.#unannounced.length > 0) return
+    this.#announcer?.cancel()
+    this.#announcer = undefined
   }
 
   /** Notices a SET since the client's last call. */

@@ -70,6 +70,7 @@ const scenarios: Record<string, (site: Site) => Promise<void>> = {
     const { cluster, load } = site
     for (let round = 0; round < options.number('rounds', 5); round++)
       for (const node of nodes) await restart(site, node, 'SIGTERM')
+    reportPauses(site, 'restarts')
     await cluster.start(4, [1])
     await load.progress()
     await promisify(execFile)(launcher, ['decommission', '2', '--http', `127.0.0.1:${cluster.node(1).httpPort}`])
@@ -181,7 +182,7 @@ async function run(name: string): Promise<void> {
     live.take()
     const site = { cluster, url, db, pool, ledger, load, live, figure }
     await scenarios[name](site).finally(() => load.stop())
-    if (name !== 'silent') reportPauses(site, name)
+    if (name !== 'silent') reportPauses(site, name, name === 'restarts' ? 'replacing a node: ' : '')
     await live.stop()
     load.errors.push(...live.errors)
     const { errors } = load

@@ -55,6 +55,9 @@ import { registerStreamMetrics } from './metrics/stream-metrics.ts'
 import type { StoreOptions } from './store/store.ts'
 import { ElasticThreads } from './threads/elastic-threads.ts'
 
+/** Estimate: the time in which requests recover from the lease transfers, and clients notice that the node drains. */
+const settleMs = 400
+
 /** A node's link to the process that supervises the stores of its host. */
 export interface Supervision extends SharedPort {
   /** The number of stores that share the file system. */
@@ -354,6 +357,9 @@ class StartingNode {
     const noticeMs = wasReady ? this.#config.drainSeconds * 1000 : 0
     await Promise.all([this.#member && drain(this.#member.opened), noticeMs > 0 && sleep(io.tasks, noticeMs)])
     const retired = this.#member?.opened.host.readLeases.retire()
+    // Otherwise one request would wait for both the lease transfers and its session's move.
+    if (this.#member !== undefined && noticeMs === 0 && this.#pg!.stats().connections > 0)
+      await sleep(io.tasks, settleMs)
     await this.#pg?.stop(this.#config.graceSeconds * 1000)
     await this.#http?.endConsoleSessions()
     await this.#options.supervision?.drained()

@@ -19,6 +19,8 @@ const timeShare = 0.12
 const batchingMs = 10
 /** Estimate: it does so above this many changes a second for the average query. */
 const coalescingRate = 2
+/** Estimate: this many changes a second, for all queries, justify a millisecond of pause. A few are cheap even on a starved node. */
+const changesPerPauseMs = 4
 /** Estimate: the time over which that rate is steady. */
 const rateWindowMicros = 250_000
 /** The estimated cost of one round of the feed, which is not measured here. */
@@ -234,7 +236,9 @@ export class ChangeRouter {
       if (batch.changes.length === 0 || batch.pending > 0) continue
       this.pacer.charge(clock.monotonicMicros() - began + roundMicros)
       // Pauses grow gradually, since one slow round may only have met cold code or a garbage collection.
-      this.pacer.limitPause(batchingMs + (this.#rateAt(began) < coalescingRate ? 0 : 2 * pauseMs))
+      const rate = this.#rateAt(began)
+      const worthMs = rate < coalescingRate ? 0 : (rate * this.#queries.size) / changesPerPauseMs
+      this.pacer.limitPause(batchingMs + Math.min(worthMs, 2 * pauseMs))
       pauseMs = this.pacer.pauseMs
       // The results are delivered first, and the commits of this turn share the next round.
       await (pauseMs > 0 ? sleep(tasks, pauseMs) : scheduler.pace('live queries', 'urgent'))

@@ -18,6 +18,14 @@ function generated(name: string, breaks: string, file: string, find: string, rep
 }
 
 export const livePlants: readonly Plant[] = [
+  ofIsolation(
+    'live-unavailable-table-ignored',
+    'the queries of a table that the feed omits never run again',
+    /an unavailable partition/,
+    'operations/live/change-router.ts',
+    'for (const watcher of this.#index.watchersOf(oid)) watcher.expire()',
+    '',
+  ),
   generated(
     'live-missed-phantom',
     'a row that is inserted into a range that a query has read causes no run',

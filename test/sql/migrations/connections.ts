@@ -10,6 +10,14 @@ export interface Outcome {
   /** The column names, the row count and the sorted rows; or 'error'. */
   readonly text: string
   readonly error?: pg.DatabaseError
+  /** Each with its detail. */
+  readonly warnings?: readonly string[]
+}
+
+export interface RestoreError {
+  readonly message: string
+  /** Its first words, up to the object's name. */
+  readonly statement: string
 }
 
 export type Role = 'postgres' | 'app_owner' | 'app_user'
@@ -31,6 +39,7 @@ export class Connections {
   readonly #server: { readonly port: number }
   readonly #database: string
   readonly #clients = new Map<Role, pg.Client>()
+  #warnings: string[] = []
 
   constructor(server: { readonly port: number }, database: string) {
     this.#server = server
@@ -46,6 +55,10 @@ export class Connections {
     if (client !== undefined) return client
     const options = `-c timezone=UTC -c jit=off -c statement_timeout=60s -c search_path=${role === 'app_owner' ? 'public' : role === 'app_user' ? 'audit,public' : 'pg_catalog'}`
     client = new pg.Client({ connectionString: this.#url(role), options, types: { getTypeParser: () => String } })
+    client.on(
+      'notice',
+      ({ severity, message, detail }) => severity === 'WARNING' && this.#warnings.push(`${message} ${detail}`),
+    )
     await client.on('error', () => {}).connect()
     this.#clients.set(role, client)
     return client
@@ -70,11 +83,12 @@ export class Connections {
   /** Returns the outcome of the last statement. */
   async run(role: Role, text: string): Promise<Outcome> {
     const client = await this.client(role)
+    const warnings = (this.#warnings = [])
     try {
-      return outcomeOf([await client.query({ text, rowMode: 'array' })].flat().at(-1)!)
+      return { ...outcomeOf([await client.query({ text, rowMode: 'array' })].flat().at(-1)!), warnings }
     } catch (error) {
       if (!(error instanceof pg.DatabaseError)) throw error
-      return { text: 'error', error }
+      return { text: 'error', error, warnings }
     }
   }
 
@@ -97,18 +111,21 @@ export class Connections {
     return new Schema(rows.filter(([, name, parent]) => name !== 'audit.log' && parent !== 'audit.log'))
   }
 
-  /** Restores a dump of the source. Returns the first error. */
-  async restore(source: Connections): Promise<string | undefined> {
-    const run = promisify(execFile)
+  /** Restores a dump of the source, and continues after errors. */
+  async restore(source: Connections): Promise<RestoreError[]> {
     await this.recreate()
+    const pipeline = `${postgresBin}/pg_dump ${source.#url('postgres')} | ${postgresBin}/psql -Xqb ${this.#url('postgres')}`
     try {
-      const { stdout } = await run(`${postgresBin}/pg_dump`, [source.#url('postgres')], { maxBuffer: 1 << 26 })
-      const restoring = run(`${postgresBin}/psql`, ['-Xqb', '-v', 'ON_ERROR_STOP=1', this.#url('postgres')])
-      restoring.child.stdin!.on('error', () => {}).end(stdout)
-      await restoring
-      return undefined
+      const { stderr } = await promisify(execFile)('bash', ['-o', 'pipefail', '-c', pipeline])
+      return stderr
+        .split(/^ERROR: +/m)
+        .slice(1)
+        .map((report) => ({
+          message: report.split('\n')[0],
+          statement: /^STATEMENT: +([A-Z ]*[\w.]*)/m.exec(report)?.[1] ?? report,
+        }))
     } catch (error) {
-      return (error as { stderr?: string }).stderr || String(error)
+      return [{ message: (error as { stderr: string }).stderr, statement: 'pg_dump' }]
     }
   }
 

@@ -3,16 +3,17 @@ import { Draw } from '../differential/random.ts'
 import {
   comparedType,
   failsEarlier,
-  isAcceptedHere,
+  hasWarned,
+  isPostgresLimit,
+  isRefusal,
   isSameFailure,
-  lostByRelease,
-  refusedHere,
+  mayOnlyWarn,
 } from './allowed-differences.ts'
 import { Connections, type Outcome, type Role } from './connections.ts'
 import { namesIn, Reach } from './reach.ts'
 import { hasDerivedName, Schema, type SchemaObject } from './schema.ts'
 import { shrink } from './shrink.ts'
-import { asUser, drawStep, forPostgres, restart } from './steps.ts'
+import { asUser, drawStep, forPostgres, inTransaction, lostByRelease, restart } from './steps.ts'
 import type { Target } from './targets.ts'
 import { Writer } from './writer.ts'
 
@@ -52,8 +53,6 @@ function listed(schema: Schema): Outcome {
   }
 }
 
-const isRefusal = ({ error }: Outcome): boolean =>
-  error !== undefined && refusedHere.some((message) => message.test(error.message))
 const tableQueries = (schema: Schema, kinds: string): string[] =>
   ['audit.log', ...schema.all(kinds).map(({ name }) => name)].map((name) => `table ${name}`)
 const queriesOf = (schema: Schema): string[] => [
@@ -66,10 +65,13 @@ export class Histories implements AsyncDisposable {
   readonly counts = {
     succeeded: 0,
     failed: 0,
-    allowed: 0,
+    warned: 0,
+    refused: 0,
+    skipped: 0,
     restarts: 0,
     dumps: 0,
-    dumpsFailingOnBoth: 0,
+    /** Counts by first error. The history has broken a definition, and PostgreSQL's own restore has the same errors. */
+    partialRestores: {} as Record<string, number>,
     endedByReportedProblem: 0,
   }
   readonly #target: Target
@@ -78,6 +80,8 @@ export class Histories implements AsyncDisposable {
   readonly #theirs: Connections
   #schema = new Schema([])
   #reach = new Reach()
+  /** PostgreSQL's errors that have drawn a warning here. A cached plan does not repeat it. */
+  readonly #warned = new Set<string>()
 
   constructor(target: Target, postgres: { readonly port: number }) {
     this.#target = target
@@ -123,11 +127,13 @@ export class Histories implements AsyncDisposable {
     await Promise.all([this.#ours.reset(), this.#theirs.reset()])
     this.#schema = await this.#theirs.schema()
     this.#reach = new Reach()
+    this.#warned.clear()
     try {
       for (const step of steps) await this.#step(step)
       if (this.#target.isReleased) return undefined
       await this.#compareReads()
       await this.#compareSchemas()
+      await this.#compareIndexes()
       if (dumps) await this.#compareDumps()
       return undefined
     } catch (error) {
@@ -138,7 +144,7 @@ export class Histories implements AsyncDisposable {
   }
 
   async #step(step: string): Promise<void> {
-    if (await this.#misreadsConstants(step)) return void this.counts.allowed++
+    if (await this.#misreadsConstants(step)) return void this.counts.skipped++
     const role = step.startsWith(asUser) ? 'app_user' : 'app_owner'
     if (step === restart) {
       await this.#ours.close()
@@ -180,8 +186,9 @@ export class Histories implements AsyncDisposable {
       /^alter table (?:only )?(\S+) .*\badd \w+ (\S+\.y\d|[^;]* default )/.exec(step))?.[1]
     if (relation === undefined) return false
     const client = await this.#theirs.client('postgres')
-    const users = `select from pg_depend join pg_type t on refobjid in (t.oid, typarray) left join pg_proc p on p.oid = objid
-      where (typrelid = to_regclass($1) or typrelid in (select inhrelid from pg_inherits where inhparent = to_regclass($1)))
+    const users = `select from pg_depend left join pg_proc p on p.oid = objid
+      where refobjid = any (array(select unnest(array[oid, typarray]) from pg_type
+          where typrelid = any (array(select to_regclass($1)::oid union select inhrelid from pg_inherits where inhparent = to_regclass($1)))))
         and deptype = 'n' and (p.oid is null or prosqlbody is not null)
         and ($2 or (p.oid is null and objsubid = 0) or prosqlbody::text like '%:consttype ' || refobjid || ' %')`
     return (await client.query(users, [relation, step.includes(' type ')])).rowCount! > 0
@@ -198,12 +205,16 @@ export class Histories implements AsyncDisposable {
 
   async #apply(role: Role, step: string): Promise<boolean> {
     const theirs = await this.#begin(this.#theirs, role, forPostgres(step))
-    const isSkipped = failsEarlier(theirs) || isAcceptedHere(step, theirs)
-    const ours = isSkipped ? theirs : await this.#ours.run(role, step)
+    if (theirs.error) {
+      await this.#theirs.run(role, 'rollback')
+      this.counts[await this.#compareFailure(role, step, theirs)]++
+      return false
+    }
+    const ours = await this.#ours.run(role, step)
     const isRefused = isRefusal(ours)
     await this.#theirs.run(role, isRefused ? 'rollback' : 'commit')
-    this.counts[isSkipped || isRefused ? 'allowed' : ours.error ? 'failed' : 'succeeded']++
-    if (!isSkipped && !isRefused) requireSame('step', step, ours, theirs)
+    this.counts[isRefused ? 'refused' : 'succeeded']++
+    if (!isRefused) requireSame('step', step, ours, theirs)
     if (ours.error || !/^(create|alter|drop)/.test(step)) return !ours.error
     // PostgreSQL's cached plans of function bodies outlive a renamed or dropped label, type or field, unlike those of a new session.
     if (/^alter (type|domain|routine|schema)|\b(drop|rename) /.test(step))
@@ -211,6 +222,18 @@ export class Histories implements AsyncDisposable {
     this.#reach.add(step)
     this.#schema = await this.#theirs.schema()
     return true
+  }
+
+  async #compareFailure(role: Role, step: string, theirs: Outcome): Promise<'skipped' | 'warned' | 'failed'> {
+    const isSkipped = failsEarlier(theirs) || isPostgresLimit(theirs)
+    const mayPass = isSkipped || mayOnlyWarn(theirs)
+    const ours = await this.#ours.run(role, mayPass ? `begin; ${inTransaction(step)}` : step)
+    if (mayPass) await this.#ours.run(role, 'rollback')
+    if (mayPass && hasWarned(ours)) this.#warned.add(theirs.error!.message)
+    if (!ours.error && isSkipped) return 'skipped'
+    if (!ours.error && this.#warned.has(theirs.error!.message)) return 'warned'
+    requireSame('step', step, ours, theirs)
+    return 'failed'
   }
 
   /**
@@ -248,31 +271,75 @@ export class Histories implements AsyncDisposable {
     requireSame('schema', 'the catalogs', listed(await this.#ours.schema()), listed(this.#schema))
   }
 
-  /** A restore refreshes materialized views and may reorder inherited columns, so PostgreSQL's restore decides a doubt. */
+  /** The tables are too small for plans to choose an index, so this looks up every row in each. */
+  async #compareIndexes(): Promise<void> {
+    const { rows } = await (await this.#theirs.client('postgres')).query(`select format(
+        'select count(*) from (select %1$s as key from only %2$s) o where exists (select from only %2$s where %1$s operator(%4$s.=) o.key and %3$s offset 0)',
+        pg_get_indexdef(indexrelid, 1, false), indrelid::regclass, coalesce(pg_get_expr(indpred, indrelid), 'true'), opcnamespace::regnamespace) as query
+      from pg_index join pg_opclass c on c.oid = indclass[0] where indrelid >= 16384 and indrelid::regclass::text !~ '^pg_toast'`)
+    const queries: string[] = rows.map(({ query }) => query)
+    // PostgreSQL answers from the rows. If that fails, the history has broken an expression of the index.
+    const theirs = await this.#theirs.runAll('postgres', [
+      'set enable_indexscan = off',
+      'set enable_bitmapscan = off',
+      ...queries,
+      'reset all',
+    ])
+    const ours = await this.#ours.runAll('postgres', [
+      'set enable_indexscan = on',
+      'set enable_seqscan = off',
+      ...queries,
+      'reset all',
+    ])
+    for (const [i, query] of queries.entries())
+      if (!theirs[i + 2].error) requireSame('read', query, ours[i + 2], theirs[i + 2])
+  }
+
+  /** Returns the objects, every query's result for both roles, and the effects of the stored writes. */
+  async #contents(side: Connections): Promise<Map<string, Outcome>> {
+    const outcomes = new Map([['the catalogs', listed(await side.schema())]])
+    const read = async (role: Role, queries: readonly string[], when = ''): Promise<void> => {
+      const results = await side.runAll(role, queries)
+      for (const [i, query] of queries.entries()) outcomes.set(`${query} as ${role}${when}`, results[i])
+    }
+    for (const role of ['app_owner', 'app_user'] as const) await read(role, queriesOf(this.#schema))
+    for (const { name } of this.#schema.functions('w')) {
+      const tables = tableQueries(this.#schema, 'r').filter((query) => this.#reach.of(name).has(namesIn(query)[0]))
+      const called = await side.run('app_owner', `begin; select ${name}(4)`)
+      outcomes.set(name, called)
+      if (!called.error) await read('app_owner', tables, ` after ${name}`)
+      await side.run('app_owner', 'rollback')
+    }
+    return outcomes
+  }
+
+  /**
+   * A restored database must equal its source. But a restore refreshes materialized views, may reorder inherited columns, and
+   * fails on a definition that the history has broken. PostgreSQL's restore of its own dump must show each such error or change.
+   */
   async #compareDumps(): Promise<void> {
     await using ours = new Connections(this.#target, 'restored')
     await using theirs = new Connections(this.#postgres, 'restored')
-    const skipped = new Set<string>()
-    const contents = async (side: Connections): Promise<Outcome> => {
-      const outcomes = [listed(await side.schema())]
-      for (const role of ['app_owner', 'app_user'] as const)
-        outcomes.push(...(await side.runAll(role, queriesOf(this.#schema))))
-      for (const { name } of this.#schema.functions('w')) {
-        const tables = tableQueries(this.#schema, 'r').filter((query) => this.#reach.of(name).has(namesIn(query)[0]))
-        const called = await side.run('app_owner', `begin; select ${name}(4)`)
-        if (isRefusal(called)) skipped.add(name)
-        if (!skipped.has(name)) outcomes.push(called, ...(await side.runAll('app_owner', tables)))
-        await side.run('app_owner', 'rollback')
+    const errors = await ours.restore(this.#ours)
+    const source = await this.#contents(this.#ours)
+    const changed = [...(await this.#contents(ours))].filter(
+      ([subject, { text, error }]) => text !== source.get(subject)?.text || error?.code === 'XX000',
+    )
+    if (errors.length + changed.length > 0) {
+      const theirErrors = await theirs.restore(this.#theirs)
+      const own = errors.find((error) => !theirErrors.some(({ statement }) => statement === error.statement))
+      if (own) throw new Difference('dump fails', `${own.statement}: ${own.message}`)
+      const expected = await this.#contents(theirs)
+      for (const [subject, outcome] of changed) {
+        const other = expected.get(subject)
+        // PostgreSQL has no result for an object that only its own restore lost.
+        const isLost = other === undefined || (other.error && !outcome.error && theirErrors.length > errors.length)
+        if (!isLost) requireSame('dump', `${subject}, after the restore`, outcome, other)
       }
-      return { text: outcomes.map(({ text }) => text).join('\n') }
     }
-    const error = await ours.restore(this.#ours)
-    this.counts[error === undefined ? 'dumps' : 'dumpsFailingOnBoth']++
-    const restored = error === undefined ? await contents(ours) : undefined
-    if (restored !== undefined && restored.text === (await contents(this.#ours)).text) return
-    if ((await theirs.restore(this.#theirs)) !== undefined) return
-    if (restored === undefined) throw new Difference('dump fails', error!)
-    requireSame('dump', 'the restored database', restored, await contents(theirs))
+    const cause = errors[0]?.message.replace(/".*?"|\S*\d\S*/g, '…')
+    if (cause === undefined) this.counts.dumps++
+    else this.counts.partialRestores[cause] = (this.counts.partialRestores[cause] ?? 0) + 1
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -207,13 +207,20 @@ export function drawStep(w: Writer): string {
   return drawFrom(w, w.schema.all('r p').length < 2 ? [[20, createTable], ...typeForms] : allForms)
 }
 
+/** Steps whose meaning release 0.2.0 does not store (docs/operating/upgrading.md). They are drawn only after the upgrade. */
+export const lostByRelease: readonly RegExp[] = [
+  /(begin atomic|create rule) .*([ (,]default\b(?! values)| set \w+\.|(into|update|delete from) \w+\.v\d)/,
+  /^create or replace function|^(create|alter) .*\bf\d*[02468]\(.*(, |=> )\d\)|primary key( \(\w+\))? deferrable/,
+]
+
+export const inTransaction = (step: string): string =>
+  step.replace(/^vacuum full/, 'lock').replace('index concurrently', 'index')
+
 /**
  * PostgreSQL runs each step in a transaction. Version 15 lacks SET EXPRESSION, so it gets the column with its final expression.
  * LatticeDB only warns of a mistake in a quoted body.
  */
 export const forPostgres = (step: string): string =>
-  step
-    .replace(/^vacuum full/, 'lock')
-    .replace('index concurrently', 'index')
+  inTransaction(step)
     .replace(/^(?=create function .* language sql)/, 'set local check_function_bodies = off; ')
     .replace(/\(0\) stored; alter table \S+ alter \w+ set expression as (.*?\))(?=; |$)/, '$1 stored')

@@ -90,17 +90,20 @@ for (const [name, start] of Object.entries(servers))
 
     test('a value that is not known is refused', async () => {
       await a.query('create table job (id int)')
-      for (const sql of [
-        'select xmax from job',
-        'delete from job where xmax = 0 returning xmax',
-        'select redo_lsn from pg_control_checkpoint()',
-        'select pg_control_system()',
-        'select to_json(c) from pg_control_init() c',
-      ])
+      for (const sql of ['select xmax from job', 'delete from job where xmax = 0 returning xmax'])
         assert.equal(await send(a, sql).ended, '0A000', sql)
+    })
+
+    test('a column of the control file is true, or NULL with a warning', async (t) => {
+      const warn = t.mock.fn()
+      a.on('notice', warn)
       assert.deepEqual(await column(a, 'select (pg_control_init()).database_block_size'), [16_384])
-      const identifier = await send(a, 'select system_identifier from pg_control_system()').ended
-      assert.equal(identifier, name === 'standalone' ? '0A000' : 'ok')
+      assert.equal(warn.mock.callCount(), 0)
+      assert.deepEqual(await column(a, 'select * from pg_control_checkpoint()'), [null])
+      assert.equal(warn.mock.callCount(), 1)
+      assert.deepEqual(await column(a, 'select system_identifier is null from pg_control_system()'), [
+        name === 'standalone',
+      ])
     })
 
     test('WHERE CURRENT OF fails if the row has moved to another key', async () => {

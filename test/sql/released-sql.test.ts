@@ -1,7 +1,9 @@
 /** SQL that PostgreSQL rejects but an earlier release accepted, and that must keep working. */
 
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
+import { mkdtempDisposableSync, readFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { after, test } from 'node:test'
 import pg from 'pg'
 import { open } from '../../src/client/index.ts'
@@ -152,10 +154,56 @@ test('a statement that PostgreSQL rejects draws one warning', async (t) => {
     'create view v as select n, m, m as again from base; alter view v alter again set default 1; insert into v (m) values (2)',
     'update v set n = default where false',
     'reindex (thorough) table t',
+    'alter table p set without cluster',
+    'alter table base alter m set storage external',
+    'alter table base alter m set statistics -5',
+    'alter table v force row level security',
+    'alter view sets rename to plain',
+    'alter type plain rename to simple',
+    'alter type _simple rename to simples',
+    'alter table t set unlogged',
+    'create table lasting (id int references t)',
+    'create table s.tree (id int primary key, up int references tree)',
+    'begin; declare c cursor for table simple; truncate simple; commit',
   ]) {
     await client.query(sql)
     assert.match(warnings.splice(0).join('\n'), /^.* PostgreSQL rejects it$/, sql)
   }
+})
+
+test('DDL fails if a running write or a cursor would miss its effect', async () => {
+  await db.script(`create table busy (id int primary key, n int); insert into busy values (1, 1);
+    create function ddl(command text) returns int language plpgsql as 'begin execute command; return null; end'`)
+  const insert = (command: string): Promise<unknown> => db.query('insert into busy values (2, ddl($1))', [command])
+  for (const command of [
+    'truncate busy',
+    'create index on busy (n)',
+    'alter table busy add check (id < 2)',
+    'alter table busy alter n set not null',
+    'alter table busy alter n type bigint',
+  ])
+    await assert.rejects(insert(command), { code: 'object_in_use' }, command)
+  await insert('alter table busy add note text')
+  await assert.rejects(db.query("alter table busy add m int default ddl('delete from busy where id = 1')"), {
+    code: 'object_in_use',
+  })
+  await assert.rejects(
+    db.query(`do $$ declare c cursor for select * from busy for update; begin
+      open c; move c; alter table busy alter n type bigint; delete from busy where current of c; end $$`),
+    { code: 'invalid_cursor_state' },
+  )
+})
+
+test('a function in USING reads the rows from before the rewrite, also if they spill', async () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'lattice-rewrite-'))
+  await using stored = await open(directory.path)
+  await stored.script(`create table node (id int primary key, next int, name text); set work_mem = '64kB';
+    insert into node select i, i % 900 + 1, repeat('n', 900) || i from generate_series(1, 900) i;
+    create function name_of(int) returns text stable language plpgsql as 'begin return (select name from node where id = $1); end';
+    alter table node alter next type text using name_of(next)`)
+  assert.deepEqual(await stored.sql`select count(*)::int from node where next = repeat('n', 900) || id % 900 + 1`, [
+    { count: 900 },
+  ])
 })
 
 test('a template is not copied if a plain oid may name one of its objects', async (t) => {

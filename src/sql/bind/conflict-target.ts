@@ -2,6 +2,7 @@
 
 import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { leniency } from '../parse/lenient-syntax.ts'
 import type { Conflict, Expr } from '../query.ts'
 import type { BindContext } from './context.ts'
 import { conjuncts, exprKey } from './scope.ts'
@@ -34,6 +35,16 @@ export function matchingIndexes(
   if (out.map((id) => catalog.relationOf(id).index!).some(({ deferrable, primary }) => deferrable && !primary))
     throw deferrableArbiter()
   return out
+}
+
+/** @param arbiters undefined for all of the table's keys */
+export function warnOfDeferrableArbiter(
+  context: BindContext,
+  table: RelationDescriptor,
+  arbiters: readonly number[] | undefined,
+): void {
+  if (table.constraints.some((c) => c.type !== 'f' && c.deferrable && (arbiters?.includes(c.index!) ?? true)))
+    context.notice(leniency('ON CONFLICT beside a deferrable key'), 'WARNING')
 }
 
 export function deferrableArbiter(): DbError {

@@ -24,7 +24,7 @@ import type { Conflict, Expr, FromNode, Modify, Query, Target } from '../query.t
 import * as oid from '../types/oids.ts'
 import { assignPart, completed, noDefault, partOf } from './assign-part.ts'
 import { tryCoerce } from './coerce.ts'
-import { columnExpr, deferrableArbiter, matchingIndexes } from './conflict-target.ts'
+import { columnExpr, deferrableArbiter, matchingIndexes, warnOfDeferrableArbiter } from './conflict-target.ts'
 import { type BindContext, errorAt, placeOf, requireSupported } from './context.ts'
 import { currentOf } from './current-of.ts'
 import { bounded, isBounded } from './effort.ts'
@@ -266,16 +266,13 @@ export function bindInsert(context: BindContext, parent: QueryScope | undefined,
     // Earlier releases accepted a view's default for stored and identity columns.
     if (column.virtual) checkAssignable(column, overriding)
     if (column.generated ?? (column.identity === 'a' && !overriding))
-      context.notice(`view "${into.named.name}" has a default for the generated column "${column.name}"`, 'WARNING')
+      context.notice(leniency(`a view's default for the generated column "${column.name}"`), 'WARNING')
     used.push(column.number)
     targets.push({ expr: assign(context, column, value), name: column.name, junk: false })
   }
   showTarget(scope, into)
   const conflict = stmt.onConflictClause ? bindConflict(scope, into, stmt.onConflictClause) : undefined
-  const isArbiter = (index: number): boolean =>
-    !stmt.onConflictClause?.infer || conflict?.indexes?.includes(index) === true
-  if (conflict !== undefined && relation.constraints.some((c) => c.type === 'p' && c.deferrable && isArbiter(c.index!)))
-    context.notice(leniency('ON CONFLICT on a deferrable primary key'), 'WARNING')
+  if (conflict) warnOfDeferrableArbiter(context, relation, stmt.onConflictClause!.infer && conflict.indexes)
   const modify: Modify = {
     target: 0,
     relation: relation.oid,

@@ -9,7 +9,7 @@ import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { isQueryTree, mapEntryVars, mapTree } from '../catalog/tree.ts'
 import type { Conflict, Entry, Expr, MergeClause, Modify, Query } from '../query.ts'
 import { withField } from './assign-part.ts'
-import { columnExpr, matchingIndexes } from './conflict-target.ts'
+import { columnExpr, matchingIndexes, warnOfDeferrableArbiter } from './conflict-target.ts'
 import type { BindContext } from './context.ts'
 import { relationColumns, relationEntry } from './from.ts'
 import { openForMerge } from './merge.ts'
@@ -91,10 +91,20 @@ function completeWrite(context: BindContext, stored: Query): Query {
       conflict: conflict && {
         ...conflict,
         ...completed('update', conflict),
-        indexes: conflict.inferred ? matchingIndexes(context, written.relation, conflict.inferred) : conflict.indexes,
+        indexes: arbitersOf(context, written.relation, conflict),
       },
     },
   }
+}
+
+function arbitersOf(
+  context: BindContext,
+  table: RelationDescriptor,
+  { inferred, indexes }: Conflict,
+): readonly number[] {
+  const arbiters = inferred ? matchingIndexes(context, table, inferred) : indexes
+  warnOfDeferrableArbiter(context, table, arbiters.length > 0 ? arbiters : undefined)
+  return arbiters
 }
 
 function inserted(

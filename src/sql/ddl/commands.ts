@@ -21,7 +21,7 @@ import { operatorCommands } from './routine/operators.ts'
 import { ruleCommands } from './routine/rules.ts'
 import { triggerCommands } from './routine/triggers.ts'
 import { sequenceCommands } from './sequences.ts'
-import { guardingRenames } from './stored-names.ts'
+import { guardingStoredNames } from './stored-names.ts'
 import { alterTableCommands } from './table/alter-table.ts'
 import { invalidationCommands } from './table/invalidate-constraints.ts'
 import { statisticsCommands } from './table/statistics.ts'
@@ -30,7 +30,7 @@ import { textSearchCommands } from './text-search.ts'
 import { typeCommands } from './type/types.ts'
 import { viewCommands } from './views.ts'
 
-export const ddlCommands: CommandTable = guardingRenames({
+export const ddlCommands: CommandTable = guardingStoredNames({
   ...tableCommands,
   ...indexCommands,
   ...sequenceCommands,

@@ -3,8 +3,10 @@ import type { AlterTableCmd, Node, RangeVar } from '@pgsql/types'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { creationSchemaName, findRelation, isForeignTemporary } from '../catalog/names.ts'
+import { referencesTo } from '../execute/constraints/foreign-keys.ts'
 import { leniency } from '../parse/lenient-syntax.ts'
 import { all, anyOf } from '../parse/syntax-restrictions.ts'
+import { Cursor } from '../session/portals/cursor.ts'
 import type { Command, DdlContext } from './context.ts'
 import { holdersOf } from './table/stored-rows.ts'
 
@@ -21,6 +23,25 @@ const unorderedTypes: ReadonlySet<string> = new Set([
 ])
 const recursingActions = /^AT_((Add|Drop)Column|AlterColumnType|ColumnDefault|(Set|Drop)NotNull)$/
 
+/** The other kinds of relation on which PostgreSQL has an action. */
+const actionsBeyondTables: readonly (readonly [action: RegExp, relkinds: string])[] = [
+  [/^AT_ChangeOwner$/, 'vmSi'],
+  [/RelOptions$/, 'vmi'],
+  [/^AT_ColumnDefault$|Identity$(?<!ReplicaIdentity)/, 'v'],
+  [/^AT_(SetStatistics|AttachPartition|SetTableSpace)$/, 'mi'],
+  [/^AT_((Set|Reset)Options|SetStorage|SetCompression|ClusterOn|DropCluster|ReplicaIdentity)$/, 'm'],
+  [/Logged$/, 'S'],
+  [/^AT_((Add|Drop)Column|AlterColumnType)$/, 'c'],
+]
+/** The kinds of relation that each word after ALTER may name. */
+const relkindsByWord: Readonly<Record<string, string>> = {
+  OBJECT_TABLE: 'rvmSi',
+  OBJECT_VIEW: 'v',
+  OBJECT_MATVIEW: 'm',
+  OBJECT_SEQUENCE: 'S',
+  OBJECT_TYPE: 'c',
+}
+
 function named({ names }: DdlContext, { schemaname, relname }: RangeVar): RelationDescriptor[] {
   const relation = findRelation(names, schemaname, relname!)
   return relation === undefined ? [] : [relation]
@@ -29,7 +50,27 @@ function named({ names }: DdlContext, { schemaname, relname }: RangeVar): Relati
 function ofAction(session: DdlContext, table: RelationDescriptor, { subtype, name, def }: AlterTableCmd): Finding {
   const { catalog } = session
   const index = catalog.relationNamed(table.schema, name ?? '')?.index
+  const kinds = actionsBeyondTables.find(([action]) => action.test(subtype!))?.[1] ?? ''
+  if (!`r${kinds}`.includes(table.relkind)) return `this action on "${table.name}", which is not a table,`
   switch (subtype) {
+    case 'AT_DropCluster':
+      return table.partitioning && 'SET WITHOUT CLUSTER on a partitioned table'
+    case 'AT_SetLogged':
+    case 'AT_SetUnLogged':
+      return (
+        table.persistence !== (subtype === 'AT_SetLogged' ? 'p' : 'u') &&
+        holdersOf(session, table).length > 0 &&
+        'a change of persistence while another table stores the row type'
+      )
+    case 'AT_SetStatistics':
+      return (all('Integer', [def])[0]?.ival ?? 0) < -1 && 'a negative statistics target'
+    case 'AT_SetStorage':
+    case 'AT_SetCompression': {
+      const column = table.columns.find((c) => c.name === name)
+      const isFixed = column !== undefined && session.types.types.type(column.type).storage !== 'bytes'
+      const known = isFixed ? /^(plain|default)$/i : /^(plain|default|main|external|extended|pglz|lz4)$/i
+      return !known.test(all('String', [def])[0].sval!) && `this storage or compression of "${name}"`
+    }
     case 'AT_ValidateConstraint':
       return table.constraints.some((c) => c.name === name && 'pux'.includes(c.type)) && 'VALIDATE CONSTRAINT on a key'
     case 'AT_ClusterOn':
@@ -45,6 +86,13 @@ function ofAction(session: DdlContext, table: RelationDescriptor, { subtype, nam
       return table.partitioning && anyOf(all('List', [def])[0].items, ['fillfactor'])?.concat(' of a partitioned table')
     case 'AT_AlterColumnType':
       return holdersOf(session, table).length > 0 && 'a type change in a row type that another table stores'
+    case 'AT_EnableTrigAll':
+    case 'AT_DisableTrigAll':
+      return (
+        !session.rights.superuser &&
+        table.constraints.some((c) => c.deferrable) &&
+        'TRIGGER ALL beside a deferrable key'
+      )
     default:
       return undefined
   }
@@ -68,7 +116,24 @@ function* beforeCommand(session: DdlContext, node: Node): Iterable<Finding> {
       .map(({ items }) => all('String', items))
       .map((parts) => ({ schemaname: parts.at(-2)?.sval, relname: parts.at(-1)!.sval })),
   ].flatMap((name) => named(session, name))
+  for (const { renameType, relation } of all('RenameStmt', [node]))
+    yield renameType === 'OBJECT_TABCONSTRAINT' &&
+      named(session, relation!).some((t) => t.ofType) &&
+      "renaming a typed table's constraint"
+  for (const [word = '', name] of [
+    [alter?.objtype, alter?.relation] as const,
+    ...all('RenameStmt', [node]).map(({ renameType, relation }) => [renameType, relation] as const),
+    ...all('AlterObjectSchemaStmt', [node]).map(({ objectType, relation }) => [objectType, relation] as const),
+  ])
+    for (const relation of name ? named(session, name) : [])
+      yield relkindsByWord[word]?.includes(relation.relkind) === false &&
+        `altering "${relation.name}" as another kind of object`
   for (const table of tables) {
+    for (const [, portal] of session.portals)
+      yield portal instanceof Cursor &&
+        portal.isOf(session.block.open()) &&
+        portal.tableRead(table.oid) &&
+        `DDL on "${table.name}", which an open cursor reads,`
     yield hasPendingChecks(session, table) && `DDL on "${table.name}", which has pending trigger events,`
     for (const action of all('AlterTableCmd', alter?.cmds)) {
       yield ofAction(session, table, action)
@@ -84,6 +149,13 @@ function* ofRelation({ catalog, types }: DdlContext, before: Catalog, relation: 
   if (old === undefined && relation.index?.method === 'btree')
     for (const { name } of relation.columns.map((c) => types.types.type(c.type)))
       yield unorderedTypes.has(name) && `a B-tree index on type ${name}`
+  const hasMoved = old !== undefined && old.persistence !== relation.persistence
+  const keys = relation.constraints
+    .filter((c) => c.foreign && (hasMoved || !old?.constraints.some(({ oid }) => oid === c.oid)))
+    .map((constraint) => ({ child: relation, constraint }))
+  for (const { child, constraint } of hasMoved ? [...keys, ...referencesTo(catalog, relation.oid)] : keys)
+    yield /pu|t[pu]/.test(child.persistence + catalog.relation(constraint.foreign!.table)?.persistence) &&
+      'a foreign key between tables of different persistence'
   const table = catalog.relation(relation.sequence?.ownedTable ?? 0)
   if (
     table !== undefined &&

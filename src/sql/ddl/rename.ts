@@ -14,6 +14,7 @@ import { columnParents, constraintParents, inheritableCheck, liveColumn, withHei
 import { requireSchema } from '../catalog/names.ts'
 import { notNullParents } from '../catalog/not-null.ts'
 import { withParts } from '../catalog/partitions.ts'
+import { leniency } from '../parse/lenient-syntax.ts'
 import { ownedBy } from './access/grants.ts'
 import { giveRelation } from './access/ownership.ts'
 import { renamePolicy } from './access/policies.ts'
@@ -94,12 +95,18 @@ function* rename(session: DdlContext, node: any): Command {
       refuseTaken(table, to)
       if (table.partitionOf !== undefined) throw inheritedName('column', column.name)
       if (table.ofType !== undefined) throw new DbError('wrong_object_type', 'cannot rename column of typed table')
-      for (const t of tablesChangedWith(session, table, node.behavior === 'DROP_CASCADE')) {
-        yield* lockRelation(session, t.oid)
-        yield* renameColumn(session, t, liveColumn(t, column.name)!.number, to)
-      }
+      if (table.relkind === 'S')
+        throw new DbError('wrong_object_type', `cannot rename columns of relation "${table.name}"`, {
+          detail: 'This operation is not supported for sequences.',
+        })
       const inherits = (t: RelationDescriptor) => columnParents(session.catalog, t, column.name)
-      for (const t of yield* renamedWith(session, table, node, 'column', inherits)) {
+      const renamed = yield* renamedWith(session, table, node, 'column', inherits)
+      for (const typed of tablesChangedWith(session, table, node.behavior === 'DROP_CASCADE')) {
+        yield* lockRelation(session, typed.oid)
+        renamed.push(...(yield* renamedWith(session, typed, { ...node, relation: { inh: true } }, 'column', inherits)))
+      }
+      for (const { oid } of renamed) {
+        const t = session.catalog.relationOf(oid)
         if (t !== table) refuseTaken(t, to)
         yield* renameColumn(session, t, liveColumn(t, column.name)!.number, to)
       }
@@ -154,7 +161,12 @@ function* rename(session: DdlContext, node: any): Command {
     case 'OBJECT_DOMAIN': {
       const type = ownType(session, nameParts(node.object.List.items))
       requireFreeType(session, type.schema, to)
-      if (type.form === 'composite') renameRelation(session, session.catalog.relationOf(type.relation!), to)
+      const relation = session.catalog.relation(type.relation ?? 0)
+      if (relation !== undefined && relation.relkind !== 'c') {
+        session.notice(leniency('renaming a table through its row type'), 'WARNING')
+        const name = { schemaname: session.catalog.schema(relation.schema)!.name, relname: relation.name }
+        yield* rename(session, { renameType: 'OBJECT_TABLE', relation: name, newname: to })
+      } else if (relation !== undefined) renameRelation(session, relation, to)
       else placeType(session, type.oid, type.schema, to)
       return { tag: 'ALTER TYPE' }
     }
@@ -328,6 +340,7 @@ const nameOnly = (f: FunctionDescriptor) => f.name
 function ownType(session: DdlContext, parts: readonly string[]): TypeDescriptor {
   const type = typeNamed(session, parts)
   requireTypeOwner(session, type)
+  if (type.form === 'array') session.notice(leniency('altering an array type'), 'WARNING')
   return type
 }
 

@@ -1,4 +1,6 @@
-/** Tables that replicate to other databases hold reg* values as names, since OIDs differ there. A rename must not change their meaning. */
+/** Tables that replicate to other databases hold reg* values as names, since OIDs differ there. A rename or a drop must not change their meaning. */
+
+import type { DropStmt } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { Index } from '../catalog/descriptor-indexes.ts'
 import { hasPart, isObjectName } from '../catalog/stored-constants.ts'
@@ -8,25 +10,33 @@ import type { Command, CommandTable, DdlContext } from './context.ts'
 import { checkEachRow } from './table/method-scan.ts'
 import { tableDefiners } from './table-hooks.ts'
 
-export function guardingRenames(commands: CommandTable): CommandTable {
+export function guardingStoredNames(commands: CommandTable): CommandTable {
   const guarded = { ...commands }
   for (const [kind, entry] of Object.entries(commands))
-    if (/^(Rename|AlterObjectSchema)Stmt/.test(kind))
-      guarded[kind] = { ...entry, run: (session, ...rest) => keepingStoredNames(session, entry.run(session, ...rest)) }
+    if (/^(Rename|AlterObjectSchema|Drop|DropOwned|DropRole)Stmt/.test(kind))
+      guarded[kind] = {
+        ...entry,
+        run: (session, node, ...rest) => keepingStoredNames(session, node, entry.run(session, node, ...rest)),
+      }
   return guarded
 }
 
-/** Runs a command that renames or moves objects. Throws feature_not_supported if a row on this node names one of them. */
-function* keepingStoredNames(session: DdlContext, command: Command): Command {
+/**
+ * Runs a command that renames, moves or drops objects. Throws feature_not_supported if a remaining row on this node names one of them.
+ * A drop with CASCADE only warns.
+ */
+function* keepingStoredNames(session: DdlContext, node: Pick<DropStmt, 'behavior'>, command: Command): Command {
   const context = portableContext(session.types)
-  const stored = new Map<number, { kind: RegKind; name: string; place: string }>()
+  const stored: { table: number; place: string; oid: number; kind: RegKind; name: string }[] = []
   for (const table of session.catalog.find('relation', byStoringNames, [1]))
     for (const { name, number, type, dropped } of table.columns) {
       if (dropped || !hasPart(context.types, type, isObjectName)) continue
       const place = `column "${name}" of "${table.name}"`
+      const seen = new Set<number>()
       const display = (kind: RegKind, oid: number): string => {
-        if (oid >= firstUserOid && !stored.has(oid))
-          stored.set(oid, { kind, name: context.names.display(kind, oid), place })
+        if (oid >= firstUserOid && !seen.has(oid))
+          stored.push({ table: table.oid, place, oid, kind, name: context.names.display(kind, oid) })
+        seen.add(oid)
         return ''
       }
       const collecting = { ...context, names: { ...context.names, display } }
@@ -35,12 +45,23 @@ function* keepingStoredNames(session: DdlContext, command: Command): Command {
       })
     }
   const result = yield* command
-  for (const [oid, { kind, name, place }] of stored)
-    if (context.names.display(kind, oid) !== name)
-      throw new DbError('feature_not_supported', `cannot change the name of ${name}, because ${place} stores it`, {
-        detail: `The table replicates ${kind} values by name.`,
-        hint: 'Change or delete those rows first, or drop the column.',
-      })
+  for (const { table, place, oid, kind, name } of stored) {
+    const now = context.names.display(kind, oid)
+    if (now === name || session.catalog.relation(table) === undefined) continue
+    const isDropped = now === String(oid)
+    const detail = `The table replicates ${kind} values by name.`
+    if (isDropped && node.behavior === 'DROP_CASCADE')
+      session.notice(`${place} reads NULL for ${name} until an object has that name again`, 'WARNING', { detail })
+    else
+      throw new DbError(
+        'feature_not_supported',
+        `cannot ${isDropped ? 'drop' : 'change the name of'} ${name}, because ${place} stores it`,
+        {
+          detail,
+          hint: 'Change or delete those rows first, or drop the column.',
+        },
+      )
+  }
   return result
 }
 

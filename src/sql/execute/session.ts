@@ -3,7 +3,7 @@
 import type { DbError, Reservations, Step } from '../../base/index.ts'
 import type { Clock, Task } from '../../io/index.ts'
 import type { LockOwner, OwnedTransaction } from '../../transaction/index.ts'
-import type { Catalog } from '../catalog/catalog.ts'
+import type { Catalog, Change } from '../catalog/catalog.ts'
 import type { Deferrable, FunctionDescriptor, RelationDescriptor } from '../catalog/descriptors.ts'
 import type { NameScope } from '../catalog/names.ts'
 import type { Rights } from '../catalog/privileges.ts'
@@ -70,6 +70,7 @@ export interface ExecutionSession extends SystemSession, Participating {
   readonly task: Task
   readonly memory: StatementMemory
   readonly catalog: Catalog
+  readonly catalogWriter: { readonly changes: readonly Change[] }
   readonly names: NameScope
   readonly tables: Tables
   readonly sequences: Sequences

@@ -215,4 +215,8 @@ test('the object names in a local table keep their meaning', async (t) => {
   await expect("update t set v = '{app.a}'")
   await expect('alter table a rename to b')
   await expect('alter table app.a set schema public', '0A000')
+  await expect('drop table app.a', '0A000')
+  await expect("insert into t values (2, '{b}')")
+  await expect('drop table b cascade')
+  await expect('drop table app.a, t')
 })

@@ -697,7 +697,7 @@ export function* defineIndex(
   return { table, name, info: laidOut(session, table, info), options }
 }
 
-function laidOut(session: DdlContext, table: RelationDescriptor, info: IndexInfo): IndexInfo {
+export function laidOut(session: DdlContext, table: RelationDescriptor, info: IndexInfo): IndexInfo {
   const replication = replicationOf(table)
   if (
     replication !== 'consensus' &&
@@ -760,6 +760,10 @@ export function writtenColumn(session: DdlContext, table: RelationDescriptor, p:
   refuseSubqueries(expr, 'INDEX')
   refuseSystemColumns(expr, 'INDEX')
   requireImmutable(contextOf(session), expr, 'functions in index expression must be marked IMMUTABLE')
+  if (expr.kind === 'var' && expr.column === 0)
+    throw new DbError('feature_not_supported', 'an index on a whole row is not supported', {
+      hint: 'List its columns.',
+    })
   if (expr.kind === 'var') return indexColumn(session, table, { ...common, column: expr.column })
   const name = figureName(p.expr)
   return indexColumn(session, table, { ...common, expr, name: name === '?column?' ? undefined : name })

@@ -83,10 +83,12 @@ import {
   requireOutsideKey,
   sparesParts,
 } from './partitions.ts'
+import { withoutRepeatedKeys } from './repeated-keys.ts'
 import { withoutStatisticsOf } from './statistics.ts'
 import {
   addingField,
   holdersOf,
+  rebuildRowKeys,
   refitRows,
   refuseSelfHolding,
   renewHolders,
@@ -452,6 +454,7 @@ function* addColumn(
     session.notice(
       `column "${column.name}" is NULL in the rows of "${table.name}" that "${holder.name}" stores`,
       'WARNING',
+      { detail: 'PostgreSQL rejects such a column.' },
     )
   yield* addingField(session, table, column)
   // An older snapshot may have rows in an empty table.
@@ -479,9 +482,10 @@ function* addColumn(
   refitRows(session, table.oid)
   yield* columnsChanged(session, table.oid, column.name)
   yield* renewHolders(session, table.oid)
+  yield* rebuildRowKeys(session, table)
   declareNotNulls(session, table.oid, written)
   const names = new ConstraintNames(session, session.catalog.relationOf(table.oid))
-  for (const w of mergeAttributes(written)) {
+  for (const w of withoutRepeatedKeys(mergeAttributes(written))) {
     if (['CONSTR_PRIMARY', 'CONSTR_UNIQUE', 'CONSTR_CHECK', 'CONSTR_FOREIGN'].includes(w.node.contype)) {
       yield* addAndCheck(session, session.catalog.relationOf(table.oid), w, names)
     }

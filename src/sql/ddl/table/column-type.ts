@@ -6,12 +6,18 @@
 
 import { DbError, type Step } from '../../../base/index.ts'
 import { baseType, tryCoerce } from '../../bind/coerce.ts'
-import { declaredCollation } from '../../bind/collation.ts'
+import { declaredCollation, typeCollation } from '../../bind/collation.ts'
 import { bindExpr } from '../../bind/expression.ts'
 import { columnsOf } from '../../bind/scope.ts'
 import { formatType, resolveTypeName } from '../../bind/type-name.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
-import { collationName, isNondeterministic, sameOrder } from '../../catalog/collations.ts'
+import {
+  collationName,
+  defaultCollation,
+  effectiveCollation,
+  isNondeterministic,
+  sameOrder,
+} from '../../catalog/collations.ts'
 import type { Column, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { withHeirs } from '../../catalog/inheritance.ts'
 import { leavesOf, withParts } from '../../catalog/partitions.ts'
@@ -34,7 +40,7 @@ import {
 } from '../context.ts'
 import { type CatalogObject, catalogObject, DependencyGraph } from '../dependency/dependency-graph.ts'
 import { describeObject } from '../dependency/object-names.ts'
-import { columnNames, indexColumn } from '../index/indexes.ts'
+import { columnNames, indexColumn, laidOut } from '../index/indexes.ts'
 import { requireUnpublished } from '../publication/publication-dependents.ts'
 import { alterSequence } from '../sequences.ts'
 import { convertingValues } from '../table-hooks.ts'
@@ -45,6 +51,7 @@ import { requireBuiltinsOnly } from './generated-columns.ts'
 import { keepsValues } from './kept-values.ts'
 import { emptiedStorageOf } from './older-snapshots.ts'
 import { requireOutsideKey } from './partitions.ts'
+import { mayQuery, type RowConversion, withPrecomputedRows } from './precomputed-rows.ts'
 import { forgetStatisticsOf, requireOrderForStatistics } from './statistics.ts'
 import { refuseSelfHolding, requireNoHolders } from './stored-rows.ts'
 import { checkRows, rewriteWith, rowExpression } from './table-rewrite.ts'
@@ -88,6 +95,20 @@ export function* alterTypes(
     return valuesStay && type === column.type && typmod === column.typmod ? [] : column
   })
   const { options } = yield* convertingValues(session, table, { kind: 'retyped', columns, convert })
+  const apply = (rows: RowConversion): Generator<Step, void, void> => applyTypes(session, table, changes, options, rows)
+  if (!computed.some(({ value }) => mayQuery(session, value!))) return yield* apply(convert)
+  const after = table.columns.map((c) => changes.get(c.number)?.column ?? c)
+  yield* withPrecomputedRows(session, table, after, convert, apply)
+}
+
+function* applyTypes(
+  session: DdlContext,
+  table: RelationDescriptor,
+  changes: ReadonlyMap<number, Retyping>,
+  options: RelationDescriptor['options'],
+  convert: RowConversion,
+): Generator<Step, void, void> {
+  const computed = [...changes.values()].filter((c) => c.value !== undefined)
   const retyped = { ...retypeDependents(session, table, changes), options }
   const virtual = [...changes.values()].filter(({ column }) => column.virtual)
   for (const { column } of virtual) requireBuiltinsOnly(session, column, column.generated!)
@@ -101,7 +122,8 @@ export function* alterTypes(
   yield* rewriteWith(session, table, { ...retyped, layouts: [layout], emptiedStorage }, convert)
   const now = session.catalog.relationOf(table.oid)
   for (const c of now.constraints)
-    if (c.check && c.validated && columnsOf(c.check).some((n) => plans.has(n))) yield* checkRows(session, now, c)
+    if (c.check && c.validated && columnsOf(c.check).some((n) => changes.get(n)?.value))
+      yield* checkRows(session, now, c)
 }
 
 function targetOf(
@@ -180,7 +202,10 @@ function retyping(session: DdlContext, table: RelationDescriptor, cmd: any): Ret
     )
   }
   // Checks, index expressions and index predicates may depend on the order.
-  const reordered = !sameOrder(column.collation, target.collation)
+  const reordered = !sameOrder(
+    effectiveCollation(session.catalog, column.collation),
+    effectiveCollation(session.catalog, target.collation),
+  )
   const rowsStay = !def.raw_default && !reordered && unchangedBytes(session, column, { ...column, ...target })
   const isCast = !def.raw_default || isPlainUsing(session, def.raw_default, { ...column, ...target })
   const valuesStay = isCast && keepsValues(session, column, target)
@@ -289,6 +314,7 @@ function retypeDependents(
     const select = parse(`select ${deparse(deparser, e)}`)[0].node as any
     return select.SelectStmt.targetList[0].ResTarget.val
   }
+  const isRebuilt = [...changes.values()].some(({ value }) => value !== undefined)
   for (const oid of before.indexes) {
     const index = session.catalog.relationOf(oid)
     const info = index.index!
@@ -299,12 +325,16 @@ function retypeDependents(
       if (expr !== undefined) requireImmutable(context, expr, 'functions in index expression must be marked IMMUTABLE')
       const { column, name, descending, nullsFirst } = c
       const named = operatorClasses.find((row) => row.oid === c.opclass && !row.isDefault)
-      // A unique index keeps the equality that its own COLLATE clause gave it.
-      const hasClause = column > 0 && c.collation !== before.columns[column - 1].collation
-      const isKept = hasClause && isNondeterministic(session.catalog, c.collation)
+      const natural = before.columns[column - 1]?.collation ?? defaultCollation
+      const hasClause = ![0, natural, effectiveCollation(session.catalog, natural)].includes(c.collation)
+      // An expression takes a nondeterministic collation from its columns.
+      const isDerived = expr !== undefined && isNondeterministic(session.catalog, c.collation)
+      const isKept = hasClause && !isDerived && typeCollation(context, (expr ?? after.columns[column - 1]).type) !== 0
       const collation = isKept ? collationName(session.catalog, c.collation) : undefined
       const kept = { name, descending, nullsFirst, method: info.method, opclass: named?.name, collation }
-      return indexColumn(session, after, { ...kept, column: expr ? undefined : column, expr })
+      const retyped = indexColumn(session, after, { ...kept, column: expr ? undefined : column, expr })
+      // Entries that stay keep their layout.
+      return isRebuilt ? retyped : { ...c, ...retyped, collation: c.pivots ? c.collation : retyped.collation }
     })
     const predicate = reads(info.predicate)
       ? stripped(session, bindCondition(context, after, written(info.predicate), 'index predicate', 'WHERE'))
@@ -320,7 +350,12 @@ function retypeDependents(
       type: columns[i].type,
       typmod: columns[i].typmod,
     }))
-    session.change('relation', oid, { ...index, columns: own, index: { ...info, columns, predicate } })
+    const next = { ...info, columns, predicate }
+    session.change('relation', oid, {
+      ...index,
+      columns: own,
+      index: isAffected && isRebuilt ? laidOut(session, after, next) : next,
+    })
   }
   const constraints = before.constraints.map((c) =>
     reads(c.check)

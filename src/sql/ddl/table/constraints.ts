@@ -9,10 +9,12 @@ import { formatType, nameParts } from '../../bind/type-name.ts'
 import { isNondeterministic } from '../../catalog/collations.ts'
 import type { Column, Constraint, ForeignAction, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { declaredType } from '../../catalog/index-traits.ts'
+import { findRelation } from '../../catalog/names.ts'
 import { isValidIndex, triggersFor } from '../../catalog/partitions.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
 import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
 import { operatorsByName } from '../../functions/registry.ts'
+import { leniency } from '../../parse/lenient-syntax.ts'
 import { denied } from '../../plan/query-privileges.ts'
 import {
   bindCondition,
@@ -28,7 +30,7 @@ import { addExclusion, createExclusion } from '../index/exclusion.ts'
 import { createIndex, indexColumn } from '../index/indexes.ts'
 import { checkDescriptor, hooksOf } from '../table-hooks.ts'
 import { stripped } from './columns.ts'
-import { makeImmediate, mayDefer, rebuildKey } from './deferrable-keys.ts'
+import { makeImmediate, mayDefer, rebuildKey, warnImmediate } from './deferrable-keys.ts'
 import { mergeCheck } from './inheritance.ts'
 import { lockAndRenew } from './lock-levels.ts'
 import { requireKeyColumns } from './partitions.ts'
@@ -301,8 +303,9 @@ function* adoptIndex(
   const columns = info.columns.map((c) => c.column)
   session.change('relation', index.oid, { ...index, name, index: { ...info, primary, constraint: oid } })
   const isReferenced = referencesTo(session.catalog, relation.oid).some((key) => key.constraint.index === index.oid)
-  if (node.deferrable && !isReferenced && !relation.partitioning && mayDefer(session, relation, name))
-    yield* rebuildKey(session, index.oid, true)
+  if (node.deferrable && (isReferenced || relation.partitioning))
+    warnImmediate(session, name, isReferenced ? 'A foreign key references it.' : 'Its index is partitioned.')
+  else if (node.deferrable && mayDefer(session, relation, name)) yield* rebuildKey(session, index.oid, true)
   const constraint: Constraint = {
     oid,
     name,
@@ -329,10 +332,12 @@ function* addForeignKey(
   const fkNames: string[] =
     node.fk_attrs === undefined ? [written.column!.name] : node.fk_attrs.map((k: any) => k.String.sval)
   const columns = fkNames.map((n) => columnNamed(relation, n))
-  // A table may refer to itself while it is being created.
-  const self =
-    node.pktable.relname === relation.name &&
-    (node.pktable.schemaname === undefined || session.catalog.schema(relation.schema)?.name === node.pktable.schemaname)
+  // The search path may lead to another table of the same name.
+  const { schemaname, relname } = node.pktable
+  const named = findRelation(session.names, schemaname, relname)
+  const isOffPath = named === undefined && schemaname === undefined && relname === relation.name
+  if (isOffPath) session.notice(leniency(`a reference to "${relname}" outside search_path`), 'WARNING')
+  const self = isOffPath || named?.oid === relation.oid
   // A statement that is deleting parents does not look for these children.
   const found = self ? relation : yield* openRelation(session, node.pktable, shareRowExclusive, '')
   const parent = found.oid === relation.oid ? relation : found
@@ -388,6 +393,8 @@ function* addForeignKey(
   if (node.fk_matchtype === 'p') throw new DbError('feature_not_supported', 'MATCH PARTIAL not yet implemented')
   const key = session.catalog.relationOf(index)
   if (key.index!.deferrable) yield* makeImmediate(session, key, 'A foreign key references it. PostgreSQL rejects that.')
+  else if (parent.constraints.some((c) => c.oid === key.index!.constraint && c.deferrable))
+    session.notice(leniency('a foreign key to a deferrable key'), 'WARNING')
   // The parent's schema fence rejects deletes that were planned without this key.
   if (parent !== relation) yield* lockAndRenew(session, parent.oid)
   return saved(session, { ...relation, constraints: [...relation.constraints, constraint] })

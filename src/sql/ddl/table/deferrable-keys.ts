@@ -14,7 +14,7 @@ import { saved } from './constraints.ts'
 
 const identifiesRows = 'The table identifies its rows by this key.'
 
-function warnImmediate(session: DdlContext, name: string, detail: string): void {
+export function warnImmediate(session: DdlContext, name: string, detail: string): void {
   session.notice(`constraint "${name}" is checked immediately`, 'WARNING', { detail })
 }
 

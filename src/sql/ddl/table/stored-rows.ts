@@ -115,6 +115,28 @@ export function* withoutField(
     if (holder.partitioning === undefined)
       yield* rewriteWith(session, source, holder, (values) => values.map((v, i) => convert(holder.columns[i].type, v)))
   }
+  yield* rebuildRowKeys(
+    session,
+    table,
+    sources.map(({ descriptor }) => descriptor.oid),
+  )
+}
+
+/** A key has a part for each field of a row. Rewrites the tables with such keys, after the row type has gained or lost a field. */
+export function* rebuildRowKeys(
+  session: DdlContext,
+  { rowType }: RelationDescriptor,
+  rewritten: readonly number[] = [],
+): Generator<Step, void, void> {
+  const holds = holding(session, rowType)
+  const keyed = session.catalog
+    .mentioning('relation', typesHolding(session, rowType))
+    .flatMap(({ index }) => (index?.columns.some((c) => holds(c.type)) ? index.table : []))
+  for (const oid of new Set(keyed.filter((table) => !rewritten.includes(table)))) {
+    yield* lockRelation(session, oid)
+    const table = session.catalog.relationOf(oid)
+    if (table.partitioning === undefined) yield* rewriteWith(session, table, table, (values) => values)
+  }
 }
 
 /** Takes a field out of the columns of the functions in FROM that return such rows. */

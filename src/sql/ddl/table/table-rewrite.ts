@@ -21,6 +21,7 @@ import { contextOf, type DdlContext, tableFields } from '../context.ts'
 import { containsNull, forEachRow, relay, rewriteTable } from '../index/indexes.ts'
 import { checkEachRow } from './method-scan.ts'
 import { emptiedStorageOf } from './older-snapshots.ts'
+import { mayQuery, type RowConversion, withPrecomputedRows } from './precomputed-rows.ts'
 
 /** Rewrites all rows with a column's value computed for each. */
 export function* recompute(
@@ -31,11 +32,20 @@ export function* recompute(
   value: Expr,
 ): Generator<Step, void, void> {
   const plan = rowExpression(session, before, value)
-  yield* rewriteWith(session, before, { ...after, emptiedStorage: emptiedStorageOf(session, before) }, (values) => {
+  const convert: RowConversion = (values) => {
     const out = [...values]
     out[column - 1] = plan(values)
     return out
+  }
+  const rewrite = (rows: RowConversion): Generator<Step, void, void> =>
+    rewriteWith(session, before, { ...after, emptiedStorage: emptiedStorageOf(session, before) }, rows)
+  if (!mayQuery(session, value)) return yield* rewrite(convert)
+  // The function may read the new column, which is NULL until the rewrite.
+  session.change('relation', after.oid, {
+    ...after,
+    columns: after.columns.with(column - 1, { ...after.columns[column - 1], notNull: false }),
   })
+  yield* withPrecomputedRows(session, before, after.columns, convert, rewrite)
 }
 
 /** Rows with new contents: a new storage for the table and its indexes. */

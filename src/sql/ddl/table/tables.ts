@@ -35,6 +35,7 @@ import { type Like, likeChecks, likeColumns, likeIndexes } from './like.ts'
 import { declareNotNulls } from './not-null.ts'
 import { emptiedStorageOf } from './older-snapshots.ts'
 import { createPartition, partitioningOf } from './partitions.ts'
+import { withoutRepeatedKeys } from './repeated-keys.ts'
 import { withOwnName } from './table-references.ts'
 import { typedDefinition } from './typed-tables.ts'
 
@@ -169,7 +170,7 @@ export function* addConstraints(
   declareNotNulls(session, relation.oid, written)
   let table = session.catalog.relationOf(relation.oid)
   const names = new ConstraintNames(session, table)
-  const merged = mergeAttributes(written)
+  const merged = withoutRepeatedKeys(mergeAttributes(written))
   const order = (w: WrittenConstraint) =>
     ['CONSTR_PRIMARY', 'CONSTR_UNIQUE', 'CONSTR_EXCLUSION', 'CONSTR_CHECK', 'CONSTR_FOREIGN'].indexOf(w.node.contype)
   for (const w of merged.filter((m) => order(m) >= 0).sort((a, b) => order(a) - order(b))) {

@@ -27,6 +27,7 @@ import { markMoved } from './moved-rows.ts'
 import { concurrent, isBacklogged, latest, newest } from './row-locks.ts'
 import { copyRow, type RowVersions } from './row-versions.ts'
 import type { RowWriter, Writing } from './row-writer.ts'
+import { requireSameTable } from './table-in-use.ts'
 import { locksOtherKeys } from './write-inputs.ts'
 
 export interface ModifyOptions extends Partial<VersionRegisters> {
@@ -80,6 +81,8 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
   #hasRow = false
   #finished = false
   #count = 0
+  /** The number of the transaction's catalog changes at `open`. */
+  #catalogChanges = 0
   /** The next RETURNING expression of a row that is written; past the last one when there is no such row. */
   #returned = Number.POSITIVE_INFINITY
   /** The input; in a cluster, behind a Lookahead. */
@@ -109,6 +112,7 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
     const { triggers, expectedRows } = this.options
     this.#running = triggers === undefined ? undefined : this.#begin(x, triggers)
     this.#finished = this.#hasRow = false
+    this.#catalogChanges = x.session.catalogWriter.changes.length
     this.restoreInput = undefined
     if (expectedRows !== undefined) x.tx.overlay.expectRows(expectedRows, x.tx.statement)
     this.#returned = Number.POSITIVE_INFINITY
@@ -199,7 +203,9 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
     return false
   }
   #finish(x: Execution): void {
-    const { triggers } = this.options
+    const { triggers, writer } = this.options
+    if (writer !== undefined && x.affected > 0)
+      requireSameTable(x.session, writer.options.access.descriptor, this.#catalogChanges)
     if (triggers === undefined || this.#finished) return
     this.#finished = true
     for (const { event } of this.events().reverse()) triggers.finish(x, event)

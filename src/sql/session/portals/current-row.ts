@@ -57,13 +57,15 @@ export function currentRow(
   const wrong = (what: string) => new DbError('invalid_cursor_state', `cursor "${name}" ${what}`)
   const cursor = cursorNamed(session, name)
   if (!cursor.isOf(session.block.open())) throw wrong('is held from a previous transaction')
-  const { name: shown } = session.catalog.relationOf(table)
+  const { name: shown, storage } = session.catalog.relationOf(table)
   const places = cursor.keyed.flatMap((t, i) => (t === table ? [i] : []))
   if (cursor.locks && places.length !== 1)
     throw wrong(
       `${places.length === 0 ? 'does not have a' : 'has multiple'} FOR UPDATE/SHARE reference${places.length === 0 ? '' : 's'} to table "${shown}"`,
     )
   if (places.length !== 1) throw wrong(`is not a simply updatable scan of table "${shown}"`)
+  if ((cursor.tableRead(table)?.storage ?? storage) !== storage)
+    throw wrong(`was opened before "${shown}" was rewritten`)
   if (cursor.at === 0 || cursor.at > cursor.rows.count) throw wrong('is not positioned on a row')
   const key: Uint8Array | undefined = cursor.row(cursor.at)?.[cursor.fields!.length + places[0]]
   if (key && session.running!.shared.get(cursor) !== key) {

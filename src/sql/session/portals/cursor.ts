@@ -9,6 +9,7 @@
 
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { type OwnedTransaction, rerunStatement } from '../../../transaction/index.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { Account } from '../../execute/execution.ts'
 import { KeptRows } from '../../execute/operators/row-store.ts'
 import type { Plan } from '../../plan/plan.ts'
@@ -124,6 +125,12 @@ export class Cursor extends PlainPortal {
 
   isOf(tx: OwnedTransaction): boolean {
     return tx === this.#tx
+  }
+
+  /** Returns a table that the cursor reads, as it was defined when the cursor opened. */
+  tableRead(oid: number): RelationDescriptor | undefined {
+    const { locks, catalog } = this.#plan
+    return locks.some(({ key }) => Number(key) === oid) ? catalog.relation(oid) : undefined
   }
 
   /** Reads until `count` rows are kept: END when so or complete, else WAIT or YIELD. */

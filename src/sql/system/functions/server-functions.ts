@@ -96,20 +96,20 @@ function controlValues({ database }: WorkerContext): Readonly<Record<string, Val
   }
 }
 
-/** Tools select single columns, so only reading a column without a value fails. */
+/** The other columns are NULL, as the releases documented. Tools select single columns, so only reading such a one warns. */
 function controlFunctions(): void {
   for (const source of ['pg_control_system', 'pg_control_checkpoint', 'pg_control_recovery', 'pg_control_init'])
     sessionFunction(source, (session) => {
       const known = controlValues(session)
       const record = recordOf(source)((name) => known[name])
-      for (const [i, name] of record.names!.entries()) {
-        const get = (): never => {
-          throw new DbError('feature_not_supported', `column "${name}" of ${source}() is not supported`, {
-            hint: 'There is no control file. Select only the columns that COMPAT.md lists.',
-          })
-        }
-        if (known[name] === undefined) Object.defineProperty(record.values, i, { get })
+      let hasWarned = false
+      const get = (): null => {
+        if (!hasWarned) session.notice(`there is no control file, so some columns of ${source}() are NULL`, 'WARNING')
+        hasWarned = true
+        return null
       }
+      for (const [i, name] of record.names!.entries())
+        if (known[name] === undefined) Object.defineProperty(record.values, i, { get })
       return record
     })
 }

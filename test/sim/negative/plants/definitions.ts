@@ -49,6 +49,12 @@ export const definitionPlants: readonly Plant[] = [
     /migration-recipes/,
     edit('plan/row-security', "'isUpdated' in scope.query.entries[entry]", 'false'),
   ),
+  guardedBy('test/sql/scripts/scripts.test.ts')(
+    'row-keys-not-rebuilt',
+    'Keys of a composite type lack its new field.',
+    /migrated-keys/,
+    edit('ddl/table/alter-table', 'yield* rebuildRowKeys(session, table)', ''),
+  ),
   guardedBy('test/formats/definitions.test.ts')(
     'definitions-not-migrated',
     'The definitions of a release keep their names and indexes.',

@@ -8,6 +8,7 @@ import { ViewTable } from './view-table.tsx'
 
 interface Member {
   readonly replicas: number
+  readonly relname: string | null
   readonly epoch: number
   readonly node: number
   readonly locality: string
@@ -17,7 +18,7 @@ interface Member {
   readonly next_ranges: number | null
 }
 
-const ringSql = `select *, case when up then 'up' else 'down' end as state from lattice_ring order by replicas, node`
+const ringSql = `select *, case when up then 'up' else 'down' end as state from lattice_ring order by replicas, relname, node`
 const noRing = "There is no ring. It appears with the first table created WITH (replication = 'quorum')."
 
 /** Each arc is a node's share of the range replicas, not a span of tokens. */
@@ -77,8 +78,8 @@ export function RingPage() {
                 <Empty>{noRing}</Empty>
               ) : (
                 <div className="rings">
-                  {[...Map.groupBy(members, ({ replicas }) => replicas)].map(([replicas, own]) => (
-                    <Ring key={replicas} members={own} />
+                  {[...Map.groupBy(members, ({ replicas, relname }) => `${replicas} ${relname}`)].map(([name, own]) => (
+                    <Ring key={name} members={own} />
                   ))}
                 </div>
               )
@@ -98,6 +99,7 @@ export function RingPage() {
             column('Capacity', 'capacity', 'number'),
             column('Ranges', 'ranges', 'number'),
             column('Next', 'next_ranges', 'number'),
+            column('Table', 'relname'),
           ]}
         />
       </div>
@@ -121,6 +123,7 @@ export function RingPage() {
           column('Unrepaired', 'unrepaired_ranges', 'number'),
           column('Streaming', 'streaming_ranges', 'number'),
           column('Repaired until', 'repaired_until', 'time'),
+          column('Table', 'relname'),
         ]}
       />
       <ViewTable

@@ -7,6 +7,7 @@ import {
   compareStamps,
   decodeRecord,
   encodeRecord,
+  insertsOf,
   mergeEncoded,
   noBytes,
   noRecord,
@@ -78,12 +79,15 @@ export async function* diffQuorumRows(
 /** A row can be absent for a while after a replica has lost its disk. No record can undo the tombstone that it got then. */
 function hasReturned(before: Uint8Array, now: Uint8Array): boolean {
   const [old, current] = [decodeRecord(before), decodeRecord(now)]
-  return old.cells === undefined && current.cells !== undefined && compareStamps(old, current) > 0
+  return old.cells === undefined && insertsOf(current).some((insert) => compareStamps(old, insert) > 0)
 }
 
 /** Returns the oldest tombstone that deletes `before`, if the row has lost its base since. Any later INSERT wins over it. */
 function missedTombstone(before: Uint8Array, now: Uint8Array): Uint8Array {
-  const { timestamp, writer, cells } = decodeRecord(before)
-  if (cells === undefined || decodeRecord(now).timestamp > 0) return noBytes
+  const current = decodeRecord(now)
+  const [first] = insertsOf(current)
+  const lost = insertsOf(decodeRecord(before)).findLast((insert) => !first || compareStamps(insert, first) < 0)
+  if (lost === undefined || current.timestamp > 0) return noBytes
+  const { timestamp, writer } = lost
   return encodeRecord({ ...noRecord, timestamp, writer: writer + 1 })
 }

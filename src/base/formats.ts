@@ -119,8 +119,8 @@ export const formats = {
   /** Since version 3, also the programs of updates and fragments. A node declines other versions. */
   scanProgram: { title: 'program', current: 3, oldest: 1, media: ['peer'] },
 
-  /** Keys, tokens and records of quorum tables, token rings, and their outbox entries. */
-  quorumRecord: { title: 'quorum record', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** Keys, tokens and records of quorum tables, token rings, and their outbox entries. Version 2 adds seeds, renewals and forks of rings. */
+  quorumRecord: { title: 'quorum record', current: 2, oldest: 1, media: ['disk', 'peer'] },
   /** Range states, local indexes and hints. */
   quorumState: { title: 'quorum replica state', current: 1, oldest: 1, media: ['disk'] },
   /** Version 2 adds the scan for backups. */

@@ -135,6 +135,8 @@ export const since = {
   latestDefinitions: 6,
   localMigrations: 6,
   leaderlessPolicies: 6,
+  quorumUpserts: 6,
+  quorumMigrations: 6,
   streamMigrations: 6,
 } as const
 

@@ -22,6 +22,12 @@ for (const statement of [
   `create table hit (page text primary key, n bigint) with (replication = quorum, "merge.n" = 'counter')`,
   `insert into reading select s, a, 'v' || a from generate_series(1, 2) s, generate_series(1, 5) a`,
   `insert into hit values ('/', 10)`,
+  'create table visit (id int primary key, v text) with (replication = quorum, replicas = 1)',
+  'alter table visit set (replicas = 3)',
+  `insert into visit values (1, 'seeded'), (2, 'seeded') on conflict (id) do update set v = 'raced'`,
+  `set lattice.ttl = '1 minute'`,
+  `update visit set v = 'expiring' where id = 2`,
+  'reset lattice.ttl',
 ])
   await db.query(statement)
 for (const node of cluster.nodes) await cluster.connect(node).query(`update hit set n = n + ${node} where page = '/'`)

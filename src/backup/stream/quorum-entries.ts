@@ -1,10 +1,12 @@
 /** The rows of quorum tables as entries: the row's key, the time of its newest write, and its record. */
 import { DbError, knobs, storageIds, type Timestamp } from '../../base/index.ts'
 import {
+  afterRanges,
   decodeRecord,
   type Entry,
+  encodeRecord,
   firstUnmet,
-  isCovered,
+  insertsOf,
   isPartitionKey,
   newestOf,
   partitionKeyOf,
@@ -13,6 +15,7 @@ import {
   requestChanges,
   requirementsOf,
   rowSpace,
+  tableOf,
   tableSpan,
   unmetLevel,
 } from '../../replication/quorum/index.ts'
@@ -30,7 +33,9 @@ async function loadRings({ store, quorum }: NodeStores): Promise<Ring[]> {
   const counts: number[] = []
   const span = { start: storageEnd(storageIds.rings - 1), end: storageEnd(storageIds.rings) }
   if (quorum !== undefined) await store.scan(span, (key) => counts.push(key[4]))
-  return Promise.all(counts.map((replicas) => quorum!.loadRing(replicas)))
+  // A fork has no count in its key, and comes with its parent.
+  for (const replicas of counts) if (replicas > 0) await quorum!.loadRing(replicas)
+  return counts.length === 0 ? [] : quorum!.node.rings
 }
 
 function liveNodes({ node }: QuorumTables, rings: readonly Ring[]): number[] {
@@ -66,7 +71,7 @@ function addEntries({ store }: NodeStores, builder: BatchBuilder, entries: reado
 }
 
 /**
- * Returns the replica counts of the rings that lack a quorum. A ring outlives its tables, so this throws
+ * Returns the ids of the rings that lack a quorum. A ring outlives its tables, so this throws
  * connection_failure only if a table uses one, and snapshot_too_old if one did at the backup's timestamp.
  */
 async function skippedRings(
@@ -77,16 +82,19 @@ async function skippedRings(
 ): Promise<number[]> {
   const unavailable = rings.filter((ring) => missingQuorum(stores.quorum!, [ring], live) !== undefined)
   if (unavailable.length === 0) return []
+  // A table stays on a shared ring until its fork exists.
+  const mayUse = (ids: ReadonlySet<number>, id: number): boolean =>
+    ids.has(id) || [...ids].some((other) => !rings.some(({ replicas }) => replicas === other))
   const used = await stores.quorumReplicaCounts(await stores.store.feed.now())
   const error = missingQuorum(
     stores.quorum!,
-    unavailable.filter(({ state }) => used.has(state.replicas)),
+    unavailable.filter(({ state }) => mayUse(used, state.replicas)),
     live,
   )
   if (error !== undefined) throw error
   const skipped = unavailable.map(({ state }) => state.replicas)
   const usedThen = await stores.quorumReplicaCounts(at)
-  if (skipped.some((replicas) => usedThen.has(replicas)))
+  if (skipped.some((replicas) => mayUse(usedThen, replicas)))
     throw new DbError('snapshot_too_old', 'a quorum table was dropped while its replicas were down')
   return skipped
 }
@@ -116,7 +124,7 @@ export async function* readQuorumTables(
   const skipped = await skippedRings(stores, rings, live, at)
   const builder = new BatchBuilder('quorum', stores.batchBytes)
   for (const [id, replicas] of [...tables].sort((a, b) => a[1] - b[1] || a[0] - b[0])) {
-    if (skipped.includes(replicas)) continue
+    if (skipped.includes(rings.some((ring) => ring.replicas === id) ? id : replicas)) continue
     await stores.quorum!.loadRing(replicas)
     let rest: { start: Uint8Array; end: Uint8Array } | undefined = tableSpan(rowSpace, replicas, id)
     let partition: Uint8Array | undefined
@@ -124,8 +132,11 @@ export async function* readQuorumTables(
       const page = await reads.scan({ ...rest, partition, reverse: false, limit: knobs.backupQuorumPageRows }, 'quorum')
       // The previous page may have come from replicas that had already purged these range tombstones.
       const { parts: ranges } = decodeRecord(page.partition)
-      const isDeleted = ({ key, record }: Entry) => isCovered(ranges, key, decodeRecord(record))
-      addEntries(stores, builder, ranges.length === 0 ? page.entries : page.entries.filter((e) => !isDeleted(e)))
+      const applied = ({ key, record }: Entry): Entry => ({
+        key,
+        record: encodeRecord(afterRanges(ranges, key, decodeRecord(record))),
+      })
+      addEntries(stores, builder, ranges.length === 0 ? page.entries : page.entries.map(applied))
       if (builder.isFull) yield* builder.take()
       rest = page.rest
       partition = rest && partitionKeyOf(page.entries.at(-1)!.key)
@@ -141,12 +152,10 @@ export async function* readQuorumTables(
  */
 async function reconcileLate({ store, quorum }: NodeStores, entries: readonly Entry[]): Promise<Entry[]> {
   const lateBefore = store.wallMicros() - lateMicros
-  const isLate = ({ record }: Entry): boolean => {
-    const { cells, timestamp } = decodeRecord(record)
-    return cells !== undefined && timestamp < lateBefore
-  }
+  const isLate = ({ record }: Entry): boolean =>
+    insertsOf(decodeRecord(record)).some(({ timestamp }) => timestamp < lateBefore)
   const { late = [], fresh = [] } = Object.groupBy(entries, (entry) => (isLate(entry) ? 'late' : 'fresh'))
-  for (const group of Map.groupBy(late, ({ key }) => replicasOf(key)).values()) {
+  for (const group of Map.groupBy(late, ({ key }) => tableOf(key)).values()) {
     for (let at = 0; at < group.length; ) {
       const rows = group.slice(at, at + knobs.backupQuorumPageRows)
       // A partition's record precedes its rows, because range tombstones are purged last.

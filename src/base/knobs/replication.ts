@@ -62,6 +62,8 @@ export const replicationKnobs = {
   maxSnapshotBackoffMs: threshold(10_000, 500),
   /** Live replicas are compared this often while another is down, even without new writes. */
   idleAntiEntropyMicros: threshold(60_000_000, 5_000_000),
+  /** Renewals that a quorum row holds above the floor before further ones are rounded up, and mostly skipped. */
+  maxExactRenewals: threshold(64, 8),
   /** Rows that one request for a quorum table's changes examines. */
   maxExaminedQuorumRows: threshold(32_768, 8),
   /** The shortest wait before a quorum read asks another replica. */

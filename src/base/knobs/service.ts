@@ -222,6 +222,7 @@ export const serviceKnobs = {
 export const serviceProbes = [
   'lockAffinityFound',
   'assignedWholeColumn',
+  'renewalRounded',
   'copyPiece',
   'copyRestarted',
   'copyResumed',

@@ -3,6 +3,7 @@
 import { ROW, sameBytes } from '../../base/index.ts'
 import { type Execution, patiently } from '../../sql/execute/execution.ts'
 import { readFoundRow } from '../../sql/execute/large-values.ts'
+import type { RowFormat } from '../../sql/execute/modify/row-encoder.ts'
 import { latest, lock } from '../../sql/execute/modify/row-locks.ts'
 import {
   type ConflictingRow,
@@ -23,8 +24,8 @@ export class ExpiringWriter extends RowWriter {
   /** The attribute number of `expires_at`. */
   readonly column: number
 
-  constructor(options: WriterOptions) {
-    super(options, 2)
+  constructor(options: WriterOptions, format?: RowFormat) {
+    super(options, format)
     this.column = expiryColumn(options.access.descriptor)!.number
   }
 

@@ -1,7 +1,7 @@
-/** Row-level TTL of consensus tables, as the catalog records it: the `ttl` parameter and the column `expires_at`. */
+/** Row-level TTL of consensus and stream tables, as the catalog records it: the `ttl` parameter and the column `expires_at`. */
 
 import type { Column, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
-import { optionOf, replicationOf } from '../../sql/catalog/table-traits.ts'
+import { optionOf, supports } from '../../sql/catalog/table-traits.ts'
 import type { Expr } from '../../sql/query.ts'
 import { boolOid, timestamptzOid } from '../../sql/types/oids.ts'
 
@@ -9,7 +9,7 @@ export const expiryColumnName = 'expires_at'
 
 /** Quorum tables keep a row's expiry in its record instead. */
 export function hasRowTtl(table: RelationDescriptor): boolean {
-  return optionOf(table, 'ttl') !== undefined && replicationOf(table) === 'consensus'
+  return optionOf(table, 'ttl') !== undefined && supports(table, 'rewrite')
 }
 
 /** A row is expired once this column is not after the statement's start. NULL never expires. */

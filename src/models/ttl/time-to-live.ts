@@ -1,4 +1,4 @@
-/** The `ttl` option of quorum and consensus tables. */
+/** The `ttl` option of quorum, stream and consensus tables. */
 
 import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
@@ -12,7 +12,10 @@ const maxDays = 36_500
 /** Returns the lifetime of new rows, or 0 if they do not expire. */
 export function ttlMicros(table: RelationDescriptor, context: TypeContext): number {
   const text = optionOf(table, 'ttl')
-  if (text === undefined) return 0
+  return text === undefined ? 0 : lifetimeMicros(text, context)
+}
+
+export function lifetimeMicros(text: string, context: TypeContext): number {
   const total = intervalMicros(text, context)
   if (total > 0 && total <= maxDays * dayMicros) return total
   throw new DbError('invalid_parameter_value', `ttl "${text}" is out of range`, {

@@ -1,8 +1,8 @@
-/** DDL for `WITH (ttl = …)` on consensus tables. The parameter maintains the column `expires_at` and its default. */
+/** DDL for `WITH (ttl = …)` on consensus and stream tables. The parameter maintains the column `expires_at` and its default. */
 
 import { DbError } from '../../base/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
-import { optionOf, replicationOf } from '../../sql/catalog/table-traits.ts'
+import { optionOf, supports } from '../../sql/catalog/table-traits.ts'
 import { actionWithOthers } from '../../sql/ddl/table/alter-table.ts'
 import type { TableHooks } from '../../sql/ddl/table-hooks.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
@@ -60,7 +60,7 @@ function* applyTtl(session: DdlContext, table: RelationDescriptor): Writing {
 }
 
 export const ttlHooks: TableHooks = {
-  acceptsOption: (name, options) => name === 'ttl' && replicationOf({ relkind: 'r', options }) === 'consensus',
+  acceptsOption: (name, options) => name === 'ttl' && supports({ relkind: 'r', options }, 'rewrite'),
   created: applyTtl,
   checkReferenced,
   *optionsSet(session, table, before) {

@@ -25,6 +25,6 @@ export const consensusMethod: TableMethod = {
   writer(options) {
     const { descriptor } = options.access
     if (descriptor.timeSeries !== undefined) return new TimeSeriesWriter(options, 2)
-    return expiryColumn(descriptor) ? new ExpiringWriter(options) : new RowWriter(options, 2)
+    return expiryColumn(descriptor) ? new ExpiringWriter(options, 2) : new RowWriter(options, 2)
   },
 }

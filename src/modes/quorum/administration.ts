@@ -2,7 +2,7 @@
 
 import { DbError } from '../../base/index.ts'
 import { formatLocality } from '../../cluster/index.ts'
-import { type QuorumNode, type ReplicaSets, repairStatus } from '../../replication/quorum/index.ts'
+import { type QuorumNode, type ReplicaSets, type Ring, repairStatus } from '../../replication/quorum/index.ts'
 import { readAllStats } from '../../sql/catalog/privileges.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
 import type { CallContext, CatalogAccess, TransactionAccess } from '../../sql/session/contexts.ts'
@@ -18,13 +18,22 @@ const nodeOf = (session: TransactionAccess & CatalogAccess): QuorumNode => quoru
 const monitors = ({ rights }: TransactionAccess & CatalogAccess): boolean =>
   rights.superuser || rights.roles.has(readAllStats)
 
-function ring(node: QuorumNode): Cells[] {
-  return node.rings.flatMap(({ replicas, epoch, state }) =>
+/** Lists the shared rings, and the forks of existing tables with their names. */
+function namedRings({ quorum, tables }: QuorumService): [Ring, string | undefined][] {
+  return quorum.node.rings.flatMap((one) => {
+    const table = tables.find(({ storage }) => storage === one.replicas)
+    return one.state.fork && !table ? [] : [[one, table?.name]]
+  })
+}
+
+function ring(node: QuorumNode, service: QuorumService): Cells[] {
+  return namedRings(service).flatMap(([{ count, epoch, state }, relname]) =>
     state.nodes.map(({ id, locality, weight }) => {
       const share = (sets: ReplicaSets | undefined): number | undefined =>
         sets?.filter((set) => set.includes(id)).length
       return {
-        replicas,
+        replicas: count,
+        relname,
         epoch,
         node: id,
         locality: formatLocality(locality),
@@ -41,11 +50,12 @@ function hints(node: QuorumNode): Cells[] {
   return [...node.hints.backlog].map(([target, backlog]) => ({ node: target, ...backlog }))
 }
 
-function repairs(node: QuorumNode): Cells[] {
-  return node.rings.map((one) => {
+function repairs(node: QuorumNode, service: QuorumService): Cells[] {
+  return namedRings(service).map(([one, relname]) => {
     const { ranges, unrepaired, streaming, repairedUntil } = repairStatus(node, one)
     return {
-      replicas: one.replicas,
+      replicas: one.count,
+      relname,
       ranges,
       unrepaired_ranges: unrepaired,
       streaming_ranges: streaming,
@@ -80,7 +90,11 @@ function dropHints(session: CallContext): number {
 
 export function registerAdministration(): void {
   for (const [name, rows] of Object.entries({ lattice_ring: ring, lattice_hints: hints, lattice_repairs: repairs }))
-    define(name, (session) => (monitors(session) ? rows(nodeOf(session)) : []), 'live')
+    define(
+      name,
+      (session) => (monitors(session) ? rows(nodeOf(session), session.database.service(QuorumService)) : []),
+      'live',
+    )
   define('lattice_tombstones', tombstones, 'live')
   sessionFunction('lattice_drop_hints', dropHints)
 }

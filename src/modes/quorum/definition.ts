@@ -1,9 +1,10 @@
 /** DDL for quorum tables. It allows only what stays true when replicas merge cells independently. */
+
 import type { AlterTableCmd } from '@pgsql/types'
 import { DbError, since } from '../../base/index.ts'
 import { ttlMicros } from '../../models/ttl/time-to-live.ts'
 import type { IndexInfo, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
-import { optionOf } from '../../sql/catalog/table-traits.ts'
+import { optionOf, withOption } from '../../sql/catalog/table-traits.ts'
 import { saved } from '../../sql/ddl/table/constraints.ts'
 import {
   declaresKey,
@@ -15,10 +16,19 @@ import {
 } from '../../sql/ddl/table/pending-key.ts'
 import type { TableDefiner } from '../../sql/ddl/table-hooks.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
+import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { DdlContext } from '../../sql/session/contexts.ts'
 import { int8Oid, isCoreOid } from '../../sql/types/oids.ts'
 import { quorumSession } from './quorum-session.ts'
-import { invalidOption, quorumTable, replicasOfTable } from './quorum-table.ts'
+import {
+  firstReplicasOption,
+  hasFork,
+  invalidOption,
+  quorumTable,
+  replicasOfTable,
+  ringOfTable,
+  wantedReplicas,
+} from './quorum-table.ts'
 import { unsupported } from './statement-rules.ts'
 
 const alterations = new Set([
@@ -39,13 +49,14 @@ const alterations = new Set([
   'AT_ForceRowSecurity',
   'AT_NoForceRowSecurity',
 ])
-const layoutOption = /^(replicas|partition_key|clustering_order|merge\..*)$/
+const layoutOption = /^(first_replicas|partition_key|clustering_order)$/
 const recreate = 'Create another table and fill it with INSERT … SELECT.'
 
 export const quorumDefinition = {
-  acceptsOption: (name) => layoutOption.test(name) || name === 'ttl' || name === 'primary_key',
+  acceptsOption: (name) => layoutOption.test(name) || /^(merge\..*|replicas|ttl|primary_key)$/.test(name),
   draft(_session, draft) {
-    replicasOfTable(draft)
+    wantedReplicas(draft)
+    if (hasFork(draft)) throw invalidOption(`option "${firstReplicasOption}" cannot be set`, 'Set replicas.')
     const key = pendingKey(draft)
     const hasLike = draft.elements.some((element) => 'TableLikeClause' in (element as object))
     return key === undefined || hasLike || declaresKey(draft.elements)
@@ -65,8 +76,8 @@ export const quorumDefinition = {
       session.database.store.versionGate.check('row-level security on a quorum table', since.leaderlessPolicies)
     return false
   },
-  droppingColumn(_session, table, { number }) {
-    if (!quorumTable(table).key.includes(number)) return table.options
+  droppingColumn(_session, table, { number, name }) {
+    if (!quorumTable(table).key.includes(number)) return withoutOption(table, `merge.${name}`).options
     throw unsupported(`dropping a key column is not supported on quorum table "${table.name}"`, recreate)
   },
   *convertingValues(_session, table, { kind, columns }) {
@@ -80,7 +91,7 @@ export const quorumDefinition = {
   /** A node that missed the TRUNCATE would go on acknowledging writes to the discarded rows. */
   truncating(session, table) {
     const { peers, replica } = quorumSession(session).quorum.node
-    const down = replica.ring(replicasOfTable(table))?.state.nodes.filter(({ id, lost }) => !lost && !peers.isUp(id))
+    const down = ringOfTable(replica, table)?.state.nodes.filter(({ id, lost }) => !lost && !peers.isUp(id))
     if (!down?.length) return false
     throw new DbError(
       'connection_failure',
@@ -88,15 +99,61 @@ export const quorumDefinition = {
       { detail: 'Nothing was deleted.', hint: 'Use DELETE, or retry when the nodes are back or decommissioned.' },
     )
   },
-  *optionsSet(session, table) {
-    ttlMicros(table, session.types)
+  optionsSet: optionsChanged,
+  optionsReset: optionsChanged,
+  /** New storage starts on the shared ring of its replica count. */
+  adapt: (table, event) => (event === 'emptied' ? withoutOption(table, firstReplicasOption) : table),
+  renamed(session, table, { before, column }) {
+    if (column === undefined) return table.options
+    const { key, partitionColumns, descending } = quorumTable(before)
+    const nameOf = (number: number): string => table.columns[number - 1].name
+    const options = liveOptions(before).map((option) => {
+      if (option.startsWith('partition_key='))
+        return `partition_key=${key.slice(0, partitionColumns).map(nameOf).join(', ')}`
+      if (option.startsWith('clustering_order='))
+        return `clustering_order=${key
+          .slice(partitionColumns)
+          .map((n) => `${nameOf(n)} ${descending.has(n) ? 'desc' : 'asc'}`)
+          .join(', ')}`
+      return mergedColumn(before, option)?.number === column
+        ? `merge.${nameOf(column)}=${option.split('=').at(-1)}`
+        : option
+    })
+    checkTable(session, { ...table, options })
+    return options
   },
-  /** A dump has no dropped columns, so it must not have their options. */
-  dumpedOptions: (table) =>
-    withKeyOption(table).options!.filter(
-      (option) => !option.startsWith('merge.') || mergedColumn(table, option) !== undefined,
-    ),
+  dumpedOptions: (table) => liveOptions(withKeyOption(withoutOption(table, firstReplicasOption))),
 } satisfies Partial<TableDefiner>
+
+function withoutOption(table: RelationDescriptor, name: string): RelationDescriptor {
+  return { ...table, options: table.options!.filter((option) => !option.startsWith(`${name}=`)) }
+}
+
+/** Earlier releases kept the options of dropped columns. */
+function liveOptions(table: RelationDescriptor): string[] {
+  return table.options!.filter((option) => !option.startsWith('merge.') || mergedColumn(table, option) !== undefined)
+}
+
+function* optionsChanged(session: DdlContext, table: RelationDescriptor, before: RelationDescriptor): Writing {
+  const { versionGate } = session.database.store
+  const isCurrent = (option: string): boolean =>
+    !before.options!.includes(option) || liveOptions(before).includes(option)
+  checkTable(session, { ...table, options: table.options!.filter(isCurrent) })
+  const [had, has] = [quorumTable(before).counters, quorumTable(table).counters]
+  if ([...had].some((column) => !has.has(column)))
+    throw unsupported(
+      `a counter of quorum table "${table.name}" cannot become an ordinary column`,
+      'Add another column and drop the counter.',
+    )
+  if (has.size > had.size) versionGate.check('adding a counter to a quorum table', since.quorumMigrations)
+  if (wantedReplicas(table) === wantedReplicas(before)) return
+  versionGate.check('changing the replicas of a quorum table', since.quorumMigrations)
+  saved(session, withOption(table, firstReplicasOption, String(replicasOfTable(before))))
+  // TRUNCATE will need this ring, and writes after it may have no Raft majority to create it.
+  yield* awaited(session, quorumSession(session).quorum.loadRing(wantedReplicas(table)))
+  if (session.database.cluster !== undefined)
+    session.notice(`the replicas of "${table.name}" change in the background; lattice_ring shows the progress`)
+}
 
 function mergedColumn(table: RelationDescriptor, option: string): RelationDescriptor['columns'][number] | undefined {
   return table.columns.find(({ name, dropped }) => !dropped && option.startsWith(`merge.${name}=`))
@@ -172,7 +229,7 @@ function checkAlteration(table: RelationDescriptor, { subtype, def }: AlterTable
   if (!alterations.has(subtype!))
     throw refuse(
       'this form of ALTER TABLE',
-      `You can add and drop columns, and change defaults and ttl. Constraints that need coordination require a consensus table. ${recreate}`,
+      `You can add, rename and drop columns, and change defaults, replicas and ttl. Constraints that need coordination require a consensus table. ${recreate}`,
     )
   if (def !== undefined && 'ColumnDef' in def) {
     const kinds = (def.ColumnDef.constraints ?? []).map((node) =>
@@ -181,7 +238,7 @@ function checkAlteration(table: RelationDescriptor, { subtype, def }: AlterTable
     if (kinds.some((kind) => kind !== 'CONSTR_NULL' && kind !== 'CONSTR_NOTNULL' && kind !== 'CONSTR_DEFAULT'))
       throw refuse('adding a column with this constraint', 'A new column may have NOT NULL and a constant default.')
     if (optionOf(table, `merge.${def.ColumnDef.colname}`) !== undefined)
-      throw refuse("reusing a merged column's name", 'Choose another name.')
+      throw refuse("reusing a merged column's name", 'RESET its option first.')
   }
   for (const item of def !== undefined && 'List' in def ? (def.List.items ?? []) : []) {
     const option = 'DefElem' in item ? [item.DefElem.defnamespace, item.DefElem.defname].filter(Boolean).join('.') : ''

@@ -9,7 +9,7 @@ import { quorumPaths } from './quorum-paths.ts'
 import { quorumReport } from './quorum-report.ts'
 import { QuorumService } from './quorum-service.ts'
 import { QuorumSession } from './quorum-session.ts'
-import { hasQuorumMode, replicasOfTable } from './quorum-table.ts'
+import { hasFork, hasQuorumMode, replicasOfTable, wantedReplicas } from './quorum-table.ts'
 import { QuorumWriter } from './quorum-writer.ts'
 import { quorumRestore } from './restore.ts'
 import { checkQuorumModify } from './statement-rules.ts'
@@ -26,6 +26,8 @@ const quorumMethod: TableMethod = {
     'insert',
     'update',
     'delete',
+    'upsert',
+    'rename',
     'truncate',
     'indexes',
     'primaryKey',
@@ -34,6 +36,7 @@ const quorumMethod: TableMethod = {
     'rowSecurity',
   ]),
   mergesByKey: () => true,
+  insertReplaces: true,
   needsCatalogCopy: true,
   owns: hasQuorumMode,
   service: (database, { quorum }) => quorum && new QuorumService(database, quorum),
@@ -41,21 +44,24 @@ const quorumMethod: TableMethod = {
     const replica = findParticipant(context, QuorumSession)?.quorum.node.replica
     const replicas = replicasOfTable(table)
     const nodes = replica?.ring(replicas)?.state.nodes.length ?? 1
-    return Math.max(minEstimate, (replica?.tables.get(table.storage)?.rows ?? 0) * Math.max(1, nodes / replicas))
+    return Math.max(
+      minEstimate,
+      (replica?.tables.get(table.storage)?.rows ?? 0) * Math.max(1, nodes / wantedReplicas(table)),
+    )
   },
   async estimateBytes(context, table, index) {
     const replica = findParticipant(context, QuorumSession)?.quorum.node.replica
     const replicas = replicasOfTable(table)
     const nodes = replica?.ring(replicas)?.state.nodes.length ?? 1
     const span = tableSpan(index ? indexSpace : rowSpace, replicas, (index ?? table).storage)
-    return (replica?.engine.estimate(span).bytes ?? 0) * Math.max(1, nodes / replicas)
+    return (replica?.engine.estimate(span).bytes ?? 0) * Math.max(1, nodes / wantedReplicas(table))
   },
   paths: quorumPaths,
   consistency: quorumReport,
   checkModify: checkQuorumModify,
-  ringOf: replicasOfTable,
+  ringOf: (table) => (hasFork(table) ? table.storage : replicasOfTable(table)),
   restore: quorumRestore,
-  writer: (options) => new QuorumWriter(options),
+  writer: (options, _catalog, query) => new QuorumWriter(options, query),
 }
 
 /** Call this before registering local tables: a commit that writes both must put the quorum outbox first. */

@@ -4,12 +4,12 @@ import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { ConsistencyReport, TableUse } from '../../sql/commands/explain-consistency.ts'
 import type { TransactionAccess } from '../../sql/session/contexts.ts'
 import { quorumSession } from './quorum-session.ts'
-import { replicasOfTable } from './quorum-table.ts'
+import { ringOfTable, wantedReplicas } from './quorum-table.ts'
 
 export function quorumReport(session: TransactionAccess, table: RelationDescriptor, use: TableUse): ConsistencyReport {
   const { level, quorum } = quorumSession(session)
   const { peers, replica } = quorum.node
-  const ring = replica.ring(replicasOfTable(table))
+  const ring = ringOfTable(replica, table)
   const roundTripMs = (node: number): number => (peers.isUp(node) ? peers.roundTripMs(node) : Number.POSITIVE_INFINITY)
   const reports = (ring?.placements ?? []).flatMap((placement) =>
     requirementsOf(ring!, [placement], level, peers.self).map(({ nodes, needed }) => ({
@@ -20,7 +20,7 @@ export function quorumReport(session: TransactionAccess, table: RelationDescript
     })),
   )
   const { latency, ...counts } = reports.sort((a, b) => b.latency - a.latency)[0] ?? {
-    replicas: replicasOfTable(table),
+    replicas: wantedReplicas(table),
     asked: 0,
     needed: 1,
     latency: Number.POSITIVE_INFINITY,

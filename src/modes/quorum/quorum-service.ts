@@ -15,7 +15,7 @@ import type { DatabaseService } from '../../sql/session/modules.ts'
 import { plainContext, type TypeContext } from '../../sql/types/type.ts'
 import { migrateFormerPartitions } from './former-partitions.ts'
 import { QuorumSession } from './quorum-session.ts'
-import { isQuorumTable, replicasOfTable } from './quorum-table.ts'
+import { hasFork, isQuorumTable, replicasOfTable, wantedReplicas } from './quorum-table.ts'
 import { keyCodec } from './row-codec.ts'
 
 /** Rows may reach a node before their table's descriptor does, so a table must be unknown for this long to count as dropped. */
@@ -35,6 +35,10 @@ export class QuorumService implements DatabaseService {
     this.quorum = quorum
     this.#database = database
     this.#loop = new PeriodicTask(database.io, 'quorum table maintenance', 5_000, () => this.#maintain())
+  }
+
+  get tables(): readonly RelationDescriptor[] {
+    return this.#tables
   }
 
   migrate(): Promise<void> {
@@ -88,6 +92,11 @@ export class QuorumService implements DatabaseService {
       }
     }
     this.#tables = tables
+    this.quorum.node.wantedForks = new Map(
+      tables
+        .filter(hasFork)
+        .map((table) => [table.storage, { parent: replicasOfTable(table), count: wantedReplicas(table) }]),
+    )
     this.quorum.node.defineIndexes(indexes)
     if (tables.length + this.quorum.node.replica.keyspaces.size > 0) this.#loop.wake()
   }

@@ -4,7 +4,9 @@
  *   only quorum writes       prepare: send them to the replicas              (needs no Raft majority)
  *   other writes as well     prepare: add outbox entries ─► the transaction commits ─► commit: deliver them
  */
-import { DbError, END, type Step, type Timestamp } from '../../base/index.ts'
+
+import { DbError, END, knobs, type Step, type Timestamp } from '../../base/index.ts'
+import { lifetimeMicros } from '../../models/ttl/time-to-live.ts'
 import { type Consistency, type Mutation, replicasOf } from '../../replication/quorum/index.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import type { Execution } from '../../sql/execute/execution.ts'
@@ -19,9 +21,10 @@ import {
   putOutbox,
   type Transaction,
 } from '../../transaction/index.ts'
+import { type PolicyGuard, validateGuards } from './policy-guards.ts'
 import { WriteBuffer } from './write-buffer.ts'
 
-/** A statement outside a transaction block sends its mutations whenever they reach this size. */
+/** An INSERT outside a transaction block sends its mutations whenever they reach this size. */
 const flushBytes = 32 * 1024 * 1024
 
 export class QuorumSession implements TransactionParticipant {
@@ -33,11 +36,16 @@ export class QuorumSession implements TransactionParticipant {
   /** The newest base and the oldest open counter shard among the rows that the transaction has read. */
   newestBase: Timestamp = 0
   oldestShard: Timestamp = 0
-  /** The storage ids of the tables that the transaction has read. */
-  readonly tablesRead = new Set<number>()
+  /** The number of the transaction's scans, by storage id. */
+  readonly scans = new Map<number, number>()
+  /** The expiry of each row that it has read with many renewals, by key name. */
+  readonly busyRows = new Map<string, number>()
+  readonly guards: PolicyGuard[] = []
   /** A DELETE whose scan has written tombstones for its whole key ranges. */
   rangeDelete: { readonly statement: number; readonly table: number } | undefined
   readonly #session: CallContext & PreparedStatements
+  #reserved = 0
+  #ttl: readonly [text: string, micros: number | undefined] = ['', undefined]
   #outbox: OutboxEntry[] | undefined
   #preparing: Writing | undefined
   #delivering: Writing | undefined
@@ -51,7 +59,18 @@ export class QuorumSession implements TransactionParticipant {
     return this.#session.settings.get('lattice.consistency') as Consistency
   }
 
-  /** Throws program_limit_exceeded when the buffer is full. */
+  /** The lifetime that `lattice.ttl` gives to written rows, if it is set. 0 never ends. */
+  get ttlMicros(): number | undefined {
+    const text = this.#session.settings.get('lattice.ttl')
+    if (text !== this.#ttl[0])
+      this.#ttl = [
+        text,
+        text === '' ? undefined : /^infinity$/i.test(text) ? 0 : lifetimeMicros(text, this.#session.types),
+      ]
+    return this.#ttl[1]
+  }
+
+  /** Throws program_limit_exceeded or out_of_memory when the buffer is full. */
   add(x: Execution, mutation: Mutation): void {
     const limit = this.#session.database.io.tasks.heapBytes / 4
     if (this.writes.bytes > limit)
@@ -59,27 +78,41 @@ export class QuorumSession implements TransactionParticipant {
         'program_limit_exceeded',
         `the transaction's writes to quorum tables exceed ${Math.floor(limit / 2 ** 20)} MiB of memory`,
         {
-          hint: 'Write in smaller transactions. COPY and INSERT outside a transaction block have no limit.',
+          hint: 'Write in smaller transactions. Outside a transaction block, a statement on one table has no limit.',
         },
       )
+    const missing = this.writes.bytes - this.#reserved
+    if (missing > knobs.memoryQuantumBytes) {
+      this.#session.memory.reserve(missing)
+      this.#reserved += missing
+    }
     this.writes.add(mutation, x.tx.statement, this.level)
   }
 
-  /** Returns whether a bulk insert should send its rows now. It must not be able to read them back. */
-  shouldFlush(x: Execution, table: number): boolean {
+  #truncate(length: number): void {
+    this.writes.truncate(length)
+    while (this.guards.length > 0 && this.guards.at(-1)!.position >= length) this.guards.pop()
+    if (this.#reserved <= this.writes.bytes) return
+    this.#session.memory.release(this.#reserved - this.writes.bytes)
+    this.#reserved = this.writes.bytes
+  }
+
+  /** Returns whether a bulk write should send its rows now. No scan but its `own`, which has passed them, may read them back. */
+  shouldFlush(x: Execution, table: number, own: number): boolean {
+    // An UPDATE or DELETE stays all or nothing for as long as memory allows.
+    const share = this.#session.database.memory.sessions.limit / 3
     return (
-      this.writes.bytes > flushBytes &&
+      this.writes.bytes > (own === 0 ? Math.min(flushBytes, share) : share) &&
       !this.#session.block.outlastsCommand &&
-      !this.tablesRead.has(table) &&
+      (this.scans.get(table) ?? 0) === own &&
       !this.#writesElsewhere(x.tx)
     )
   }
 
   *flush(x: Execution): Writing {
     this.#session.repetition.forbid()
-    const runs = this.writes.runs()
-    this.writes.truncate(0)
-    yield* awaited(x, this.#send(runs))
+    yield* awaited(x, this.#send(this.writes.runs()))
+    this.#truncate(0)
     this.#flushed = true
   }
   #flushed = false
@@ -89,7 +122,7 @@ export class QuorumSession implements TransactionParticipant {
   }
 
   rollbackTo(mark: number): void {
-    this.writes.truncate(mark)
+    this.#truncate(mark)
     this.rangeDelete = undefined
   }
 
@@ -110,8 +143,9 @@ export class QuorumSession implements TransactionParticipant {
   }
 
   end(): void {
-    this.writes.truncate(0)
-    if (this.tablesRead.size > 0) this.tablesRead.clear()
+    this.#truncate(0)
+    if (this.scans.size > 0) this.scans.clear()
+    if (this.busyRows.size > 0) this.busyRows.clear()
     this.newestBase = this.oldestShard = 0
     this.#flushed = false
     this.rangeDelete = this.blocker = this.#outbox = this.#preparing = this.#delivering = undefined
@@ -121,9 +155,10 @@ export class QuorumSession implements TransactionParticipant {
     return !tx.overlay.empty || this.#session.participants.some((other) => other !== this && other.hasWork(tx))
   }
 
-  /** Throws, before anything is written, unless the live replicas can meet every level. */
+  /** Throws, before anything is written, unless the live replicas can meet every level and the guards hold. */
   async #checkAvailable(runs: readonly MutationRun[]): Promise<void> {
     const { node } = this.quorum
+    if (this.guards.length > 0) await validateGuards(this, this.guards, this.#session.clock.wallMicros())
     for (const { mutations, level } of runs) {
       for (const { key } of mutations)
         if (node.replica.ring(replicasOf(key)) === undefined) await this.quorum.loadRing(replicasOf(key))

@@ -1,5 +1,7 @@
 /** The layout of a quorum table, from its options and primary key. */
+
 import { DbError } from '../../base/index.ts'
+import type { QuorumNode, Ring } from '../../replication/quorum/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { optionOf, replicationOf, type TableKind } from '../../sql/catalog/table-traits.ts'
 
@@ -30,7 +32,22 @@ export function invalidOption(message: string, hint: string): DbError {
   return new DbError('invalid_parameter_value', message, { hint })
 }
 
+/** Set once `replicas` has changed: the count that the table's keys still hold. Dumps omit it. */
+export const firstReplicasOption = 'first_replicas'
+
+export const hasFork = (table: Pick<RelationDescriptor, 'options'>): boolean =>
+  optionOf(table, firstReplicasOption) !== undefined
+
+/** Returns the replica count in the table's keys. */
 export function replicasOfTable(table: Pick<RelationDescriptor, 'options'>): number {
+  return hasFork(table) ? Number(optionOf(table, firstReplicasOption)) : wantedReplicas(table)
+}
+
+export function ringOfTable(replica: QuorumNode['replica'] | undefined, table: RelationDescriptor): Ring | undefined {
+  return replica?.ring(table.storage) ?? replica?.ring(replicasOfTable(table))
+}
+
+export function wantedReplicas(table: Pick<RelationDescriptor, 'options'>): number {
   const text = optionOf(table, 'replicas') ?? String(defaultReplicas)
   if (/^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= maxReplicas) return Number(text)
   throw invalidOption(`invalid value for option "replicas": ${text}`, `Use a number from 1 to ${maxReplicas}.`)

@@ -5,12 +5,13 @@
 import { EntryReader, type RestoreStep, readSteps } from '../../backup/index.ts'
 import { knobs } from '../../base/index.ts'
 import {
+  afterRanges,
   cellPart,
   counterValue,
   decodeRecord,
   increment,
   insertion,
-  isCovered,
+  isLiveAt,
   keyName,
   type Mutation,
   mergeEncoded,
@@ -19,6 +20,7 @@ import {
   type RowRecord,
   rangeCount,
   rangeOf,
+  replayed,
   replicasOf,
   rowSpace,
   tableOf,
@@ -111,11 +113,10 @@ function* liveRows(
   let batch = { mutations: [] as Mutation[], rows: 0 }
   for (const [name, bytes] of records) {
     const key = Buffer.from(name, 'latin1')
-    const record = decodeRecord(bytes)
-    if (record.cells === undefined || (record.expires > 0 && record.expires <= nowMicros)) continue
     const partition = partitionKeyOf(key)
     const ranges = decodeRecord((partition && records.get(keyName(partition))) ?? noBytes).parts
-    if (isCovered(ranges, key, record)) continue
+    const record = replayed(afterRanges(ranges, key, decodeRecord(bytes)))
+    if (!isLiveAt(record, nowMicros)) continue
     const row = translators.get(tableOf(key))?.(record) ?? record
     key.set(tableSpan(rowSpace, replicasOf(key), storages.get(tableOf(key))!).start)
     batch.mutations.push(insertion(key, row.cells!, record.expires && record.expires - nowMicros))

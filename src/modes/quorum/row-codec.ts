@@ -41,6 +41,7 @@ export class RowCodec {
   readonly access: TableAccess
   readonly key: KeyCodec
   readonly clustered: boolean
+  #positions: (number | undefined)[] | undefined
 
   constructor(access: TableAccess) {
     const table = quorumTable(access.descriptor)
@@ -137,6 +138,21 @@ export class RowCodec {
         into[register] = value.length === 0 ? null : types[part.column - 1].decode(value, 1, value.length)
       else into[register] = int8(BigInt(into[register] ?? 0) + counterValue(part))
     }
+    // A row may be older than its counter.
+    if (this.table.counters.size > 0)
+      for (const column of this.table.counters) if (registers[column] !== undefined) into[registers[column]] ??= 0
+  }
+
+  /** Returns the row by attribute number − 1. */
+  values(record: RowRecord): Value[] {
+    const { columns } = this.access.descriptor
+    const values: Value[] = columns.map(() => null)
+    this.decode(
+      record,
+      (this.#positions ??= [undefined, ...columns.map(({ dropped }, i) => (dropped ? undefined : i))]),
+      values,
+    )
+    return values
   }
 
   #tooLarge(what: string, bytes: number, limit: number): DbError {

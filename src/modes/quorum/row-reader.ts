@@ -4,12 +4,14 @@
  */
 import { knobs, sameBytes } from '../../base/index.ts'
 import {
+  afterRanges,
   type Consistency,
   decodeRecord,
   type Entry,
   failedWith,
   indexedRowKey,
-  isCovered,
+  isConditional,
+  isLiveAt,
   isPartitionKey,
   keyName,
   noBytes,
@@ -17,6 +19,7 @@ import {
   type Part,
   partitionKeyOf,
   type RowRecord,
+  replayed,
   rowSpace,
   shardPart,
   tableSpan,
@@ -51,10 +54,16 @@ export class RowReader {
   /** The range tombstones of the last partition record. */
   #ranges: readonly Part[] = noParts
 
-  constructor(session: QuorumSession, table: QuorumTable, statement: number, nowMicros: number) {
+  constructor(
+    session: QuorumSession,
+    table: QuorumTable,
+    statement: number,
+    nowMicros: number,
+    level: Consistency = session.level,
+  ) {
     this.#session = session
     this.#table = table
-    this.#level = session.level
+    this.#level = level
     this.#statement = statement
     this.#nowMicros = nowMicros
   }
@@ -128,7 +137,7 @@ export class RowReader {
           limit = Math.min(knobs.maxQuorumPageRows, 4 * limit)
         ) {
           const page = await quorum.node.reads.scan(
-            { ...rest, partition: undefined, reverse: false, limit },
+            { ...rest, table: descriptor.storage, partition: undefined, reverse: false, limit },
             this.#level,
           )
           yield* this.byKeys(page.entries.map((entry) => indexedRowKey(entry, descriptor.storage)).filter(isNew), false)
@@ -153,17 +162,19 @@ export class RowReader {
       if (kind === shardPart && (session.oldestShard === 0 || timestamp < session.oldestShard))
         session.oldestShard = timestamp
     }
-    const record = session.writes.overlay(key, stored, this.#statement)
+    const merged = session.writes.overlay(key, stored, this.#statement)
     if (isPartitionKey(key)) {
-      this.#ranges = record.parts
+      this.#ranges = merged.parts
       return
     }
-    const expired = record.expires > 0 && record.expires <= this.#nowMicros
-    if (record.cells === undefined || expired || isCovered(this.#ranges, key, record)) {
+    const record = replayed(afterRanges(this.#ranges, key, merged))
+    if (!isLiveAt(record, this.#nowMicros)) {
       if (bytes.length > 0) this.tombstones++
       return
     }
     if (record.timestamp > session.newestBase) session.newestBase = record.timestamp
+    if (record !== merged && stored.parts.filter(isConditional).length > knobs.maxExactRenewals)
+      session.busyRows.set(keyName(key), record.expires)
     rows.push({ key, record })
   }
 }

@@ -10,6 +10,13 @@ export function unsupported(message: string, hint: string): DbError {
   return new DbError('feature_not_supported', message, { hint })
 }
 
+export function keyUpdate(table: string): DbError {
+  return unsupported(
+    `the primary key of quorum table "${table}" cannot be updated`,
+    'Delete the row and insert a new one.',
+  )
+}
+
 const useConsensus = 'Use a consensus table for conditional writes.'
 
 export function checkQuorumModify(
@@ -17,34 +24,31 @@ export function checkQuorumModify(
   { modify, command, where, targets, entries }: Query,
 ): void {
   const { key, counters } = quorumTable(descriptor)
-  const { target, columns, conflict } = modify!
+  const { target, conflict } = modify!
   const table = `quorum table "${descriptor.name}"`
   const nameOf = (column: number): string => descriptor.columns[column - 1]?.name ?? descriptor.name
   const valueRead = (expr: Expr | undefined): number | undefined =>
     expr && columnsRead(expr, target).find((column) => !key.includes(column))
-  if (conflict !== undefined)
-    throw unsupported(
-      `ON CONFLICT is not supported on ${table}`,
-      `A plain INSERT replaces the row with the same key. ${useConsensus}`,
-    )
   const old = entries.findIndex((entry) => entry.kind === 'returned' && entry.holds === 'old')
-  if (command === 'insert' && old >= 0 && modify!.returning!.some(({ expr }) => columnsRead(expr, old).length > 0))
+  if (
+    command === 'insert' &&
+    conflict === undefined &&
+    old >= 0 &&
+    modify!.returning!.some(({ expr }) => columnsRead(expr, old).length > 0)
+  )
     throw unsupported(`INSERT into ${table} cannot return OLD`, `It replaces a row without reading it. ${useConsensus}`)
-  if (command === 'insert') return
-  const tested = valueRead(where)
+  if (command === 'insert' && conflict?.action !== 'update') return
+  const tested = valueRead(conflict ? conflict.where : where)
   if (tested !== undefined)
     throw unsupported(
-      `${command.toUpperCase()} of ${table} cannot depend on "${nameOf(tested)}", which is not in the primary key`,
+      `${conflict ? 'ON CONFLICT DO UPDATE' : command.toUpperCase()} of ${table} cannot depend on "${nameOf(tested)}", which is not in the primary key`,
       `${useConsensus} If races are acceptable, select the keys in a subquery.`,
     )
-  for (const [i, column] of columns.entries()) {
-    const { expr } = targets[i]
+  for (const [i, column] of (conflict ?? modify!).columns.entries()) {
+    const expr = conflict ? conflict.values[i] : targets[i].expr
     const name = nameOf(column)
-    if (key.includes(column))
-      throw unsupported(
-        `primary key column "${name}" of ${table} cannot be updated`,
-        'Delete the row and insert a new one.',
-      )
+    // ORMs assign an upsert's key its own value, which the writer verifies.
+    if (key.includes(column) && conflict === undefined) throw keyUpdate(descriptor.name)
     if (counters.has(column)) {
       const delta = deltaOf(expr, target, column)
       if (delta === undefined || valueRead(delta) !== undefined)
@@ -55,7 +59,7 @@ export function checkQuorumModify(
     } else if (valueRead(expr) !== undefined)
       throw unsupported(
         `the new value of "${name}" in ${table} cannot depend on the row's current values`,
-        `To add to a bigint column, create the table WITH ("merge.${name}" = 'counter'). Otherwise use a consensus table.`,
+        `To add to a bigint column, run ALTER TABLE … SET ("merge.${name}" = 'counter'). Otherwise use a consensus table.`,
       )
   }
 }

@@ -13,8 +13,11 @@ import type { MutationRun } from '../../transaction/index.ts'
 
 /** Above every real timestamp. */
 export const uncommitted = 2 ** 52
-/** The heap that the objects of one mutation take. */
+/** The heap that the objects of one mutation, or of one of its parts, take. */
 const overheadBytes = 320
+
+const heapBytes = (mutation: Mutation): number =>
+  mutationBytes(mutation) + overheadBytes * (1 + mutation.draft.parts.length)
 
 export class WriteBuffer {
   bytes = 0
@@ -33,12 +36,12 @@ export class WriteBuffer {
     this.#mutations.push(mutation)
     this.#statements.push(statement)
     this.#levels.push(level)
-    this.bytes += mutationBytes(mutation) + overheadBytes
+    this.bytes += heapBytes(mutation)
   }
 
   truncate(length: number): void {
     if (length >= this.length) return
-    for (let i = length; i < this.length; i++) this.bytes -= mutationBytes(this.#mutations[i]) + overheadBytes
+    for (let i = length; i < this.length; i++) this.bytes -= heapBytes(this.#mutations[i])
     this.#mutations.length = this.#statements.length = this.#levels.length = length
     if (this.#indexed <= length) return
     this.#positions.clear()
@@ -53,6 +56,10 @@ export class WriteBuffer {
       start = end
     }
     return runs
+  }
+
+  has(key: Uint8Array): boolean {
+    return this.#positionsOf(key).length > 0
   }
 
   writtenBy(key: Uint8Array, statement: number): boolean {

@@ -1,5 +1,7 @@
 /** Recognizes the UPDATE that fills empty columns. Each peer may run it, so it must not supersede other peers' writes. */
 
+import { ExpiringWriter } from '../../models/ttl/expiring-writer.ts'
+import { expiryColumn } from '../../models/ttl/expiry.ts'
 import { forEachChild } from '../../sql/bind/scope.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { Execution } from '../../sql/execute/execution.ts'
@@ -7,6 +9,7 @@ import { RowWriter, type WriterOptions, type Writing } from '../../sql/execute/m
 import { operatorByOid } from '../../sql/functions/registry.ts'
 import type { Expr, Query } from '../../sql/query.ts'
 import { historyOf } from './column-history.ts'
+import { streamColumns } from './stream-names.ts'
 import { streamSession } from './stream-session.ts'
 
 const conjuncts = (e: Expr): Expr[] => (e.kind === 'and' ? e.args.flatMap(conjuncts) : [e])
@@ -41,7 +44,7 @@ function overwrittenColumns(table: RelationDescriptor, { command, modify, target
     command === 'update' ? { columns: modify!.columns, values: targets.map(({ expr }) => expr) } : modify!.conflict
   return (modify!.merge?.filter((clause) => clause.command === 'update') ?? (own ? [own] : [])).flatMap(
     ({ columns, values }) =>
-      columns.filter((column, i) => added.includes(table.columns[column - 1].name) && !reads(values[i], column)),
+      columns.filter((column, i) => added.includes(streamColumns(table)[column - 1]) && !reads(values[i], column)),
   )
 }
 
@@ -51,51 +54,61 @@ export interface Assignments {
   readonly backfilled: Set<number>
 }
 
-class RecordingWriter extends RowWriter {
-  readonly #columns: readonly number[]
-  readonly #isBackfill: boolean
-  readonly #overwritten: readonly number[]
+const recording = (Base: typeof RowWriter) =>
+  class extends Base {
+    readonly #columns: readonly number[]
+    readonly #isBackfill: boolean
+    readonly #overwritten: readonly number[]
 
-  constructor(options: WriterOptions, columns: readonly number[], isBackfill: boolean, overwritten: readonly number[]) {
-    super(options)
-    this.#overwritten = overwritten
-    this.#columns = columns
-    this.#isBackfill = isBackfill
-  }
+    constructor(
+      options: WriterOptions,
+      columns: readonly number[],
+      isBackfill: boolean,
+      overwritten: readonly number[],
+    ) {
+      super(options)
+      this.#overwritten = overwritten
+      this.#columns = columns
+      this.#isBackfill = isBackfill
+    }
 
-  override update(...args: Parameters<RowWriter['update']>): Writing {
-    const [x, key, , , assigned] = args
-    this.#record(x)
-    for (const column of this.#overwritten)
-      if (assigned?.includes(column) ?? true)
-        streamSession(x.session).assignedCells.add(this.options.access.descriptor.oid, column, key)
-    return super.update(...args)
-  }
+    override update(...args: Parameters<RowWriter['update']>): Writing {
+      const [x, key, , , assigned] = args
+      this.#record(x)
+      for (const column of this.#overwritten)
+        if (assigned?.includes(column) ?? true)
+          streamSession(x.session).assignedCells.add(this.options.access.descriptor.oid, column, key)
+      return super.update(...args)
+    }
 
-  override delete(...args: Parameters<RowWriter['delete']>): Writing {
-    this.#record(args[0])
-    return super.delete(...args)
-  }
+    override delete(...args: Parameters<RowWriter['delete']>): Writing {
+      this.#record(args[0])
+      return super.delete(...args)
+    }
 
-  #record({ session }: Execution): void {
-    const { assignments } = streamSession(session)
-    const { oid } = this.options.access.descriptor
-    if (!assignments.has(oid)) assignments.set(oid, { all: new Set(), backfilled: new Set() })
-    const { all, backfilled } = assignments.get(oid)!
-    for (const column of this.#columns) {
-      all.add(column)
-      if (this.#isBackfill) backfilled.add(column)
+    #record({ session }: Execution): void {
+      const { assignments } = streamSession(session)
+      const { oid } = this.options.access.descriptor
+      if (!assignments.has(oid)) assignments.set(oid, { all: new Set(), backfilled: new Set() })
+      const { all, backfilled } = assignments.get(oid)!
+      for (const column of this.#columns) {
+        all.add(column)
+        if (this.#isBackfill) backfilled.add(column)
+      }
     }
   }
-}
+
+const [RecordingWriter, RecordingExpiringWriter] = [RowWriter, ExpiringWriter].map(recording)
 
 export function streamWriter(options: WriterOptions, query: Query | undefined): RowWriter {
   const { keyColumns, descriptor } = options.access
   const fills = query !== undefined && isBackfill(query, keyColumns)
   const overwritten = query?.modify === undefined || fills ? [] : overwrittenColumns(descriptor, query)
-  if (!fills && overwritten.length === 0 && !descriptor.triggers?.length) return new RowWriter(options)
+  const expires = expiryColumn(descriptor) !== undefined
+  if (!fills && overwritten.length === 0 && !descriptor.triggers?.length)
+    return new (expires ? ExpiringWriter : RowWriter)(options)
   const keepsRows = query?.command === 'update' && !query.modify!.columns.some((number) => keyColumns.includes(number))
-  return new RecordingWriter(
+  return new (expires ? RecordingExpiringWriter : RecordingWriter)(
     options,
     keepsRows ? query.modify!.columns : descriptor.columns.map(({ number }) => number),
     fills,

@@ -4,7 +4,9 @@
  * A column's form names the meaning of its values' text: its type, with a revision number if the name has had that type before.
  * The option `column_history` lists the past of each name, so a dump keeps it.
  */
+
 import { DbError } from '../../base/index.ts'
+import { formSeparator } from '../../replication/stream/index.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { optionOf, withOption } from '../../sql/catalog/table-traits.ts'
@@ -13,7 +15,7 @@ import type { CatalogAccess } from '../../sql/session/contexts.ts'
 
 export const historyOption = 'column_history'
 
-const changes = ['added', 'converted', 'dropped', 'relabelled'] as const
+const changes = ['added', 'converted', 'dropped', 'relabelled', 'widened'] as const
 
 /** `before` is the form that the column had, or an enum's former label. */
 export type HistoryEntry = readonly [column: string, change: (typeof changes)[number], before?: string]
@@ -55,7 +57,11 @@ export function formOf(session: CatalogAccess, type: number, typeName: string, p
   const base = typeName + fieldsOf(session, type)
   const labels = labelsOf(session.catalog, type)
   const repeats = past.filter(([, change, before]) =>
-    change === 'relabelled' ? labels.includes(before!) : before?.replace(/ revision \d+$/, '') === base,
+    change === 'relabelled'
+      ? labels.includes(before!)
+      : before?.split(formSeparator)[0].replace(/ revision \d+$/, '') === base,
   )
-  return repeats.length === 0 ? base : `${base} revision ${repeats.length + 1}`
+  const form = repeats.length === 0 ? base : `${base} revision ${repeats.length + 1}`
+  const [, change, before] = past.at(-1) ?? []
+  return change === 'widened' ? form + formSeparator + before : form
 }

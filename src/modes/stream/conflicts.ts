@@ -1,4 +1,5 @@
 /** The `lattice_conflicts` view and `lattice_resolve_conflict()`. */
+
 import { DbError } from '../../base/index.ts'
 import { Applier } from '../../operations/apply/applier.ts'
 import {
@@ -11,6 +12,7 @@ import {
 } from '../../replication/stream/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { isSecured } from '../../sql/catalog/privileges.ts'
+import { keyNames } from '../../sql/ddl/table/pending-key.ts'
 import { awaited, suspendFor, suspendOn } from '../../sql/execute/awaited.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import { jsonForm } from '../../sql/functions/json/json-output.ts'
@@ -23,6 +25,7 @@ import { parseJson } from '../../sql/types/json/json-parser.ts'
 import { type Jsonb, JsonObject, quoteJson } from '../../sql/types/json/jsonb.ts'
 import type { Value } from '../../sql/types/type.ts'
 import { readPage, rowExclusive, type Transaction, transact } from '../../transaction/index.ts'
+import { hidesRows } from './replica.ts'
 import { streamSession } from './stream-session.ts'
 import { type StreamTable, selectColumns, streamTable, streamTables, versionSpaces } from './stream-table.ts'
 import { readRow } from './table-ranges.ts'
@@ -91,7 +94,8 @@ async function readConflicts(tx: Transaction, table: StreamTable, self: number):
 
 /** A value that this peer's table has no column for, or cannot parse, stays text. */
 function toJson(table: StreamTable, { columns, texts }: Row): Jsonb {
-  const member = (name: string, i: number): string => {
+  const member = (column: string, i: number): string => {
+    const name = table.header.renames?.find(([renamed]) => renamed === column)?.[1] ?? column
     const type = table.access.types[table.fit(columns).numbers[i] - 1]
     const text = texts[i]
     try {
@@ -109,7 +113,7 @@ function toJson(table: StreamTable, { columns, texts }: Row): Jsonb {
 export function resolveConflict(session: WorkerContext, oid: number, key: Jsonb, version: string): boolean {
   const x = session.running!
   return suspendOn(x, resolveConflict, () => {
-    const applier = new Applier(session)
+    const applier = new Applier(session, hidesRows)
     return applier.nested(x, resolve(applier, oid, key, version))
   })
 }
@@ -154,7 +158,7 @@ function* resolve(applier: Applier, oid: number, key: Jsonb, id: string): Writin
   return true
 }
 
-function keyValues({ access, descriptor, context, header }: StreamTable, key: Jsonb): Value[] {
+function keyValues({ access, descriptor, context }: StreamTable, key: Jsonb): Value[] {
   const values: Value[] = []
   for (const number of access.keyColumns) {
     const { name, typmod } = descriptor.columns[number - 1]
@@ -163,7 +167,7 @@ function keyValues({ access, descriptor, context, header }: StreamTable, key: Js
       at < 0 ? null : valueFromJson((key as JsonObject).values[at], access.types[number - 1], typmod, context)
     if (values[number - 1] === null)
       throw new DbError('invalid_parameter_value', `the key lacks a value for column "${name}"`, {
-        hint: `Pass a JSON object with ${header.key.join(', ')}, as in lattice_conflicts.key.`,
+        hint: `Pass a JSON object with ${keyNames(descriptor)}, as in lattice_conflicts.key.`,
       })
   }
   return values

@@ -1,9 +1,10 @@
 /** DDL for stream tables. It allows only what stays true when peers write independently. */
+
 import type { AlterTableCmd, Node } from '@pgsql/types'
 import { DbError, since } from '../../base/index.ts'
 import { columnForm } from '../../replication/stream/index.ts'
-import type { IndexInfo, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
-import { optionOf } from '../../sql/catalog/table-traits.ts'
+import type { Column, IndexInfo, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import { optionOf, withOption } from '../../sql/catalog/table-traits.ts'
 import { lockRelation } from '../../sql/ddl/context.ts'
 import { saved } from '../../sql/ddl/table/constraints.ts'
 import {
@@ -18,13 +19,14 @@ import {
   withoutPendingKey,
 } from '../../sql/ddl/table/pending-key.ts'
 import type { TableDefiner } from '../../sql/ddl/table-hooks.ts'
-import type { DdlContext, TransactionAccess } from '../../sql/session/contexts.ts'
-import { firstUserOid } from '../../sql/types/oids.ts'
+import type { DdlContext } from '../../sql/session/contexts.ts'
+import { firstUserOid, textOid, varcharOid } from '../../sql/types/oids.ts'
 import type { Type } from '../../sql/types/type.ts'
 import { historyOf, historyOption, withHistory } from './column-history.ts'
 import { mergeFunctionOf } from './merge-function.ts'
-import { convertVersions, fitColumns } from './migration.ts'
+import { convertBaselines, convertVersions, fitColumns } from './migration.ts'
 import { placedTables } from './replica.ts'
+import { checkAliases, columnsOption, freeName, streamColumns, withStreamColumns } from './stream-names.ts'
 import { streamSession } from './stream-session.ts'
 import { conflictPolicy, streamTable, streamTables, usesFunction } from './stream-table.ts'
 
@@ -35,7 +37,7 @@ function unsupported(what: string, table: RelationDescriptor, hint: string): DbE
 }
 
 export const streamDefinition = {
-  acceptsOption: (name) => ['conflict', 'stream_name', 'primary_key', historyOption].includes(name),
+  acceptsOption: (name) => ['conflict', 'stream_name', 'primary_key', historyOption, columnsOption].includes(name),
   draft(_session, draft) {
     const key = pendingKey(draft)
     const hasLike = draft.elements.some((element) => 'TableLikeClause' in (element as object))
@@ -44,7 +46,11 @@ export const streamDefinition = {
       : { ...draft, elements: [...draft.elements, keyConstraint(key.split(','))] }
   },
   *define(session, table) {
-    return { ...table, streamName: streamNameOf(session, table), versionStorage: session.newOid() }
+    return withStreamName(session, {
+      ...table,
+      streamName: streamNameOf(session, table),
+      versionStorage: session.newOid(),
+    })
   },
   *created(session, table, elements) {
     session.block.open().makeStorage(table.versionStorage!)
@@ -76,27 +82,44 @@ export const streamDefinition = {
   incrementChanged(session, table, { name }) {
     if (name === keyNames(table) && pendingKey(table) === undefined) checkCounter(session, table)
   },
-  droppingColumn(session, table, { name }) {
-    const form = columnForm(streamTable(session, table).header, name)
+  renamed(session, table, { before, column }) {
+    session.database.store.versionGate.check('renaming a stream table or its columns', since.streamMigrations)
+    const next = withStreamName(session, withStreamColumns(table, streamColumns(before)))
+    if (column === undefined) checkPolicy(session, next)
+    else if (keyOf(table).includes(column)) checkKey(session, next)
+    return next.options
+  },
+  droppingColumn(session, before, column) {
+    const { header, names } = streamTable(session, before)
+    const name = names[column.number - 1]
+    const table = withStreamColumns(before, names.with(column.number - 1, column.name))
+    const form = columnForm(header, name)
     if (form === undefined) return table.options
     session.database.store.versionGate.check('dropping a column of a stream table', since.streamMigrations)
     return withHistory(table, [[name, 'dropped', form]]).options
   },
-  columnsChanged(session, { oid }, added) {
-    streamSession(session).altered.add(oid)
-    return fitColumns(session, oid, added && [added.name, 'added'])
+  columnsChanged(session, table, added) {
+    streamSession(session).altered.add(table.oid)
+    if (added === undefined) return fitColumns(session, table.oid)
+    const [names, at] = [streamColumns(table), added.number - 1]
+    const name = freeName(names[at], names.toSpliced(at, 1))
+    if (name !== names[at]) saved(session, withStreamColumns(table, names.with(at, name)))
+    return fitColumns(session, table.oid, [name, 'added'])
   },
   *convertingValues(session, table, change) {
     if (change.kind !== 'label renamed') yield* lockRelation(session, table.oid)
     if (change.kind === 'field renamed') return table.options
     session.database.store.versionGate.check('converting the values of a stream table', since.streamMigrations)
     streamSession(session).altered.add(table.oid)
-    if (change.kind === 'field dropped' && session.block.outlastsCommand)
-      throw unsupported(
-        "dropping an attribute of a column's type inside a transaction block",
-        table,
-        'Run the command alone.',
-      )
+    const keepsKeys = ({ number, type }: Column): boolean =>
+      change.widened?.includes(number) === true && [textOid, varcharOid].includes(type)
+    if (change.columns.some((column) => keyOf(table).includes(column.number) && !keepsKeys(column)))
+      throw unsupported('changing the type of a key column', table, recreate)
+    const { baselined, isRewritten } = streamSession(session)
+    const rewrites = change.rewrites || change.kind === 'field dropped'
+    if (rewrites && session.block.outlastsCommand) baselined.add(table.oid)
+    if (baselined.has(table.oid) && change.convert && (rewrites || isRewritten(table)))
+      yield* convertBaselines(session, streamTable(session, table), change)
     return yield* convertVersions(session, table, change)
   },
   rewriting(session, { oid }) {
@@ -105,10 +128,13 @@ export const streamDefinition = {
     if (!session.block.outlastsCommand) converted.add(oid)
   },
   checkChange(before, after) {
-    if (keyNames(before) !== '' && keyNames(after) !== keyNames(before))
+    const ordering = (table: RelationDescriptor): string =>
+      String(keyOf(table).map((number) => [number, table.columns[number - 1].collation ?? 100]))
+    if (keyNames(before) !== '' && ordering(after) !== ordering(before))
       throw unsupported('changing the primary key', before, recreate)
     if (
-      optionOf(before, 'stream_name') !== optionOf(after, 'stream_name') ||
+      (optionOf(before, 'stream_name') !== optionOf(after, 'stream_name') &&
+        optionOf(after, 'stream_name') !== after.streamName) ||
       optionOf(after, 'replication') !== 'stream'
     )
       throw unsupported('changing stream_name or the replication mode', before, recreate)
@@ -132,18 +158,33 @@ export const streamDefinition = {
   },
 } satisfies Partial<TableDefiner>
 
+const keyOf = (table: RelationDescriptor): readonly number[] =>
+  table.constraints.find(({ type }) => type === 'p')?.columns ?? []
+
+function defaultName({ databaseName, catalog }: DdlContext, { schema, name }: RelationDescriptor): string {
+  const quoted = (part: string): string => (/[."]/.test(part) ? `"${part.replaceAll('"', '""')}"` : part)
+  return [databaseName, catalog.schema(schema)!.name, name].map(quoted).join('.')
+}
+
+function withStreamName(session: DdlContext, table: RelationDescriptor): RelationDescriptor {
+  return table.streamName === defaultName(session, table) ? table : withOption(table, 'stream_name', table.streamName!)
+}
+
 function streamNameOf(session: DdlContext, table: RelationDescriptor): string {
-  const { catalog, rights, databaseName } = session
   const given = optionOf(table, 'stream_name')
-  if (given !== undefined && !rights.superuser)
+  // Any name within the table's schema could also be had by creating a table and renaming it.
+  if (
+    given !== undefined &&
+    !session.rights.superuser &&
+    !given.startsWith(defaultName(session, { ...table, name: '' }))
+  )
     throw new DbError('insufficient_privilege', 'must be superuser to set stream_name', {
       detail: "The name gives access to other peers' rows.",
     })
-  const quoted = (part: string): string => (/[."]/.test(part) ? `"${part.replaceAll('"', '""')}"` : part)
-  const name = given ?? [databaseName, catalog.schema(table.schema)!.name, table.name].map(quoted).join('.')
+  const names = [...streamTables(session.catalog).values()].map(({ streamName }) => streamName)
+  const name = given ?? freeName(defaultName(session, table), names)
   const elsewhere = placedTables(session.database).get(name)
-  const taken = [...streamTables(catalog).values()].some(({ streamName }) => streamName === name)
-  if (name === '' || taken || (elsewhere !== undefined && elsewhere.database !== session.databaseOid))
+  if (name === '' || names.includes(name) || (elsewhere !== undefined && elsewhere.database !== session.databaseOid))
     throw new DbError('duplicate_object', `stream name "${name}" is empty or already in use`, {
       hint: 'Choose another with the option stream_name.',
     })
@@ -193,24 +234,19 @@ function checkCounter(session: DdlContext, table: RelationDescriptor): void {
 
 /** A dump may create the function after the table. */
 function checkPolicy(session: DdlContext, table: RelationDescriptor): void {
-  if (historyOf(table).length > 0)
-    session.database.store.versionGate.check(`the option ${historyOption}`, since.streamMigrations)
+  historyOf(table)
+  checkAliases(table)
+  for (const option of table.options!)
+    if (/^(column_history=|stream_columns=|ttl=|conflict=by_column$)/.test(option))
+      session.database.store.versionGate.check(`the option ${option}`, since.streamMigrations)
   if (usesFunction(conflictPolicy(table)) && !isRestoring(session)) mergeFunctionOf(session.catalog, table)
 }
 
-function checkAlteration(session: DdlContext, table: RelationDescriptor, { subtype, name, def }: AlterTableCmd): void {
+function checkAlteration(session: DdlContext, table: RelationDescriptor, { subtype, def }: AlterTableCmd): void {
   if (subtype === 'AT_ForceRowSecurity')
-    throw unsupported('FORCE ROW LEVEL SECURITY', table, "Other peers' rows are applied as the table's owner.")
+    session.database.store.versionGate.check('FORCE ROW LEVEL SECURITY on a stream table', since.leaderlessPolicies)
   if (subtype === 'AT_SetUnLogged') throw unsupported('UNLOGGED', table, 'Use a consensus table.')
-  const retypes = subtype === 'AT_AlterColumnType'
-  if (retypes && keyNames(table).split(',').includes(name!))
-    throw unsupported('changing the type of a key column', table, recreate)
   const column = def !== undefined && 'ColumnDef' in def ? def.ColumnDef : undefined
-  if (retypes && (session as TransactionAccess).block.outlastsCommand)
-    throw new DbError(
-      'active_sql_transaction',
-      'ALTER COLUMN … TYPE of a stream table cannot run inside a transaction block',
-    )
   const isUnique = (node: Node): boolean => 'Constraint' in node && node.Constraint.contype === 'CONSTR_UNIQUE'
   if (column?.constraints?.some(isUnique))
     throw unsupported('UNIQUE', table, 'Uniqueness needs coordination. Use a consensus table.')

@@ -1,6 +1,8 @@
 /** Gives each row that a transaction wrote to a stream table its new version, and puts it in the outbox. */
-import { DbError, knobs } from '../../base/index.ts'
+
+import { DbError, knobs, maxSkewMicros } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
+import { expiryColumn } from '../../models/ttl/expiry.ts'
 import {
   absentRow,
   afterWrite,
@@ -18,12 +20,14 @@ import {
 import { pendingKey } from '../../sql/ddl/table/pending-key.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { TableAccess } from '../../sql/execute/tables.ts'
+import { microsTo2000 } from '../../sql/session/type-context.ts'
 import type { Value } from '../../sql/types/type.ts'
 import type { Found } from '../../storage/index.ts'
 import { putOutboxEntry, type Transaction } from '../../transaction/index.ts'
 import type { ChangeSink, Publisher } from '../replicate/publisher.ts'
 import type { AssignedCells } from './assigned-cells.ts'
-import { type StreamTable, versionSpaces } from './stream-table.ts'
+import { foundBaseline } from './baselines.ts'
+import { type StreamTable, selectColumns, versionSpaces } from './stream-table.ts'
 import { carriedPart, completedState, shownRow } from './version-fitting.ts'
 
 const maxRowBytes = 16 * 1024 * 1024
@@ -37,6 +41,8 @@ export function foundState({ slab, valueStart, valueEnd, timestamp }: Found, sel
 /** Describes a transaction that alters or backfills a table. */
 export interface Migration {
   readonly altered: boolean
+  /** Its rows may have baselines. */
+  readonly converts: boolean
   /** The storage of the committed rows. */
   readonly storage: number
   readonly added: readonly string[]
@@ -95,21 +101,44 @@ export class LocalWrites implements ChangeSink {
     const visible = table.visible(state)
     const marker = state.siblings.length > 1 ? table.versionKey(versionSpaces.conflicts, key) : undefined
     const resolves = marker !== undefined && this.#tx.overlay.find(marker) >= 0 && !(yield* publisher.latest(marker))
-    const byCell = visible !== undefined && (migration !== undefined || visible.row !== undefined)
-    const found = after === undefined || byCell ? yield* publisher.before(this.#committedKey(key)) : undefined
+    const byCell =
+      visible !== undefined && (migration !== undefined || visible.row !== undefined || table.mergesColumns)
+    const baseline = migration?.converts ? yield* this.#takeBaseline(key, publisher) : undefined
+    const found =
+      baseline === undefined && (after === undefined || byCell)
+        ? yield* publisher.before(this.#committedKey(key))
+        : undefined
     const before = found && this.access.readRow(found)
     if (after === undefined) {
+      if (baseline !== undefined)
+        return this.#write(
+          key,
+          state,
+          noVersions,
+          true,
+          selectColumns(baseline, (name) => table.header.key.includes(name)),
+        )
       const last = resolves ? table.valuesOf(shownRow(table, state.siblings[0].row!)) : undefined
-      if (before ?? last) this.#write(key, state, noVersions, true, table.keyRowOf((before ?? last)!))
+      if (before ?? last)
+        this.#write(key, state, noVersions, true, table.keyRowOf((before ?? last)!), this.#isExpired(before))
       return
     }
     const row = table.rowOf(after)
     const keeps = table.header.conflict === 'keep_both' && visible !== undefined && !resolves
     const kept = keeps ? state.siblings.filter((v) => v !== visible) : noVersions
-    if (!byCell || before === undefined) return this.#write(key, state, kept, false, row)
-    const old = table.rowOf(before)
-    const cells = cellsOf(visible.row)
-    const isMerged = table.mergesRows && state.siblings.length > 1
+    const old = baseline ?? (before && table.rowOf(before))
+    if (!byCell || old === undefined)
+      return this.#write(
+        key,
+        state,
+        kept,
+        false,
+        table.mergesColumns
+          ? rowOfCells(new Map([...cellsOf(row)].map(([name, cell]) => [name, { ...cell, at: 0 }])))
+          : row,
+      )
+    const cells = table.cells(state)
+    const isMerged = table.mergesRows && !table.mergesColumns && state.siblings.length > 1
     // DDL of this transaction may have copied a carried cell into the row.
     const isCopied = (name: string, i: number): boolean =>
       migration?.altered === true &&
@@ -132,6 +161,23 @@ export class LocalWrites implements ChangeSink {
     this.#write(key, state, kept, false, this.#updated(visible, cells, row, changed))
   }
 
+  *#takeBaseline(key: Uint8Array, publisher: Publisher): Writing<Row | undefined> {
+    const table = this.#table
+    const baselineKey = table.versionKey(versionSpaces.baselines, key)
+    const found = yield* publisher.latest(baselineKey)
+    if (found === undefined) return undefined
+    const baseline = foundBaseline(table, found)
+    this.#tx.delete(baselineKey)
+    return { columns: table.header.columns, texts: table.numbers.map((number) => baseline[number]) }
+  }
+
+  /** Another peer may have extended the row's life, so its deletion must yield. */
+  #isExpired(values: readonly Value[] | undefined): boolean {
+    const column = expiryColumn(this.#table.descriptor)
+    const expiry = (column && values?.[column.number - 1]) ?? null
+    return expiry !== null && expiry <= this.#tx.store.wallMicros() + maxSkewMicros - microsTo2000
+  }
+
   #committedKey(key: Uint8Array): Uint8Array {
     if (this.#migration === undefined) return key
     const moved = Buffer.from(key)
@@ -149,7 +195,8 @@ export class LocalWrites implements ChangeSink {
       const isChanged = changed.includes(name)
       // A write to a column that peers have dropped must not replace the value of its successor.
       if (cell?.form !== undefined && (!isChanged || (cell.drops ?? 0) > this.#table.dropsOf(name))) continue
-      cells.set(name, { ...(isProvisional(cell) && !isChanged ? cell : undefined), text: row.texts[i] })
+      const at = !this.#table.mergesColumns ? undefined : isChanged ? 0 : cell?.at
+      cells.set(name, { ...(isProvisional(cell) && !isChanged ? cell : undefined), text: row.texts[i], at })
     }
     return rowOfCells(cells)
   }
@@ -165,7 +212,7 @@ export class LocalWrites implements ChangeSink {
         const cell = cells.get(name)
         const fills = amends && (changed.includes(name) || (added.includes(name) && isProvisional(cell)))
         if (!fills || cell?.form !== undefined) continue
-        cells.set(name, { text: row.texts[i], source: 'filled' })
+        cells.set(name, { text: row.texts[i], source: 'filled', at: cell?.at })
         isAmended = true
       }
     })
@@ -173,9 +220,16 @@ export class LocalWrites implements ChangeSink {
     this.#publish(key, state, completedState(table, amended, row))
   }
 
-  #write(key: Uint8Array, before: RowState, kept: readonly Version[], deleted: boolean, row: Row): void {
-    const write = { origin: 0, timestamp: 0, deleted, restored: this.#restored, row }
-    this.#publish(key, before, afterWrite(before, write, kept))
+  #write(
+    key: Uint8Array,
+    before: RowState,
+    kept: readonly Version[],
+    deleted: boolean,
+    row: Row,
+    yields = false,
+  ): void {
+    const write = { origin: 0, timestamp: 0, deleted, restored: this.#restored || yields, row }
+    this.#publish(key, before, afterWrite(before, write, kept, this.#table.mergesColumns ? before.siblings : kept))
   }
 
   #publish(key: Uint8Array, before: RowState, after: RowState): void {

@@ -24,7 +24,7 @@ export function mergeFunctionOf(catalog: Catalog, table: RelationDescriptor): Fu
     )
   if (found === undefined)
     throw new DbError('undefined_function', `merge function "${policy}" of table "${table.name}" does not exist`, {
-      hint: "Use conflict = 'lww', 'keep_both', or a function that takes two rows or two jsonb values and returns the same type.",
+      hint: "Use conflict = 'lww', 'keep_both', 'by_column', or a function that takes two rows or two jsonb values and returns the same type.",
     })
   if (found.volatility !== 'i')
     throw new DbError('invalid_function_definition', `merge function "${policy}" must be IMMUTABLE`, {
@@ -37,6 +37,7 @@ export function mergeFunctionOf(catalog: Catalog, table: RelationDescriptor): Fu
 export function* mergeRows(applier: Applier, table: StreamTable, rows: readonly Row[]): Writing<Values> {
   const { descriptor, access } = table
   const { catalog } = applier.session
+  if (rows.length === 1) return Object.assign([...access.missing], table.valuesOf(rows[0]))
   const f = mergeFunctionOf(catalog, descriptor)
   const columns = descriptor.columns.filter((column) => !column.dropped)
   const text = (): string => {

@@ -1,4 +1,5 @@
 /** DDL's work on the row versions of a stream table. They change in the command's transaction, under its table lock. */
+
 import { DbError, ROW, type Step, since, WAIT, YIELD } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
 import {
@@ -22,6 +23,8 @@ import type { DdlContext } from '../../sql/session/contexts.ts'
 import { asOwner } from '../../sql/session/restricted.ts'
 import type { Value } from '../../sql/types/type.ts'
 import { share } from '../../transaction/index.ts'
+import { Publisher } from '../replicate/publisher.ts'
+import { baselineOf, convertBaseline, foundBaseline } from './baselines.ts'
 import { type HistoryEntry, withHistory } from './column-history.ts'
 import { type StreamTable, streamTable, versionSpaces } from './stream-table.ts'
 import { canHold, fitCells } from './version-fitting.ts'
@@ -76,7 +79,7 @@ function rowFiller(
   // These are no assignments by the transaction's statements.
   const writer = new RowWriter(planned.options)
   return function* (key, state, names) {
-    const all = cellsOf(table.visible(state)?.row)
+    const all = table.cells(state)
     const cells = [...all].filter(([name, c]) => names.includes(name) && !c.form && canHold(table, name, c.text))
     const before = cells.length === 0 ? undefined : yield* readValues(session, table, key)
     if (before === undefined) return false
@@ -97,7 +100,7 @@ export function* fitColumns(session: DdlContext, oid: number, change?: HistoryEn
   yield* asOwner(session, descriptor.owner, function* () {
     const fill = rowFiller(session, table)
     yield* updateStates(session, table, function* (state, key) {
-      const before = cellsOf(table.visible(state)?.row)
+      const before = table.cells(state)
       const fitted = editCells(state, (cells) => fitCells(table, cells))
       const names = table.header.columns.filter((name) => name === change?.[0] || before.get(name)?.form !== undefined)
       yield* fill(key, fitted, names)
@@ -112,7 +115,7 @@ export function* keepPeerValues(session: DdlContext, table: StreamTable, added: 
   yield* asOwner(session, table.descriptor.owner, function* () {
     const fill = rowFiller(session, table)
     yield* updateStates(session, table, function* (state, key) {
-      const cells = cellsOf(table.visible(state)?.row)
+      const cells = table.cells(state)
       const decided = added.filter((name) => !isProvisional(cells.get(name)))
       if (yield* fill(key, state, decided)) kept++
       return state
@@ -144,7 +147,9 @@ export function* convertVersions(
   change: ValueChange,
 ): Writing<readonly string[] | undefined> {
   const table = streamTable(session, descriptor)
-  const columns = change.columns.filter(({ generated }) => generated === undefined)
+  const columns = change.columns
+    .filter(({ generated }) => generated === undefined)
+    .map((column) => ({ ...column, name: table.names[column.number - 1] }))
   if (columns.length === 0) return descriptor.options
   function* converted(state: RowState, key: Uint8Array): Writing<RowState> {
     // A lone version keeps a cell that the table shows only until maintenance has run.
@@ -177,12 +182,43 @@ export function* convertVersions(
     yield* asOwner(session, descriptor.owner, () => updateStates(session, table, converted))
   }
   const entries = columns.map(
-    ({ name }): HistoryEntry =>
+    ({ name, number }): HistoryEntry =>
       change.label === undefined
-        ? [name, 'converted', columnForm(table.header, name)]
+        ? [name, change.widened?.includes(number) ? 'widened' : 'converted', columnForm(table.header, name)]
         : [name, 'relabelled', change.label],
   )
   return withHistory(descriptor, entries).options
+}
+
+/** Stores the converted baseline of each committed row. */
+export function* convertBaselines(session: DdlContext, table: StreamTable, change: ValueChange): Writing {
+  const committed = session.database.catalog(session.databaseOid).relation(table.descriptor.oid)
+  if (committed === undefined) return
+  const tx = session.transaction()
+  const reader = new Publisher(tx)
+  function* store(state: RowState, key: Uint8Array): Writing<RowState> {
+    const [baselineKey, committedKey] = [table.versionKey(versionSpaces.baselines, key), Buffer.from(key)]
+    committedKey.writeUInt32BE(committed!.storage)
+    const own =
+      committed!.storage === table.descriptor.storage
+        ? undefined
+        : yield* relay(session, reader, reader.latest(baselineKey))
+    const found = own ?? (yield* relay(session, reader, reader.before(committedKey)))
+    if (found === undefined) return state
+    const baseline = own ? foundBaseline(table, own) : baselineOf(table, table.access.readRow(found))
+    const values = yield* readValues(session, table, key)
+    if (values !== undefined)
+      convertBaseline(table, baseline, change, values, yield* convertRow(session, table, change, values, false))
+    tx.put(baselineKey, Buffer.from(JSON.stringify(baseline)))
+    return state
+  }
+  try {
+    yield* asOwner(session, table.descriptor.owner, () =>
+      updateStates(session, table, store, (state) => table.visible(state) !== undefined),
+    )
+  } finally {
+    reader.close()
+  }
 }
 
 function* convertRow(

@@ -22,7 +22,7 @@ import type { PeerStatus, StreamStatus, TableStatus } from '../../sql/ports/stre
 import { hasChanges, positionOf, type RowRequest, type RowResponse, type SyncRequest } from './peer-requests.ts'
 import type { Replicator } from './replicator.ts'
 import { readRow } from './table-ranges.ts'
-import { receivedState, shownRow } from './version-fitting.ts'
+import { receivedState, rowsToMerge } from './version-fitting.ts'
 
 export interface BarrierRequest {
   readonly level: Consistency
@@ -242,7 +242,7 @@ async function readFromPeers(
     if (visible === undefined) return { outcome: 'absent' }
     if (unchanged && found) return { outcome: 'local' }
     const shown = table.mergesRows ? state.siblings.filter(({ deleted }) => !deleted) : [visible]
-    return { outcome: 'remote', rows: shown.map(({ row }) => shownRow(table, row!)) }
+    return { outcome: 'remote', rows: rowsToMerge(table, shown) }
   })
   return responses.length === 0 || merged === undefined ? { outcome: 'local' } : merged
 }

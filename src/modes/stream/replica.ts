@@ -1,5 +1,7 @@
 /** The stream tables of a peer with their progress. Every change to both is one batch, committed atomically. */
+
 import { DbError, Mutex } from '../../base/index.ts'
+import { hasRowTtl } from '../../models/ttl/expiry.ts'
 import { Applier, applierSession } from '../../operations/apply/applier.ts'
 import {
   emptyVector,
@@ -47,6 +49,8 @@ export function placedTables(database: Database): Map<string, PlacedTable> {
 
 /** Without a limit, an endless trigger would hold the lock that its owner needs to disable it. */
 const asideLimitMs = 30_000
+
+export const hidesRows = (table: RelationDescriptor): boolean => table.forceRowSecurity === true || hasRowTtl(table)
 
 function isConflict(error: DbError): boolean {
   return (
@@ -125,7 +129,7 @@ export class Replica implements BatchHost {
   applier(databaseOid: number): Applier {
     let applier = this.#appliers.get(databaseOid)
     if (applier === undefined) {
-      applier = new Applier(applierSession(this.database, databaseOid, superuser))
+      applier = new Applier(applierSession(this.database, databaseOid, superuser), hidesRows)
       this.#appliers.set(databaseOid, applier)
     }
     return applier
@@ -192,7 +196,8 @@ export class Replica implements BatchHost {
       this.scope.check()
       let own: Applier | undefined
       const { database, log, progress, tables, stats } = this
-      const applier = (oid: number): Applier => (own ??= new Applier(applierSession(database, oid, superuser)))
+      const applier = (oid: number): Applier =>
+        (own ??= new Applier(applierSession(database, oid, superuser), hidesRows))
       const batch = new ApplyBatch({ database, log, progress, tables, stats, isShared: false, applier }, asideLimitMs)
       const forget = this.scope.onEnd(() => own?.session.cancel())
       try {

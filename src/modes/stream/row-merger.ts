@@ -26,7 +26,14 @@ import { keyText } from '../../transaction/index.ts'
 import { foundState } from './local-writes.ts'
 import { mergeFunctionOf, mergeRows } from './merge-function.ts'
 import { type StreamTable, versionSpaces, withColumns } from './stream-table.ts'
-import { carriedPart, completedState, receivedState, shownRow, withoutAnnotations } from './version-fitting.ts'
+import {
+  carriedPart,
+  completedState,
+  receivedState,
+  rowsToMerge,
+  shownRow,
+  withoutAnnotations,
+} from './version-fitting.ts'
 
 export interface Incoming {
   readonly state: RowState
@@ -99,7 +106,7 @@ export class RowMerger {
     this.#applier = applier
     this.table = table
     this.#options = options
-    if (table.mergesRows) mergeFunctionOf(applier.session.catalog, table.descriptor)
+    if (table.mergesRows && !table.mergesColumns) mergeFunctionOf(applier.session.catalog, table.descriptor)
   }
 
   get session(): WorkerContext {
@@ -241,7 +248,7 @@ export class RowMerger {
   *#writeMerged(versions: readonly Version[]): Writing {
     const { table } = this
     const { session } = this.#applier
-    const rows = versions.map(({ row }) => shownRow(table, row!))
+    const rows = rowsToMerge(table, versions)
     session.block.savepoint('merge')
     try {
       yield* this.#applier.upsert(table.descriptor, table.numbers, [yield* mergeRows(this.#applier, table, rows)])
@@ -250,7 +257,7 @@ export class RowMerger {
       session.procedures.abandon()
       session.block.rollbackTo('merge')
       session.database.io.log.warn('stream-merge-failed', { table: table.header.name, reason: error.message })
-      const last = rows[rows.length - 1]
+      const last = shownRow(table, versions.at(-1)!.row!)
       yield* this.#applier.upsert(table.descriptor, table.fit(last.columns).known, [table.valuesOf(last)])
     }
     releaseSavepoint(session, 'merge')

@@ -1,4 +1,5 @@
 /** The table method of stream tables: ordinary tables whose changes reach independent peers through a broker. */
+import { notExpired } from '../../models/ttl/expiry.ts'
 import { replicationOf, type TableCapability } from '../../sql/catalog/table-traits.ts'
 import { registerTableMethod, type TableMethod } from '../../sql/methods/table-method.ts'
 import { registerAdministration } from './administration.ts'
@@ -31,6 +32,7 @@ const streamMethod: TableMethod = {
     'triggers',
     'rowSecurity',
     'alter',
+    'rename',
     'rewrite',
     'changeFeed',
   ]),
@@ -46,6 +48,7 @@ const streamMethod: TableMethod = {
   estimateRows: (context, table) => context.storedRows(table),
   paths: streamPaths,
   writer: (options, _catalog, query) => streamWriter(options, query),
+  visibleRows: (table, entry, { context }) => (context.replicated === table.oid ? undefined : notExpired(table, entry)),
   consistency(session, _table, use) {
     const { level, service } = streamSession(session)
     const replicas = service.peerCount

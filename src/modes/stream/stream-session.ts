@@ -32,6 +32,8 @@ export class StreamSession implements TransactionParticipant {
   readonly altered = new Set<number>()
   /** Tables that its only command has rewritten. That changes no version. */
   readonly converted = new Set<number>()
+  /** Tables whose rows may have baselines. */
+  readonly baselined = new Set<number>()
   readonly assignments = new Map<number, Assignments>()
   readonly assignedCells = new AssignedCells()
   readonly #session: CallContext & Planning
@@ -127,7 +129,7 @@ export class StreamSession implements TransactionParticipant {
       this.#written = writtenTables(tables, tx)
       // A rewrite of a table whose rows were all deleted writes nothing.
       if (this.altered.size > 0)
-        this.#written = [...tables.values()].filter((t) => this.#written!.includes(t) || this.#isRewritten(t))
+        this.#written = [...tables.values()].filter((t) => this.#written!.includes(t) || this.isRewritten(t))
       if (this.#written.length > 0) this.#publishing = this.#publish(tx, this.#written)
     }
     const step = this.#publishing?.next().value
@@ -138,10 +140,10 @@ export class StreamSession implements TransactionParticipant {
     return WAIT
   }
 
-  #isRewritten({ oid, storage }: RelationDescriptor): boolean {
+  readonly isRewritten = ({ oid, storage }: RelationDescriptor): boolean => {
     const { database, databaseOid } = this.#session
     return this.altered.has(oid) && database.catalog(databaseOid).relation(oid)?.storage !== storage
-  }
+  };
 
   *#publish(tx: Transaction, tables: readonly RelationDescriptor[]): Writing {
     const session = this.#session
@@ -173,8 +175,8 @@ export class StreamSession implements TransactionParticipant {
 
   *#migration(table: StreamTable, before: RelationDescriptor): Writing<Migration> {
     const session = this.#session as DdlContext
-    const { oid, storage, columns } = table.descriptor
-    const nameOf = (number: number): string => columns[number - 1].name
+    const { oid, storage } = table.descriptor
+    const nameOf = (number: number): string => table.names[number - 1]
     const altered = this.altered.has(oid)
     const added = table.numbers.filter((number) => number > before.columns.length).map(nameOf)
     const assigned = this.assignments.get(oid)
@@ -191,7 +193,7 @@ export class StreamSession implements TransactionParticipant {
       (this.service.options.broker === undefined ||
         !this.service.inUse ||
         (yield* awaited(session, this.cancellable(this.service.call('peersAmend', undefined)))))
-    return { altered, storage: before.storage, added, backfilled, triggered, amends }
+    return { altered, converts: this.baselined.has(oid), storage: before.storage, added, backfilled, triggered, amends }
   }
 
   /** Runs steps that set the session's blocker. */
@@ -241,7 +243,7 @@ export class StreamSession implements TransactionParticipant {
     this.#closePublisher()
     this.#publishing?.return()
     if (this.altered.size + this.assignments.size > 0)
-      for (const set of [this.altered, this.converted, this.assignments]) set.clear()
+      for (const set of [this.altered, this.converted, this.baselined, this.assignments]) set.clear()
     if (this.restored.size > 0) this.restored.clear()
     if (this.#published.length > 0) this.#published = []
     if (this.#entry !== undefined && this.#entry.buffer.length > 16 * entryCapacity) this.#entry = undefined

@@ -4,11 +4,16 @@
  *   version storage │ 1 │ row key    the row's state
  *   version storage │ 2 │ row key    present while the row has a conflict
  *   version storage │ 3 │ row key    present while the row is a tombstone
+ *   version storage │ 4 │ row key    the row's baseline, only within a transaction (baselines.ts)
  */
+
 import { DbError, since } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import {
+  type Cells,
+  cellsOf,
   isConflict,
+  latestCells,
   type Row,
   type RowState,
   type TableHeader,
@@ -27,18 +32,20 @@ import { portableContext, type TypeContext, type Value } from '../../sql/types/t
 import type { Span } from '../../storage/index.ts'
 import type { Transaction } from '../../transaction/index.ts'
 import { formOf, type HistoryEntry, historyOf, labelsOf } from './column-history.ts'
+import { streamColumns } from './stream-names.ts'
 
 /** Limit: the dropped columns that a header names. Peers that still have one keep its values when this peer updates a row. */
 const maxListedDrops = 32
 
-export const versionSpaces = { states: 1, conflicts: 2, tombstones: 3 } as const
+export const versionSpaces = { states: 1, conflicts: 2, tombstones: 3, baselines: 4 } as const
 
 export const isStreamTable = (relation: RelationDescriptor): boolean => relation.streamName !== undefined
 
 export const conflictPolicy = (table: Pick<RelationDescriptor, 'options'>): string =>
   optionOf(table, 'conflict') ?? 'lww'
 
-export const usesFunction = (policy: string): boolean => policy !== 'lww' && policy !== 'keep_both'
+export const usesFunction = (policy: string): boolean =>
+  policy !== 'lww' && policy !== 'keep_both' && policy !== 'by_column'
 
 const byStorage = new WeakMap<Catalog, ReadonlyMap<number, RelationDescriptor>>()
 
@@ -86,6 +93,8 @@ export class StreamTable {
   readonly context: TypeContext
   /** The attribute numbers of `header.columns`. Generated columns are not replicated. */
   readonly numbers: readonly number[]
+  /** The columns' stream names, by attribute number − 1. Headers, versions and the history use only these. */
+  readonly names: readonly string[]
   /** The header names types, which can change while the descriptor stays. */
   readonly catalog: Catalog
   readonly history: readonly HistoryEntry[]
@@ -95,7 +104,12 @@ export class StreamTable {
 
   constructor(session: NodeAccess & Planning, access: TableAccess) {
     const { descriptor } = access
-    const columns = descriptor.columns.filter((column) => !column.dropped && column.generated === undefined)
+    this.names = streamColumns(descriptor)
+    const replicated = descriptor.columns.filter((column) => !column.dropped && column.generated === undefined)
+    const columns = replicated.map((column) => ({ ...column, name: this.names[column.number - 1] }))
+    const renames = columns.flatMap(({ name }, i) =>
+      name === replicated[i].name ? [] : [[name, replicated[i].name] as const],
+    )
     this.access = access
     this.descriptor = descriptor
     this.context = portableContext(session.types)
@@ -112,7 +126,7 @@ export class StreamTable {
           ? formatType(session, type, typmod)
           : `${access.types[number - 1].name}${typmod < 0 ? '' : `(${typmod})`}`,
       ),
-      key: access.keyColumns.map((number) => descriptor.columns[number - 1].name),
+      key: access.keyColumns.map((number) => this.names[number - 1]),
     }
     const forms = columns.flatMap(({ name, type }, i) => {
       const form = formOf(
@@ -126,7 +140,13 @@ export class StreamTable {
     const drops = [...new Set(this.history.flatMap(([name, change]) => (change === 'dropped' ? name : [])).reverse())]
       .filter((name, i) => i < maxListedDrops || header.columns.includes(name))
       .map((name) => [name, this.dropsOf(name)] as const)
-    this.header = { ...header, format: formatOf(session), forms: forms[0] && forms, drops: drops[0] && drops }
+    this.header = {
+      ...header,
+      format: formatOf(session),
+      forms: forms[0] && forms,
+      drops: drops[0] && drops,
+      renames: renames[0] && renames,
+    }
     this.headerText = JSON.stringify(this.header)
     const accepted = columns.map(({ type, notNull }) => [notNull, ...labelsOf(session.catalog, type)])
     this.schemaText = JSON.stringify({ ...this.header, accepted })
@@ -134,7 +154,16 @@ export class StreamTable {
   }
 
   get mergesRows(): boolean {
-    return usesFunction(this.header.conflict)
+    return this.mergesColumns || usesFunction(this.header.conflict)
+  }
+
+  get mergesColumns(): boolean {
+    return this.header.conflict === 'by_column'
+  }
+
+  /** Returns the cells that a write of the row builds on. */
+  cells(state: RowState): Cells {
+    return this.mergesColumns ? latestCells(state.siblings) : cellsOf(this.visible(state)?.row)
   }
 
   visible(state: RowState): Version | undefined {

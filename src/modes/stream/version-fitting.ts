@@ -7,12 +7,15 @@ import {
   columnForm,
   editCells,
   formMismatch,
+  formSeparator,
   isAnnotated,
+  latestCells,
   type Row,
   type RowState,
   rowOfCells,
   sameForm,
   type TableHeader,
+  type Version,
 } from '../../replication/stream/index.ts'
 import { type StreamTable, selectColumns } from './stream-table.ts'
 
@@ -23,6 +26,7 @@ export function withoutAnnotations({ vector, siblings }: RowState): RowState {
 
 /** Annotates the differences between a peer's state and the table. Throws datatype_mismatch for a cell of another form. */
 export function receivedState(table: StreamTable, state: RowState, sender: TableHeader): RowState {
+  for (const [name, form] of sender?.forms ?? []) requireWidth(table, state, name, form)
   if (state.siblings.every(table.isExact)) return state
   const { header } = table
   // Format 1 passes annotations on without maintaining them.
@@ -33,6 +37,7 @@ export function receivedState(table: StreamTable, state: RowState, sender: Table
       if (own !== undefined) {
         if (cell.form !== undefined && !sameForm(own, cell.form))
           throw new DbError('datatype_mismatch', formMismatch(name, own, cell.form))
+        if (cell.form !== undefined) requireWidth(table, state, name, cell.form)
         cells.set(name, { ...cell, form: undefined, drops: undefined })
       } else if (cell.form === undefined) {
         const drops = sender.drops?.find(([column]) => column === name)?.[1]
@@ -46,6 +51,21 @@ export function receivedState(table: StreamTable, state: RowState, sender: Table
     }
     fitCells(table, cells)
   })
+}
+
+/** Throws datatype_mismatch for a value that needs a widening which this peer has yet to run. */
+function requireWidth(table: StreamTable, { siblings }: RowState, name: string, form: string): void {
+  const own = columnForm(table.header, name)
+  if (own === undefined || own === form || !form.includes(formSeparator)) return
+  for (const { row } of siblings)
+    if (!canHold(table, name, row?.texts[row.columns.indexOf(name)] ?? undefined))
+      throw new DbError('datatype_mismatch', formMismatch(name, own, form.split(formSeparator)[0]))
+}
+
+/** Returns the rows that `mergeRows` combines. */
+export function rowsToMerge(table: StreamTable, live: readonly Version[]): Row[] {
+  const rows = table.mergesColumns ? [rowOfCells(latestCells(live))] : live.map(({ row }) => row!)
+  return rows.map((row) => shownRow(table, row))
 }
 
 /** Discards the cells of dropped columns, and marks as shown the carried cells that the table can hold by now. */
@@ -62,12 +82,14 @@ export function fitCells(table: StreamTable, cells: Cells): void {
   }
 }
 
-/** A value may need a later migration, which adds its label or drops NOT NULL. */
+/** A value may need a later migration, which adds its label, widens its column or drops NOT NULL. */
 export function canHold(table: StreamTable, name: string, text: string | null | undefined): boolean {
   const number = table.numbers[table.header.columns.indexOf(name)]
   try {
-    if (typeof text === 'string') table.access.types[number - 1].parse(text, -1, table.context)
-    return text !== null || !table.descriptor.columns[number - 1].notNull
+    const [type, { typmod, notNull }] = [table.access.types[number - 1], table.descriptor.columns[number - 1]]
+    if (typeof text !== 'string') return text !== null || !notNull
+    const value = type.parse(text, typmod, table.context)
+    return typmod < 0 || type.format(value, table.context) === text
   } catch (error) {
     if (error instanceof DbError) return false
     throw error

@@ -1,6 +1,6 @@
 /**
  * Keeps the token rings in line with membership. It acts on the leader of the first partition: it starts a move when nodes
- * join, leave or change capacity, tells all nodes, and ends the move when the new replicas have streamed.
+ * join, leave or change capacity or a table's replica count changes, tells all nodes, and ends the move when the new replicas have streamed.
  *
  * A node that is merely down keeps its ranges. Only decommissioning, or a role other than storage, takes them away.
  */
@@ -8,6 +8,7 @@ import { DbError } from '../../base/index.ts'
 import { isPresent, type Member, type NodeId } from '../../cluster/index.ts'
 import { firstKey } from '../../replication/index.ts'
 import {
+  forkedRing,
   movingRing,
   operations,
   type QuorumNode,
@@ -74,7 +75,8 @@ export class RingController {
       let ring = known
       if (!this.#confirmed.has(ring) || this.#successor(ring) !== undefined) {
         const stored = await updateRing(this.#cluster.store, ring.replicas, (now) =>
-          now?.epoch === known.epoch ? this.#successor(known) : undefined,
+          // Only its parent holds the first state of a fork.
+          now === undefined ? known.state : now.epoch === known.epoch ? this.#successor(known) : undefined,
         )
         await this.#node.replica.adopt(stored)
         ring = this.#node.replica.ring(ring.replicas)!
@@ -95,6 +97,11 @@ export class RingController {
     const nodes = this.ringNodes(state.nodes)
     if (JSON.stringify(nodes) !== JSON.stringify(state.nodes) && nodes.some(({ weight }) => weight > 0))
       return movingRing(state, nodes)
+    for (const [table, fork] of this.#node.wantedForks) {
+      if (fork.parent === ring.replicas && !state.forks?.some(({ replicas }) => replicas === table))
+        return forkedRing(state, table)
+      if (table === ring.replicas && fork.count !== ring.count) return movingRing({ ...state, fork }, state.nodes)
+    }
     const streamed = placements.every(({ next = [] }) => next.every((node) => this.#told.get(ring)?.get(node)))
     return state.next !== undefined && streamed ? settledRing(state) : undefined
   }

@@ -21,8 +21,10 @@ export function openQuorumReplicas(io: Io, survivors: readonly Survivor[]): Prom
 }
 
 /** Returns the share of a ring's token ranges that no survivor holds. */
-export function lostShare(replicas: readonly QuorumReplica[], replicaCount: number): number {
-  const states = replicas.flatMap(({ keyspaces }) => keyspaces.get(replicaCount)?.states ?? [])
+export function lostShare(replicas: readonly QuorumReplica[], replicaCount: number, table: number): number {
+  const states = replicas.flatMap(
+    ({ keyspaces }) => (keyspaces.get(table) ?? keyspaces.get(replicaCount))?.states ?? [],
+  )
   let lost = 0
   for (let range = 0; range < rangeCount; range++) if (!states.some(({ status }) => status[range] === active)) lost++
   return lost / rangeCount
@@ -31,13 +33,17 @@ export function lostShare(replicas: readonly QuorumReplica[], replicaCount: numb
 /** Returns the new rings, in which node 1 owns every range. */
 export async function mergeQuorumTables(io: Io, sources: readonly QuorumReplica[], to: Target): Promise<Ring[]> {
   const target = await QuorumReplica.open(io, 1, to.engine, to.log)
-  for (const replicas of new Set(sources.flatMap(({ keyspaces }) => [...keyspaces.keys()])))
+  for (const replicas of new Set(
+    sources.flatMap(({ keyspaces }) =>
+      [...keyspaces.values()].map(({ ring }) => ring.state.fork?.parent ?? ring.replicas),
+    ),
+  ))
     await target.adopt(new Ring(firstRing(replicas, [{ id: 1, weight: 1, locality: {} }])))
-  for (const { tables, keyspaces, engine } of sources)
-    for (const { span, replicas } of tables.values()) {
+  for (const source of sources)
+    for (const { span } of source.tables.values()) {
       // Rows of a range that has moved away may have been deleted since.
-      const isOwned = ({ key }: { key: Uint8Array }) => keyspaces.get(replicas)?.states.status[rangeOf(key)] === active
-      await copySpan(io, engine, span, maxTimestamp, (entries) =>
+      const isOwned = ({ key }: { key: Uint8Array }) => source.keyspaceOf(key)?.states.status[rangeOf(key)] === active
+      await copySpan(io, source.engine, span, maxTimestamp, (entries) =>
         target.merge(undefined, 'repair', entries.filter(isOwned)),
       )
     }

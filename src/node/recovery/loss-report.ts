@@ -62,7 +62,8 @@ export async function reportLosses(io: Io, { survivors, gaps, ranges, quorum, cu
     [...evidence.commits.values()].reduce((a, b) => Math.max(a, b), frontier)
   const prepared = new Set(ranges.flatMap(({ state }) => [...state.prepared.keys()]))
   const committed = [...prepared].filter((id) => (cut.commits.get(id) ?? Number.POSITIVE_INFINITY) <= cut.at).length
-  const replicasOf = ({ options }: Relation) => Number(/(?:^|,)replicas=(\d+)/.exec(String(options))?.[1] ?? 3)
+  const replicasOf = ({ options }: Relation) =>
+    Number((/first_replicas=(\d+)/.exec(String(options)) ?? /(?:^|,)replicas=(\d+)/.exec(String(options)))?.[1] ?? 3)
   return {
     cluster: survivors[0].identity.clusterId,
     survivors: survivors.map(({ identity, directory, tailEntries, newest }) => ({
@@ -84,7 +85,7 @@ export async function reportLosses(io: Io, { survivors, gaps, ranges, quorum, cu
     unresolved: { committed, aborted: prepared.size - committed },
     quorumLosses: relations
       .filter((one) => modeOf(one) === 'replication=quorum')
-      .map((one) => ({ table: one.name, share: lostShare(quorum, replicasOf(one)) }))
+      .map((one) => ({ table: one.name, share: lostShare(quorum, replicasOf(one), one.storage) }))
       .filter(({ share }) => share > 0),
     unchecked: ranges
       .filter(({ frontier }) => frontier < cut.checkedFrom)

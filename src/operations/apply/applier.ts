@@ -2,8 +2,10 @@
  * The applier that bridges and stream tables share. It writes other peers' rows with INSERT … ON CONFLICT DO UPDATE and
  * DELETE, many rows to a statement, so indexes, constraints and replica triggers work as for any write.
  */
+
 import { knobs, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { ParameterTypes } from '../../sql/bind/context.ts'
+import { bindModifyNode } from '../../sql/bind/modify.ts'
 import { quoteIdentifier } from '../../sql/bind/type-name.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { Column, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
@@ -14,6 +16,7 @@ import type { RowWriter, Writing } from '../../sql/execute/modify/row-writer.ts'
 import { forEachPrefetched } from '../../sql/execute/prefetch.ts'
 import { parse } from '../../sql/parse/parser.ts'
 import { standaloneWriter } from '../../sql/plan/modify/plan-modify.ts'
+import { isReusable, makePlan, type Plan } from '../../sql/plan/plan.ts'
 import type { PlanBuilder } from '../../sql/plan/scope.ts'
 import type { CommandContext, WorkerContext } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
@@ -83,9 +86,13 @@ export class Applier {
   readonly session: WorkerContext
   readonly #statements = new Map<string, PreparedStatement>()
   readonly #writers = new Map<number, { readonly builder: PlanBuilder; readonly writer: RowWriter }>()
+  readonly #plans = new Map<string, Plan>()
   #catalog: Catalog | undefined
+  readonly #hidesRows: ((table: RelationDescriptor) => boolean) | undefined
 
-  constructor(session: WorkerContext) {
+  /** @param hidesRows selects the tables whose hidden rows it must write too */
+  constructor(session: WorkerContext, hidesRows?: (table: RelationDescriptor) => boolean) {
+    this.#hidesRows = hidesRows
     this.session = session
   }
 
@@ -194,6 +201,33 @@ export class Applier {
     return (yield* runPlan(session, plan, plan.fields ?? [], values)).rows
   }
 
+  /** As `query`, for a write that must also reach the rows that policies or a TTL hide from the table's owner. */
+  *#writeHidden(
+    table: RelationDescriptor,
+    name: string,
+    text: () => string,
+    types: readonly number[],
+    values: Values,
+  ): Writing {
+    const { session } = this
+    const plan = yield* lockedPlan(session, () => {
+      this.#followCatalog()
+      const known = this.#plans.get(name)
+      if (known?.role === session.role && isReusable(known, session.clock)) return known
+      const sql = text()
+      const context = { ...session.bindContext(sql, new ParameterTypes(types, true)), replicated: table.oid }
+      const made = makePlan(
+        context,
+        bindModifyNode(context, undefined, parse(sql)[0].node),
+        session.tables,
+        session.tableRows,
+      )
+      this.#plans.set(name, made)
+      return made
+    })
+    yield* runPlan(session, plan, [], values)
+  }
+
   /** Runs this applier's steps from within another statement, which does not see their writes. */
   *nested<T>(x: Execution, steps: Writing<T>): Writing<T> {
     const resume = x.tx.suspendStatement()
@@ -214,6 +248,7 @@ export class Applier {
     this.#catalog = this.session.catalog
     this.#statements.clear()
     this.#writers.clear()
+    this.#plans.clear()
   }
 
   *#write(
@@ -236,7 +271,9 @@ export class Applier {
         }
       const list = (): string =>
         `VALUES ${Array.from({ length: size }, (_, row) => `(${columns.map((_, i) => `$${row * columns.length + i + 1}`)})`)}`
-      yield* this.query(`${verb} ${table.oid} ${size} ${columns}`, () => text(list()), types, values)
+      const statement = [`${verb} ${table.oid} ${size} ${columns}`, () => text(list()), types, values] as const
+      if (this.#hidesRows?.(table)) yield* this.#writeHidden(table, ...statement)
+      else yield* this.query(...statement)
     }
   }
 }

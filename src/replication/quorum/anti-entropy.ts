@@ -72,8 +72,8 @@ export class AntiEntropy {
     const { floor } = replica.statesAt(ring)
     const horizon = this.#io.clock.wallMicros() - sealLagMicros
     const due = new Uint8Array(rangeCount)
-    for (const { replicas, newest, purgeable } of replica.tables.values()) {
-      if (replicas !== ring.replicas) continue
+    for (const { span, newest, purgeable } of replica.tables.values()) {
+      if (replica.ringOf(span.start) !== ring) continue
       for (let range = 0; range < rangeCount; range++)
         if (newest[range] > floor[range] || (purgeable[range] > floor[range] && purgeable[range] <= horizon))
           due[range] = 1

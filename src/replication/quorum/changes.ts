@@ -9,7 +9,7 @@
 import { END, knobs, sameBytes, successor, WAIT } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
 import type { ByteReader, ByteWriter } from '../../encoding/index.ts'
-import { type Entry, rangeOf, replicasOf, rowSpace, spaceSpan } from './keys.ts'
+import { type Entry, rangeOf, rowSpace, spaceSpan } from './keys.ts'
 import { entryAt, keyView } from './local-scan.ts'
 import { operations, readEntries, writeEntries } from './messages.ts'
 import type { Peers } from './peers.ts'
@@ -73,7 +73,7 @@ async function collectChanges(replica: QuorumReplica, after: number, start: Uint
       for (let i = 0; i < batch.count; i++) {
         if (batch.timestamps[i] <= after || sameBytes(keyView(batch, i), last)) continue
         last = new Uint8Array(keyView(batch, i))
-        const isActive = replica.keyspaces.get(replicasOf(last))?.states.status[rangeOf(last)] === active
+        const isActive = replica.keyspaceOf(last)?.states.status[rangeOf(last)] === active
         if (batch.valueStart[i] < 0 || !isActive) continue
         into.push(entryAt(batch, i))
         bytes += last.length + batch.valueEnd[i] - batch.valueStart[i]

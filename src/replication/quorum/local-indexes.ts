@@ -9,6 +9,7 @@ import { intersection } from '../../storage/index.ts'
 import {
   type Entry,
   indexSpace,
+  keyName,
   replicasOf,
   rowSpace,
   spaceSpan,
@@ -21,6 +22,7 @@ import {
 } from './keys.ts'
 import { firstEntries, type LocalStore } from './local-scan.ts'
 import { cellOf, decodeRecord, noBytes } from './record.ts'
+import { insertsOf } from './replay.ts'
 import type { Change, WriteQueue } from './write-queue.ts'
 
 export interface IndexDefinition {
@@ -81,9 +83,10 @@ export class LocalIndexes {
 
   derive({ key, before, after }: Change, set: WriteSetBuilder): void {
     for (const index of this.#maintained.get(tableOf(key)) ?? []) {
-      const [old, entry] = [entryKey(index, key, before), entryKey(index, key, after)]
-      if (old !== undefined && (entry === undefined || !sameBytes(old, entry))) set.delete(old)
-      if (entry !== undefined) set.put(entry, suffixLength(key))
+      const entries = entryKeys(index, key, after)
+      for (const old of entryKeys(index, key, before))
+        if (!entries.some((entry) => sameBytes(old, entry))) set.delete(old)
+      for (const entry of entries) set.put(entry, suffixLength(key))
     }
   }
 
@@ -147,10 +150,16 @@ export class LocalIndexes {
   }
 }
 
-function entryKey(index: IndexDefinition, key: Uint8Array, bytes: Uint8Array): Uint8Array | undefined {
+/** Only the reconciled record tells which insert applies, so each has an entry. */
+function entryKeys(index: IndexDefinition, key: Uint8Array, bytes: Uint8Array): Uint8Array[] {
   const record = decodeRecord(bytes)
-  const value = cellOf(record, index.column)
-  if (value === undefined && record.cells === undefined) return undefined
+  const rows = insertsOf(record)
+  if (record.cells === undefined && cellOf(record, index.column) !== undefined) rows.push(record)
+  const keys = rows.map((row) => entryKey(index, key, cellOf(row, index.column)))
+  return keys.length < 2 ? keys : [...new Map(keys.map((entry) => [keyName(entry), entry])).values()]
+}
+
+function entryKey(index: IndexDefinition, key: Uint8Array, value: Uint8Array | null | undefined): Uint8Array {
   const { length } = startTable(scratch, indexSpace, index.replicas, index.id)
   index.writeKey(value, scratch)
   scratch.length = Math.min(scratch.length, length + maxIndexedBytes)

@@ -1,7 +1,7 @@
 /**
  * Requests between coordinators and replicas. docs/formats/quorum.md lists their bodies.
  *
- *   request    u8 operation │ u8 replicas │ varint epoch │ varint clock │ body
+ *   request    u8 operation │ varint ring │ varint epoch │ varint clock │ body
  *   response   u8 status │ varint clock │ body, or the replica's ring if that is newer
  */
 import { type ByteReader, ByteWriter } from '../../encoding/index.ts'

@@ -1,4 +1,5 @@
 /** Mutations: the writes of a transaction before they have timestamps, and their conversion to records. */
+
 import type { Timestamp } from '../../base/index.ts'
 import { type Entry, keyName } from './keys.ts'
 import {
@@ -11,9 +12,12 @@ import {
   type Part,
   type RowRecord,
   rangePart,
+  renewalPart,
   type Stamp,
+  seedPart,
   shardPart,
 } from './record.ts'
+import { isSeed } from './replay.ts'
 import { rangeBytes } from './tombstones.ts'
 
 /** A record whose stamps are placeholders. Its `expires` is a duration. */
@@ -35,7 +39,7 @@ export function rangeDeletion(partition: Uint8Array, start: Uint8Array, end: Uin
   return { key: partition, draft: { ...noRecord, parts: [draftPart(rangePart, 0, rangeBytes(start, end))] } }
 }
 
-/** @param parts from `assignment` and `increment`, one per column */
+/** @param parts from `seed` and `renewal`, and one per column from `assignment` and `increment` */
 export function update(key: Uint8Array, parts: Part[]): Mutation {
   return { key, draft: { ...noRecord, parts: parts.sort((a, b) => a.kind - b.kind || a.column - b.column) } }
 }
@@ -55,6 +59,15 @@ export function increment(column: number, delta: bigint, base: Timestamp, oldest
   return { ...draftPart(shardPart, column, counterBytes(delta)), timestamp: base, until: oldestShard }
 }
 
+/** A lifetime of 0 never ends. */
+export function seed(cells: Uint8Array, ttlMicros: number): Part {
+  return draftPart(seedPart, 0, Buffer.concat([counterBytes(BigInt(ttlMicros)), cells]))
+}
+
+export function renewal(ttlMicros: number): Part {
+  return draftPart(renewalPart, 0, counterBytes(BigInt(ttlMicros)))
+}
+
 export function hasIncrement({ draft }: Mutation): boolean {
   return draft.parts.some(({ kind }) => kind === shardPart)
 }
@@ -70,8 +83,9 @@ export function stamped({ key, draft }: Mutation, stamp: Stamp, shards?: Counter
       expires: draft.expires && timestamp + draft.expires,
       parts: noParts,
     }
+  // A seed that inserts its row discards its increments, so they share no shard.
   const parts = draft.parts.map((part) =>
-    part.kind === shardPart && shards !== undefined
+    part.kind === shardPart && shards !== undefined && !draft.parts.some(isSeed)
       ? shards.add(key, part, stamp)
       : { ...part, timestamp, writer, until: timestamp },
   )

@@ -54,7 +54,7 @@ export class Peers {
     const out = this.#out
     out.reset()
     out.u8(operation)
-    out.u8(ring?.replicas ?? 0)
+    out.varint(ring?.replicas ?? 0)
     out.varint(ring?.epoch ?? 0)
     out.varint(this.#clock.last)
     body(out)
@@ -81,12 +81,15 @@ export class Peers {
         await this.#replica.adopt(Ring.decode(read.rest()))
         throw new WrongEpoch()
       }
-      await this.send(
-        node,
-        ring,
-        this.encode(operations.ring, ring, (out) => out.raw(ring!.encode())),
-        timeoutMs,
-      )
+      // A fork comes into being only through its parent.
+      for (const known of [this.#replica.ring(ring!.state.fork?.parent ?? 0), ring])
+        if (known)
+          await this.send(
+            node,
+            known,
+            this.encode(operations.ring, known, (out) => out.raw(known.encode())),
+            timeoutMs,
+          )
     }
   }
 

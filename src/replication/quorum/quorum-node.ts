@@ -15,7 +15,7 @@ import { ReadCoordinator } from './read-coordinator.ts'
 import { refillDamaged } from './refill.ts'
 import { QuorumReplica, WrongEpoch } from './replica.ts'
 import { ReplicaService } from './replica-service.ts'
-import type { Ring } from './ring.ts'
+import type { Ring, RingState } from './ring.ts'
 import { QuorumStats } from './stats.ts'
 import { Streaming } from './streaming.ts'
 import { clearLeftovers, purgeTable, survey } from './sweep.ts'
@@ -52,6 +52,8 @@ export class QuorumNode {
   readonly hints: Hints
   readonly streaming: Streaming
   readonly stats = new QuorumStats()
+  /** By storage id: the forks that the catalog asks for. */
+  wantedForks: ReadonlyMap<number, NonNullable<RingState['fork']>> = new Map()
   /** Called when the node has a ring and serves, and again after each ring change. */
   onActive: (() => void) | undefined
   readonly #options: QuorumOptions

@@ -137,7 +137,7 @@ export class RangeSync {
 
   /** Afterwards each side durably has every write in the scope that the other had before. */
   async run(table: number, scope: SyncScope): Promise<void> {
-    const { start: first, end } = tableSpan(rowSpace, this.#ring.replicas, table)
+    const { start: first, end } = tableSpan(rowSpace, this.#ring.state.fork?.parent ?? this.#ring.replicas, table)
     for (let start = first; compareKeys(start, end) < 0; ) {
       const own = await list(this.#context.replica, this.#ring, { ...scope, start, end }, 1)
       const chunk = { ...scope, start, end: own.end }

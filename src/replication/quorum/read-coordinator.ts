@@ -8,7 +8,7 @@ import type { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import { compareKeys } from '../../storage/index.ts'
 import { type Consistency, firstUnmet, type Requirement, requirementsOf, unmetLevel } from './consistency.ts'
 import { gather, nearestQuorum, Shortfall, withRetries } from './gather.ts'
-import { type Entry, indexSpace, lastRangeOf, rangeOf, replicasOf, spaceOf } from './keys.ts'
+import { type Entry, indexSpace, lastRangeOf, rangeOf, spaceOf } from './keys.ts'
 import { operations, readBlocks, readEntries, writeBlocks, writeEntries } from './messages.ts'
 import { mergeEncoded, noBytes } from './record.ts'
 import type { Placement, Ring } from './ring.ts'
@@ -18,6 +18,8 @@ export interface PageRequest {
   /** Rows of one table, or entries of one index. */
   readonly start: Uint8Array
   readonly end: Uint8Array
+  /** For an index: its table's storage id. */
+  readonly table?: number
   /** The record of the partition in which the page begins. */
   readonly partition: Uint8Array | undefined
   readonly reverse: boolean
@@ -59,11 +61,11 @@ export class ReadCoordinator {
     return { requirements, nodes: nearestQuorum(peers, requirements) }
   }
 
-  /** Returns the records of a prefix of the keys: all of them unless they are large. Throws connection_failure. */
+  /** Returns the records of a prefix of one table's keys: all of them unless they are large. Throws connection_failure. */
   get(keys: readonly Uint8Array[], level: Consistency): Promise<Uint8Array[]> {
     const { io, replica } = this.#context
     return withRetries(io, level, 'read', async () => {
-      const ring = replica.ring(replicasOf(keys[0]))!
+      const ring = replica.ringOf(keys[0])!
       const placements = new Set(keys.map((key) => ring.of(rangeOf(key))))
       const responses = await this.#ask(
         ring,
@@ -105,7 +107,7 @@ export class ReadCoordinator {
       at: 0,
     })
     return withRetries(io, level, 'read', async () => {
-      const ring = replica.ring(replicasOf(start))!
+      const ring = replica.ringOf(start, request.table)!
       const placements = isIndex ? ring.placements : ring.between(rangeOf(start), lastRangeOf(request))
       const responses = await this.#ask(ring, placements, level, operations.scan, body, decode)
       const repairs = new Repairs(ring, [...responses.keys()])

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimRandom } from '../../testing/index.ts'
+import { assignment, deletion, increment, insertion, renewal, seed as seedOf, stamped, update } from './mutation.ts'
 import {
+  cellOf,
   cellPart,
   counterBytes,
   counterValue,
@@ -15,6 +17,7 @@ import {
   type RowRecord,
   shardPart,
 } from './record.ts'
+import { isLiveAt, replayed } from './replay.ts'
 import { aboveFloor, purge } from './tombstones.ts'
 
 const seed = process.env.RECORD_SEED ?? '1'
@@ -84,8 +87,8 @@ test('an update does not revive a deleted row, and the floor rejects writes olde
   const writes = [inserted, { ...noRecord, timestamp: 2, writer: 1 }, { ...noRecord, parts: [cell] }]
   const merged = decodeRecord(writes.map(encodeRecord).reduce(mergeEncoded))
   assert.equal(merged.cells, undefined)
-  assert.deepEqual(encodeRecord(purge(merged, 1, false)), encodeRecord(merged))
-  assert.deepEqual(encodeRecord(purge(merged, 3, false)), noBytes)
+  assert.deepEqual(encodeRecord(purge(merged, 1)), encodeRecord(merged))
+  assert.deepEqual(encodeRecord(purge(merged, 3)), noBytes)
   assert.deepEqual(encodeRecord(aboveFloor(inserted, 3)), noBytes)
 })
 
@@ -97,7 +100,7 @@ test('replicas that have folded different shards of a counter merge to the exact
     shard(9, 1, 1, 11),
   ]
   const whole = decodeRecord(writes.map(encodeRecord).reduce(mergeEncoded))
-  const stages = [0, 4, 5, 11].map((floor) => encodeRecord(purge(whole, floor, false)))
+  const stages = [0, 4, 5, 11].map((floor) => encodeRecord(purge(whole, floor)))
   for (const a of stages) {
     for (const b of stages) {
       const { parts } = decodeRecord(mergeEncoded(a, b))
@@ -106,5 +109,47 @@ test('replicas that have folded different shards of a counter merge to the exact
         23n,
       )
     }
+  }
+})
+
+test(`upserts and renewals have their serial result, whatever each replica has purged (RECORD_SEED=${seed})`, () => {
+  const random = new SimRandom(seed)
+  for (let round = 0; round < 3000; round++) {
+    let row: { v: number; n: number; expires: number } | undefined
+    const end = random.between(2, 10)
+    const writes: Uint8Array[] = []
+    for (let timestamp = 1; ; timestamp++) {
+      if (row?.expires && row.expires <= timestamp) row = undefined
+      if (timestamp === end) break
+      const [kind, ttl] = [random.pick(['insert', 'delete', 'upsert', 'upsert', 'renew'] as const), random.below(4)]
+      const [cells, expires] = [Uint8Array.of(1, 2, timestamp), ttl && timestamp + ttl]
+      const mutation = {
+        insert: insertion(noBytes, cells, ttl),
+        delete: deletion(noBytes),
+        upsert: update(noBytes, [
+          seedOf(cells, ttl),
+          assignment(1, Uint8Array.of(100 + timestamp)),
+          increment(2, 1n, 0, 0),
+        ]),
+        renew: update(noBytes, [renewal(ttl)]),
+      }[kind]
+      writes.push(encodeRecord(stamped(mutation, { timestamp, writer: 1 })))
+      if (kind === 'delete') row = undefined
+      else if (kind === 'renew') row &&= { ...row, expires }
+      else
+        row = kind === 'upsert' && row ? { ...row, v: 100 + timestamp, n: row.n + 1 } : { v: timestamp, n: 0, expires }
+    }
+    const replica = (): Uint8Array =>
+      writes.reduce((stored, write, i) => {
+        const merged = mergeEncoded(stored, write)
+        return random.chance(0.3) ? encodeRecord(purge(decodeRecord(merged), random.below(i + 2))) : merged
+      }, noBytes)
+    const [a, b] = [replica(), replica()]
+    for (const bytes of [a, mergeEncoded(a, b), mergeRandomly(random, writes, mergeEncoded)]) {
+      const read = replayed(decodeRecord(bytes))
+      const n = read.parts.reduce((sum, part) => sum + (part.column === 2 ? Number(counterValue(part)) : 0), 0)
+      assert.deepEqual(isLiveAt(read, end) ? { v: cellOf(read, 1)![0], n, expires: read.expires } : undefined, row)
+    }
+    assert.deepEqual(encodeRecord(purge(decodeRecord(a), end)), encodeRecord(purge(decodeRecord(b), end)))
   }
 })

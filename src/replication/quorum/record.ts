@@ -7,7 +7,7 @@
  *   part     u8 kind │ varint column │ stamp │ i64 until │ varint version │ block value
  *
  * The base is the last INSERT (live) or DELETE (a tombstone); timestamp 0 means that there is none. Parts are later
- * changes. A base removes all older parts, and parts never make a row visible without a live base.
+ * changes. A base removes all older parts, and only a seed makes a row visible without a live base (replay.ts).
  */
 import { sameBytes, type Timestamp } from '../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
@@ -27,6 +27,10 @@ export const shardPart = 1
 export const totalPart = 2
 /** A range tombstone, in a partition's record: two blocks, the first key and the end. */
 export const rangePart = 3
+/** An INSERT that applies only if the row is absent at its stamp: `i64 lifetime │ cells`. Other parts with its stamp apply otherwise. */
+export const seedPart = 4
+/** A new `i64 lifetime` for a row that is live at its stamp. Version 1: a purge has found that it was. */
+export const renewalPart = 5
 
 export interface Part extends Stamp {
   readonly kind: number
@@ -120,7 +124,7 @@ export function mergeRecords(a: RowRecord, b: RowRecord): RowRecord {
   if (a.parts.length + b.parts.length === 0) return base
   const parts: Part[] = []
   for (const part of [...a.parts, ...b.parts].sort(compareParts)) {
-    if (compareStamps(part, base) < 0) continue
+    if (compareStamps(part, base) <= 0) continue
     const last = parts.length - 1
     if (last >= 0 && compareParts(parts[last], part) === 0) parts[last] = laterPart(parts[last], part)
     else parts.push(part)

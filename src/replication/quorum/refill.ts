@@ -44,7 +44,7 @@ async function refill(
   table: TableSummary,
   span: Span,
 ): Promise<void> {
-  const { states } = replica.keyspaces.get(table.replicas)!
+  const { states } = replica.keyspaceOf(table.span.start)!
   const isUnreadable = ({ key }: Entry): Promise<boolean> =>
     replica.get(states, [key]).then(
       () => false,
@@ -108,7 +108,7 @@ export async function rangeDigests(
 ): Promise<RangeDigest[]> {
   const table = replica.tables.get(id)
   if (table === undefined) return []
-  const states = (): RangeStates => replica.keyspaces.get(table.replicas)!.states
+  const states = (): RangeStates => replica.keyspaceOf(table.span.start)!.states
   const floors = states().floor.slice()
   const digests = Array.from({ length: rangeCount }, (_, range): number | null =>
     states().status[range] === active ? 0 : null,

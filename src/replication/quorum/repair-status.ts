@@ -18,7 +18,7 @@ export function repairStatus({ replica, streaming }: QuorumNode, ring: Ring): Re
   const states = replica.statesAt(ring)
   const held = states.withStatus(active)
   const tables = [...replica.tables.values()]
-    .filter(({ replicas }) => replicas === ring.replicas)
+    .filter(({ span }) => replica.ringOf(span.start) === ring)
     .map((table) => table.unrepaired(held, states))
   const floors: Timestamp[] = []
   for (let range = 0; range < rangeCount; range++)

@@ -51,7 +51,7 @@ export class ReplicaService {
   async handle(request: Uint8Array): Promise<Uint8Array> {
     const read = new ByteReader(request)
     const operation = read.u8()
-    const at = { replicas: read.u8(), epoch: read.varint() }
+    const at = { replicas: read.varint(), epoch: read.varint() }
     this.#clock.observe(read.varint())
     try {
       return this.#respond(statusOk, await this.#serve(operation, at, read))
@@ -155,9 +155,11 @@ export class ReplicaService {
             now.changed(ranges, ({ seal }, range) => void (seal[range] = Math.max(seal[range], to))),
           )
     return (out) => {
+      // A table that has just left the ring would be missing from the list.
+      replica.statesAt(at)
       out.block(states.encode())
       for (const table of replica.tables.values()) {
-        if (table.replicas !== at.replicas) continue
+        if (replica.ringOf(table.span.start)?.replicas !== at.replicas) continue
         const unrepaired = whole ? ranges : table.unrepaired(ranges, states)
         if (!unrepaired.includes(1)) continue
         out.varint(table.id)

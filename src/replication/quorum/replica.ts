@@ -1,5 +1,5 @@
 /** This node's replicas of all quorum tables: their records, rings, seals and floors. */
-import { DbError, maxTimestamp, ROW, sameBytes, WAIT } from '../../base/index.ts'
+import { DbError, getU32, maxTimestamp, ROW, sameBytes, WAIT } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
 import { ByteWriter, copyOf } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
@@ -21,7 +21,7 @@ import { entryAt, firstEntries, type LocalStore, scanLocal } from './local-scan.
 import { QuorumLog } from './quorum-log.ts'
 import { active, RangeStates } from './range-states.ts'
 import { decodeRecord, encodeRecord, mergeEncoded, newestOf, noBytes } from './record.ts'
-import { Ring } from './ring.ts'
+import { Ring, ringIdBytes } from './ring.ts'
 import { TableSummary } from './table-summary.ts'
 import { aboveFloor } from './tombstones.ts'
 import { type Change, WriteQueue } from './write-queue.ts'
@@ -40,7 +40,7 @@ export class WrongEpoch extends DbError {
   }
 }
 
-interface Keyspace {
+export interface Keyspace {
   readonly ring: Ring
   readonly states: RangeStates
 }
@@ -58,7 +58,7 @@ export class QuorumReplica implements LocalStore {
   readonly queue: WriteQueue
   readonly indexes: LocalIndexes
   readonly tables = new Map<number, TableSummary>()
-  /** By replica count. */
+  /** By ring id. */
   readonly keyspaces = new Map<number, Keyspace>()
   /** Counts changes to rows. */
   changes = 0
@@ -94,7 +94,8 @@ export class QuorumReplica implements LocalStore {
     const span = spaceSpan(stateSpace)
     await scanLocal(this, span, {}, (batch, i) => {
       const entry = entryAt(batch, i)
-      const [kind, replicas] = entry.key.subarray(span.start.length)
+      const [kind, count] = entry.key.subarray(span.start.length)
+      const replicas = count || getU32(entry.key, entry.key.length - 4)
       if (kind === ringState) rings.set(replicas, Ring.decode(entry.record))
       if (kind === rangeState)
         this.keyspaces.set(replicas, { ring: rings.get(replicas)!, states: RangeStates.decode(entry.record) })
@@ -114,6 +115,15 @@ export class QuorumReplica implements LocalStore {
     return this.keyspaces.get(replicas)?.ring
   }
 
+  /** @param table for the key of an index entry: its table's storage id */
+  keyspaceOf(key: Uint8Array, table: number = tableOf(key)): Keyspace | undefined {
+    return this.keyspaces.get(table) ?? this.keyspaces.get(replicasOf(key))
+  }
+
+  ringOf(key: Uint8Array, table?: number): Ring | undefined {
+    return this.keyspaceOf(key, table)?.ring
+  }
+
   /** Throws WrongEpoch unless the ring is current here. */
   statesAt({ replicas, epoch }: Pick<Ring, 'replicas' | 'epoch'>): RangeStates {
     const keyspace = this.keyspaces.get(replicas)
@@ -125,17 +135,21 @@ export class QuorumReplica implements LocalStore {
   async adopt(ring: Ring): Promise<void> {
     const isNewer = (): boolean => ring.epoch > (this.ring(ring.replicas)?.epoch ?? 0)
     if (!isNewer()) return
+    const forks = ring.state.forks?.filter(({ replicas }) => !this.keyspaces.has(replicas)) ?? []
+    const rings = [ring, ...forks.map((state) => new Ring(state))]
     await this.queue.push({
-      keys: [stateKey(ringState, ring.replicas), stateKey(rangeState, ring.replicas)],
-      run: (changes) => {
-        if (!isNewer()) return undefined
-        const before = this.keyspaces.get(ring.replicas)
-        const states = (before?.states ?? new RangeStates()).adopted(this.self, before?.ring, ring)
-        changes[0].after = ring.encode()
-        changes[1].after = states.encode()
-        return states
-      },
-      committed: (states) => states && this.keyspaces.set(ring.replicas, { ring, states }),
+      keys: rings.flatMap(({ replicas }) => [stateKey(ringState, replicas), stateKey(rangeState, replicas)]),
+      run: (changes) =>
+        rings.flatMap((one, i): Keyspace[] => {
+          if (!isNewer() || (one !== ring && this.keyspaces.has(one.replicas))) return []
+          // A new fork inherits the seals and floors of its parent.
+          const before = this.keyspaces.get(ring.replicas)
+          const states = (before?.states ?? new RangeStates()).adopted(this.self, before?.ring, one)
+          changes[2 * i].after = one.encode()
+          changes[2 * i + 1].after = states.encode()
+          return [{ ring: one, states }]
+        }),
+      committed: (adopted) => adopted.forEach((keyspace) => void this.keyspaces.set(keyspace.ring.replicas, keyspace)),
     })
     this.onRing?.()
   }
@@ -178,13 +192,13 @@ export class QuorumReplica implements LocalStore {
 
   /** Returns the part of an entry that may be merged. */
   #admit({ key, record: bytes }: Entry, mode: MergeMode): Uint8Array {
-    const states = this.keyspaces.get(replicasOf(key))?.states
+    const states = this.keyspaceOf(key)?.states
     const range = rangeOf(key)
     if (states?.status[range] !== active) {
       if (mode === 'write') throw new DbError('cannot_connect_now', 'the replica has not joined the range yet')
       return noBytes
     }
-    if (this.#dropped.has(tableOf(key))) return noBytes
+    if (bytes.length === 0 || this.#dropped.has(tableOf(key))) return noBytes
     const record = decodeRecord(bytes)
     if (mode !== 'repair' && newestOf(record) <= states.seal[range]) {
       if (mode === 'hint') return noBytes
@@ -252,6 +266,6 @@ export class QuorumReplica implements LocalStore {
 function stateKey(kind: number, replicas: number): Uint8Array {
   const key = startKey(new ByteWriter(8), stateSpace)
   key.u8(kind)
-  key.u8(replicas)
+  for (const byte of ringIdBytes(replicas)) key.u8(byte)
   return key.copy()
 }

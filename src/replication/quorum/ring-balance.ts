@@ -14,13 +14,23 @@ export function firstRing(replicas: number, nodes: readonly RingNode[]): RingSta
 }
 
 /** Returns the ring that starts moving towards a new set of nodes, replacing any unfinished move. */
-export function movingRing({ replicas, epoch, owners, next }: RingState, nodes: readonly RingNode[]): RingState {
-  return { replicas, epoch: epoch + 1, nodes, owners, next: balance(nodes, replicas, next ?? owners) }
+export function movingRing(state: RingState, nodes: readonly RingNode[]): RingState {
+  const { replicas, fork, epoch, owners, next } = state
+  return { ...state, epoch: epoch + 1, nodes, next: balance(nodes, fork?.count ?? replicas, next ?? owners) }
+}
+
+/** Returns the ring that a table has left. The new epoch fences the requests that still route the table by it. */
+export function forkedRing({ forks = [], ...state }: RingState, table: number): RingState {
+  const ring = { ...state, epoch: state.epoch + 1 }
+  return {
+    ...ring,
+    forks: [...forks, { ...ring, replicas: table, fork: { parent: ring.replicas, count: ring.replicas } }],
+  }
 }
 
 /** Returns the stable ring after a move. */
-export function settledRing({ replicas, epoch, nodes, next }: RingState): RingState {
-  return { replicas, epoch: epoch + 1, nodes: nodes.filter(({ weight }) => weight > 0), owners: next! }
+export function settledRing({ epoch, nodes, next, ...state }: RingState): RingState {
+  return { ...state, epoch: epoch + 1, nodes: nodes.filter(({ weight }) => weight > 0), owners: next! }
 }
 
 export function balance(all: readonly RingNode[], replicas: number, current: ReplicaSets | undefined): NodeId[][] {
@@ -55,6 +65,10 @@ class Assignment {
   /** Gives each range `count` replicas. */
   fill(count: number): void {
     for (const set of this.sets) {
+      while (set.length > count) {
+        set.sort((a, b) => this.#fullness(a, 0) - this.#fullness(b, 0))
+        this.#loads[set.pop()!]--
+      }
       while (set.length < count) {
         const node = this.#best(set, -1)
         set.push(node)

@@ -3,6 +3,8 @@
  * strategy). While ranges move, `next` holds the new sets, and every request must meet its level in both.
  *
  *   stable, epoch e ─► moving, e + 1 ─► the new replicas stream from the old ─► stable, e + 2
+ *
+ * A table whose replica count changes gets a fork: a copy of the ring, which then moves by itself. Its keys stay the same.
  */
 import type { Locality, NodeId } from '../../cluster/index.ts'
 import { rangeCount } from './keys.ts'
@@ -20,7 +22,12 @@ export type ReplicaSets = readonly (readonly NodeId[])[]
 
 /** A ring as it is stored and sent, in JSON. */
 export interface RingState {
+  /** The ring's id: the replica count in its tables' keys, or for a fork its table's storage id. */
   readonly replicas: number
+  /** Of a fork: the id of the ring that it left, and the replica count of its newest sets. */
+  readonly fork?: { readonly parent: number; readonly count: number }
+  /** The first states of its forks. A replica adopts them together with this ring. */
+  readonly forks?: readonly RingState[]
   readonly epoch: number
   readonly nodes: readonly RingNode[]
   readonly owners: ReplicaSets
@@ -68,6 +75,10 @@ export class Ring {
     this.placements = [...distinct.values()]
   }
 
+  get count(): number {
+    return this.state.fork?.count ?? this.replicas
+  }
+
   static decode(bytes: Uint8Array): Ring {
     return new Ring(JSON.parse(Buffer.from(bytes).toString()) as RingState)
   }
@@ -93,4 +104,9 @@ export function selectRanges(test: (range: number) => boolean): RangeSet {
   const ranges = new Uint8Array(rangeCount)
   for (let range = 0; range < rangeCount; range++) if (test(range)) ranges[range] = 1
   return ranges
+}
+
+/** Returns a ring's id as keys hold it. */
+export function ringIdBytes(id: number): number[] {
+  return id < 256 ? [id] : [0, id >>> 24, (id >>> 16) & 255, (id >>> 8) & 255, id & 255]
 }

@@ -8,7 +8,7 @@ import { decodeRecord, encodeRecord, noBytes, type Part } from './record.ts'
 import type { QuorumReplica } from './replica.ts'
 import { type RangeSet, type Ring, selectRanges } from './ring.ts'
 import type { TableSummary } from './table-summary.ts'
-import { isCovered, purge, purgeableAt } from './tombstones.ts'
+import { afterRanges, purge, purgeableAt } from './tombstones.ts'
 
 /** Awaited between batches of background work. It throws to stop the work. */
 export type Pause = () => Promise<void>
@@ -37,7 +37,7 @@ export async function* batches(
 
 /** Purges the ranges of a table whose floor has passed a tombstone, an expiry or a counter shard. */
 export async function purgeTable(replica: QuorumReplica, table: TableSummary, pause: Pause): Promise<void> {
-  const { status, floor } = replica.keyspaces.get(table.replicas)!.states
+  const { status, floor } = replica.keyspaceOf(table.span.start)!.states
   const due = selectRanges((range) => status[range] === active && table.purgeable[range] <= floor[range])
   if (!due.includes(1)) return
   const rewrite = (entries: readonly Entry[], ranges: readonly Part[]): Promise<void> =>
@@ -46,7 +46,7 @@ export async function purgeTable(replica: QuorumReplica, table: TableSummary, pa
       run(changes) {
         for (const change of changes) {
           const record = decodeRecord(change.after)
-          const purged = encodeRecord(purge(record, floor[rangeOf(change.key)], isCovered(ranges, change.key, record)))
+          const purged = encodeRecord(purge(afterRanges(ranges, change.key, record), floor[rangeOf(change.key)]))
           if (!sameBytes(purged, change.after)) change.after = purged
         }
       },
@@ -63,10 +63,11 @@ export async function purgeTable(replica: QuorumReplica, table: TableSummary, pa
         else purgeable.push(entry)
         if (at > floor[range] || !isPartitionKey(entry.key)) continue
         // The rows go before the range tombstone that hides them.
-        for (const part of record.parts.filter(({ until }) => until <= floor[range])) {
+        const passed = record.parts.filter(({ until }) => until <= floor[range])
+        for (const part of passed) {
           const read = new ByteReader(part.value)
           for await (const rows of batches(replica, { start: read.block(), end: read.block() }, undefined))
-            await rewrite(rows, [part])
+            await rewrite(rows, passed)
         }
       }
       if (purgeable.length > 0) await rewrite(purgeable, [])
@@ -83,7 +84,7 @@ export async function clearLeftovers(replica: QuorumReplica, ring: Ring, pause: 
   const ranges = replica.statesAt(ring).withStatus(leftover)
   if (!ranges.includes(1)) return
   for (const table of [...replica.tables.values()]) {
-    if (table.replicas !== ring.replicas) continue
+    if (replica.ringOf(table.span.start)?.replicas !== ring.replicas) continue
     for await (const entries of batches(replica, table.span, ranges)) {
       await replica.queue.push({
         keys: entries.map(({ key }) => key),

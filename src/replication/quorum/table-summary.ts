@@ -1,7 +1,9 @@
 /** What a replica knows about one table's rows, so that repair and purging skip the ranges without work. It is not stored. */
+
 import { rangeCount, rowSpace, tableSpan } from './keys.ts'
 import type { RangeStates } from './range-states.ts'
 import { newestOf, type RowRecord } from './record.ts'
+import { isSeed } from './replay.ts'
 import { type RangeSet, selectRanges } from './ring.ts'
 import { purgeableAt, tombstonesIn } from './tombstones.ts'
 
@@ -36,7 +38,7 @@ export class TableSummary {
   }
 
   #count(record: RowRecord, sign: number): void {
-    if (record.cells !== undefined) this.rows += sign
+    if (record.cells !== undefined || record.parts.some(isSeed)) this.rows += sign
     this.tombstones += sign * tombstonesIn(record)
   }
 

@@ -2,6 +2,7 @@
  * Deletion by agreement. All replicas of a range have every write up to its floor, so each can purge tombstones up to
  * there by itself. In return, a replica ignores everything at or below its floor, which keeps deleted rows deleted.
  */
+
 import type { Timestamp } from '../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import { compareKeys } from '../../storage/index.ts'
@@ -11,13 +12,16 @@ import {
   compareStamps,
   counterBytes,
   counterValue,
+  mergeRecords,
   noRecord,
   type Part,
   type RowRecord,
   rangePart,
+  renewalPart,
   shardPart,
   totalPart,
 } from './record.ts'
+import { decided, isLiveAt, replayed } from './replay.ts'
 
 export function rangeBytes(start: Uint8Array, end: Uint8Array): Uint8Array {
   const out = new ByteWriter(start.length + end.length + 8)
@@ -26,14 +30,16 @@ export function rangeBytes(start: Uint8Array, end: Uint8Array): Uint8Array {
   return out.copy()
 }
 
-/** Returns whether one of a partition's range tombstones deletes the row. */
-export function isCovered(ranges: readonly Part[], key: Uint8Array, row: RowRecord): boolean {
+/** Returns the row after its partition's range tombstones. */
+export function afterRanges(ranges: readonly Part[], key: Uint8Array, record: RowRecord): RowRecord {
+  let row = record
   for (const range of ranges) {
     if (compareStamps(row, range) > 0) continue
     const read = new ByteReader(range.value)
-    if (compareKeys(key, read.block()) >= 0 && compareKeys(key, read.block()) < 0) return true
+    if (compareKeys(key, read.block()) >= 0 && compareKeys(key, read.block()) < 0)
+      row = mergeRecords(row, { ...noRecord, timestamp: range.timestamp, writer: range.writer })
   }
-  return false
+  return row
 }
 
 /** Returns the writes of a record that are above the floor. */
@@ -50,21 +56,22 @@ export function tombstonesIn({ timestamp, cells, parts }: RowRecord): number {
 }
 
 /** Returns the lowest floor at which `purge` changes the record, or Infinity. */
-export function purgeableAt({ timestamp, cells, expires, parts }: RowRecord): Timestamp {
+export function purgeableAt(record: RowRecord): Timestamp {
+  const { timestamp, cells, parts } = record
+  const { expires } = replayed(record)
   let at = Number.POSITIVE_INFINITY
   if (timestamp > 0 && (cells === undefined || expires > 0)) at = Math.max(timestamp, expires)
-  for (const { kind, until } of parts)
-    if (cells === undefined || (kind !== cellPart && kind !== totalPart)) at = Math.min(at, until)
+  for (const { kind, until, version } of parts)
+    if (cells === undefined || (kind === renewalPart ? version === 0 : kind !== cellPart && kind !== totalPart))
+      at = Math.min(at, until)
   return at
 }
 
-/**
- * Removes deletions and expired rows up to the floor, and folds counter shards into totals.
- * @param covered a range tombstone at or below the floor deletes the row
- */
-export function purge(record: RowRecord, floor: Timestamp, covered: boolean): RowRecord {
-  const { cells, expires, parts } = record
-  if (covered || cells === undefined || (expires > 0 && expires <= floor)) return aboveFloor(record, floor)
+/** Removes deletions and expired rows up to the floor, decides conditional parts, and folds counter shards into totals. */
+export function purge(stored: RowRecord, floor: Timestamp): RowRecord {
+  if (!isLiveAt(replayed(stored, floor), floor)) return aboveFloor(stored, floor)
+  const record = decided(stored, floor)
+  const { parts } = record
   const isClosed = ({ kind, until }: Part): boolean => (kind === shardPart && until <= floor) || kind === totalPart
   const totals = new Map<number, Part>()
   for (const part of parts.filter(isClosed)) {

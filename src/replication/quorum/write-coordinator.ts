@@ -5,7 +5,7 @@ import type { CellClock } from './cell-clock.ts'
 import { type Consistency, firstUnmet, type Outcome, requirementsOf, unmetLevel } from './consistency.ts'
 import { type GatherContext, gather, Shortfall, withRetries } from './gather.ts'
 import type { Hints } from './hints.ts'
-import { type Entry, rangeOf, replicasOf } from './keys.ts'
+import { type Entry, rangeOf } from './keys.ts'
 import { inBatches, operations, writeEntries } from './messages.ts'
 import { CounterShards, hasIncrement, type Mutation, stampedEntry } from './mutation.ts'
 import type { Stamp } from './record.ts'
@@ -33,11 +33,8 @@ export class WriteCoordinator {
 
   /** Throws connection_failure if too few replicas of any mutation are up. The rings must be loaded. */
   checkAvailable(mutations: readonly Mutation[], level: Consistency): void {
-    const { replica } = this.#context
-    for (const [replicas, group] of byRing(mutations)) {
-      const ring = replica.ring(replicas)!
+    for (const [ring, group] of this.#byRing(mutations))
       this.#require(ring, placementsOf(ring, group), level, 'not written')
-    }
   }
 
   /**
@@ -50,7 +47,7 @@ export class WriteCoordinator {
     clock.observe(seen)
     let sent = false
     let last = seen
-    for (const group of byRing(mutations).values()) {
+    for (const group of this.#byRing(mutations).values()) {
       for (const batch of inBatches(group, mutationBytes)) {
         const entries = batch.map((mutation) => {
           const timestamp = clock.next()
@@ -78,8 +75,14 @@ export class WriteCoordinator {
 
   /** Writes records that have their timestamps. The rings must be loaded. */
   async writeEntries(entries: readonly Entry[], level: Consistency): Promise<void> {
-    for (const group of byRing(entries).values())
-      for (const batch of inBatches(group, ({ record }) => record.length)) await this.#send(batch, level)
+    // The table may have gone down to one replica since the write was accepted.
+    for (const [{ count }, group] of this.#byRing(entries))
+      for (const batch of inBatches(group, ({ record }) => record.length))
+        await this.#send(batch, count === 1 && level === 'two' ? 'quorum' : level)
+  }
+
+  #byRing<T extends Pick<Entry, 'key'>>(items: readonly T[]): Map<Ring, T[]> {
+    return Map.groupBy(items, ({ key }) => this.#context.replica.ringOf(key)!)
   }
 
   #require(
@@ -102,8 +105,10 @@ export class WriteCoordinator {
     const { io, peers, replica, stats } = this.#context
     const hinted: NodeId[] = []
     stats.writes++
-    return withRetries(io, level, 'maybe written', () => {
-      const ring = replica.ring(replicasOf(entries[0].key))!
+    return withRetries(io, level, 'maybe written', (): Promise<unknown> => {
+      const ring = replica.ringOf(entries[0].key)!
+      // One of the tables has left the ring since the entries were grouped.
+      if (entries.some(({ key }) => replica.ringOf(key) !== ring)) return this.writeEntries(entries, level)
       const placements = placementsOf(ring, entries)
       const requirements = this.#require(ring, placements, level, 'maybe written')
       const nodes = placements.length === 1 ? placements[0].nodes : [...new Set(placements.flatMap((p) => p.nodes))]
@@ -139,10 +144,6 @@ function fullDisk(error: unknown): DbError | undefined {
   if (!(cause instanceof Shortfall) || cause.responded.size > 0) return undefined
   const errors = [...cause.errors.values()]
   return errors.every(({ code }) => code === 'disk_full') ? errors[0] : undefined
-}
-
-function byRing<T extends Pick<Entry, 'key'>>(items: readonly T[]): Map<number, T[]> {
-  return Map.groupBy(items, ({ key }) => replicasOf(key))
 }
 
 function placementsOf(ring: Ring, items: readonly Pick<Entry, 'key'>[]): Placement[] {

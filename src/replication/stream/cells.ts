@@ -4,8 +4,10 @@
  * A backfill amends a version instead of superseding it, so two copies of one version can differ. Each cell is a max register
  * over `sources`. A cell's annotations travel as JSON in a column with an empty name, which no table can have.
  */
+
 import { DbError, type Timestamp } from '../../base/index.ts'
-import { type Row, type RowState, sameVersion, type Version } from './row-state.ts'
+import { sameForm } from './row-codec.ts'
+import { type Row, type RowState, rankOf, sameVersion, type Version } from './row-state.ts'
 
 export const annotationColumn = ''
 
@@ -27,6 +29,8 @@ export interface Cell {
   readonly since?: Timestamp | undefined
   /** Where `since` is 0: the timestamp of the newest known version that had the value. */
   readonly from?: Timestamp | undefined
+  /** In a table that merges by column: the rank of the version that last changed the cell, or 0 for this version. */
+  readonly at?: Timestamp | undefined
 }
 
 export type Cells = Map<string, Cell>
@@ -56,9 +60,9 @@ export function rowOfCells(cells: Cells): Row {
   const texts: (string | null)[] = []
   const annotations: [string, Cell][] = []
   for (const name of [...cells.keys()].sort()) {
-    const { text, form, drops, source, since, from } = cells.get(name)!
+    const { text, form, drops, source, since, from, at } = cells.get(name)!
     if (text !== undefined) texts[columns.push(name) - 1] = text
-    if ((form ?? source) !== undefined) annotations.push([name, { form, drops, source, since, from }])
+    if ((form ?? source ?? at) !== undefined) annotations.push([name, { form, drops, source, since, from, at }])
   }
   if (annotations.length > 0) texts[columns.push(annotationColumn) - 1] = JSON.stringify(annotations)
   return { columns, texts }
@@ -79,10 +83,10 @@ function outranks(cell: Cell, own: Cell | undefined): boolean {
   if (cell.text === undefined) return false
   if (own === undefined) return cell.source === 'filled'
   // The holder's remaining migrations convert its own cell.
-  if (cell.form !== undefined && cell.form !== own.form) return false
+  if (cell.form !== undefined && (own.form === undefined || !sameForm(cell.form, own.form))) return false
   const order = sources.indexOf(cell.source) - sources.indexOf(own.source)
   if (order !== 0) return order > 0
-  if (cell.form !== own.form) return true
+  if (cell.form === undefined && own.form !== undefined) return true
   return cell.source === 'filled' && cell.text !== null && (typeof own.text !== 'string' || cell.text > own.text)
 }
 
@@ -107,4 +111,17 @@ export function mergeCells(merged: RowState, inputs: readonly Version[]): RowSta
       }
     }
   })
+}
+
+/** Merges the live versions by column: the latest change of each cell wins, and then the strongest source. */
+export function latestCells(versions: readonly Version[]): Cells {
+  const latest: Cells = new Map()
+  const order = (a: Cell, b: Cell): number =>
+    (a.at ?? 0) - (b.at ?? 0) || sources.indexOf(a.source) - sources.indexOf(b.source)
+  for (const version of versions)
+    for (const [name, own] of version.deleted ? [] : cellsOf(version.row)) {
+      const cell = own.at === 0 ? { ...own, at: rankOf(version) } : own
+      if (!latest.has(name) || order(cell, latest.get(name)!) >= 0) latest.set(name, cell)
+    }
+  return latest
 }

@@ -19,6 +19,8 @@ export interface TableHeader {
   readonly format?: number | undefined
   /** The columns whose form is not the name of their type. */
   readonly forms?: readonly (readonly [column: string, form: string])[] | undefined
+  /** The columns that have another name in SQL. */
+  readonly renames?: readonly (readonly [column: string, sqlName: string])[] | undefined
   /** How often each name has been dropped: those of current columns, and the most recent others. */
   readonly drops?: readonly (readonly [column: string, count: number])[] | undefined
 }
@@ -127,9 +129,14 @@ export function parseHeader(text: string): TableHeader {
   try {
     const header: TableHeader = JSON.parse(text)
     if (
-      [[header.name, header.conflict], header.columns, header.types, header.key, ...(header.forms ?? [])].every(
-        isNames,
-      ) &&
+      [
+        [header.name, header.conflict],
+        header.columns,
+        header.types,
+        header.key,
+        ...(header.forms ?? []),
+        ...(header.renames ?? []),
+      ].every(isNames) &&
       (header.drops ?? []).every(Array.isArray)
     )
       return header
@@ -139,6 +146,9 @@ export function parseHeader(text: string): TableHeader {
 
 /** Returns why rows with a peer's header cannot be applied to a table, if they cannot. Either may have more columns. */
 export function schemaMismatch(own: TableHeader, other: TableHeader): string | undefined {
+  const [column, renamed] = unknownRename(own, other) ?? unknownRename(other, own) ?? []
+  if (column !== undefined)
+    return `column "${renamed}" was renamed from "${column}" at only some peers: copy their option stream_columns`
   if (own.key.length !== other.key.length || own.key.some((name, i) => name !== other.key[i]))
     return `the primary key is (${own.key.join(', ')}) here and (${other.key.join(', ')}) at a peer`
   if (own.conflict !== other.conflict)
@@ -150,15 +160,30 @@ export function schemaMismatch(own: TableHeader, other: TableHeader): string | u
   return undefined
 }
 
+/** Finds a column that `a` has renamed, and that `b` has created under its new name. */
+function unknownRename(a: TableHeader, b: TableHeader): readonly [string, string] | undefined {
+  const knows = ({ columns, drops }: TableHeader, name: string): boolean =>
+    columns.includes(name) || drops?.some(([column]) => column === name) === true
+  return a.renames?.find(([column, name]) => b.columns.includes(name) && !knows(b, column) && !knows(a, name))
+}
+
 /** Returns undefined if the table lacks the column. */
 export function columnForm({ forms, types, columns }: TableHeader, name: string): string | undefined {
   return forms?.find(([column]) => column === name)?.[1] ?? types[columns.indexOf(name)]
 }
 
+/** A widened column also has its earlier forms. */
+export const formSeparator = ' or '
+
 /** A peer of format 1 names a composite type without its fields. */
 export function sameForm(a: string, b: string): boolean {
   const bare = (form: string): string => form.replace(/\{.*\}$/, '')
-  return a === b || a === bare(b) || bare(a) === b
+  return (
+    a === b ||
+    a === bare(b) ||
+    bare(a) === b ||
+    a.split(formSeparator).some((form) => b.split(formSeparator).includes(form))
+  )
 }
 
 export function formMismatch(column: string, ours: string, theirs: string): string {

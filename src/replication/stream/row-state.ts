@@ -18,7 +18,7 @@ export interface Version {
   /** A lower bound on the version's rank, so that it outranks the siblings that it was written beside. */
   readonly minRank: Timestamp
   readonly deleted: boolean
-  /** It came from a dump, and yields to any concurrent write. */
+  /** It came from a dump or deletes an expired row, and yields to any concurrent write. */
   readonly restored: boolean
   /** A tombstone has the key columns. Storage omits the columns that the table itself holds. */
   readonly row: Row | undefined
@@ -89,10 +89,15 @@ export function isConflict({ siblings }: RowState): boolean {
   return siblings.length > 1 && siblings.some((version) => !version.deleted)
 }
 
-/** Returns the state after a write that supersedes all siblings except `kept`. */
-export function afterWrite(state: RowState, write: Omit<Version, 'minRank'>, kept: readonly Version[]): RowState {
+/** Returns the state after a write that supersedes all siblings except `kept`, and ranks above `outranked` whatever the clocks say. */
+export function afterWrite(
+  state: RowState,
+  write: Omit<Version, 'minRank'>,
+  kept: readonly Version[],
+  outranked: readonly Version[] = kept,
+): RowState {
   const { origin, timestamp, deleted, restored, row } = write
-  const minRank = kept.length === 0 ? 0 : Math.max(...kept.map(rankOf)) + 1
+  const minRank = outranked.length === 0 ? 0 : Math.max(...outranked.map(rankOf)) + 1
   return {
     vector: state.vector.length === 0 ? [origin, timestamp] : withEntry(state.vector, origin, timestamp),
     siblings: [...kept, { origin, timestamp, minRank, deleted, restored, row }],

@@ -51,7 +51,7 @@ import { notNullNamed, renameNotNull, withNotNullName } from './table/not-null.t
 import { giveStatistics, moveStatistics, renameStatistics } from './table/statistics.ts'
 import { changingField, renewHolders } from './table/stored-rows.ts'
 import { tablesChangedWith } from './table/typed-tables.ts'
-import { adapted, requireRenamable } from './table-hooks.ts'
+import { adapted, renamed, requireRenamable } from './table-hooks.ts'
 import { nameNotNull, namesNotNull } from './type/domain-not-null.ts'
 import { domainCheckName, requireFreeType } from './type/types.ts'
 
@@ -85,6 +85,7 @@ function* rename(session: DdlContext, node: any): Command {
       requireCreate(session, session.catalog.schema(relation.schema)!)
       requireRenamable(relation)
       renameRelation(session, relation, to)
+      renamed(session, relation)
       return { tag }
     }
     case 'OBJECT_COLUMN':
@@ -155,6 +156,8 @@ function* rename(session: DdlContext, node: any): Command {
       // The schema's name is part of the names of event databases.
       for (const r of session.catalog.inSchema('relation', schema.oid)) requireRenamable(r)
       session.change('schema', schema.oid, { ...schema, name: to })
+      for (const r of [...session.catalog.inSchema('relation', schema.oid)])
+        renamed(session, r, { schema: schema.name })
       return { tag: 'ALTER SCHEMA' }
     }
     case 'OBJECT_TYPE':
@@ -321,6 +324,7 @@ function* renameColumn(
   )
   yield* changingField(session, table, 'field renamed')
   saved(session, adapted({ ...table, columns }, 'column renamed'))
+  renamed(session, table, { column })
   yield* renewHolders(session, table.oid)
   for (const part of table.partitioning?.parts ?? []) {
     yield* lockRelation(session, part)
@@ -354,6 +358,7 @@ function* setSchema(session: DdlContext, node: any): Command {
     const relation = yield* openRelation(session, node.relation)
     requireRenamable(relation)
     moveRelation(session, relation, schema)
+    renamed(session, relation)
     return { tag: relationTags[node.objectType] }
   }
   if (node.objectType === 'OBJECT_TYPE' || node.objectType === 'OBJECT_DOMAIN') {

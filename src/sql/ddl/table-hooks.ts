@@ -65,8 +65,20 @@ export interface ValueChange {
   readonly columns: readonly Column[]
   /** Converts a row. Call it as the table's owner. Undefined if the values' text stays the same. */
   readonly convert?: ((values: Value[]) => Value[]) | undefined
+  /** The attribute numbers of the columns whose values all keep their text. */
+  readonly widened?: readonly number[]
+  /** The rows get a new layout, even if `columns` is empty. */
+  readonly rewrites?: boolean
   /** The label that is renamed. */
   readonly label?: string
+}
+
+/** A new name or schema of a table, a new name of its schema, or with `column` of that column. */
+export interface Renaming {
+  readonly before: RelationDescriptor
+  /** The former name of its schema. */
+  readonly schema: string
+  readonly column?: number | undefined
 }
 
 type Options = RelationDescriptor['options']
@@ -84,6 +96,8 @@ export interface TableDefiner extends TableTraits, TableHooks {
   convertingValues?(session: DdlContext, table: RelationDescriptor, change: ValueChange): Writing<Options>
   /** Runs after a column was added, dropped or retyped, and before new constraints are checked. */
   columnsChanged?(session: DdlContext, table: RelationDescriptor, added?: Column): Writing
+  /** Runs after a renaming has been saved. Returns the table's next options. */
+  renamed?(session: DdlContext, table: RelationDescriptor, renaming: Renaming): Options
   /** Runs before the rows move to new storage. */
   rewriting?(session: DdlContext, table: RelationDescriptor): void
   /** Validates CREATE TABLE, and may add elements and options. */
@@ -132,7 +146,7 @@ export function* convertingValues(
   change: ValueChange,
 ): Writing<RelationDescriptor> {
   const method = tableDefiners.of(table)
-  if (method.convertingValues === undefined || change.columns.length === 0) return table
+  if (method.convertingValues === undefined || (change.columns.length === 0 && !change.rewrites)) return table
   const next = { ...table, options: yield* method.convertingValues(session, table, change) }
   if (next.options !== table.options) session.catalogWriter.changeUnfenced(table.oid, next)
   return next
@@ -176,6 +190,18 @@ function changesMethod(table: RelationDescriptor, { subtype, def }: AlterTableCm
   if (subtype !== 'AT_ResetRelOptions') return false
   const options = table.options?.filter((option) => !names.includes(option.split('=')[0]))
   return tableDefiners.of({ ...table, options }) !== tableDefiners.of(table)
+}
+
+export function renamed(
+  session: DdlContext,
+  before: RelationDescriptor,
+  { column, schema }: Partial<Renaming> = {},
+): void {
+  const table = session.catalog.relationOf(before.oid)
+  const options = tableDefiners
+    .of(table)
+    .renamed?.(session, table, { before, column, schema: schema ?? session.catalog.schema(before.schema)!.name })
+  if (options !== undefined && options !== table.options) session.change('relation', table.oid, { ...table, options })
 }
 
 export function requireRenamable(relation: RelationDescriptor): void {

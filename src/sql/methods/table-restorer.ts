@@ -26,7 +26,7 @@ export interface TableRestore extends RestoreSource {
 }
 
 export interface TableRestorer extends TableTraits {
-  /** Returns the replica count of the token ring from which a backup reads the table. */
+  /** Returns the id of the token ring from which a backup reads the table. */
   ringOf?(table: RelationDescriptor): number
   /** Adapts a materialized view that has no `restore`. `sources` holds its sources; without them it becomes a table. */
   restoredView?(view: RelationDescriptor, sources: Catalog | undefined): RelationDescriptor

@@ -13,13 +13,14 @@
 import { DbError } from '../../base/index.ts'
 import { functionRow } from '../bind/calls.ts'
 import { contains } from '../bind/function-call.ts'
-import { forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
+import { conjuncts, forEachChild, forEachQueryExpr, forEachSubquery } from '../bind/scope.ts'
 import { refuseCycle } from '../bind/view-cycles.ts'
 import { isInvoker, openView, substitute, type ViewEvent } from '../bind/view-target.ts'
 import type { Policy, RelationDescriptor } from '../catalog/descriptors.ts'
 import { isSecured, Rights } from '../catalog/privileges.ts'
+import { optionOf } from '../catalog/table-traits.ts'
 import { mapTree } from '../catalog/tree.ts'
-import type { RowRule } from '../execute/modify/modify.ts'
+import type { InsertOptions, RowRule } from '../execute/modify/modify.ts'
 import type { Expr, Query } from '../query.ts'
 import { boolOid, firstUserOid } from '../types/oids.ts'
 import { compile } from './expressions/compile.ts'
@@ -80,22 +81,55 @@ function requireFilter(scope: PlanScope, rights: Rights, table: RelationDescript
   )
 }
 
-/** Without locks, another node may hold other values of a row than those that a write policy has tested. */
-function requireKeyPolicies(table: RelationDescriptor, rules: readonly Rule[]): void {
-  if (!tablePlanners.of(table).mergesByKey?.(table)) return
+/** Returns the columns outside the primary key that a test reads. */
+function cellsRead(table: RelationDescriptor, test: Expr): number[] {
   const key = table.constraints.find(({ type }) => type === 'p')!.columns
-  mapTree(rules, (node, depth) => {
+  const read = new Set<number>()
+  mapTree(test, (node, depth) => {
     const e = node as Expr
-    if (e.kind !== 'var' || e.up !== depth || key.includes(e.column)) return node
-    throw new DbError(
-      'feature_not_supported',
-      `a write policy of "${table.name}" reads a column outside the primary key`,
-      {
-        detail: 'Checking it would need coordination between nodes.',
-        hint: 'Put the tenant or owner in the primary key, or use a consensus table.',
-      },
-    )
+    if (e.kind === 'var' && e.up === depth) read.add(e.column)
+    return node
   })
+  return table.columns.flatMap(({ number, dropped }) =>
+    (read.has(number) || read.has(0)) && !dropped && !key.includes(number) ? number : [],
+  )
+}
+
+/** Cells merge separately, so two updates that each pass a check can together leave a row that fails it. */
+function requireMergeable(table: RelationDescriptor, rules: readonly Rule[], assigned: readonly number[]): void {
+  for (const cells of rules.flatMap(({ test }) => conjuncts(test)).map((test) => cellsRead(table, test))) {
+    const written = cells.filter((number) => assigned.includes(number)).map((number) => table.columns[number - 1].name)
+    const accumulates = written.some((name) => /^(counter|set)$/.test(optionOf(table, `merge.${name}`) ?? ''))
+    if (accumulates || (written.length > 0 && written.length < cells.length))
+      throw new DbError(
+        'feature_not_supported',
+        `a write policy of "${table.name}" cannot check this update of "${written[0]}" without coordination`,
+        {
+          detail: 'Concurrent updates could merge into a row that violates it.',
+          hint: 'Assign all columns of the condition together, keep counters and sets out of it, or use a consensus table.',
+        },
+      )
+  }
+}
+
+/** Computes `WriterOptions.policyColumns` for the query's target. */
+export function policyColumns(scope: PlanScope, table: RelationDescriptor): number[] | undefined {
+  const { command, modify } = scope.query
+  if (modify === undefined || !table.rowSecurity || !tablePlanners.of(table).mergesByKey?.(table)) return undefined
+  const rights = writer(scope)
+  if (!isSecured(rights, table) || table.oid === scope.builder.context.replicated) return undefined
+  const tests = [false, true]
+    .flatMap((written) => rulesFor(rights, table, command === 'delete' ? 'd' : 'w', written))
+    .map(({ test }) => test)
+  const cells = [...new Set(tests.flatMap((test) => cellsRead(table, test)))]
+  return cells.length > 0 || tests.some((test) => test.kind === 'const' && test.text === 'f') ? cells : undefined
+}
+
+/** Computes `InsertOptions.replacing`. */
+export function replacingRules(scope: PlanScope, table: RelationDescriptor): InsertOptions['replacing'] {
+  if (scope.query.modify!.conflict || !tablePlanners.of(table).insertReplaces || !policyColumns(scope, table))
+    return undefined
+  return { found: rowRules(scope, table, 'w', 'conflict'), policies: rowRules(scope, table, 'w') }
 }
 
 /** Stored tests read the table as entry 0; here it stands elsewhere. */
@@ -202,7 +236,6 @@ export function rowConditions(scope: PlanScope, entry: number, table: RelationDe
   if (isTarget && command === 'update') commands.push('w')
   else if (isTarget && command === 'delete') commands.push('d')
   else if ('isUpdated' in scope.query.entries[entry] || marks.some((m) => m.entries.includes(entry))) commands.push('w')
-  for (const one of commands) requireKeyPolicies(table, rulesFor(rights, table, one, false))
   if (!isTarget || command === 'merge' || readsTarget(scope.query)) commands.push('r')
   const tests = commands.flatMap((c) => rulesFor(rights, table, c, false).map((r) => r.test))
   checkTests(scope, rights, table, tests)
@@ -257,9 +290,14 @@ export function rowRules(
   if (!isSecured(rights, table) || table.oid === scope.builder.context.replicated) return undefined
   requireFilter(scope, rights, table)
   const rules = rulesFor(rights, table, command, state === 'new')
-  if (command === 'a' && tablePlanners.of(table).mergesByKey?.(table))
-    rules.push(...[false, true].flatMap((written) => rulesFor(rights, table, 'w', written)))
-  requireKeyPolicies(table, rules)
+  if (tablePlanners.of(table).mergesByKey?.(table)) {
+    const { conflict, columns } = scope.query.modify!
+    // An INSERT may overwrite a row that it has not read. If the key alone decides, the new row stands in for that one.
+    if (command === 'a' && policyColumns(scope, table) === undefined)
+      rules.push(...[false, true].flatMap((written) => rulesFor(rights, table, 'w', written)))
+    if (command === 'w' && state === 'new')
+      requireMergeable(table, rules, scope.query.command === 'update' ? columns : (conflict?.columns ?? []))
+  }
   // What the statement shows must be visible to it.
   if (state !== 'merge' && readsTarget(scope.query)) rules.push(...rulesFor(rights, table, 'r', false))
   checkTests(

@@ -41,6 +41,8 @@ export interface TablePlanner extends TableTraits {
   visibleRows?(table: RelationDescriptor, entry: number, builder: PlanBuilder): Expr | undefined
   /** Set if writes of one key merge without locks, so that an INSERT may overwrite a row, and only its key is certain. */
   mergesByKey?(table: RelationDescriptor): boolean
+  /** A plain INSERT replaces the row with its key. The writer must be a `SeedingWriter`. */
+  readonly insertReplaces?: boolean
   /** Rejects writes that the capabilities allow but this table does not. */
   checkModify?(table: RelationDescriptor, query: Query): void
   /** @param query the statement that writes, if there is one */

@@ -2,11 +2,11 @@
  * The authoritative copy of each token ring, in the transactional store, which gives epochs a single order. Requests use
  * the copy in each node's replica, so they need no Raft majority.
  *
- *   storage id 8 │ u8 replicas  →  the ring as JSON
+ *   storage id 8 │ ring id  →  the ring as JSON
  */
 import { DbError, ROW, storageIds, WAIT } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
-import { Ring, type RingState } from '../../replication/quorum/index.ts'
+import { Ring, type RingState, ringIdBytes } from '../../replication/quorum/index.ts'
 import { LockOwner } from '../lock-table.ts'
 import type { TransactionStore } from '../store.ts'
 
@@ -19,7 +19,7 @@ export async function updateRing(
   replicas: number,
   change: (stored: Ring | undefined) => RingState | undefined,
 ): Promise<Ring> {
-  const key = Uint8Array.of(0, 0, 0, storageIds.rings, replicas)
+  const key = Uint8Array.of(0, 0, 0, storageIds.rings, ...ringIdBytes(replicas))
   for (;;) {
     const tx = store.begin(new LockOwner(0), 'serializable')
     try {

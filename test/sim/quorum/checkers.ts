@@ -1,6 +1,8 @@
 /** Checks a history against last-write-wins registers, counters and atomic commits. It knows nothing of the implementation. */
+
 import type { Violation } from '../history.ts'
 import type { Call, History, Key, Read, Row, Write } from './history.ts'
+import type { Plan } from './plan.ts'
 
 /** Timestamps decide between writes, so two writes are ordered only if they are further apart than any two clocks. */
 const clockOffsetMicros = 500_000
@@ -23,23 +25,25 @@ function maySee(read: Call, write: Call): boolean {
 
 export class Checker {
   readonly #history: History
-  readonly #replicas: number
+  readonly #counts: readonly number[]
 
-  constructor(history: History, replicas: number) {
+  constructor(history: History, { replicas, replicaChanges }: Plan) {
     this.#history = history
-    this.#replicas = replicas
+    this.#counts = [replicas, ...replicaChanges]
   }
 
-  #responses({ level }: Call): number {
-    if (level === 'all') return this.#replicas
-    return level === 'one' ? 1 : level === 'two' ? 2 : (this.#replicas >> 1) + 1
+  /** Whether the levels overlap at each replica count that the tables have had. */
+  #overlap(read: Call, write: Call): boolean {
+    const responses = ({ level }: Call, count: number): number =>
+      level === 'all' ? count : level === 'one' ? 1 : level === 'two' ? 2 : (count >> 1) + 1
+    return this.#counts.every((count) => responses(read, count) + responses(write, count) > count)
   }
 
   #mustSee(read: Call, write: Call): boolean {
     const { lossMicros, convergedMicros } = this.#history
     if (write.status !== 'ok' || write.endMicros >= read.startMicros) return false
     if (write.level === 'one' && write.startMicros <= lossMicros) return false
-    return read.startMicros >= convergedMicros || this.#responses(read) + this.#responses(write) > this.#replicas
+    return read.startMicros >= convergedMicros || this.#overlap(read, write)
   }
 
   rows(): Violation[] {

@@ -1,18 +1,20 @@
 /** Inspects the replicas directly, because a read through SQL would repair them. */
+
 import { storageIds } from '../../../src/base/index.ts'
-import { decodeRecord, rangeOf, replicasOf, rowSpace, spaceSpan } from '../../../src/replication/quorum/index.ts'
+import { decodeRecord, rangeOf, rowSpace, spaceSpan } from '../../../src/replication/quorum/index.ts'
 import { entryAt, scanLocal } from '../../../src/replication/quorum/local-scan.ts'
 import { tombstonesIn } from '../../../src/replication/quorum/tombstones.ts'
 import { storageEnd } from '../../../src/transaction/transaction.ts'
 import type { Violation } from '../history.ts'
 import type { SimNode, SimNodes } from '../swarm/sim-nodes.ts'
 import { violation } from './checkers.ts'
+import type { Plan } from './plan.ts'
 
 const outbox = { start: storageEnd(storageIds.quorumOutbox - 1), end: storageEnd(storageIds.quorumOutbox) }
 const quorumOf = ({ opened }: SimNode) => opened!.quorum.node
 
 /** Returns the reasons why the cluster has not converged yet. */
-export async function unconverged(nodes: SimNodes): Promise<Violation[]> {
+export async function unconverged(nodes: SimNodes, { replicas, replicaChanges }: Plan): Promise<Violation[]> {
   const members = nodes.members()
   const down = members.find((node) => !nodes.alive().includes(node))
   if (down !== undefined) return [violation('node-down', `node ${down.id} has not started`)]
@@ -31,6 +33,11 @@ export async function unconverged(nodes: SimNodes): Promise<Violation[]> {
   )
     return [violation('ring-unsettled', `nodes ${ids} have ${names.join(' | ')}`)]
 
+  const wanted = Math.min(members.length, replicaChanges.at(-1) ?? replicas)
+  const resized = rings[0].filter(({ fork, owners }) => fork && owners.every(({ length }) => length === wanted))
+  if (replicaChanges.some((count) => count !== replicas) && resized.length !== 2)
+    return [violation('ring-unsettled', `${resized.length} of 2 tables have ${wanted} replicas`)]
+
   const found = new Map<string, string>()
   const copies = new Map<string, Map<number, string>>()
   for (const node of members) {
@@ -48,7 +55,7 @@ export async function unconverged(nodes: SimNodes): Promise<Violation[]> {
   }
   for (const [name, records] of copies) {
     const key = Buffer.from(name, 'hex')
-    const { owners } = quorumOf(members[0]).replica.ring(replicasOf(key))!.of(rangeOf(key))
+    const { owners } = quorumOf(members[0]).replica.ringOf(key)!.of(rangeOf(key))
     if (records.size !== owners.length || !owners.every((id) => records.has(id)) || new Set(records.values()).size > 1)
       found.set('replicas-differ', `key ${name} belongs on ${owners}: ${JSON.stringify([...records])}`)
   }

@@ -24,7 +24,7 @@ export class Nemesis {
   /** Faults end on time. A ring change that is in flight then is completed. */
   async run(seconds: number): Promise<void> {
     this.#endMicros = this.#nodes.world.nowMicros + seconds * 1e6
-    await Promise.all([this.#faults(), this.#ringChanges()])
+    await Promise.all([this.#faults(), this.#ringChanges(), this.#replicaChanges()])
   }
 
   get #leftMs(): number {
@@ -111,6 +111,22 @@ export class Nemesis {
       // The consensus tables need three nodes to remain.
       if (change === 'join' || this.#nodes.members().length === 3) await this.#join()
       if (change !== 'join') await this.#remove(change)
+    }
+  }
+
+  async #replicaChanges(): Promise<void> {
+    for (const count of this.#plan.replicaChanges) {
+      await this.#nodes.sleep(this.#random.below(1 + Math.floor(this.#leftMs / 3)))
+      this.#note('replicas')
+      const sql = ['cells', 'counters'].map((table) => `alter table ${table} set (replicas = ${count})`).join('; ')
+      for (let done = false; !done; await this.#nodes.sleep(500)) {
+        const node = this.#nodes.alive().find(({ io }) => !io.paused)
+        if (node !== undefined)
+          await attempt(
+            node,
+            node.client!.script(sql).then(() => void (done = true)),
+          )
+      }
     }
   }
 

@@ -14,6 +14,8 @@ export interface Plan {
   /** The probability that all hints are deleted just before a fault ends. */
   readonly hintLoss: number
   readonly ringChanges: readonly RingChange[]
+  /** The later replica counts of `cells` and `counters`. */
+  readonly replicaChanges: readonly number[]
   /** Begins with two nodes down, if the tables have at least three replicas. */
   readonly twoDown: boolean
   readonly delayMicros: readonly [low: number, high: number]
@@ -45,6 +47,9 @@ export function drawPlan(random: SimRandom, overrides: Partial<Plan> = {}): Plan
     twoDown: random.chance(0.4),
     delayMicros: random.pick([[50, 500] as const, [500, 10_000] as const]),
     memtableBytes: random.chance(0.25) ? 32 * 1024 : undefined,
+    replicaChanges: Array.from({ length: random.pick([0, 0, 1, 2, 3]) }, () =>
+      random.between(changes.includes('lose') ? 2 : 1, 5),
+    ),
     ...overrides,
   }
 }

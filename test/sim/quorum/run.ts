@@ -74,7 +74,7 @@ class Run {
       process.off('unhandledRejection', onStray)
     }
     for (const reason of fatal) this.#report('fatal', reason)
-    const checker = new Checker(this.#workload.history, this.#plan.replicas)
+    const checker = new Checker(this.#workload.history, this.#plan)
     this.#violations.push(...checker.rows(), ...checker.counters())
     return this.#result()
   }
@@ -99,10 +99,10 @@ class Run {
     const workers = Array.from({ length: clients }, (_, i) => this.#client(this.#random.fork(`client ${i}`), end))
     await Promise.all([this.#nemesis.run(this.#options.seconds), ...workers])
     this.#enter('convergence')
-    let reasons = await unconverged(nodes)
+    let reasons = await unconverged(nodes, this.#plan)
     for (let waited = 0; reasons.length > 0 && waited < convergenceSeconds; waited += 2) {
       await nodes.sleep(2_000)
-      reasons = await unconverged(nodes)
+      reasons = await unconverged(nodes, this.#plan)
     }
     this.#violations.push(...reasons)
     this.#enter('final reads')
@@ -161,7 +161,7 @@ class Run {
     const column = async (text: string) => (await client.query<{ id: number }>(text)).rows.map(({ id }) => id)
     const [count] = await column(`select n::int id from counters where k = ${mixedCounter}`)
     const [ledger, receipts] = [await column('select id from ledger'), await column('select id from receipts')]
-    this.#violations.push(...new Checker(workload.history, this.#plan.replicas).mixed(ledger, receipts, count))
+    this.#violations.push(...new Checker(workload.history, this.#plan).mixed(ledger, receipts, count))
     if (this.#committed < this.#options.seconds) this.#report('weak', `only ${this.#committed} operations succeeded`)
   }
 

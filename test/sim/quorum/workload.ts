@@ -34,6 +34,9 @@ export class Workload {
     c: i % rowsPerPartition,
   }))
 
+  /** The counters that upserts start. */
+  readonly #started: number[] = []
+
   constructor(nodes: SimNodes, plan: Plan) {
     this.#nodes = nodes
     this.#plan = plan
@@ -59,6 +62,7 @@ export class Workload {
     const dice = random.below(100)
     if (dice < 8) await this.#mixed(turn)
     else if (dice < 10) await this.#race(turn)
+    else if (dice < 13) await this.#firstHits(turn)
     else await this.quorumStep(turn)
   }
 
@@ -76,7 +80,7 @@ export class Workload {
     if (dice < 37) return this.#write(turn, { kind: 'delete', ...one }, () => `delete from cells where ${row}`)
     if (dice < 41) return this.#write(turn, { kind: 'delete', ...one, high }, () => `delete from cells where ${range}`)
     if (dice < 54) return this.#increment(turn)
-    if (dice < 60) return this.#readCounters(turn, [random.pick(counters)])
+    if (dice < 60) return this.#readCounters(turn, [random.pick(counters), ...this.#started.slice(-2)])
     const keys = this.#keys.filter((key) => key.p === p)
     if (dice < 68) return this.#read(turn, `where ${row}`, { keys: [{ p, c }] })
     if (dice < 73) return this.#read(turn, `where ${range}`, { keys: keys.slice(c, high + 1) })
@@ -100,7 +104,7 @@ export class Workload {
     return [
       await this.#read(turn, '', { keys: this.#keys }),
       await this.#read(turn, 'where b between 0 and 1000000', { keys: this.#keys }),
-      await this.#readCounters(turn, counters),
+      await this.#readCounters(turn, [...counters, ...this.#started]),
     ]
   }
 
@@ -140,11 +144,24 @@ export class Workload {
     )
   }
 
-  #increment(turn: Turn): Promise<Call> {
-    const [counter, n] = [turn.random.pick(counters), turn.random.between(1, 9)]
+  /** All gateways upsert a new counter at the same instant. */
+  async #firstHits(turn: Turn): Promise<void> {
+    const counter = 100 + this.#started.length
+    this.#started.push(counter)
+    // A row that is lost with its only replica takes later increments with it.
+    const level = this.#plan.ringChanges.includes('lose') ? 'quorum' : turn.level
+    await Promise.all(this.#nodes.alive().map((node) => this.#increment({ ...turn, level, node }, counter)))
+  }
+
+  #increment(turn: Turn, counter = turn.random.pick(counters)): Promise<Call> {
+    const n = turn.random.between(1, 9)
+    const upserts = n % 2 === 0 || !counters.includes(counter)
     return this.#call(
       turn,
-      () => `update counters set n = n + ${n} where k = ${counter}`,
+      () =>
+        upserts
+          ? `insert into counters values (${counter}, ${n}) on conflict (k) do update set n = counters.n + excluded.n`
+          : `update counters set n = n + ${n} where k = ${counter}`,
       async (session, call) => {
         this.history.increments.push({ call, counter, n })
         await session.query(call.text, [], false)
@@ -159,7 +176,11 @@ export class Workload {
       async (session, call) => {
         const { rows } = await session.query(call.text, [], false)
         for (const counter of wanted)
-          this.history.counterReads.push({ call, counter, n: rows.find(({ k }) => k === counter)?.n })
+          this.history.counterReads.push({
+            call,
+            counter,
+            n: rows.find(({ k }) => k === counter)?.n ?? (counters.includes(counter) ? undefined : 0),
+          })
       },
     )
   }

@@ -3,6 +3,7 @@
  *
  * The oracle is one consensus table that runs each migration once. A write goes before the first migration that neither its site
  * nor an earlier writer of its row had run. A site that has not seen a row's last write replaces the whole row, and so wins the conflict.
+ * If the table merges by column, it updates only some cells.
  */
 import { Peer, PeerWorld } from '../../sim/stream/peer.ts'
 import { Draw } from '../differential/random.ts'
@@ -54,6 +55,9 @@ class SiteHistory extends PeerWorld {
   readonly #rows = new Map<number, { readonly stamp: number; readonly level: number }>()
   #deletesWin = true
   #stamp = 0
+  #byColumn = false
+  /** The rows that sites have written concurrently, in a table that merges by column. */
+  readonly #raced = new Set<number>()
 
   async #site(name: string, schema: string, offline = false): Promise<Site> {
     const peer = new Peer(this, name, {})
@@ -66,17 +70,19 @@ class SiteHistory extends PeerWorld {
 
   async play(seed: number, steps: readonly Step[]): Promise<string | undefined> {
     const draw = new Draw(seed)
-    const policy = draw.of(['keep_both', 'latest', 'lww', 'lww'])
+    const policy = draw.of(['keep_both', 'latest', 'by_column', 'lww', 'lww'])
     this.#deletesWin = policy === 'lww'
+    this.#byColumn = policy === 'by_column'
+    const ttl = draw.of(['', '', "; alter table t set (ttl = 'infinity')"])
     const create = `create table t (id int primary key, note text, stamp int, n int, price numeric, g int generated always as (n * 2) stored,
       ${draw.times(2, 4, (i) => `c${i} ${sqlType(drawType(draw))}`).join(', ')})`
     const schema = `${create} with (replication = stream);
-      create function latest(a t, b t) returns t immutable language sql as 'select b'; alter table t set (conflict = ${policy})`
+      create function latest(a t, b t) returns t immutable language sql as 'select b'; alter table t set (conflict = ${policy})${ttl}`
     this.log.push(schema)
     for (const name of 'abc') this.#sites.push(await this.#site(name, schema))
     await this.sleep(3000)
     for (const step of steps) await this.#step(step)
-    const oracle = await this.#site('oracle', create, true)
+    const oracle = await this.#site('oracle', create + ttl, true)
     for (const [i, writes] of this.#writes.entries())
       for (const sql of [...writes, ...(this.#migrations[i]?.scripts ?? [])]) await oracle.run(sql)
     const expected = await outcome(oracle.run, contents)
@@ -166,15 +172,23 @@ class SiteHistory extends PeerWorld {
     const level = Math.max(site.level, last.level)
     const changed = this.#migrations.slice(site.level, level).flatMap(({ changes }) => changes)
     const [seen] = await site.run(`select stamp from t where id = ${id}`)
-    const replaces = Number(seen?.[0]) !== last.stamp
+    const isStale = Number(seen?.[0]) !== last.stamp
+    if (this.#byColumn && isStale && last.stamp > 0) this.#raced.add(id)
+    // Such an update writes only new values, because an unchanged cell is no write.
+    const merges = this.#raced.has(id) && seen !== undefined
+    const replaces = isStale && !merges
     if (this.#migrations.slice(0, site.level).some(({ scripts }) => scripts[0].includes('identity'))) {
       this.#writes[site.level].push('insert into t default values')
       await this.#run(site, 'insert into t default values')
     }
-    if (replaces && (level > site.level || site.lacksNote)) return
+    if ((replaces || merges) && (level > site.level || site.lacksNote)) return
     const cells = new Map([['stamp', String(stamp)]])
     for (const { name, type } of await columnsOf(site.run, 't'))
-      if (/^(note|price|[cs]\d)/.test(name) && !changed.includes(name) && (replaces || draw.chance(0.4)))
+      if (
+        (merges ? /^(note|s\d)/ : /^(note|price|[cs]\d)/).test(name) &&
+        !changed.includes(name) &&
+        (replaces || draw.chance(0.4))
+      )
         cells.set(name, name.startsWith('c') ? await drawValue(draw, site.run, type) : `'${stamp}'`)
     // Between two sites' runs of a backfill, either order of it and a change to its input would be right.
     if (replaces || this.#sites.every((other) => other.level >= level)) cells.set('n', String(stamp))

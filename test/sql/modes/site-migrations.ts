@@ -35,7 +35,21 @@ export async function drawMigration(draw: Draw, run: Run, columns: readonly Colu
     of([c], `${retype} int8 using length(${c}::text) * 100 + id`),
     of(['price'], `alter table t alter price type ${draw.of(['numeric', 'int8'])} using price * 10`),
   ]
+  const [first, second] = [draw.of(conversions), draw.of([...conversions, ...backfills.slice(0, 4)])]
+  const renamed = c.startsWith('c') ? name : s
   return draw.of([
+    of([c, renamed], `alter table t rename ${c} to ${renamed}`),
+    of(
+      [...first.changes, ...second.changes],
+      draw.of([`${first.scripts}; ${second.scripts}`, `${second.scripts}; ${first.scripts}`]),
+    ),
+    of(
+      [],
+      draw.of([
+        `alter table t alter stamp type ${draw.of(['int8', 'numeric'])}; select`,
+        'alter table t rename to u; alter table u rename to t',
+      ]),
+    ),
     of([name], `alter table t add ${name} ${typed}`),
     of([c], `alter table t drop ${c}`),
     of([name], `alter table t drop ${name}, add ${name} ${typed}`),
@@ -44,7 +58,7 @@ export async function drawMigration(draw: Draw, run: Run, columns: readonly Colu
     ...draw.times(2, 2, () =>
       of(
         columns.filter(holdsChangingType).map((one) => one.name),
-        drawTypeChange(draw),
+        drawTypeChange(draw) + draw.of(['', '; select']),
       ),
     ),
     of(

@@ -34,6 +34,25 @@ function drawModeStep(draw: Draw, kind: TableKind, seed: number, rows: number): 
   return `drop materialized view if exists m; create materialized view m with (continuous) as ${query}\ndrop view if exists m; create view m as ${query}`
 }
 
+/** Options and policies that must leave the results of one session as they are. */
+function drawOptionStep(draw: Draw, kind: TableKind, id: number): string {
+  const secured =
+    `begin; alter table t enable row level security; grant all on t to app; create policy p on t using (c0 is not null); set local role app;
+${draw.of([`delete from t where id % 5 = ${id % 5}`, 'update t set c0 = null', 'update t set c1 = default'])}; reset role; drop policy p on t; commit`.replace(
+      '\n',
+      ' ',
+    )
+  const counter = 'alter table t add n bigint default 0'
+  const quorum = [
+    `alter table t set (replicas = ${1 + draw.below(4)})\nselect`,
+    `set lattice.ttl = '${draw.of(['1 day', 'infinity'])}'\nselect`,
+    `${counter}, set ("merge.n" = counter)\n${counter}`,
+    `insert into t (id, n) values (${draw.below(id + 1)}, 2) on conflict (id) do update set n = t.n + 3 returning n`,
+  ]
+  const stream = [`alter table t set (conflict = ${draw.of(['by_column', 'lww'])})\nselect`]
+  return draw.of([secured, ...(kind === 'quorum' ? quorum : kind === 'lone stream' ? stream : [])])
+}
+
 const stepCount = 60
 
 /** Remembers the results of catalog queries until the next statement that may change them. */
@@ -87,7 +106,9 @@ async function play(kind: TableKind, seed: number, steps: string[], count = step
       ? restart
       : /time-series|grow-only/.test(kind) && draw.chance(0.06)
         ? drawModeStep(draw, kind, seed, i)
-        : await drawStep(draw, oracle, i))
+        : /^(quorum|local|lone stream)$/.test(kind) && draw.chance(0.1)
+          ? drawOptionStep(draw, kind, i)
+          : await drawStep(draw, oracle, i))
     try {
       if (sql === restart) {
         await cluster.crash(nodes)

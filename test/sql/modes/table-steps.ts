@@ -92,6 +92,10 @@ const otherCommands = ({ draw, c, name }: Parts): string[] => [
   'alter type address alter attribute f1 type numeric',
   'alter type mood rename to temper; alter type temper rename to mood',
   `alter table t rename ${c} to ${name}`,
+  draw.of([
+    'alter table t rename to u; alter table u rename to t',
+    'alter table t rename id to k; alter table t rename k to id',
+  ]),
   `create index ${draw.of(['', 'concurrently'])} i on t (${c})`,
   'drop index i',
   'create trigger g before update on t for each row execute function suppress_redundant_updates_trigger()',
@@ -106,6 +110,11 @@ async function drawWrite(draw: Draw, run: Run, columns: readonly Column[], id: n
   const values: string[] = []
   for (const { type } of some) values.push(await drawValue(draw, run, type))
   const names = some.map(({ name }) => name)
+  if (draw.chance(0.25)) {
+    const assigned = ['id', ...names].filter(() => draw.chance(0.6)).map((name) => `${name} = excluded.${name}`)
+    const rows = [id, draw.below(id + 1)].map((key) => `(${[key, ...values].join(', ')})`)
+    return `insert into t (${['id', ...names]}) values ${rows} on conflict (id) do ${assigned.length > 0 ? `update set ${assigned}` : 'nothing'} returning ${['id', ...names.map((name) => `${name}::text`)]}`
+  }
   if (some.length === 0 || draw.chance(0.6))
     return `insert into t (${['id', ...names]}) values (${[id, ...values].join(', ')})`
   const where = `where id % 3 = ${draw.below(3)}`

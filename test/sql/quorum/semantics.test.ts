@@ -154,8 +154,7 @@ scenario('whatever needs coordination is rejected with a hint', async (rows) => 
   await rows(readings)
   await rows('create table p (id int primary key)')
   for (const text of [
-    `insert into r values (1, 1) on conflict do nothing`,
-    `insert into r values (1, 1) on conflict (sensor, at) do update set w = 1`,
+    `insert into r values (1, 1) on conflict (sensor, at) do update set w = r.w + 1`,
     `update r set w = w + 1`,
     `update r set w = 1 where sensor = 1 and at = 1 and w = 0`,
     `update r set w = (select r.w)`,
@@ -173,7 +172,7 @@ scenario('whatever needs coordination is rejected with a hint', async (rows) => 
     await assert.rejects(rows(text), { sqlstate: '0A000', hint: /consensus/ }, text)
   for (const text of [
     'update r set at = 2',
-    'alter table r set (replicas = 1)',
+    'alter table r set (partition_key = sensor)',
     'alter table r drop at',
     'alter table r alter w type text',
   ])

@@ -557,7 +557,7 @@ export function containsNull(catalog: Catalog, table: RelationDescriptor, column
 /** A check's waits as the command's. */
 export function* relay<T>(
   session: DdlContext,
-  x: Execution,
+  x: Pick<Execution, 'blocker'>,
   check: Pick<Generator<Step, T, void>, 'next'>,
 ): Generator<Step, T, void> {
   for (;;) {

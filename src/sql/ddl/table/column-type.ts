@@ -48,7 +48,7 @@ import { convertedText } from '../type/stored-values.ts'
 import { columnType, requireIdentityType, stripped } from './columns.ts'
 import { requireComparable, saved } from './constraints.ts'
 import { requireBuiltinsOnly } from './generated-columns.ts'
-import { keepsValues } from './kept-values.ts'
+import { keepsText, keepsValues } from './kept-values.ts'
 import { emptiedStorageOf } from './older-snapshots.ts'
 import { requireOutsideKey } from './partitions.ts'
 import { mayQuery, type RowConversion, withPrecomputedRows } from './precomputed-rows.ts'
@@ -62,6 +62,7 @@ interface Retyping {
   readonly column: Column
   readonly value: Expr | undefined
   readonly valuesStay: boolean
+  readonly textStays: boolean
 }
 
 /** All of one statement at once: each USING reads the old row, and constraints need only make sense of the new one. */
@@ -94,7 +95,14 @@ export function* alterTypes(
     const { type, typmod } = table.columns[column.number - 1]
     return valuesStay && type === column.type && typmod === column.typmod ? [] : column
   })
-  const { options } = yield* convertingValues(session, table, { kind: 'retyped', columns, convert })
+  const widened = [...changes].flatMap(([number, { textStays }]) => (textStays ? number : []))
+  const { options } = yield* convertingValues(session, table, {
+    kind: 'retyped',
+    columns,
+    convert,
+    widened,
+    rewrites: computed.length > 0,
+  })
   const apply = (rows: RowConversion): Generator<Step, void, void> => applyTypes(session, table, changes, options, rows)
   if (!computed.some(({ value }) => mayQuery(session, value!))) return yield* apply(convert)
   const after = table.columns.map((c) => changes.get(c.number)?.column ?? c)
@@ -222,7 +230,12 @@ function retyping(session: DdlContext, table: RelationDescriptor, cmd: any): Ret
     storage: undefined,
     compression: undefined,
   }
-  return { column: changed, valuesStay, value: rowsStay ? undefined : stripped(session, expr) }
+  return {
+    column: changed,
+    valuesStay,
+    textStays: isCast && keepsText(session, column, target),
+    value: rowsStay ? undefined : stripped(session, expr),
+  }
 }
 
 /** Foreign keys from and to columns must fit their new types, and hold of their values where a table was written anew. */

@@ -1,5 +1,7 @@
 /** Finds the changes of a column's type that keep every value. PostgreSQL rewrites the table for all others. */
+
 import type { Column } from '../../catalog/descriptors.ts'
+import { isCoreOid } from '../../types/oids.ts'
 import type { DdlContext } from '../context.ts'
 
 type Declared = Pick<Column, 'type' | 'typmod'>
@@ -31,6 +33,19 @@ export function keepsValues(session: DdlContext, before: Declared, after: Declar
   const isUtc = /^(etc\/)?(utc|uct|gmt|zulu|universal)0?$/i.test(session.types.timeZone)
   if (from.type === to.type || (isUtc && zoneCasts.has(cast))) return widens(target, from.typmod, to.typmod)
   return binaryCasts.has(cast) && to.typmod === -1
+}
+
+const integers = ['int2', 'int4', 'int8']
+
+/** Whether a cast to a wider string or number keeps the text of every value. */
+export function keepsText(session: DdlContext, before: Declared, after: Declared): boolean {
+  const [source, target] = [before, after].map(({ type }) =>
+    isCoreOid(type) ? session.types.types.type(type).name : '',
+  )
+  if (integers.includes(source))
+    return integers.indexOf(target) >= integers.indexOf(source) || (target === 'numeric' && after.typmod === -1)
+  const isString = [source, target].every((name) => name === 'text' || name === 'varchar')
+  return (isString || (source !== '' && source === target)) && keepsValues(session, before, after)
 }
 
 function withoutDomains(session: DdlContext, declared: Declared): Declared {

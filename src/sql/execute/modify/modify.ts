@@ -13,7 +13,6 @@ import { failingRow } from '../constraints/disclosure.ts'
 import { checkChildrenLater, checkParentsLater, type WriterOf } from '../constraints/foreign-keys.ts'
 import type { RowKeeper, TableTriggers, TriggerEvent } from '../constraints/triggers.ts'
 import { type Eval, type Execution, evaluate, type NodeDescription, Operator, patiently } from '../execution.ts'
-import { readFoundRow } from '../large-values.ts'
 import { Lookahead, type LookaheadOptions } from '../lookahead.ts'
 import type { Computation } from '../operators/basic.ts'
 import { IndexScan } from '../scan/index-scan.ts'
@@ -27,6 +26,7 @@ import { markMoved } from './moved-rows.ts'
 import { concurrent, isBacklogged, latest, newest } from './row-locks.ts'
 import { copyRow, type RowVersions } from './row-versions.ts'
 import type { RowWriter, Writing } from './row-writer.ts'
+import { type RacingUpdate, SeedingWriter } from './seeding-writer.ts'
 import { requireSameTable } from './table-in-use.ts'
 import { locksOtherKeys } from './write-inputs.ts'
 
@@ -125,7 +125,13 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
         work: [(y) => this.#dryRun(y)],
       })
     }
+    if (this.#rows === this.input && x.tx.isRemote() && this.lookUp !== undefined)
+      this.#rows = new Lookahead(this.input, { kind: 'read', work: [this.lookUp] })
     this.#rows.open(x)
+  }
+  /** The read that a write without locks makes for each row, for dry runs. */
+  protected get lookUp(): ((x: Execution) => Writing) | undefined {
+    return undefined
   }
   /** See `LookaheadOptions.rowLock`. */
   protected rowLock(): LookaheadOptions['rowLock'] {
@@ -310,6 +316,8 @@ export interface InsertOptions extends WriteOptions {
   /** How each column by attribute number − 1 gets its value; undefined for generated and dropped ones. */
   readonly values: readonly (Eval | undefined)[]
   readonly conflict: ConflictAction | undefined
+  /** What policies ask of a row that a plain INSERT replaces, and of its successor. */
+  readonly replacing?: Pick<ConflictAction, 'found' | 'policies'> | undefined
   /** Many rows are expected: as long as they come behind all others of the table, they need neither locks nor look-ups. */
   readonly bulk: boolean
   /** See `RowWriter.insert`. */
@@ -330,6 +338,15 @@ export interface ConflictAction {
 }
 
 export class Insert extends Write<InsertOptions> {
+  protected override get lookUp(): ((x: Execution) => Writing) | undefined {
+    const { writer, conflict, replacing, values } = this.options
+    if (!(writer instanceof SeedingWriter) || (conflict ?? replacing) === undefined) return undefined
+    return function* (x) {
+      const row = yield* evaluate(x, values)
+      yield* writer.findConflict(x, row, writer.keyOf(x, row), undefined)
+    }
+  }
+
   *write(x: Execution): Writing<boolean> {
     const { writer, conflict, returning, triggers, checks, policies, keeper, moves, bulk } = this.options
     let values: Value[] | undefined = yield* evaluate(x, this.options.values)
@@ -338,7 +355,8 @@ export class Insert extends Write<InsertOptions> {
     yield* writer.completing(x, values)
     if (policies !== undefined) yield* this.checkPolicies(x, values, policies)
     const key = writer.keyOf(x, values)
-    if (conflict === undefined) {
+    if (this.options.replacing !== undefined) yield* this.#replace(x, values, key)
+    else if (conflict === undefined) {
       while (bulk && writer.claimTail(x) === WAIT) yield WAIT
       if (!bulk || !writer.append(x, values, key)) yield* writer.insert(x, values, key, this.options.hasGeneratedKey)
     } else {
@@ -349,12 +367,13 @@ export class Insert extends Write<InsertOptions> {
       if (there !== undefined) {
         if (conflict.update) return yield* this.#resolve(x, values, there.key)
         // To leave a row out because of one that the snapshot does not show would not be serializable.
-        if (x.tx.isolation !== 'read committed' && (yield* newest(x, there.key)) > x.tx.snapshot)
+        if (writer.locks && x.tx.isolation !== 'read committed' && (yield* newest(x, there.key)) > x.tx.snapshot)
           throw concurrent('update')
         return false
       }
+      if (writer instanceof SeedingWriter) yield* writer.seed(x, values, key, yield* this.#racingUpdate(x, values, key))
       // Other unique indexes than the arbiters still refuse.
-      if (conflict.indexes !== undefined) yield* writer.insert(x, values, key)
+      else if (conflict.indexes !== undefined) yield* writer.insert(x, values, key)
       else writer.put(x, values, key)
     }
     if (!moves) this.noteVersion(x, 'old', false)
@@ -366,19 +385,50 @@ export class Insert extends Write<InsertOptions> {
     return true
   }
 
+  *#replace(x: Execution, values: readonly Value[], key: Uint8Array): Writing {
+    const { writer, replacing } = this.options
+    if (!(yield* writer.findConflict(x, values, key, undefined)))
+      return yield* (writer as SeedingWriter).seed(x, values, key)
+    yield* this.checkPolicies(x, (yield* writer.conflictingValues(x, key))!, replacing!.found!)
+    yield* this.checkPolicies(x, values, replacing!.policies!)
+    yield* writer.insert(x, values, key)
+  }
+
+  *#racingUpdate(x: Execution, proposed: readonly Value[], key: Uint8Array): Writing<RacingUpdate | undefined> {
+    const { update, excluded, where, columns, found = [], policies = [], values: assigned } = this.options.conflict!
+    if (!update) return undefined
+    this.showAt(x, proposed, key)
+    show(x, excluded, proposed)
+    try {
+      for (const test of [where, ...[...found, ...policies].map((rule) => rule.test)])
+        if (test !== undefined && (yield* patiently(x, test)) !== true) return undefined
+      const values = [...proposed]
+      for (const [i, value] of (yield* evaluate(x, assigned)).entries()) values[columns[i] - 1] = value
+      yield* this.options.writer.completing(x, values, proposed, columns)
+      return { columns, values }
+    } catch (error) {
+      if (!(error instanceof DbError) || !/^2[23]/.test(error.sqlstate)) throw error
+      throw new DbError('feature_not_supported', `DO UPDATE must be valid for a new row too: ${error.message}`, {
+        hint: 'Another session may insert the key at the same time. Correct the SET list, or use a consensus table.',
+      })
+    }
+  }
+
   *#resolve(x: Execution, proposed: readonly Value[], key: Uint8Array): Writing<boolean> {
     const { writer, returning, triggers, checks, keeper } = this.options
     const conflict = this.options.conflict!
     const { access } = writer.options
-    if ((yield* latest(x, key)) !== ROW) return false
-    if (x.tx.isolation !== 'read committed' && (yield* newest(x, key)) > x.tx.snapshot) throw concurrent('update')
-    if (x.tx.overlay.writtenBy(key) === x.tx.statement) {
+    if (writer.locks && (yield* latest(x, key)) !== ROW) return false
+    if (writer.locks && x.tx.isolation !== 'read committed' && (yield* newest(x, key)) > x.tx.snapshot)
+      throw concurrent('update')
+    if (writer.locks ? x.tx.overlay.writtenBy(key) === x.tx.statement : writer.wrote(x, key, 'updated')) {
       throw new DbError('cardinality_violation', 'ON CONFLICT DO UPDATE command cannot affect row a second time', {
         hint: 'Ensure that no rows proposed for insertion within the same command have duplicate constrained values.',
       })
     }
     if (this.options.xmin !== undefined) x.r[this.options.xmin] = foundXmin(x, access, key)
-    const before = yield* readFoundRow(x.tx, x, access, key)
+    const before = yield* writer.conflictingValues(x, key)
+    if (before === undefined) return false
     this.showAt(x, before, key)
     this.noteVersion(x, 'old')
     show(x, conflict.excluded, proposed)
@@ -393,7 +443,7 @@ export class Insert extends Write<InsertOptions> {
     }
     yield* writer.completing(x, values, before, conflict.columns)
     if (conflict.policies !== undefined) yield* this.checkPolicies(x, values, conflict.policies)
-    yield* writer.update(x, key, before, values)
+    yield* writer.update(x, key, before, values, conflict.columns)
     this.checkForeignKeys(x, before, values)
     if (keeper !== undefined) yield* keeper.keep(x, 'update', before, values)
     if (triggers !== undefined) yield* triggers.after(x, 'update', before, values, conflict.columns)

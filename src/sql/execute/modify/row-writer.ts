@@ -4,10 +4,7 @@
  * Its methods are generators that yield WAIT when a lock or a block must be waited for, with `x.blocker` set. A key is
  * locked before it is looked up, and looked up in its newest version: so two inserts of one key meet at the lock. A row that
  * is there already is in the way only if nobody is about to take it away: who changes it is waited for, who refers to it not.
- *
- * Not here: foreign keys (foreign-keys.ts), which rows to write (modify.ts).
  */
-
 import { DbError, END, probe, ROW, type Step, sameBytes, storageOfKey, WAIT } from '../../../base/index.ts'
 import { ByteWriter, copyOf } from '../../../encoding/index.ts'
 import { maxKeyBytes } from '../../../storage/index.ts'
@@ -39,7 +36,7 @@ import type { TableTriggers } from '../constraints/triggers.ts'
 import { type Execution, patiently } from '../execution.ts'
 import { suffixStart, writeIncluded } from '../included-columns.ts'
 import type { RowEval } from '../journal.ts'
-import { mayHaveLargeValues } from '../large-values.ts'
+import { mayHaveLargeValues, readFoundRow } from '../large-values.ts'
 import { settled } from '../settled.ts'
 import { isDry, requireRealRun } from '../speculation.ts'
 import type { IndexAccess, TableAccess } from '../tables.ts'
@@ -83,6 +80,8 @@ export interface WriterOptions {
   readonly checks: readonly CompiledCheck[]
   /** The rows are a publisher's, and may predate a NOT VALID constraint. */
   readonly isReplica?: boolean
+  /** Set if row security lets a write without locks change only some existing rows: the columns outside the key that decide. */
+  readonly policyColumns?: readonly number[] | undefined
   /** Generated columns by attribute number. */
   readonly generated: readonly { readonly column: number; readonly value: RowEval; readonly inputs: Inputs }[]
   readonly triggers: TableTriggers | undefined
@@ -159,6 +158,11 @@ export class RowWriter {
   /** Rows are locked before they are changed. */
   get locks(): boolean {
     return true
+  }
+
+  /** Returns the row that `findConflict` has found. With locks, it must be the transaction's last read. */
+  conflictingValues(x: Execution, key: Uint8Array): Writing<Value[] | undefined> {
+    return readFoundRow(x.tx, x, this.options.access, key)
   }
 
   /**

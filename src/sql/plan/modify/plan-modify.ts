@@ -35,7 +35,7 @@ import { byStorage, type Member, membersOf, ownColumns } from '../paths/members.
 import { keyCompiler } from '../paths/partition-key.ts'
 import { lockList } from '../plan.ts'
 import { type Planned, planFrom, planSets } from '../plan-query.ts'
-import { rowRules } from '../row-security.ts'
+import { policyColumns, replacingRules, rowRules } from '../row-security.ts'
 import { type PlanBuilder, PlanScope } from '../scope.ts'
 import { requireModifiable, tablePlanners } from '../table-planner.ts'
 import { addColumns, carriedColumns } from './carried-columns.ts'
@@ -119,6 +119,7 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
     triggers,
     belongs,
     isReplica,
+    policyColumns: policyColumns(scope, descriptor),
   }
   return tablePlanners.of(descriptor).writer(options, context.names.catalog, scope.query)
 }
@@ -276,6 +277,7 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   const checks = viewChecks(scope, modify)
   const key = registerOf(scope, modify.target, rowKey)
   const policies = rowRules(scope, access.descriptor, 'a')
+  const replacing = replacingRules(scope, access.descriptor)
   const tableoid = registerOf(scope, modify.target, tableOidColumn)
   const keeper = keepingTriggers(scope.builder, access.descriptor)
   const sourceOf = (column: number): Expr =>
@@ -302,6 +304,7 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
       uses,
       values: given,
       conflict: conflict === undefined ? undefined : conflictIn(scope.builder.context.names.catalog, table, conflict),
+      replacing,
       bulk: isBulk && writer.appendable && table === access,
       hasGeneratedKey: hasGeneratedKey && writer.options.triggers === undefined,
     })

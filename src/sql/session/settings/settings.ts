@@ -156,6 +156,7 @@ function load(): void {
     'quorum',
     'Sets how many replicas of a quorum table, or peers of a stream table, must respond.',
   )
+  own('lattice.ttl', 'string', '', 'Sets the lifetime of the rows that statements write to quorum tables.')
   own('lattice.commit_tokens', 'bool', 'off', 'Gives each commit a token, by which any node tells its outcome.')
   own('lattice.commit_token', 'string', '', "Shows the token of the session's next commit.")
   facts.set('lattice.commit_token', { ...facts.get('lattice.commit_token')!, context: 'internal' })

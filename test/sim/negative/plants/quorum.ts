@@ -2,18 +2,64 @@
 import type { Plant } from '../plant.ts'
 
 const folder = 'replication/quorum'
-const steady = { nodes: 3, replicas: 3, ringChanges: [], hintLoss: 1, twoDown: false } as const
+const steady = { nodes: 3, replicas: 3, ringChanges: [], replicaChanges: [], hintLoss: 1, twoDown: false } as const
 
 export const quorumPlants: readonly Plant[] = [
+  {
+    name: 'quorum-replicas-without-move',
+    breaks: 'a new replica count applies before the new replicas have the rows',
+    edits: [
+      {
+        file: 'node/cluster/ring-controller.ts',
+        find: 'movingRing({ ...state, fork }, state.nodes)',
+        replace: 'settledRing(movingRing({ ...state, fork }, state.nodes))',
+      },
+    ],
+    wishes: {},
+    quorum: { ...steady, nodes: 5, replicas: 1, replicaChanges: [5, 1, 3], faults: ['isolate'] },
+    guards: /^(lost-write|stale-read).* at quorum/,
+  },
+  {
+    name: 'quorum-last-seed-wins',
+    breaks: 'each upsert that found no row replaces the row, so first increments are lost',
+    edits: [{ file: 'replication/quorum/replay.ts', find: 'isSeed(part) && !isLive', replace: 'isSeed(part)' }],
+    wishes: {},
+    quorum: { ...steady, faults: ['link'] },
+    guards: /^wrong-counter/,
+  },
+  {
+    name: 'quorum-late-renewal',
+    breaks: 'a renewal revives a row that has expired',
+    edits: [{ file: 'replication/quorum/replay.ts', find: '(isLive || part.version > 0)', replace: 'true' }],
+    wishes: {},
+    test: 'src/replication/quorum/record.test.ts',
+    guards: /serial result/,
+  },
+  {
+    name: 'quorum-unguarded-commit',
+    breaks: "a write reaches a row that has become another tenant's",
+    edits: [{ file: 'modes/quorum/policy-guards.ts', find: '!== tested', replace: '=== undefined' }],
+    wishes: {},
+    test: 'test/sql/modes/row-security.test.ts',
+    guards: /tenant column/,
+  },
+  {
+    name: 'quorum-unchecked-replacement',
+    breaks: "an INSERT replaces another tenant's row",
+    edits: [{ file: 'sql/execute/modify/modify.ts', find: 'replacing!.found!', replace: '[]' }],
+    wishes: {},
+    test: 'test/sql/modes/row-security.test.ts',
+    guards: /tenant column/,
+  },
   {
     name: 'quorum-early-purge',
     breaks: 'a replica purges tombstones that the others lack, so deleted rows return',
     edits: [
       {
         file: `${folder}/sweep.ts`,
-        find: 'const { status, floor } = replica.keyspaces.get(table.replicas)!.states',
+        find: 'const { status, floor } = replica.keyspaceOf(table.span.start)!.states',
         replace:
-          'const { status } = replica.keyspaces.get(table.replicas)!.states; ' +
+          'const { status } = replica.keyspaceOf(table.span.start)!.states; ' +
           'const floor = table.newest.map((newest) => newest - 2_000_000)',
       },
     ],
@@ -60,8 +106,8 @@ export const quorumPlants: readonly Plant[] = [
       },
       {
         file: `${folder}/read-coordinator.ts`,
-        find: 'replica.ring(replicasOf(keys[0]))!',
-        replace: '((this.rings ??= [])[replicasOf(keys[0])] ??= replica.ring(replicasOf(keys[0])))',
+        find: 'replica.ringOf(keys[0])!',
+        replace: '((this.rings ??= [])[keys[0][6]] ??= replica.ringOf(keys[0]))',
       },
     ],
     wishes: {},

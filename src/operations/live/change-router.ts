@@ -220,7 +220,6 @@ export class ChangeRouter {
     const { clock, scheduler, tasks } = this.#session.database.io
     // The number of barriers that are older than the feed's present round. Undefined between rounds.
     let covered: number | undefined
-    let pauseMs = 0
     while (this.#feed === feed) {
       covered ??= this.#barriers.length
       this.#askedMicros = clock.monotonicMicros()
@@ -235,11 +234,10 @@ export class ChangeRouter {
       if (hasUnwatched) return this.#restart()
       if (batch.changes.length === 0 || batch.pending > 0) continue
       this.pacer.charge(clock.monotonicMicros() - began + roundMicros)
-      // Pauses grow gradually, since one slow round may only have met cold code or a garbage collection.
       const rate = this.#rateAt(began)
       const worthMs = rate < coalescingRate ? 0 : (rate * this.#queries.size) / changesPerPauseMs
-      this.pacer.limitPause(batchingMs + Math.min(worthMs, 2 * pauseMs))
-      pauseMs = this.pacer.pauseMs
+      this.pacer.limitPause(batchingMs + worthMs)
+      const { pauseMs } = this.pacer
       // The results are delivered first, and the commits of this turn share the next round.
       await (pauseMs > 0 ? sleep(tasks, pauseMs) : scheduler.pace('live queries', 'urgent'))
     }

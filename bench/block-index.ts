@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { WriteSetBuilder } from '../src/encoding/index.ts'
 import { openEngine } from '../src/storage/index.ts'
-import { TableFile } from '../src/storage/lsm/table-file.ts'
+import { TableFile } from '../src/storage/lsm/sstable/table-file.ts'
 import { SimRandom, simIo } from '../src/testing/index.ts'
 import { Options, Report } from './report.ts'
 import { percentile } from './systems.ts'

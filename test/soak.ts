@@ -36,7 +36,7 @@ const suitesFor = (seed: number): readonly Suite[] => [
   { file: 'test/sim/stream/stream.test.ts', env: { SEED: String(seed * 100), STREAM_RUNS: '30' } },
   { file: 'src/wire/pg/fuzz.test.ts', env: { SEED: String(seed), STREAMS: '60000' } },
   { file: 'src/events/store/views/views-random.test.ts', env: { SEED: String(seed), SEEDS: '100' } },
-  { file: 'src/transaction/partitions/large-commits.test.ts', env: { SEED: String(seed), SEEDS: '8' } },
+  { file: 'src/transaction/partitions/commit/large-commits.test.ts', env: { SEED: String(seed), SEEDS: '8' } },
   { file: 'src/storage/lsm/dead-spans.test.ts', env: { SEED: String(seed * 1000), SEEDS: '300' } },
   { file: 'src/storage/lsm/differential.test.ts', env: { STORAGE_SEED: String(seed), STORAGE_RUNS: '600' } },
   {

@@ -33,7 +33,7 @@ export interface EngineView {
   readonly newTables: readonly (readonly [id: number, meta: unknown])[]
 }
 
-/** The state of lsm/shared-blocks.ts. All of it is shared memory. */
+/** The state of lsm/sstable/shared-blocks.ts. All of it is shared memory. */
 export interface SharedBlockMemory {
   readonly data: SharedArrayBuffer
   readonly segmentBytes: number

@@ -23,7 +23,7 @@ export { type CompactionStrategy, compactionStrategies } from './lsm/compaction/
 export { type LsmEngine, openEngine } from './lsm/lsm-engine.ts'
 export type { LsmOptions } from './lsm/lsm-options.ts'
 export { compareAt } from './lsm/order.ts'
-export { isSegment, writeSetOf } from './lsm/table-segment.ts'
+export { isSegment, writeSetOf } from './lsm/sstable/table-segment.ts'
 export { type PinnedView, ViewReader, type ViewSource } from './lsm/view-reader.ts'
 export { MemoryEngine } from './memory.ts'
 export { openStorage, type Storage, type StorageOptions } from './open-storage.ts'

@@ -15,12 +15,12 @@ import { checkFormat, logDirectory, storeDirectory } from './data-directory.ts'
 import { readKeyring } from './encryption/open-keyring.ts'
 import type { EngineName } from './engine-names.ts'
 import { compareKeys } from './key-order.ts'
-import { BlockCache } from './lsm/block-cache.ts'
 import { type Codec, codecs, decodeSection, tableCorrupted } from './lsm/codec.ts'
 import { openRows } from './lsm/columnar/columnar-block.ts'
 import { foldEdits, readManifest, type TableChange } from './lsm/manifest.ts'
-import { openTable, type TableFile } from './lsm/table-file.ts'
-import { TableStorage } from './lsm/table-storage.ts'
+import { BlockCache } from './lsm/sstable/block-cache.ts'
+import { openTable, type TableFile } from './lsm/sstable/table-file.ts'
+import { TableStorage } from './lsm/sstable/table-storage.ts'
 
 export interface StorageProblem {
   readonly message: string

@@ -72,7 +72,7 @@ export interface BatchedAccess {
   beginLocking(quota?: number): void
   endLocking(): void
   /**
-   * Locks rows in order with few requests, up to the first that needs a wait (partitions/lock-runs.ts). Returns their count.
+   * Locks rows in order with few requests, up to the first that needs a wait (partitions/locks/lock-runs.ts). Returns their count.
    * @param ifUnchanged it also stops at a row that has changed since the snapshot
    */
   lockRun?(keys: readonly Uint8Array[], mode: number, ifUnchanged: boolean): Generator<Step, number, void>

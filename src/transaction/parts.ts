@@ -4,7 +4,7 @@
  * One that mostly fills new storages, as an index build does, commits directly if its parts fit in memory: the log gets only an empty
  * entry, which orders it, and a manifest edit makes its SSTables durable. After a crash before that edit, the entry replays as empty.
  *
- * Not here: the entry that commits them (standalone-store.ts), clusters (partitions/chunks.ts).
+ * Not here: the entry that commits them (standalone-store.ts), clusters (partitions/commit/chunks.ts).
  */
 
 import { knobs, successor } from '../base/index.ts'

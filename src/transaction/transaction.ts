@@ -139,7 +139,7 @@ export interface Transaction {
   /** For sizing batches: whether the statement's reads or locks may need requests or, without `access`, any statement's. */
   isRemote(access?: 'read' | 'lock'): boolean
   /**
-   * Lets this node's replicas of the spans serve the statement's snapshot (partitions/read-barrier.ts): ROW or WAIT.
+   * Lets this node's replicas of the spans serve the statement's snapshot (partitions/reads/read-barrier.ts): ROW or WAIT.
    * @param coversStatement false if the statement may also read other spans
    */
   passBarrier(spans: readonly Span[], coversStatement?: boolean): Step

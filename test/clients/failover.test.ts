@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { type EventEmitter, once } from 'node:events'
 import { test } from 'node:test'
-import { lostLock } from '../../src/transaction/partitions/commit-conflicts.ts'
+import { lostLock } from '../../src/transaction/partitions/commit/commit-conflicts.ts'
 import { StandaloneTransaction } from '../../src/transaction/standalone-transaction.ts'
 import { until } from '../wait.ts'
 import { startGateways } from './two-gateways.ts'

@@ -60,7 +60,7 @@ test('workers of node:cluster exclude each other, also on a long path', async ()
   await using programs = new Programs()
   const output = await programs.run(`import cluster from 'node:cluster'
     import { once } from 'node:events'
-    import { lockDirectory } from '${new URL('../../src/io/node/directory-lock.ts', import.meta.url)}'
+    import { lockDirectory } from '${new URL('../../src/io/node/disk/directory-lock.ts', import.meta.url)}'
     const path = process.cwd() + '/deep'.repeat(30)
     fs.mkdirSync(path, { recursive: true })
     if (cluster.isWorker) process.send(await lockDirectory(path).then(() => 'held', ({ code }) => code))
@@ -82,7 +82,7 @@ async function killOwners(times: number): Promise<void> {
   const setup = await open(programs.data)
   await setup.script('create table counter as select 0 as n; create table entry (n int primary key, token text unique)')
   await setup.close()
-  const writer = `import { holdsDirectory } from '${new URL('../../src/io/node/directory-lock.ts', import.meta.url)}'
+  const writer = `import { holdsDirectory } from '${new URL('../../src/io/node/disk/directory-lock.ts', import.meta.url)}'
     const db = await open('data', { shared: true })
     const text = 'with c as (update counter set n = n + 1 returning n) insert into entry select n, $1 from c returning n'
     for (let i = 0; ; i++) {

@@ -9,7 +9,7 @@ import { transactionKnobs } from '../../src/base/knobs/transaction.ts'
 import { open } from '../../src/client/index.ts'
 import { nodeThreads } from '../../src/io/node/node-threads.ts'
 import { WorkerPool } from '../../src/io/node/worker-pool.ts'
-import { LearnedIndex } from '../../src/storage/lsm/learned-index.ts'
+import { LearnedIndex } from '../../src/storage/lsm/sstable/learned-index.ts'
 import { configuration, defaultKnobs, drawKnobs, formatKnobs, tinyKnobs, withKnobs } from './configurations.ts'
 import { script } from './suites.ts'
 

@@ -40,7 +40,7 @@ const extended = [
   'test/sql/local/transactions.test.ts',
   'test/sql/slow-functions.test.ts',
   'test/sql/analytical.test.ts',
-  'src/transaction/partitions/large-commits.test.ts',
+  'src/transaction/partitions/commit/large-commits.test.ts',
   'test/sim/stream/stream.test.ts',
   'src/testing/one-way-cut.test.ts',
   'test/clients/other-languages.test.ts',
@@ -56,7 +56,7 @@ const extended = [
   'test/bad-input/sql-fuzz.test.ts',
   'src/events/store/views/views-random.test.ts',
   'test/sql/gateway/speculation.test.ts',
-  'src/transaction/partitions/old-snapshots.test.ts',
+  'src/transaction/partitions/reads/old-snapshots.test.ts',
   'src/sql/session/statements/parse-queue.test.ts',
 ]
 

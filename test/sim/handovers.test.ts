@@ -1,7 +1,7 @@
 /** What a leader leaves behind when a follower overtakes it: a span that has split, proposals, and advisory locks. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { overlap } from '../../src/replication/partitions/router.ts'
+import { overlap } from '../../src/replication/partitions/routes/router.ts'
 import { type SimCluster, simCluster } from '../../src/testing/index.ts'
 
 async function ledByFirst(): Promise<SimCluster> {

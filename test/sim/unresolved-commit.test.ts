@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { simCluster } from '../../src/testing/index.ts'
-import { Uncertainty } from '../../src/transaction/partitions/uncertainty.ts'
+import { Uncertainty } from '../../src/transaction/partitions/reads/uncertainty.ts'
 
 const [anchor, participant, third] = [1, 2, 3]
 

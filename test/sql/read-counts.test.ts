@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { type Client, open } from '../../src/client/index.ts'
-import { BlockCache } from '../../src/storage/lsm/block-cache.ts'
+import { BlockCache } from '../../src/storage/lsm/sstable/block-cache.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'lattice-reads-'))
 let db: Client

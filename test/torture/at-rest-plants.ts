@@ -2,7 +2,7 @@
 import type { Plant } from '../sim/negative/plant.ts'
 
 const keyring = 'storage/encryption/keyring.ts'
-const mover = 'storage/lsm/table-mover.ts'
+const mover = 'storage/lsm/sstable/table-mover.ts'
 
 function bug(name: string, guards: RegExp, file: string, find: string, replace: string): Plant {
   return { name, breaks: name, guards, wishes: {}, edits: [{ file, find, replace }] }

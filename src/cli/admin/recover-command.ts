@@ -1,7 +1,7 @@
 /** `lattice recover`: prints what may be lost, asks for confirmation, and rebuilds a cluster from surviving directories. */
 
 import { resolve } from 'node:path'
-import { directoryTrees } from '../../io/node/directory-trees.ts'
+import { directoryTrees } from '../../io/node/disk/directory-trees.ts'
 import { nodeIo } from '../../io/node/index.ts'
 import { coldLocation, keySource } from '../../node/config/at-rest.ts'
 import type { LossReport, RangeReport } from '../../node/recovery/loss-report.ts'

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { DbError } from '../../base/index.ts'
-import { readIniSection } from '../../io/node/ini-file.ts'
+import { readIniSection } from '../../io/node/s3/ini-file.ts'
 import { connectionParameters, libpqDefaults } from '../../wire/pg-client/connection-string.ts'
 import { publisherAddress } from '../../wire/pg-client/publisher-client.ts'
 

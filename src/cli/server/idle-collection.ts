@@ -2,7 +2,7 @@
  * Gives memory back when a node has nothing to do after it has worked. V8 collects garbage when more is asked for: a node
  * that is left alone after a large COPY would keep the nursery of its busiest minute, and memtables that it has let go.
  *
- * Not here: what the node lets go (storage/lsm/arenas.ts, io/node/worker-pool.ts); both take 30 s.
+ * Not here: what the node lets go (storage/lsm/memtable/arenas.ts, io/node/worker-pool.ts); both take 30 s.
  */
 import { performance } from 'node:perf_hooks'
 

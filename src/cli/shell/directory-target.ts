@@ -2,7 +2,7 @@
 import { DbError } from '../../base/index.ts'
 import { open } from '../../client/index.ts'
 import { checkDirectoryPath } from '../../client/open/directory-path.ts'
-import { pathExists } from '../../io/node/real-path.ts'
+import { pathExists } from '../../io/node/disk/real-path.ts'
 
 /** Afterwards some process holds the directory and serves its lock. Returns a function that ends this one's hold. */
 export async function holdDirectory(path: string, keyFile: string | undefined): Promise<() => Promise<void>> {

@@ -1,6 +1,6 @@
 /** Rejects targets that were meant as something else, before they become a directory with a password in its name. */
 import { DbError } from '../../base/index.ts'
-import { pathExists } from '../../io/node/real-path.ts'
+import { pathExists } from '../../io/node/disk/real-path.ts'
 
 const usage = "Pass a directory such as './data', ':memory:', or a postgres:// URL."
 

@@ -5,7 +5,7 @@
 import { resolve } from 'node:path'
 import { DbError } from '../../base/index.ts'
 import type { Io, Socket } from '../../io/index.ts'
-import { connectToHolder, holdsDirectory } from '../../io/node/directory-lock.ts'
+import { connectToHolder, holdsDirectory } from '../../io/node/disk/directory-lock.ts'
 import { type GuestIo, guestIo } from '../../io/node/index.ts'
 import { Backoff, equalJitter, sleep } from '../../io/timers.ts'
 import { parseConnectionString, type RemoteAddress } from '../../wire/pg-client/connection-string.ts'

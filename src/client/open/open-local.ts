@@ -1,6 +1,6 @@
 /** Opens a directory or ':memory:'. The engine loads only if this process runs it. */
 import { DbError, version } from '../../base/index.ts'
-import { realPath } from '../../io/node/real-path.ts'
+import { realPath } from '../../io/node/disk/real-path.ts'
 import type { Client } from '../client.ts'
 import { FailoverDirectory } from './failover-directory.ts'
 import { type LocalDatabase, localClient } from './local-database.ts'

@@ -2,8 +2,8 @@
 
 import { resolve } from 'node:path'
 import { DbError } from '../../base/index.ts'
+import { realPath } from '../../io/node/disk/real-path.ts'
 import { type GuestIo, guestIo } from '../../io/node/index.ts'
-import { realPath } from '../../io/node/real-path.ts'
 import { type AtRestSettings, atRestOptions, keySource } from '../../node/config/at-rest.ts'
 import { embeddedBudget } from '../../node/config/memory.ts'
 import { NodeSqlEvents } from '../../node/events/sql-events.ts'

@@ -5,7 +5,7 @@
  */
 import { DbError } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
-import { connectToHolder } from '../../io/node/directory-lock.ts'
+import { connectToHolder } from '../../io/node/disk/directory-lock.ts'
 import { nodeIo } from '../../io/node/index.ts'
 import { isConnectionString, parseConnectionString } from '../../wire/pg-client/connection-string.ts'
 import type { FieldInfo, Message } from '../client.ts'

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { DbError } from '../../base/index.ts'
 import type { CpuJob, Socket } from '../ports.ts'
-import { blockBytes } from './block-size.ts'
+import { blockBytes } from './disk/block-size.ts'
 import { nodeIo, nodeLog } from './index.ts'
 import { WorkerPool } from './worker-pool.ts'
 

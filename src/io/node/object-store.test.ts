@@ -10,8 +10,8 @@ import { simIo } from '../../testing/sim-world.ts'
 import { openObjectStore } from '../index.ts'
 import { objectStoreConformance } from '../object-store.conformance.ts'
 import { nodeIo } from './node-io.ts'
-import { parseS3Location } from './s3-location.ts'
-import { S3ObjectStore } from './s3-object-store.ts'
+import { parseS3Location } from './s3/s3-location.ts'
+import { S3ObjectStore } from './s3/s3-object-store.ts'
 
 // The provider chain must see neither this machine's settings nor a metadata service.
 for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name]

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { after, test } from 'node:test'
 import type { Listener, Socket } from '../ports.ts'
-import { lockDirectory } from './directory-lock.ts'
+import { lockDirectory } from './disk/directory-lock.ts'
 import { nodeIo } from './node-io.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'lattice-socket-'))

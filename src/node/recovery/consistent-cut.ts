@@ -7,8 +7,8 @@
 import { maxTimestamp, successor, type Timestamp } from '../../base/index.ts'
 import { compareKeys, type Engine, inSpan, visitAll } from '../../storage/index.ts'
 import type { RecordEntry } from '../../transaction/partitions/entry.ts'
-import { type LogEvidence, readLogEvidence } from '../../transaction/partitions/log-evidence.ts'
 import { commitTimestampOf, type PartitionState, type Prepared } from '../../transaction/partitions/partition-state.ts'
+import { type LogEvidence, readLogEvidence } from '../../transaction/partitions/recovery/log-evidence.ts'
 import type { KeyRange, Source } from './key-ranges.ts'
 
 export interface RecoveredRange extends KeyRange {

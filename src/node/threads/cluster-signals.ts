@@ -1,7 +1,7 @@
 /** Keeps the workers of a cluster node informed of its catalog lease, its replicas and its quiet snapshot. */
 import type { CatalogSync } from '../../sql/session/database/catalog-sync.ts'
 import { type ClusterStore, storageEnd } from '../../transaction/index.ts'
-import { findQuietSnapshot } from '../../transaction/partitions/quiet-snapshot.ts'
+import { findQuietSnapshot } from '../../transaction/partitions/reads/quiet-snapshot.ts'
 import type { StoreSignals } from '../../transaction/threads/store-signals.ts'
 import type { WorkerStatistics } from './statistics.ts'
 

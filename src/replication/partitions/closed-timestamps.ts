@@ -20,7 +20,7 @@
  * A new leader's clock runs ahead of its wall for a while, and so do the timestamps of what it acknowledges. Both ride
  * along, so that others can tell which timestamp holds everything that was acknowledged before a time.
  *
- * Not here: whether a lease covers T (Host asks the replicas), prepares and reads (transaction/partitions/follower-reads.ts).
+ * Not here: whether a lease covers T (Host asks the replicas), prepares and reads (transaction/partitions/reads/follower-reads.ts).
  */
 import type { HybridClock, Timestamp } from '../../base/index.ts'
 import { knobs } from '../../base/index.ts'

@@ -35,7 +35,7 @@ import { LogWindow } from './log-window.ts'
 import { kindBase } from './machine.ts'
 import { firstReplicaStream, NodeStream } from './node-stream.ts'
 import { fromLog, PartitionReplica, type ReplicaHost } from './partition-replica.ts'
-import { overlap, type Route } from './router.ts'
+import { overlap, type Route } from './routes/router.ts'
 
 type LifecycleHost = ReplicaHost & Pick<Host, 'router' | 'directory' | 'closed' | 'closings' | 'idle' | 'newId'>
 

@@ -35,7 +35,7 @@ import {
 } from './descriptor.ts'
 import type { Host, LocalNode } from './host.ts'
 import type { PartitionReplica } from './partition-replica.ts'
-import { overlap } from './router.ts'
+import { overlap } from './routes/router.ts'
 
 const openOperation = 1
 const nextOperation = 2

@@ -1,7 +1,7 @@
 /** Copies a frozen memtable into a generation of the store. */
 import { ROW, type Timestamp } from '../../base/index.ts'
-import type { Memtable } from '../lsm/memtable.ts'
-import { MemtableFeed } from '../lsm/memtable-feed.ts'
+import type { Memtable } from '../lsm/memtable/memtable.ts'
+import { MemtableFeed } from '../lsm/memtable/memtable-feed.ts'
 import { deletionBit, sameKeyBit } from '../lsm/run.ts'
 import { GenerationWriter } from './generation-writer.ts'
 import type { VersionStore } from './version-store.ts'

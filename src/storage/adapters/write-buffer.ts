@@ -2,9 +2,9 @@
 import { assert, END, knobs, ROW, type Step, type Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
 import type { ApplyTask, Found, Span } from '../engine.ts'
-import type { Arenas } from '../lsm/arenas.ts'
-import { Memtable } from '../lsm/memtable.ts'
-import { lengthMask } from '../lsm/memtable-tree.ts'
+import type { Arenas } from '../lsm/memtable/arenas.ts'
+import { Memtable } from '../lsm/memtable/memtable.ts'
+import { lengthMask } from '../lsm/memtable/memtable-tree.ts'
 import { boundView, SearchKey } from '../lsm/order.ts'
 
 export class WriteBuffer {

@@ -8,7 +8,6 @@
  */
 import { storageOfKey, type Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
-import { Arenas } from './arenas.ts'
 import { mergeTables, type Piece } from './compaction/merge.ts'
 import { type LevelInput, type Levels, overlapping, type Pick, type PickRules } from './compaction/pick.ts'
 import { cutSlices, readPiece, type Slice } from './compaction/slice.ts'
@@ -16,7 +15,8 @@ import { type Picker, pickers } from './compaction/strategy.ts'
 import type { LevelTable } from './level-table.ts'
 import { codecOf, type LsmSettings } from './lsm-options.ts'
 import type { TableChange } from './manifest.ts'
-import { metaOf, type TableMeta } from './table-meta.ts'
+import { Arenas } from './memtable/arenas.ts'
+import { metaOf, type TableMeta } from './sstable/table-meta.ts'
 import type { TableSet } from './table-set.ts'
 import type { Version } from './version.ts'
 

@@ -8,9 +8,9 @@ import type { LoadHost } from './bulk-load.ts'
 import { codecs } from './codec.ts'
 import { buildTable, joinSegments } from './compaction/build.ts'
 import { codecOf } from './lsm-options.ts'
-import type { TableImage } from './table-builder.ts'
-import { metaOf, type TableMeta } from './table-meta.ts'
-import { decodeSegment, isSegment } from './table-segment.ts'
+import type { TableImage } from './sstable/table-builder.ts'
+import { metaOf, type TableMeta } from './sstable/table-meta.ts'
+import { decodeSegment, isSegment } from './sstable/table-segment.ts'
 
 type Host = Omit<LoadHost, 'engine' | 'install'>
 

@@ -11,7 +11,7 @@ import type { Span } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
 import { overlapping } from './compaction/pick.ts'
 import type { TableChange } from './manifest.ts'
-import type { TableMeta } from './table-meta.ts'
+import type { TableMeta } from './sstable/table-meta.ts'
 
 /** What is left of levels, and how it differs from what was. */
 export interface Excision {

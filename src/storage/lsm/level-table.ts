@@ -6,8 +6,8 @@
 import type { Span } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
 import { type BoundView, boundView, compareBounds } from './order.ts'
-import type { TableFile } from './table-file.ts'
-import type { TableMeta } from './table-meta.ts'
+import type { TableFile } from './sstable/table-file.ts'
+import type { TableMeta } from './sstable/table-meta.ts'
 
 export class LevelTable {
   readonly meta: TableMeta

@@ -11,10 +11,10 @@ import type { Found, Slab, Span } from '../engine.ts'
 import { filterHas, hashKey } from './hash.ts'
 import { storageIdBytes } from './key-counts.ts'
 import type { LevelTable } from './level-table.ts'
-import { lengthMask, type MemtableTree } from './memtable-tree.ts'
+import { lengthMask, type MemtableTree } from './memtable/memtable-tree.ts'
 import { type BoundView, compareAt, firstEndingAfter, SearchKey } from './order.ts'
 import { deletionBit, type Run } from './run.ts'
-import type { TableFile } from './table-file.ts'
+import type { TableFile } from './sstable/table-file.ts'
 import type { Version } from './version.ts'
 
 export class LsmFound implements Found {

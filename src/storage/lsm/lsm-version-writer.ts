@@ -10,8 +10,8 @@ import type { BuiltTable, VersionWriter } from '../engine.ts'
 import { checkKeyLength, compareKeys } from '../key-order.ts'
 import type { LsmSettings } from './lsm-options.ts'
 import { deletionBit, sameKeyBit } from './run.ts'
-import { TableBuilder } from './table-builder.ts'
-import { metaOf, type TableMeta } from './table-meta.ts'
+import { TableBuilder } from './sstable/table-builder.ts'
+import { metaOf, type TableMeta } from './sstable/table-meta.ts'
 import type { TableSet } from './table-set.ts'
 
 const nothing = new Uint8Array(0)

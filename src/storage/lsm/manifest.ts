@@ -11,7 +11,7 @@ import type { File, Io } from '../../io/index.ts'
 import { whenDescriptor } from '../descriptors.ts'
 import { keyRequired, notAuthentic } from '../encryption/cipher.ts'
 import { type Keyring, recordOverheadBytes } from '../encryption/keyring.ts'
-import { type TableMeta, tableNumberOf } from './table-meta.ts'
+import { type TableMeta, tableNumberOf } from './sstable/table-meta.ts'
 
 export interface TableChange {
   readonly level: number

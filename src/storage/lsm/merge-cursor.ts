@@ -11,7 +11,7 @@
 import { assert, END, ROW, type Step, WAIT } from '../../base/index.ts'
 import type { EngineCursor, EntryBatch } from '../engine.ts'
 import { batchCapacity, returnBatch, type SlabBatch, takeBatch } from '../entry-batch.ts'
-import type { MemtableTree } from './memtable-tree.ts'
+import type { MemtableTree } from './memtable/memtable-tree.ts'
 import { type BoundView, borrowKey, commonPrefix, compareBounds, returnKey, type SearchKey } from './order.ts'
 import type { SkipCounter } from './skip-counter.ts'
 import type { Source } from './source.ts'

@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { BlockBuilder, openBlock } from './block.ts'
 import { MergeKey } from './merge-key.ts'
 import { keyLengthMask, type Run } from './run.ts'
+import { BlockBuilder, openBlock } from './sstable/block.ts'
 
 const seed = Number(process.env.SEED ?? 1)
 

@@ -10,8 +10,8 @@ import { codecs } from './codec.ts'
 import { joinSegments } from './compaction/build.ts'
 import { storageIdBytes } from './key-counts.ts'
 import type { LsmSettings } from './lsm-options.ts'
-import { metaOf } from './table-meta.ts'
-import { decodeSegment } from './table-segment.ts'
+import { metaOf } from './sstable/table-meta.ts'
+import { decodeSegment } from './sstable/table-segment.ts'
 
 export interface CommitSize {
   /** Of the keys and values. */

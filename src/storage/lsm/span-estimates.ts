@@ -1,7 +1,7 @@
 /** Sizes of key spans, from memtables and the metadata of SSTables. `Engine` describes the results. */
 import type { Span } from '../engine.ts'
 import { compareKeys } from '../key-order.ts'
-import type { MemtableTree } from './memtable-tree.ts'
+import type { MemtableTree } from './memtable/memtable-tree.ts'
 import { boundView, SearchKey } from './order.ts'
 import type { Version } from './version.ts'
 

@@ -12,7 +12,6 @@ import type { Io } from '../../io/index.ts'
 import { recordFeature } from '../data-directory.ts'
 import type { ColumnarShape } from '../engine.ts'
 import { draftSuffix } from '../replace-file.ts'
-import type { BlockCache } from './block-cache.ts'
 import type { Codec } from './codec.ts'
 import { LevelTable } from './level-table.ts'
 import {
@@ -24,10 +23,11 @@ import {
   readManifest,
   type TableChange,
 } from './manifest.ts'
-import type { TableFormat } from './table-builder.ts'
-import { openTable, type TableFile } from './table-file.ts'
-import { tableName, tableNumberOf } from './table-meta.ts'
-import type { TableStorage } from './table-storage.ts'
+import type { BlockCache } from './sstable/block-cache.ts'
+import type { TableFormat } from './sstable/table-builder.ts'
+import { openTable, type TableFile } from './sstable/table-file.ts'
+import { tableName, tableNumberOf } from './sstable/table-meta.ts'
+import type { TableStorage } from './sstable/table-storage.ts'
 import { levelCount, sortLevel, Version } from './version.ts'
 
 /** What one edit changes; `positions` are streams' applied indexes whose effects the added tables complete. */

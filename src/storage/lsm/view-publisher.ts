@@ -1,8 +1,8 @@
 /** Sends the LSM engine's views to one reader thread, and keeps their memtables and files until that thread releases them. */
 import type { EngineView, SharedMemtableMemory, SharedTable, ViewSubscription } from '../engine-view.ts'
 import type { LevelTable } from './level-table.ts'
-import type { Memtable } from './memtable.ts'
-import type { TableFile } from './table-file.ts'
+import type { Memtable } from './memtable/memtable.ts'
+import type { TableFile } from './sstable/table-file.ts'
 import type { Version } from './version.ts'
 
 export class ViewPublisher implements ViewSubscription {

@@ -21,17 +21,20 @@ import { StoreFeed } from '../store-feed.ts'
 import { StoreState } from '../store-state.ts'
 import { transact } from '../transact.ts'
 import type { Isolation } from '../transaction.ts'
-import { ClockRounds } from './clock-rounds.ts'
-import { ClusterFeedSource } from './cluster-feed-source.ts'
 import { ClusterTransaction } from './cluster-transaction.ts'
-import { DeadlockDetector, type WaitSource } from './deadlocks.ts'
-import { GatewayLeases } from './gateway-leases.ts'
 import { Leaseholder } from './leaseholder.ts'
+import { DeadlockDetector, type WaitSource } from './locks/deadlocks.ts'
+import { GatewayLeases } from './locks/gateway-leases.ts'
+import { ClusterTableLocks } from './locks/table-locks.ts'
 import type { TransactionMachine } from './machine.ts'
 import { Regroup } from './misrouted.ts'
 import type { Prepared } from './partition-state.ts'
+import { ClockRounds } from './reads/clock-rounds.ts'
+import { ClusterFeedSource } from './reads/cluster-feed-source.ts'
+import { firstScannedKey, scanEdge } from './reads/scan-part.ts'
+import { Resolution } from './recovery/resolution.ts'
+import { TokenSearch } from './recovery/token-search.ts'
 import { type LeaseId, latestTimestamp, type ReadAnswer, type SpanCheck, undecided } from './requests.ts'
-import { Resolution } from './resolution.ts'
 import {
   type Caller,
   handoverOperation,
@@ -42,9 +45,6 @@ import {
   recallOperation,
   validateOperation,
 } from './routing.ts'
-import { firstScannedKey, scanEdge } from './scan-part.ts'
-import { ClusterTableLocks } from './table-locks.ts'
-import { TokenSearch } from './token-search.ts'
 
 /** How often leftovers are looked for. */
 const sweepMs = 500

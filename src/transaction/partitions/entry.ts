@@ -24,8 +24,8 @@ import { block, type Codec, decode, i64, listOf, ownBlock, rest, struct, u16, u3
 import { ByteWriter, stampSet, WriteSetReader } from '../../encoding/index.ts'
 import type { PartitionReplica } from '../../replication/index.ts'
 import { keyText } from '../buffer/key-text.ts'
+import { addressOf } from './recovery/token-keys.ts'
 import type { PrepareRequest } from './requests.ts'
-import { addressOf } from './token-keys.ts'
 
 export const kindWrite = 16
 export const kindPrepare = 17

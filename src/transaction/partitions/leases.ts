@@ -17,9 +17,9 @@ import { snapshotTooOld } from '../../storage/index.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
 import { needsRoom } from '../full-disk.ts'
 import { Misrouted, Regroup } from './misrouted.ts'
+import { Uncertainty } from './reads/uncertainty.ts'
+import { addressOf } from './recovery/token-keys.ts'
 import { type Checks, chooseTimestamp, latestTimestamp, type ReadRequest } from './requests.ts'
-import { addressOf } from './token-keys.ts'
-import { Uncertainty } from './uncertainty.ts'
 
 export type LeaseHost = LocalNode &
   Pick<Host, 'replicaFor' | 'router' | 'routes' | 'clockGuard' | 'liveness' | 'full' | 'leaseSerial' | 'sharedLogs'>

@@ -39,8 +39,9 @@ import {
 import { type Engine, visitAll, writeSetOf } from '../../storage/index.ts'
 import { NodeHistory } from '../feed/node-history.ts'
 import { applyInSlices } from '../sliced-apply.ts'
-import { Chunked, chunkEntry, chunkKey, decodePointer, isPointer } from './chunks.ts'
-import { committedSiblings, Installer, joinSets, noRows } from './early-install.ts'
+import { Chunked, chunkEntry, chunkKey, decodePointer, isPointer } from './commit/chunks.ts'
+import { committedSiblings, Installer, joinSets, noRows } from './commit/early-install.ts'
+import { PreparedKeys } from './commit/prepared-keys.ts'
 import {
   type AnyPrepare,
   anchorEntry,
@@ -68,11 +69,10 @@ import {
   stageEntry,
   writeHeader,
 } from './entry.ts'
-import { Outcomes } from './outcomes.ts'
 import { markOf, PartitionState, Prepared, prepareKey, recordKey } from './partition-state.ts'
-import { PreparedKeys } from './prepared-keys.ts'
-import { addressOf } from './token-keys.ts'
-import { Uncertainty } from './uncertainty.ts'
+import { Uncertainty } from './reads/uncertainty.ts'
+import { Outcomes } from './recovery/outcomes.ts'
+import { addressOf } from './recovery/token-keys.ts'
 
 /** The outcomes in the log entry of a merge, for a replica that restarts afterwards. */
 const mergedOutcomes = 2_000

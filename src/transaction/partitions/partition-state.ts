@@ -10,12 +10,12 @@ import type { Timestamp } from '../../base/index.ts'
 import { ByteWriter, WriteSetBuilder, WriteSetReader } from '../../encoding/index.ts'
 import { addressedKey } from '../../replication/index.ts'
 import { keyText } from '../buffer/key-text.ts'
-import { type Chunked, chunkMark } from './chunks.ts'
+import { type Chunked, chunkMark } from './commit/chunks.ts'
+import { Undecided } from './commit/pending-writes.ts'
 import type { AnyPrepare, RecordEntry } from './entry.ts'
-import type { Outcomes } from './outcomes.ts'
-import { Undecided } from './pending-writes.ts'
+import type { Outcomes } from './recovery/outcomes.ts'
+import { addressOf } from './recovery/token-keys.ts'
 import type { Validity } from './requests.ts'
-import { addressOf } from './token-keys.ts'
 
 const prepareMark = 0x50
 const recordMark = 0x52

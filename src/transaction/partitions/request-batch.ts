@@ -4,13 +4,13 @@ import { knobs, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts
 import { keySpan } from '../../replication/index.ts'
 import { type BatchedAccess, deferred, type WantedFetch, type WantedScan } from '../batched-access.ts'
 import type { ByteCache } from './byte-cache.ts'
-import { type Page, pageName } from './cluster-cursor.ts'
 import type { ClusterTransaction } from './cluster-transaction.ts'
-import { GatewayRuns } from './gateway-runs.ts'
+import { GatewayRuns } from './locks/gateway-runs.ts'
+import { type Page, pageName } from './reads/cluster-cursor.ts'
+import { firstScannedKey } from './reads/scan-part.ts'
+import type { Snapshot } from './reads/snapshot.ts'
 import type { BatchRequest, LockItem, ScanItem } from './requests.ts'
 import { batchOperation, nearBatchOperation } from './routing.ts'
-import { firstScannedKey } from './scan-part.ts'
-import type { Snapshot } from './snapshot.ts'
 
 interface WantedKey {
   readonly key: Uint8Array

@@ -17,7 +17,6 @@ import { PeriodicTask, sleep } from '../../io/index.ts'
 import { decodeRoute, encodeRoute, type Host, keySpan, nodeOfReplica } from '../../replication/index.ts'
 import type { RunState } from '../batched-access.ts'
 import { BackgroundWork } from './background-work.ts'
-import { chunkEntry } from './chunks.ts'
 import {
   batchAnswer,
   batchRequest,
@@ -42,16 +41,17 @@ import {
   validateRequest,
   validity,
 } from './codec.ts'
+import { chunkEntry } from './commit/chunks.ts'
 import { anchorEntry, recordEntry } from './entry.ts'
-import { feedRequest, feedResponse, serveClock, serveHistory, serveWatch } from './feed-service.ts'
-import { clockReading } from './leased-spans.ts'
 import type { Leaseholder } from './leaseholder.ts'
-import { lockRunRequest, lockRunResponse, serveLockRun } from './lock-runs.ts'
+import { lockRunRequest, lockRunResponse, serveLockRun } from './locks/lock-runs.ts'
 import { Misrouted, OutcomeUnknown, Regroup } from './misrouted.ts'
-import { barrierRequest, barrierResponse, serveBarrier } from './read-barrier.ts'
+import { feedRequest, feedResponse, serveClock, serveHistory, serveWatch } from './reads/feed-service.ts'
+import { clockReading } from './reads/leased-spans.ts'
+import { barrierRequest, barrierResponse, serveBarrier } from './reads/read-barrier.ts'
+import { tokenRequest, tokenResponse } from './recovery/token-records.ts'
 import type { ReleaseRequest } from './requests.ts'
 import { serveBatch } from './serve-batch.ts'
-import { tokenRequest, tokenResponse } from './token-records.ts'
 
 /** How long a statement waits for a partition to have a leaseholder. */
 const patienceMs = 5_000

@@ -5,9 +5,9 @@
 import { DbError, knobs, maxTimestamp } from '../../base/index.ts'
 import { uncertaintyMicros } from '../../replication/index.ts'
 import { keyText } from '../buffer/key-text.ts'
-import type { LeasedReads } from './leased-reads.ts'
 import type { Leaseholder } from './leaseholder.ts'
 import { Misrouted } from './misrouted.ts'
+import type { LeasedReads } from './reads/leased-reads.ts'
 import {
   type BatchAnswer,
   type BatchRequest,

@@ -1,7 +1,7 @@
 /**
  * A worker's side of a snapshot in a cluster. The ordering thread owns the timestamp. Once it reports that a storage is final,
  * the worker pins the engine's view of that moment and reads the storage without further messages. A quiet snapshot
- * (partitions/quiet-snapshot.ts) needs no message at all.
+ * (partitions/reads/quiet-snapshot.ts) needs no message at all.
  */
 import { type Step, storageOfKey, type Timestamp } from '../../base/index.ts'
 import type { EngineCursor, Found, PinnedView, Span } from '../../storage/index.ts'
@@ -19,7 +19,7 @@ export class RelayedSnapshot {
   readonly id: number
   /** 0 until the ordering thread has chosen it. */
   at: Timestamp = 0
-  /** As in partitions/snapshot.ts. */
+  /** As in partitions/reads/snapshot.ts. */
   isCertain = false
   needsCertainty = false
   readonly #store: WorkerStore

@@ -5,7 +5,7 @@
  *   cluster version │ – │ contested tables × 1024, by the low bits of the oid
  */
 import type { Timestamp } from '../../base/index.ts'
-import type { QuietSnapshot } from '../partitions/quiet-snapshot.ts'
+import type { QuietSnapshot } from '../partitions/reads/quiet-snapshot.ts'
 
 const updatesWord = 2
 const catalogLeaseWord = 3
@@ -84,7 +84,7 @@ export class StoreSignals {
     Atomics.store(this.#words, catalogLeaseWord, Math.floor(Math.max(0, untilMicros) / leaseUnitMicros))
   }
 
-  /** Shows a snapshot of partitions/quiet-snapshot.ts, or withdraws it. */
+  /** Shows a snapshot of partitions/reads/quiet-snapshot.ts, or withdraws it. */
   showQuietSnapshot(snapshot: QuietSnapshot | undefined): void {
     if (this.#words[quietSerialWord] & 1) Atomics.add(this.#words, quietSerialWord, 1)
     if (snapshot === undefined) return

@@ -20,7 +20,7 @@
 import { crc32 } from 'node:zlib'
 import { IdentifierAllocator, Identifiers, Relay, serviceTransaction } from '../../../src/cluster/index.ts'
 import { covers, Host, type PartitionReplica } from '../../../src/replication/index.ts'
-import { overlap } from '../../../src/replication/partitions/router.ts'
+import { overlap } from '../../../src/replication/partitions/routes/router.ts'
 import { messageVote, messageVoteReply } from '../../../src/replication/raft/index.ts'
 import { TransactionMachine } from '../../../src/transaction/index.ts'
 import type { Violation } from '../history.ts'

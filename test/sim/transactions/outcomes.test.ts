@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type HybridClock, knobs, probeCounts } from '../../../src/base/index.ts'
 import { OutcomeUnknown, Regroup } from '../../../src/transaction/partitions/misrouted.ts'
-import { Outcomes } from '../../../src/transaction/partitions/outcomes.ts'
+import { Outcomes } from '../../../src/transaction/partitions/recovery/outcomes.ts'
 import { commitOperation } from '../../../src/transaction/partitions/routing.ts'
 import { accounts, column, send, session, start } from './sessions.ts'
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { DbError } from '../../../src/base/index.ts'
 import { serviceAdvisory } from '../../../src/cluster/index.ts'
-import { Resolution } from '../../../src/transaction/partitions/resolution.ts'
+import { Resolution } from '../../../src/transaction/partitions/recovery/resolution.ts'
 import { accounts, column, session, spread, start } from './sessions.ts'
 
 test('a commit record is deleted although its replica has fallen asleep', async (t) => {

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
-import { FenceCache } from '../../../src/transaction/partitions/fence-cache.ts'
-import { GatewayLocks } from '../../../src/transaction/partitions/gateway-locks.ts'
+import { FenceCache } from '../../../src/transaction/partitions/commit/fence-cache.ts'
+import { GatewayLocks } from '../../../src/transaction/partitions/locks/gateway-locks.ts'
 import { batchOperation, lockOperation } from '../../../src/transaction/partitions/routing.ts'
 import { gateway, splitAround } from './placement.ts'
 

@@ -7,7 +7,7 @@
  */
 import { knobs, probe, ROW, requireOrderingThread, since, WAIT } from '../../../base/index.ts'
 import { forKeyShare, forUpdate, rowExclusive } from '../../../transaction/index.ts'
-import { guardKey } from '../../../transaction/partitions/guard-keys.ts'
+import { guardKey } from '../../../transaction/partitions/locks/guard-keys.ts'
 import { existsNow } from '../../../transaction/transact.ts'
 import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { isReferenceTable, namesRegions } from '../../catalog/regional-tables.ts'

@@ -4,7 +4,7 @@
  */
 import { type DbError, END, type Step, type Timestamp, WAIT } from '../../../base/index.ts'
 import type { OwnedTransaction } from '../../../transaction/index.ts'
-import { isLostLock } from '../../../transaction/partitions/commit-conflicts.ts'
+import { isLostLock } from '../../../transaction/partitions/commit/commit-conflicts.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { supports } from '../../catalog/table-traits.ts'
 import type { ValueLists } from '../../execute/generated-values.ts'

@@ -1,6 +1,6 @@
 /**
  * The stored outcomes of commit tokens. A series' commits overwrite its record, and a fence stops the series once somebody has
- * asked about a commit that had not happened. A cluster stores both beside the rows (transaction/partitions/token-records.ts).
+ * asked about a commit that had not happened. A cluster stores both beside the rows (transaction/partitions/recovery/token-records.ts).
  * A standalone node, and a cluster until its upgrade is finalized, have one central storage for them.
  * docs/formats/commit-records.md specifies the bytes.
  */
@@ -17,8 +17,8 @@ import {
   type OwnedTransaction,
   type Transaction,
 } from '../../../transaction/index.ts'
-import { fenceKind, recordKind, type TokenHome } from '../../../transaction/partitions/token-keys.ts'
-import { fencedToken } from '../../../transaction/partitions/token-records.ts'
+import { fenceKind, recordKind, type TokenHome } from '../../../transaction/partitions/recovery/token-keys.ts'
+import { fencedToken } from '../../../transaction/partitions/recovery/token-records.ts'
 import { settle, transact } from '../../../transaction/transact.ts'
 import { storageEnd } from '../../../transaction/transaction.ts'
 import type { CommitResult } from '../../ports/failover-protocol.ts'

@@ -1,7 +1,7 @@
 /** Chooses the rows beside which a cluster stores a commit's record. */
 import { storageIds, storageOfKey } from '../../../base/index.ts'
 import { accessShare, type ClusterTransaction, rowShare } from '../../../transaction/index.ts'
-import type { TokenHome } from '../../../transaction/partitions/token-keys.ts'
+import type { TokenHome } from '../../../transaction/partitions/recovery/token-keys.ts'
 import { storageEnd } from '../../../transaction/transaction.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { SqlCluster } from '../../ports/cluster.ts'

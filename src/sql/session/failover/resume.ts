@@ -4,7 +4,7 @@
  *   restore the image ─► find what the request can have done ─► fence its token and claim its tickets ─► verdict
  */
 import { DbError, probe, type Step } from '../../../base/index.ts'
-import type { TokenHome } from '../../../transaction/partitions/token-keys.ts'
+import type { TokenHome } from '../../../transaction/partitions/recovery/token-keys.ts'
 import { readCatalogAt } from '../../catalog/catalog-history.ts'
 import { awaited } from '../../execute/awaited.ts'
 import type { PendingRequest, ResumeRequest, ResumeResponse } from '../../ports/failover-protocol.ts'

@@ -5,7 +5,7 @@
  */
 import { DbError, END, leaveWorkerNow, requireOrderingThread, type Step, since, WAIT } from '../../../base/index.ts'
 import type { ClusterTransaction, OwnedTransaction } from '../../../transaction/index.ts'
-import type { TokenHome } from '../../../transaction/partitions/token-keys.ts'
+import type { TokenHome } from '../../../transaction/partitions/recovery/token-keys.ts'
 import type { Field } from '../../session-api.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
 import type { CommandContext } from '../contexts.ts'

@@ -8,7 +8,7 @@
  * So a session never reads backwards and reads what it wrote; and no snapshot lies before a table took the form that the
  * plan was made for: rewritten rows and new indexes hold nothing that is older.
  *
- * Not here: choosing the snapshot and reading at it (transaction/partitions/follower-reads.ts).
+ * Not here: choosing the snapshot and reading at it (transaction/partitions/reads/follower-reads.ts).
  */
 import { DbError } from '../../../base/index.ts'
 import type { Span } from '../../../storage/index.ts'

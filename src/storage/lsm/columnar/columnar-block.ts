@@ -1,8 +1,8 @@
 /** Reads a columnar block: single columns as vectors, or all entries as the row block that it was made from. */
 import { ByteReader, type ColumnKind, copyBytes, RowLayout } from '../../../encoding/index.ts'
 import type { ColumnVector } from '../../engine.ts'
-import { blockEntries, openBlock } from '../block.ts'
 import { deletionBit, type ExpandableBlock, Run } from '../run.ts'
+import { blockEntries, openBlock } from '../sstable/block.ts'
 import { decodeDictionary } from './dictionary-codec.ts'
 import { columnKinds, encodings, keyTailAt, keyTimeAt, readFixed, tailParts, writeFixed } from './fixed-values.ts'
 import { decodeNumbers, maxColumnarEntries, setBase } from './number-codec.ts'

@@ -3,8 +3,8 @@ import type { Timestamp } from '../../../base/index.ts'
 import { WriteSetReader } from '../../../encoding/index.ts'
 import type { CpuJob, Pause } from '../../../io/index.ts'
 import { deletionBit } from '../run.ts'
-import { noFile, TableBuilder, type TableFormat, type TableImage } from '../table-builder.ts'
-import { decodeSegment, encodeSegment } from '../table-segment.ts'
+import { noFile, TableBuilder, type TableFormat, type TableImage } from '../sstable/table-builder.ts'
+import { decodeSegment, encodeSegment } from '../sstable/table-segment.ts'
 
 export interface SegmentInput {
   /** Ascending keys of one storage id. */

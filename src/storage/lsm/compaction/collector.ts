@@ -8,7 +8,7 @@
  */
 import type { Timestamp } from '../../../base/index.ts'
 import { deletionBit, type ExpandableBlock, keyLengthMask, sameKeyBit } from '../run.ts'
-import type { TableBuilder } from '../table-builder.ts'
+import type { TableBuilder } from '../sstable/table-builder.ts'
 
 export class Collector {
   readonly #builder: TableBuilder

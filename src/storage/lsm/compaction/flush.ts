@@ -7,10 +7,10 @@ import type { Timestamp } from '../../../base/index.ts'
 import type { CpuJob, Pause } from '../../../io/index.ts'
 import type { Span } from '../../engine.ts'
 import { compareKeys } from '../../key-order.ts'
-import { lengthMask, slotsAt } from '../memtable-tree.ts'
+import { lengthMask, slotsAt } from '../memtable/memtable-tree.ts'
 import { compareAt } from '../order.ts'
 import { deletionBit } from '../run.ts'
-import { TableBuilder, type TableFormat, type TableImage } from '../table-builder.ts'
+import { TableBuilder, type TableFormat, type TableImage } from '../sstable/table-builder.ts'
 import { Collector } from './collector.ts'
 
 export interface FlushInput {

@@ -13,7 +13,7 @@ import { decodeSection } from '../codec.ts'
 import { openOutline } from '../columnar/columnar-block.ts'
 import { type BoundView, boundView } from '../order.ts'
 import { keyLengthMask, type Run, sameKeyBit } from '../run.ts'
-import { TableBuilder, type TableFormat, type TableImage } from '../table-builder.ts'
+import { TableBuilder, type TableFormat, type TableImage } from '../sstable/table-builder.ts'
 import { Collector } from './collector.ts'
 
 export interface Piece {

@@ -14,7 +14,7 @@
  */
 import type { Timestamp } from '../../../base/index.ts'
 import { compareKeys } from '../../key-order.ts'
-import type { TableMeta } from '../table-meta.ts'
+import type { TableMeta } from '../sstable/table-meta.ts'
 import { hasGarbage, type LevelInput, type Levels, overlapping, type Pick, type PickRules } from './pick.ts'
 
 /** Runs that make a tier. */

@@ -1,6 +1,6 @@
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
-import type { TableMeta } from '../table-meta.ts'
+import type { TableMeta } from '../sstable/table-meta.ts'
 import { type Pick, pickCompaction } from './pick.ts'
 import { pickNewRun, pickSizeTiered } from './pick-size-tiered.ts'
 

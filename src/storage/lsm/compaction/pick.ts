@@ -11,7 +11,7 @@
  */
 import type { Timestamp } from '../../../base/index.ts'
 import { compareKeys } from '../../key-order.ts'
-import type { TableMeta } from '../table-meta.ts'
+import type { TableMeta } from '../sstable/table-meta.ts'
 
 export interface PickRules {
   readonly level0Tables: number

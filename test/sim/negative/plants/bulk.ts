@@ -139,7 +139,7 @@ export const bulkPlants: readonly Plant[] = [
   ofRuns(
     'lock-run-passes-changed-row',
     'A lock run reports a row as unchanged that a commit has changed.',
-    'transaction/partitions/lock-runs.ts',
+    'transaction/partitions/locks/lock-runs.ts',
     'const areUnchanged = unchangedSince === 0',
     'const areUnchanged = unchangedSince >= 0',
   ),
@@ -181,7 +181,7 @@ export const bulkPlants: readonly Plant[] = [
   ofBlocking(
     'last-write-not-noted',
     'A statement misses the commit that changed its row after the snapshot.',
-    'storage/lsm/memtable.ts',
+    'storage/lsm/memtable/memtable.ts',
     'lastWrites?.note(storage, timestamp)',
     '',
   ),

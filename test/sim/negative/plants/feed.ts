@@ -20,7 +20,7 @@ export const feedPlants: readonly Plant[] = [
     'feed-ignores-open-writes',
     'the leaseholder resolves a timestamp above prepared and in-flight writes, so they are lost',
     lost,
-    'partitions/feed-service.ts',
+    'partitions/reads/feed-service.ts',
     'if (blocked === undefined) return division',
     'if (blocked === undefined || true) return division',
   ),

@@ -5,8 +5,8 @@ import { guardedBy } from './parallel-commits.ts'
 const plant = guardedBy('test/sim/handovers.test.ts')
 const retaking = guardedBy('test/sim/transactions/retaken-locks.test.ts')
 const late = guardedBy('test/sim/transactions/late-lock-requests.test.ts')
-const rowLocks = 'transaction/partitions/row-locks.ts'
-const handover = 'transaction/partitions/lock-handover.ts'
+const rowLocks = 'transaction/partitions/locks/row-locks.ts'
+const handover = 'transaction/partitions/locks/lock-handover.ts'
 const replica = 'replication/partitions/partition-replica.ts'
 
 export const handoverPlants: readonly Plant[] = [
@@ -40,7 +40,7 @@ export const handoverPlants: readonly Plant[] = [
     'A lock returns after its leader took the gateway for dead.',
     /the former leader/,
     {
-      file: 'transaction/partitions/row-locks.ts',
+      file: 'transaction/partitions/locks/row-locks.ts',
       find: 'fence(transaction, start)))',
       replace: 'start))',
     },

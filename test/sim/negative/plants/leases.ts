@@ -137,7 +137,11 @@ export const leasePlants: readonly Plant[] = [
     name: 'commit-above-prepare-ignored',
     breaks: "A read misses a commit whose timestamp another node's clock put above the snapshot.",
     edits: [
-      { file: 'transaction/partitions/uncertainty.ts', find: 'if (committed <= prepared) return', replace: 'return' },
+      {
+        file: 'transaction/partitions/reads/uncertainty.ts',
+        find: 'if (committed <= prepared) return',
+        replace: 'return',
+      },
     ],
     wishes: {},
     test: 'test/sim/unresolved-commit.test.ts',
@@ -148,12 +152,12 @@ export const leasePlants: readonly Plant[] = [
     breaks: 'A read does not wait for a prepare in its uncertainty interval.',
     edits: [
       {
-        file: 'transaction/partitions/pending-writes.ts',
+        file: 'transaction/partitions/commit/pending-writes.ts',
         find: 'blocking(text, preparedTo,',
         replace: 'blocking(text, at,',
       },
       {
-        file: 'transaction/partitions/pending-writes.ts',
+        file: 'transaction/partitions/commit/pending-writes.ts',
         find: '(start, end, preparedTo,',
         replace: '(start, end, at,',
       },
@@ -173,7 +177,7 @@ export const leasePlants: readonly Plant[] = [
       },
       // The follower's own wait for its prepares is a second safeguard.
       {
-        file: 'transaction/partitions/barrier-gateway.ts',
+        file: 'transaction/partitions/reads/barrier-gateway.ts',
         find: 'for (const span of spans)',
         replace: 'for (const span of [])',
       },
@@ -195,7 +199,7 @@ export const leasePlants: readonly Plant[] = [
     breaks: 'a snapshot chosen by one clock is read at another node as if the clocks were the same',
     edits: [
       {
-        file: 'transaction/partitions/uncertainty.ts',
+        file: 'transaction/partitions/reads/uncertainty.ts',
         find: 'if (uncertainTo <= at) return at',
         replace: 'if (at >= 0) return at',
       },

@@ -48,7 +48,7 @@ export const longTransactionPlants: readonly Plant[] = [
     /moved with its lease/,
     edit('cluster-transaction', 'this.#locks?.repeatReleases(node)', ';'),
   ),
-  guardedBy('src/transaction/partitions/old-snapshots.test.ts')(
+  guardedBy('src/transaction/partitions/reads/old-snapshots.test.ts')(
     'stalled-snapshot-collected',
     'A stalled node loses its snapshot at once.',
     /five minutes/,
@@ -64,7 +64,7 @@ export const longTransactionPlants: readonly Plant[] = [
     'mark-lost-in-split',
     'The right side of a split takes forgotten for aborted.',
     /split passes on the mark/,
-    edit('outcomes', 'this.raiseMarks(from.commitMark, from.abortMark)', ''),
+    edit('transaction/partitions/recovery/outcomes', 'this.raiseMarks(from.commitMark, from.abortMark)', ''),
   ),
   outcomes(
     'mark-lost-in-restart',
@@ -78,7 +78,7 @@ export const longTransactionPlants: readonly Plant[] = [
     'write-after-forgotten-fence',
     'A late request commits a second time.',
     /fence is forgotten/,
-    edit('pending-writes', 'started <= recent.abortMark', 'false'),
+    edit('transaction/partitions/commit/pending-writes', 'started <= recent.abortMark', 'false'),
   ),
   locks(
     'table-locks-not-loaded',
@@ -114,13 +114,17 @@ export const longTransactionPlants: readonly Plant[] = [
     'lock-age-lost',
     'A lease move restarts the age of a row lock.',
     /parent’s key/,
-    edit('row-locks', 'this.#hold(owner, text, mode, since)', 'this.#hold(owner, text, mode, maxTimestamp)'),
+    edit(
+      'transaction/partitions/locks/row-locks',
+      'this.#hold(owner, text, mode, since)',
+      'this.#hold(owner, text, mode, maxTimestamp)',
+    ),
   ),
   locks(
     'lost-lock-confirmed',
     'A transaction without writes commits after losing a lock.',
     /only locks/,
-    edit('row-locks', 'return areKept', 'return true'),
+    edit('transaction/partitions/locks/row-locks', 'return areKept', 'return true'),
   ),
   locks(
     'advisory-lock-taken-again',
@@ -150,14 +154,14 @@ export const longTransactionPlants: readonly Plant[] = [
     'clock-round-takes-lowest',
     'A certain snapshot misses a commit.',
     /clock is ahead/,
-    edit('clock-rounds', 'Math.max(...', 'Math.min(...'),
+    edit('transaction/partitions/reads/clock-rounds', 'Math.max(...', 'Math.min(...'),
   ),
   snapshots(
     'certain-snapshot-moves',
     'A certain snapshot moves past a commit without validating its reads.',
     /stays put/,
     edit('request-batch', ' && !(uncertain > 0 && snapshot.isCertain)', ''),
-    edit('snapshot', 'if (this.isCertain) this.#fail()', ''),
+    edit('transaction/partitions/reads/snapshot', 'if (this.isCertain) this.#fail()', ''),
   ),
   locks(
     'restart-drops-advisory-locks',
@@ -181,7 +185,7 @@ export const longTransactionPlants: readonly Plant[] = [
     'append-ignores-locks',
     'A bulk insert overtakes a locked insert.',
     /small bulk.*cluster/,
-    edit('commit-validator', 'this.#locks.isWrittenByOther(owner, text)', 'false'),
+    edit('transaction/partitions/commit/commit-validator', 'this.#locks.isWrittenByOther(owner, text)', 'false'),
   ),
   restarts(
     'append-ignores-rows',

@@ -1,9 +1,9 @@
 /** Bugs of parallel commits, and of row locks that outlive a lease. */
 import type { Edit, Plant } from '../plant.ts'
 
-const staging = 'transaction/partitions/staging.ts'
-const settlement = 'transaction/partitions/settlement.ts'
-const handover = 'transaction/partitions/lock-handover.ts'
+const staging = 'transaction/partitions/commit/staging.ts'
+const settlement = 'transaction/partitions/commit/settlement.ts'
+const handover = 'transaction/partitions/locks/lock-handover.ts'
 
 export const guardedBy =
   (test: string) =>
@@ -22,7 +22,7 @@ const stop = guardedBy('test/sim/transactions/stopped-gateway.test.ts')
 
 export const parallelCommitPlants: readonly Plant[] = [
   commit('staged-commit-aborted', 'Recovery aborts a transaction that is staged everywhere.', /survives a gateway/, {
-    file: 'transaction/partitions/commits.ts',
+    file: 'transaction/partitions/commit/commits.ts',
     find: 'prepared?.staging && state.validityOf(transaction, prepared.anchor)',
     replace: 'false',
   }),
@@ -47,7 +47,7 @@ export const parallelCommitPlants: readonly Plant[] = [
     replace: 'of []',
   }),
   install('partly-staged-installed', 'A share is installed although another is missing.', /another is missing/, {
-    file: 'transaction/partitions/early-install.ts',
+    file: 'transaction/partitions/commit/early-install.ts',
     find: 'found === joint!.siblings.length',
     replace: 'true',
   }),
@@ -79,7 +79,7 @@ export const parallelCommitPlants: readonly Plant[] = [
     { file: settlement, find: 'shares.every(({ prepared }) => prepared.isAnnounced)', replace: 'true' },
   ),
   install('settled-share-aborts', 'Recovery reads a settled share as a missing one.', /is not aborted/, {
-    file: 'transaction/partitions/commits.ts',
+    file: 'transaction/partitions/commit/commits.ts',
     find: 'share?.isInstalled ? share.timestamp : request.timestamp',
     replace: 'request.timestamp',
   }),
@@ -89,7 +89,7 @@ export const parallelCommitPlants: readonly Plant[] = [
     replace: 'if (false)',
   }),
   install('recovery-ignores-settlement', 'Recovery after quorum loss keeps half of a settled commit.', /settled rows/, {
-    file: 'transaction/partitions/log-evidence.ts',
+    file: 'transaction/partitions/recovery/log-evidence.ts',
     find: 'payload[0] === kindSettle',
     replace: 'false',
   }),
@@ -98,7 +98,7 @@ export const parallelCommitPlants: readonly Plant[] = [
     'A write overtakes the installed rows on another replica.',
     /write of the same leader/,
     {
-      file: 'transaction/partitions/pending-writes.ts',
+      file: 'transaction/partitions/commit/pending-writes.ts',
       find: 'installed.length === 0',
       replace: 'true',
     },
@@ -109,12 +109,12 @@ export const parallelCommitPlants: readonly Plant[] = [
     replace: '',
   }),
   install('lost-install-forgotten', 'A leader relies on an announcement of an earlier term.', /logs it again/, {
-    file: 'transaction/partitions/pending-writes.ts',
+    file: 'transaction/partitions/commit/pending-writes.ts',
     find: 'one.announcedTerm !== replica.raft.term',
     replace: 'one.announcedTerm === 0',
   }),
   install('barrier-ignores-prepares', 'A follower behind a barrier lacks installed rows.', /read barrier waits/, {
-    file: 'transaction/partitions/barrier-gateway.ts',
+    file: 'transaction/partitions/reads/barrier-gateway.ts',
     find: 'for (const span of spans)',
     replace: 'for (const span of [])',
   }),

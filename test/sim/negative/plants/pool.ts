@@ -106,7 +106,7 @@ export const poolPlants: readonly Plant[] = [
     breaks: 'A commit reads every locked row again, and starts over at each cache miss.',
     edits: [
       {
-        file: 'transaction/partitions/commit-validator.ts',
+        file: 'transaction/partitions/commit/commit-validator.ts',
         find: 'checks.keys.length > knobs.manyKeyChecks',
         replace: 'false',
       },
@@ -120,7 +120,7 @@ export const poolPlants: readonly Plant[] = [
     breaks: 'A commit whose blocks exceed the cache loads them again and again.',
     edits: [
       {
-        file: 'transaction/partitions/commit-validator.ts',
+        file: 'transaction/partitions/commit/commit-validator.ts',
         find: 'this.#cold.set(check, newColdCheck(this.#engine))',
         replace: '',
       },

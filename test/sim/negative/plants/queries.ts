@@ -7,7 +7,7 @@ export const queryPlants: readonly Plant[] = [
     breaks: "A follower reads before it has applied the leaseholder's index.",
     edits: [
       {
-        file: 'transaction/partitions/barrier-gateway.ts',
+        file: 'transaction/partitions/reads/barrier-gateway.ts',
         find: 'const { partition, index, at, carrierIndex } = response!',
         replace: 'const { partition, at, carrierIndex } = response!, index = 0',
       },

@@ -3,7 +3,7 @@ import type { Edit, Plant } from '../plant.ts'
 
 const holder = 'replication/partitions/read-leases.ts'
 const replica = 'replication/partitions/partition-replica.ts'
-const view = 'transaction/partitions/read-lease-view.ts'
+const view = 'transaction/partitions/reads/read-lease-view.ts'
 
 /** Either line alone protects the reader in the tests. */
 const keepsLease: Edit = {
@@ -28,7 +28,7 @@ export const readLeasePlants: readonly Plant[] = [
     replace: '',
   }),
   plant('unapplied-write-ignored', 'A follower reads past a write that it has not applied.', /has received/, {
-    file: 'transaction/partitions/unapplied-writes.ts',
+    file: 'transaction/partitions/reads/unapplied-writes.ts',
     find: 'keys!.some(matches)',
     replace: 'false',
   }),

@@ -40,7 +40,7 @@ export const scalePlants: readonly Plant[] = [
     'A backward scan starts at the last known route.',
     /cold cache/,
     {
-      file: 'transaction/partitions/scan-part.ts',
+      file: 'transaction/partitions/reads/scan-part.ts',
       find: 'return partition.end === undefined || (end !== undefined && compareKeys(partition.end, end) >= 0)',
       replace: 'return true',
     },

@@ -15,19 +15,19 @@ export const sharedLogPlants: readonly Plant[] = [
     'read-lease-ignores-carrier-log',
     "A follower reads an attached partition without waiting for its carrier's entries.",
     /followers read an attached/,
-    transaction('read-lease-view', 'carried > 0 ?', 'false ?'),
+    transaction('reads/read-lease-view', 'carried > 0 ?', 'false ?'),
   ),
   plant(
     'read-lease-without-carrier',
     'A read lease serves an attached partition although it does not cover the carrier.',
     /no longer covers the carrier/,
-    transaction('read-lease-view', 'carrier && hasLeasedLog(lease, carrier)', 'true'),
+    transaction('reads/read-lease-view', 'carrier && hasLeasedLog(lease, carrier)', 'true'),
   ),
   plant(
     'barrier-ignores-carrier',
     'A follower passes a read barrier while its carrier is behind.',
     /barrier and a closed timestamp/,
-    transaction('read-barrier', 'replica.carrier?.applied', 'undefined'),
+    transaction('reads/read-barrier', 'replica.carrier?.applied', 'undefined'),
   ),
   plant(
     'closed-timestamp-ignores-carrier',
@@ -39,19 +39,23 @@ export const sharedLogPlants: readonly Plant[] = [
     'handback-dropped',
     'A replica detaches without the rows that its carrier has not applied.',
     /new leader serves only once/,
-    replication('shared-log-applier', 'index > installed', 'false'),
+    replication('shared-log/shared-log-applier', 'index > installed', 'false'),
   ),
   plant(
     'shared-write-after-detach',
     'A carrier that is behind writes old rows over those of a detached partition.',
     /new leader serves only once/,
-    replication('shared-log-applier', 'replica !== carrier && !isAttachedAs(replica, part)', 'false'),
+    replication('shared-log/shared-log-applier', 'replica !== carrier && !isAttachedAs(replica, part)', 'false'),
   ),
   plant(
     'handback-misses-flight',
     'A partition detaches while one of its commits is in flight.',
     /handback includes/,
-    replication('shared-log-service', 'carrier.raft.term === term ? carrier.raft.lastIndex :', 'false ? 0 :'),
+    replication(
+      'shared-log/shared-log-service',
+      'carrier.raft.term === term ? carrier.raft.lastIndex :',
+      'false ? 0 :',
+    ),
   ),
   plant(
     'lease-outlives-carrier',
@@ -69,13 +73,13 @@ export const sharedLogPlants: readonly Plant[] = [
     'replay-before-attach',
     'A restart applies a shared write before its partition has attached.',
     /replays the carrier first/,
-    replication('shared-log-applier', 'return behind &&', 'return undefined &&'),
+    replication('shared-log/shared-log-applier', 'return behind &&', 'return undefined &&'),
   ),
   plant(
     'replay-detaches-early',
     'A restart detaches a partition before its carrier has reached the checkpoint.',
     /replays the attached partitions first/,
-    replication('shared-log-applier', 'checkpoint === 0 ?', 'true ?'),
+    replication('shared-log/shared-log-applier', 'checkpoint === 0 ?', 'true ?'),
   ),
   plant(
     'replays-wait-for-each-other',
@@ -87,7 +91,7 @@ export const sharedLogPlants: readonly Plant[] = [
     'carrier-never-released',
     'A carrier keeps a partition whose attach entry was never logged.',
     /failed to attach/,
-    replication('shared-logs', 'replica.raft.lastIndex < attachIndex', 'false'),
+    replication('shared-log/shared-logs', 'replica.raft.lastIndex < attachIndex', 'false'),
   ),
   plant(
     'carrier-log-truncated',
@@ -99,7 +103,7 @@ export const sharedLogPlants: readonly Plant[] = [
     'carrier-snapshot-skips-rows',
     "A carrier's snapshot skips the rows of a replica that is still attached.",
     /takes no snapshot/,
-    replication('shared-log-applier', 'state.attachment?.carrier === partition.id', 'false'),
+    replication('shared-log/shared-log-applier', 'state.attachment?.carrier === partition.id', 'false'),
   ),
   plant(
     'attached-snapshot-sent',
@@ -123,7 +127,7 @@ export const sharedLogPlants: readonly Plant[] = [
     'recovery-keeps-handback',
     'Recovery after quorum loss keeps one part of a shared write.',
     /handed-back rows/,
-    transaction('log-evidence', 'of step.commits) noteShared', 'of []) noteShared'),
+    transaction('recovery/log-evidence', 'of step.commits) noteShared', 'of []) noteShared'),
   ),
   plant(
     'recovery-keeps-shared-tail',

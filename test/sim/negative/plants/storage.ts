@@ -19,9 +19,9 @@ export const storagePlants: readonly Plant[] = [
   {
     name: 'learned-index-unbounded',
     breaks: 'A segment of the learned index takes words that its line does not fit.',
-    edits: [{ file: 'storage/lsm/learned-index.ts', find: 'if (low > high) break', replace: '' }],
+    edits: [{ file: 'storage/lsm/sstable/learned-index.ts', find: 'if (low > high) break', replace: '' }],
     wishes: {},
-    test: 'src/storage/lsm/learned-index.test.ts',
+    test: 'src/storage/lsm/sstable/learned-index.test.ts',
     guards: /window around a prediction/,
   },
   {

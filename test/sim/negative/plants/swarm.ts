@@ -11,7 +11,11 @@ export const swarmPlants: readonly Plant[] = [
     name: 'swarm-payment-repeated',
     breaks: 'A forgotten outcome counts as an abort, so a stalled gateway commits again.',
     edits: [
-      { file: 'transaction/partitions/commits.ts', find: 'outcome !== 0 || started === undefined', replace: 'true' },
+      {
+        file: 'transaction/partitions/commit/commits.ts',
+        find: 'outcome !== 0 || started === undefined',
+        replace: 'true',
+      },
     ],
     wishes: {
       nodes: 3,
@@ -45,7 +49,7 @@ export const swarmPlants: readonly Plant[] = [
     breaks: 'A reader that cannot restart keeps an uncertain snapshot, and fails on a healthy cluster.',
     edits: [
       {
-        file: 'transaction/partitions/snapshot.ts',
+        file: 'transaction/partitions/reads/snapshot.ts',
         find: 'if (this.#isUsed || this.isCertain) return false',
         replace: 'return false',
       },
@@ -86,7 +90,11 @@ export const swarmPlants: readonly Plant[] = [
     name: 'swarm-append-unchecked',
     breaks: 'A COPY overwrites a key that another transaction inserted meanwhile.',
     edits: [
-      { file: 'transaction/partitions/unlocked-inserts.ts', find: 'throw new DuplicateKey(key)', replace: 'return' },
+      {
+        file: 'transaction/partitions/commit/unlocked-inserts.ts',
+        find: 'throw new DuplicateKey(key)',
+        replace: 'return',
+      },
     ],
     wishes: { ...spread, workloads: ['appends'] },
     guards: /^lost-write: appends/,
@@ -97,12 +105,12 @@ export const swarmPlants: readonly Plant[] = [
     breaks: 'A read barrier waits for no undecided write, so fragments see half a transfer.',
     edits: [
       {
-        file: 'transaction/partitions/read-barrier.ts',
+        file: 'transaction/partitions/reads/read-barrier.ts',
         find: 'leaseholder.pending.blockingSpan(span, at, 0, to)',
         replace: 'undefined',
       },
       {
-        file: 'transaction/partitions/barrier-gateway.ts',
+        file: 'transaction/partitions/reads/barrier-gateway.ts',
         find: 'leaseholder.followers.blockingSpan(span, at)',
         replace: 'undefined',
       },
@@ -135,7 +143,7 @@ export const swarmPlants: readonly Plant[] = [
     'A cursor that is declared during an outage keeps an uncertain snapshot.',
     /a cursor/,
     {
-      file: 'transaction/partitions/snapshot.ts',
+      file: 'transaction/partitions/reads/snapshot.ts',
       find: 'this.prepare(now, now)',
       replace: 'this.prepare(now)',
     },

@@ -3,7 +3,7 @@ import type { Plant } from '../plant.ts'
 import { guardedBy } from './parallel-commits.ts'
 
 const ofViews = guardedBy('src/storage/lsm/view-reader.test.ts')
-const ofBlocks = guardedBy('src/storage/lsm/shared-blocks.test.ts')
+const ofBlocks = guardedBy('src/storage/lsm/sstable/shared-blocks.test.ts')
 const ofSessions = guardedBy('test/sql/threads/threads.test.ts')
 const ofFragments = guardedBy('test/sql/threads/cluster-threads.test.ts')
 const ofGateway = guardedBy('test/sql/threads/cluster-sessions.test.ts')
@@ -20,7 +20,7 @@ export const threadPlants: readonly Plant[] = [
     replace: 'this.#files.delete(number) && this.#source.releaseFile(number)',
   }),
   ofBlocks('block-released-early', 'A thread unpins a segment of the cache while it has a view of it.', /still read/, {
-    file: 'storage/lsm/shared-blocks.ts',
+    file: 'storage/lsm/sstable/shared-blocks.ts',
     find: 'if (!isCollected()) return true',
     replace: '',
   }),
@@ -75,7 +75,7 @@ export const threadPlants: readonly Plant[] = [
     replace: 'true',
   }),
   ofGateway('pinned-before-apply', 'A worker reads a follower that has yet to apply a commit.', /has not applied/, {
-    file: 'transaction/partitions/final-here.ts',
+    file: 'transaction/partitions/reads/final-here.ts',
     find: 'current.leases?.isFinal(replica, part) === true',
     replace: 'current.leases?.replicaFor(part.start) === replica',
   }),

@@ -3,11 +3,11 @@
  */
 import type { Plant } from '../plant.ts'
 
-const pending = 'transaction/partitions/pending-writes.ts'
-const validator = 'transaction/partitions/commit-validator.ts'
-const locks = 'transaction/partitions/row-locks.ts'
+const pending = 'transaction/partitions/commit/pending-writes.ts'
+const validator = 'transaction/partitions/commit/commit-validator.ts'
+const locks = 'transaction/partitions/locks/row-locks.ts'
 const machine = 'transaction/partitions/machine.ts'
-const coordinator = 'transaction/partitions/coordinator.ts'
+const coordinator = 'transaction/partitions/commit/coordinator.ts'
 const store = 'transaction/partitions/cluster-store.ts'
 
 /** Keys in many partitions, so that most transactions have several participants. */
@@ -141,7 +141,7 @@ export const transactionPlants: readonly Plant[] = [
     breaks: 'the commit record goes before the other participants are told',
     edits: [
       {
-        file: 'transaction/partitions/resolution.ts',
+        file: 'transaction/partitions/recovery/resolution.ts',
         find: '  await Promise.all(participants.map((key) => routing.ask(resolveOperation, key, { transaction, timestamp, key })))\n    if (timestamp > 0) await routing.ask(forgetOperation, anchor, { transaction, anchor })',
         replace:
           '  if (timestamp > 0) await routing.ask(forgetOperation, anchor, { transaction, anchor })\n  if (participants.length > 99) await routing.ask(resolveOperation, anchor, { transaction, timestamp, key: anchor })',
@@ -161,7 +161,7 @@ export const transactionPlants: readonly Plant[] = [
     breaks: 'nobody remembers what became of a transaction: asked again, it is aborted',
     edits: [
       {
-        file: 'transaction/partitions/outcomes.ts',
+        file: 'transaction/partitions/recovery/outcomes.ts',
         find: 'this.#recent.set(transaction, { timestamp, index })',
         replace: '',
       },
@@ -247,17 +247,17 @@ export const transactionPlants: readonly Plant[] = [
     breaks: 'a follower reads past what is prepared and may be committed below the snapshot',
     edits: [
       {
-        file: 'transaction/partitions/follower-reads.ts',
+        file: 'transaction/partitions/reads/follower-reads.ts',
         find: 'at = Math.min(at, timestamp - 1)',
         replace: 'at = Math.min(at, timestamp * 2)',
       },
       {
-        file: 'transaction/partitions/follower-reads.ts',
+        file: 'transaction/partitions/reads/follower-reads.ts',
         find: 'return this.#machine.prepared.blocking(text, at, 0)',
         replace: 'return this.#machine.prepared.blocking(text, at * 0, 0)',
       },
       {
-        file: 'transaction/partitions/follower-reads.ts',
+        file: 'transaction/partitions/reads/follower-reads.ts',
         find: 'return prepared.blockingSpan(start, end, at, 0)',
         replace: 'return prepared.blockingSpan(start, end, at * 0, 0)',
       },
@@ -270,12 +270,12 @@ export const transactionPlants: readonly Plant[] = [
     breaks: 'a read goes past what chunks hold and a prepare names',
     edits: [
       {
-        file: 'transaction/partitions/prepared-keys.ts',
+        file: 'transaction/partitions/commit/prepared-keys.ts',
         find: 'large.timestamp <= at && large.transaction !== transaction && large.chunked!.has(text)',
         replace: 'transaction !== 0 && large.transaction !== transaction && large.chunked!.has(text)',
       },
       {
-        file: 'transaction/partitions/prepared-keys.ts',
+        file: 'transaction/partitions/commit/prepared-keys.ts',
         find: 'large.timestamp <= at && large.transaction !== transaction && large.chunked!.overlaps(start, end)',
         replace: 'transaction !== 0 && large.transaction !== transaction && large.chunked!.overlaps(start, end)',
       },

@@ -1,0 +1,392 @@
+/**
+ * Builds a table file in memory: versions come in order, bytes come out. Pure, so that it runs on a worker.
+ *
+ *   blocks … │ filter │ index │ properties │ footer            docs/formats/sstable.md
+ *
+ * Not here: writing the file, choosing what goes in.
+ */
+
+import { crc32 } from 'node:zlib'
+import {
+  formats,
+  largeValueMark,
+  nodeLocalSpaces,
+  storageIds,
+  storageOfKey,
+  type Timestamp,
+} from '../../../base/index.ts'
+import { copyOf, putSafe } from '../../../encoding/index.ts'
+import type { ColumnarShape, TableFormat } from '../../engine.ts'
+import {
+  type Codec,
+  codecs,
+  encodeStored,
+  sectionChecksum,
+  sectionHeader,
+  timestampBytes,
+  timestampFlag,
+} from '../codec.ts'
+import { encodeColumnar } from '../columnar/columnar-encoder.ts'
+import { maxColumnarEntries } from '../columnar/number-codec.ts'
+import { addAllToFilter, filterBytes, hashKey } from '../hash.ts'
+import { KeyCounts, storageIdBytes } from '../key-counts.ts'
+import { deletionBit, type ExpandableBlock, keyLengthMask, sameKeyBit } from '../run.ts'
+import { BlockBuilder, blockEntries } from './block.ts'
+import type { TableProperties } from './table-meta.ts'
+import type { SegmentBlock, TableSegment } from './table-segment.ts'
+
+export const footerBytes = 64
+export const tableMagic = Buffer.from('LATTTBL1', 'latin1')
+
+/** A file has the lowest version that describes it. */
+const rowBlockVersion = 4
+const columnarVersion = 5
+/** A block that will be stored by column is closed at this many times the size of a row block. */
+const columnarBlockFactor = 32
+
+export type { TableFormat }
+
+export interface TableImage {
+  readonly bytes: Uint8Array
+  readonly properties: TableProperties
+}
+
+interface IndexRow {
+  readonly key: Uint8Array
+  readonly first: number
+  readonly newest: number
+  readonly offset: number
+  readonly stored: number
+  readonly entries: number
+}
+
+/** Estimate: the size of the out-of-line value that a tombstone hides in an older SSTable. */
+const assumedLargeValueBytes = 128 * 1024
+
+/** The file number of a builder that ends with `finishSegment`. A segment's blocks get their checksums in a file. */
+export const noFile = -1
+
+export class TableBuilder {
+  readonly #file: number
+  readonly #format: TableFormat
+  readonly #block = new BlockBuilder()
+  readonly #index: IndexRow[] = []
+  readonly #keyCounts = new KeyCounts()
+  #out: Buffer
+  /** The codec of the open block, and the storage id of its last key. */
+  #codec: Codec
+  #storage = -1
+  /** Set while the open block holds rows of a time-series table. */
+  #shape: ColumnarShape | undefined
+  #version: number = rowBlockVersion
+  #length = 0
+  #hashes = new Uint32Array(4096)
+  #keys = 0
+  #entries = 0
+  #deletions = 0
+  #superseded = 0
+  #supersededBytes = 0
+  #deletedLargeValues = 0
+  #oldest = Number.MAX_SAFE_INTEGER
+  #newest = 0
+  #collectable: Timestamp = Number.MAX_SAFE_INTEGER
+  #rawBytes = 0
+  #lastTimestamp = 0
+  #lastKey: Uint8Array = new Uint8Array(0)
+
+  /** @param room where the file is put together; memory of its own takes over when that is too little. */
+  constructor(file: number, format: TableFormat, room: Buffer = Buffer.allocUnsafeSlow(1 << 20)) {
+    this.#file = file
+    this.#format = format
+    this.#out = room
+    this.#codec = format.codec
+  }
+
+  get entries(): number {
+    return this.#entries
+  }
+
+  /** Bytes of finished blocks. */
+  get bytes(): number {
+    return this.#length + this.#block.size
+  }
+
+  /**
+   * Adds a version: the key at `start`, its value directly behind it up to `end`. `view` looks at the whole of `from`.
+   * Info as in a run: key length, same key as the version before, deletion.
+   */
+  add(from: Uint8Array, view: DataView, start: number, end: number, info: number, timestamp: number): void {
+    this.#note(view, start, end - start, info, timestamp)
+    this.#block.add(from, start, end, info, timestamp, view)
+    if (this.#blockIsFull()) this.#endBlock()
+  }
+
+  /** Adds a version whose key and value lie apart; info as in `add`. */
+  addApart(key: Uint8Array, value: Uint8Array, info: number, timestamp: number): void {
+    const view = new DataView(key.buffer, key.byteOffset, key.byteLength)
+    this.#note(view, 0, key.length + value.length, info, timestamp)
+    this.#block.addApart(key, value, info, timestamp)
+    if (this.#blockIsFull()) this.#endBlock()
+  }
+
+  /**
+   * Adds a columnar block as it is, and returns its last timestamp. It must have one live version of each key, and the
+   * first key must be new. Returns undefined for a block that is better merged with its neighbours.
+   */
+  addBlock(block: ExpandableBlock, storage: number): Timestamp | undefined {
+    const isSmall = block.count < maxColumnarEntries / 4 && block.bytes.length < this.#format.blockBytes
+    if (isSmall || !this.#format.shapes?.has(storage)) return undefined
+    if (this.#block.count > 0) this.#endBlock()
+    const { bytes, view, start, valueEnd, info, timestamp, count } = block.keys()
+    let newest = 0
+    for (let i = 0; i < count; i++) {
+      this.#note(view, start[i], valueEnd[i] - start[i], info[i], timestamp[i])
+      if (timestamp[i] > newest) newest = timestamp[i]
+    }
+    const keyAt = (i: number): Uint8Array => copyOf(bytes, start[i], start[i] + info[i])
+    this.#lastKey = keyAt(count - 1)
+    this.#version = Math.max(this.#version, columnarVersion)
+    const offset = this.#section(block.bytes, this.#codec)
+    this.#index.push({
+      key: keyAt(0),
+      first: timestamp[0],
+      newest,
+      offset,
+      stored: this.#length - offset,
+      entries: count,
+    })
+    return timestamp[count - 1]
+  }
+
+  /** Adds a segment's blocks as they are. Its keys follow all earlier ones, and `add` has not been called. */
+  addSegment({ blocks, hashes, lastKey, deletions, liveKeys, rawBytes }: TableSegment, timestamp: Timestamp): void {
+    for (const block of blocks) {
+      const offset = this.#storedSection(block, timestamp)
+      const [key, stored] = [new Uint8Array(block.firstKey), this.#length - offset]
+      this.#index.push({ key, first: timestamp, newest: timestamp, offset, stored, entries: block.entries })
+    }
+    const count = hashes.length / 4
+    this.#reserveHashes(count)
+    new Uint8Array(this.#hashes.buffer).set(hashes, 4 * this.#keys)
+    this.#keys += count
+    this.#entries += count
+    this.#deletions += deletions
+    this.#rawBytes += rawBytes
+    this.#keyCounts.addTo(storageOfKey(lastKey), liveKeys)
+    this.#oldest = this.#newest = timestamp
+    if (deletions > 0) this.#collectable = timestamp
+    this.#lastKey = new Uint8Array(lastKey)
+    this.#version = formats.sstable.current
+  }
+
+  /** As `finish`, for one version each of the keys of one storage id. The result refers to the builder's memory. */
+  finishSegment(): TableSegment {
+    if (this.#block.count > 0) this.#endBlock()
+    const out = this.#out
+    const blocks = this.#index.map(({ key, entries, offset, stored }) => ({
+      firstKey: key,
+      entries,
+      codec: out[offset + 4],
+      rawBytes: out.readUInt32LE(offset + 12),
+      stored: out.subarray(offset + sectionHeader, offset + stored),
+    }))
+    return {
+      blocks,
+      hashes: new Uint8Array(this.#hashes.buffer, 0, 4 * this.#keys),
+      lastKey: this.#lastKey,
+      deletions: this.#deletions,
+      liveKeys: this.#keyCounts.get(storageOfKey(this.#lastKey))!,
+      rawBytes: this.#rawBytes,
+    }
+  }
+
+  finish(): TableImage {
+    if (this.#block.count > 0) this.#endBlock()
+    const filter = new Uint8Array(filterBytes(this.#keys))
+    addAllToFilter(filter, this.#hashes.subarray(0, this.#keys))
+    const properties: TableProperties = {
+      entries: this.#entries,
+      deletions: this.#deletions,
+      superseded: this.#garbageWeight(),
+      oldest: this.#oldest,
+      newest: this.#newest,
+      collectable: this.#collectable,
+      firstKey: this.#index[0].key,
+      lastKey: this.#lastKey,
+      rawBytes: this.#rawBytes,
+    }
+    const filterAt = this.#section(filter, 'none')
+    const indexAt = this.#section(encodeIndex(this.#index), 'none')
+    const propertiesAt = this.#section(Buffer.concat([encodeProperties(properties), this.#keyCounts.encode()]), 'none')
+    this.#reserve(footerBytes)
+    const footer = this.#out.subarray(this.#length, this.#length + footerBytes).fill(0)
+    footer.set(tableMagic, 0)
+    footer.writeUInt32LE(this.#version, 8)
+    const view = new DataView(footer.buffer, footer.byteOffset, footerBytes)
+    putSafe(view, 16, this.#file)
+    putSafe(view, 24, filterAt)
+    putSafe(view, 32, indexAt)
+    putSafe(view, 40, propertiesAt)
+    footer.writeUInt32LE(crc32(footer.subarray(16)), 12)
+    this.#length += footerBytes
+    return { bytes: this.#out.subarray(0, this.#length), properties }
+  }
+
+  /** See `TableProperties.superseded`. */
+  #garbageWeight(): number {
+    if (4 * this.#deletedLargeValues * assumedLargeValueBytes > this.#rawBytes) return this.#entries
+    const byBytes = Math.floor((this.#entries * this.#supersededBytes) / Math.max(1, this.#rawBytes))
+    return byBytes > 2 * this.#superseded ? byBytes : this.#superseded
+  }
+
+  #note(view: DataView, start: number, length: number, info: number, timestamp: number): void {
+    if (this.#format.overrides !== undefined)
+      this.#enter(storageOf(view, start, info & keyLengthMask), info & keyLengthMask)
+    this.#entries++
+    this.#rawBytes += length
+    if (timestamp < this.#oldest) this.#oldest = timestamp
+    if (timestamp > this.#newest) this.#newest = timestamp
+    if ((info & sameKeyBit) !== 0) {
+      this.#superseded++
+      this.#supersededBytes += length
+      if (this.#lastTimestamp < this.#collectable) this.#collectable = this.#lastTimestamp
+    } else {
+      if (this.#keys === this.#hashes.length) this.#reserveHashes(1)
+      this.#hashes[this.#keys++] = hashKey(view, start, info & keyLengthMask)
+      if ((info & deletionBit) === 0) this.#keyCounts.add(view, start, info & keyLengthMask, 1)
+    }
+    if ((info & deletionBit) !== 0) {
+      this.#deletions++
+      if ((info & keyLengthMask) > storageIdBytes && view.getUint8(start + storageIdBytes) === largeValueMark)
+        this.#deletedLargeValues++
+      if (timestamp < this.#collectable) this.#collectable = timestamp
+    }
+    this.#lastTimestamp = timestamp
+  }
+
+  #reserveHashes(count: number): void {
+    if (this.#keys + count <= this.#hashes.length) return
+    const grown = new Uint32Array(2 * (this.#keys + count))
+    grown.set(this.#hashes)
+    this.#hashes = grown
+  }
+
+  #blockIsFull(): boolean {
+    const { size, count } = this.#block
+    const { blockBytes } = this.#format
+    if (this.#shape === undefined) return size >= blockBytes
+    return count === maxColumnarEntries || size >= columnarBlockFactor * blockBytes
+  }
+
+  /** A block has one codec and one shape, so it ends where either changes. A schema fence, the bare storage id, is no row. */
+  #enter(storage: number, keyLength: number): void {
+    if (storage === this.#storage) return
+    const isFence = keyLength === storageIdBytes
+    this.#storage = isFence ? -1 : storage
+    const shape = isFence ? undefined : this.#format.shapes?.get(storage)
+    const codec = this.#format.overrides!.get(storage) ?? this.#format.codec
+    if ((codec !== this.#codec || shape !== this.#shape) && this.#block.count > 0) this.#endBlock()
+    this.#shape = shape
+    this.#codec = codec
+  }
+
+  #endBlock(): void {
+    const block = this.#block
+    const raw = block.finish()
+    const key = block.firstKey()
+    this.#lastKey = block.lastKey()
+    const columnar = this.#shape && encodeColumnar(blockEntries(raw), this.#shape)
+    if (columnar !== undefined) this.#version = Math.max(this.#version, columnarVersion)
+    const offset = this.#section(columnar ?? raw, this.#codec)
+    this.#index.push({
+      key,
+      first: block.firstTimestamp,
+      newest: block.newest,
+      offset,
+      stored: this.#length - offset,
+      entries: block.count,
+    })
+    block.reset()
+  }
+
+  /** Appends a section and returns its offset. */
+  #section(raw: Uint8Array, wanted: Codec): number {
+    const { codec, stored } = encodeStored(raw, wanted)
+    return this.#storedSection({ codec: codecs.indexOf(codec), rawBytes: raw.length, stored })
+  }
+
+  /** @param timestamp replaces the block's own when it is read */
+  #storedSection(section: Pick<SegmentBlock, 'codec' | 'rawBytes' | 'stored'>, timestamp?: Timestamp): number {
+    const { codec, rawBytes, stored } = section
+    const length = stored.length + (timestamp === undefined ? 0 : timestampBytes)
+    this.#reserve(sectionHeader + length + 8)
+    // Sections begin at multiples of 8, so that blocks can be opened where they were read to.
+    const at = (this.#length + 7) & ~7
+    const out = this.#out
+    out.fill(0, this.#length, at)
+    out.writeUInt32LE(codec | (timestamp === undefined ? 0 : timestampFlag << 8), at + 4)
+    out.writeUInt32LE(length, at + 8)
+    out.writeUInt32LE(rawBytes, at + 12)
+    if (timestamp !== undefined) out.writeDoubleLE(timestamp, at + sectionHeader)
+    const end = at + sectionHeader + length
+    out.set(stored, end - stored.length)
+    if (this.#file !== noFile) out.writeUInt32LE(sectionChecksum(out, at, end, this.#file, at), at)
+    this.#length = end
+    return at
+  }
+
+  #reserve(count: number): void {
+    const need = this.#length + count
+    if (need <= this.#out.length) return
+    let size = this.#out.length * 2
+    while (size < need) size *= 2
+    const grown = Buffer.allocUnsafeSlow(size)
+    this.#out.copy(grown, 0, 0, this.#length)
+    this.#out = grown
+  }
+}
+
+/** The storage id of a key's table or index. Quorum tables have theirs inside a node-local key (docs/formats/quorum.md). */
+function storageOf(view: DataView, start: number, length: number): number {
+  const storage = length < 4 ? storageIds.internal : view.getUint32(start)
+  if (storage !== storageIds.internal || length < 11) return storage
+  const isQuorumData = view.getUint8(start + 4) === nodeLocalSpaces.quorum && view.getUint8(start + 5) <= 1
+  return isQuorumData ? view.getUint32(start + 7) : storage
+}
+
+function encodeIndex(rows: readonly IndexRow[]): Uint8Array {
+  const count = rows.length
+  let keyBytes = 0
+  for (const row of rows) keyBytes += row.key.length
+  const out = new Uint8Array(8 + count * 24 + count * 8 + (count + 1) * 4 + keyBytes)
+  const view = new DataView(out.buffer)
+  view.setUint32(0, count, true)
+  view.setUint32(4, keyBytes, true)
+  let at = 8
+  for (const row of rows) view.setFloat64((at += 8) - 8, row.first, true)
+  for (const row of rows) view.setFloat64((at += 8) - 8, row.newest, true)
+  for (const row of rows) view.setFloat64((at += 8) - 8, row.offset, true)
+  for (const row of rows) view.setUint32((at += 4) - 4, row.stored, true)
+  for (const row of rows) view.setUint32((at += 4) - 4, row.entries, true)
+  let key = 8 + count * 32 + (count + 1) * 4
+  for (const row of rows) {
+    view.setUint32((at += 4) - 4, key, true)
+    out.set(row.key, key)
+    key += row.key.length
+  }
+  view.setUint32(at, key, true)
+  return out
+}
+
+function encodeProperties(properties: TableProperties): Uint8Array {
+  const out = new Uint8Array(60 + properties.lastKey.length)
+  const view = new DataView(out.buffer)
+  const { entries, deletions, superseded, oldest, newest, collectable, rawBytes } = properties
+  const numbers = [entries, deletions, superseded, oldest, newest, collectable, rawBytes]
+  numbers.forEach((value, i) => {
+    putSafe(view, i * 8, value)
+  })
+  view.setUint32(56, properties.lastKey.length, true)
+  out.set(properties.lastKey, 60)
+  return out
+}

@@ -1,0 +1,117 @@
+/**
+ * Remembers which lease holds each row lock of a transaction, and retakes the locks from the next leaseholder.
+ *
+ * A leaseholder restores only the locks of its direct predecessor (lock-handover.ts). So the gateway also confirms its locks
+ * after a transfer, split or merge, and learns their new lease.
+ */
+import { DbError, knobs } from '../../../base/index.ts'
+import { growInts, noInts } from '../../buffer/columns.ts'
+import type { ClusterTransaction } from '../cluster-transaction.ts'
+import { isLostLock } from '../commit/commit-conflicts.ts'
+import { Regroup } from '../misrouted.ts'
+import type { LeaseId } from '../requests.ts'
+import { retakeOperation } from '../routing.ts'
+import { lockCheck } from './validate-locks.ts'
+
+/** The locks under one lease. */
+interface Group {
+  /** From 1, and never reused. */
+  readonly number: number
+  readonly lease: LeaseId
+  /** While it is set, the group takes no more locks. */
+  retaking: Promise<void> | undefined
+}
+
+export class LockLeases {
+  readonly #transaction: ClusterTransaction
+  readonly #groups: Group[] = []
+  #lastNumber = 0
+  /** By lock id: the number of its group, or 0. The group of a lock that could not be retaken is no longer listed. */
+  #groupOf = noInts
+  /** The number of times that locks have come under another lease. */
+  #moves = 0
+
+  constructor(transaction: ClusterTransaction) {
+    this.#transaction = transaction
+  }
+
+  note(lock: number, lease: LeaseId | undefined): void {
+    this.#groupOf = growInts(this.#groupOf, lock + 1)
+    this.#groupOf[lock] = lease === undefined ? 0 : this.#groupFor(lease).number
+  }
+
+  #groupFor(lease: LeaseId): Group {
+    const groups = this.#groups
+    for (let i = groups.length - 1; i >= 0; i--)
+      if (groups[i].retaking === undefined && isSame(groups[i].lease, lease)) return groups[i]
+    groups.push({ number: ++this.#lastNumber, lease, retaking: undefined })
+    return groups[groups.length - 1]
+  }
+
+  /** Runs a commit's validation. If that misses a lock, it retakes the locks and runs again. */
+  async whileHeld<T>(validate: () => Promise<T>): Promise<T> {
+    for (;;) {
+      const moves = this.#moves
+      try {
+        return await validate()
+      } catch (error) {
+        if (isLostLock(error)) await this.retake(() => true)
+        if (!isLostLock(error) || this.#moves === moves) throw error
+      }
+    }
+  }
+
+  /** Retakes the locks of the chosen leases. Those of an unavailable partition are left to the next call. */
+  async retake(isChosen: (lease: LeaseId) => boolean): Promise<void> {
+    const chosen = this.#groups.filter(({ lease }) => isChosen(lease))
+    await Promise.all(chosen.map((group) => (group.retaking ??= this.#retakeGroup(group))))
+  }
+
+  async #retakeGroup(group: Group): Promise<void> {
+    const { rowLocks, store } = this.#transaction
+    try {
+      for (let id = 0; id < rowLocks.size && !this.#transaction.ended; ) {
+        const ids: number[] = []
+        const end = Math.min(rowLocks.size, id + knobs.validatedLocksPerTurn)
+        for (; id < end && ids.length < knobs.validatedLocksPerRequest; id++) ids.push(id)
+        await this.#send(group, ids)
+        if (id < rowLocks.size) await store.io.scheduler.pace('retaking row locks')
+      }
+      this.#groups.splice(this.#groups.indexOf(group), 1)
+    } catch (error) {
+      if (!(error instanceof DbError)) throw error
+      group.retaking = undefined
+    }
+  }
+
+  async #send(group: Group, candidates: readonly number[]): Promise<void> {
+    const transaction = this.#transaction
+    const { rowLocks, store, ownerId: owner, locks } = transaction
+    const isInGroup = (id: number): boolean => this.#groupOf[id] === group.number && rowLocks.mode(id) >= 0
+    const sendOne = async (ids: readonly number[]): Promise<void> => {
+      const keys = ids.map((id) => lockCheck(rowLocks, id))
+      let node = store.nodeId
+      locks.noteLeaderOf(keys[0].key)
+      const request = { owner, lease: group.lease, keys }
+      const response = await store.routing.ask(retakeOperation, keys[0].key, request, undefined, (by) => (node = by))
+      locks.nodes.add(node)
+      if (transaction.ended) return store.routing.release(new Set([node]), { owner, keys: undefined })
+      const released = keys.filter((_, i) => rowLocks.mode(ids[i]) < 0)
+      if (released.length > 0) locks.releaseEarly(released.map(({ key }) => key))
+      for (const [i, id] of ids.entries()) if (response.held[i] && isInGroup(id)) this.note(id, response.lease)
+      if (response.held.includes(true) && !isSame(response.lease, group.lease)) this.#moves++
+    }
+    const byPartition = Map.groupBy(candidates.filter(isInGroup), (id) => store.partitionOf(rowLocks.key(id)))
+    await Promise.all(
+      Array.from(byPartition.values(), (ids) =>
+        sendOne(ids).catch((error: unknown) =>
+          error instanceof Regroup ? this.#send(group, ids) : Promise.reject(error),
+        ),
+      ),
+    )
+  }
+}
+
+function isSame(a: LeaseId, b: LeaseId): boolean {
+  return a.partition === b.partition && a.generation === b.generation && a.term === b.term
+}

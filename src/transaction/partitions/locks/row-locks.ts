@@ -1,0 +1,418 @@
+/**
+ * The row locks that this node grants as a leaseholder, to the transactions of all nodes.
+ *
+ * An owner is named "node:transaction". Each lock records since when it has been held: a lease may lose its locks, and a
+ * lock that is taken again is a new one. lock-table.ts queues the waiters.
+ */
+import { DbError, END, maxTimestamp, probe, ROW, type Timestamp, WAIT } from '../../../base/index.ts'
+import { copyOf } from '../../../encoding/index.ts'
+import { covers, type PartitionReplica } from '../../../replication/index.ts'
+import type { Found, Span } from '../../../storage/index.ts'
+import { keyText, textKey } from '../../buffer/key-text.ts'
+import { LockSet } from '../../buffer/lock-set.ts'
+import { endWait, forKeyShare, forShare, forUpdate, LockOwner, type LockTable, rowConflicts } from '../../lock-table.ts'
+import { conflict, rowLockNotAvailable } from '../../transaction.ts'
+import { lostLock } from '../commit/commit-conflicts.ts'
+import type { PendingWrites } from '../commit/pending-writes.ts'
+import type { LeaseHost, Leases } from '../leases.ts'
+import { Misrouted } from '../misrouted.ts'
+import type { KeyCheck, LeaseId, LockAnswer, LockRequest, OwnerId, ReleaseRequest, UnlockRequest } from '../requests.ts'
+
+/** A lease transfer carries the partition's locks in one message. */
+const maxExportedLocks = 200_000
+
+type ExportedLock = [owner: string, key: string, modes: number, since?: Timestamp]
+
+function ownerName({ node, session }: OwnerId): string {
+  return `${node}:${session}`
+}
+
+const superseded = new DbError('query_canceled', 'the transaction requested another lock')
+
+export class RowLocks {
+  /** While it is set: when each row was last locked, by mode and key (lock-handover.ts). */
+  grants: Map<string, Timestamp> | undefined
+  /** New leases that grant no lock until the promise resolves, so that gateways can retake theirs first. */
+  readonly recalls = new Map<PartitionReplica, Promise<void>>()
+  /** Whether every gateway can decode a lease in a lock's response. */
+  namesLeases = (): boolean => false
+  readonly #host: LeaseHost
+  readonly #leases: Leases
+  readonly #pending: PendingWrites
+  readonly #rows: LockTable
+  readonly #found: Found
+  readonly #owners = new Map<string, LockOwner>()
+  /** Each lock's timestamp is the start of its unbroken tenure. It is maximal if an earlier release handed the lock over. */
+  readonly #held = new Map<LockOwner, LockSet>()
+  /** Owners whose gateway is gone, and that still hold their locks, with their transaction ids. */
+  readonly #abandoned = new Map<LockOwner, number>()
+  readonly #leaseIds = new WeakMap<PartitionReplica, LeaseId>()
+
+  constructor(host: LeaseHost, leases: Leases, pending: PendingWrites, rows: LockTable) {
+    this.#host = host
+    this.#leases = leases
+    this.#pending = pending
+    this.#rows = rows
+    this.#found = host.engine.found()
+  }
+
+  get byName(): ReadonlyMap<string, LockOwner> {
+    return this.#owners
+  }
+
+  of(id: OwnerId): LockOwner {
+    const name = ownerName(id)
+    let owner = this.#owners.get(name)
+    if (owner === undefined) {
+      owner = new LockOwner(id.session)
+      this.#owners.set(name, owner)
+    }
+    return owner
+  }
+
+  /** Makes a session of this node known as the owner that its id names. */
+  adopt(id: OwnerId, owner: LockOwner): void {
+    this.#owners.set(ownerName(id), owner)
+  }
+
+  /** Returns undefined if the lock cannot be granted without waiting. The caller then uses `lock`. */
+  lockNow(request: LockRequest, owner: LockOwner): LockAnswer | undefined {
+    const { key, mode } = request
+    if (owner.waiting !== undefined || request.ifExists) return undefined
+    const replica = this.#leases.serves(key, 0)
+    if (replica === undefined || replica.frozen || this.recalls.has(replica)) return undefined
+    const text = keyText(key, 0, key.length)
+    if (this.#pending.blocking(text, maxTimestamp, request.transaction) !== undefined) return undefined
+    if (!this.#rows.tryAcquire(owner, text, mode)) return undefined
+    return this.#lockAnswer(replica, key, this.#found, this.#hold(owner, text, mode, this.#host.clock.next()))
+  }
+
+  /** Grants a lock unless another conflicts. The caller has checked the lease and the pending writes. */
+  tryLock(owner: LockOwner, key: Uint8Array, mode: number, now: Timestamp): boolean {
+    const locks = this.#held.get(owner)
+    if (locks?.large && this.grants === undefined && this.#rows.isUncontested(owner, key)) {
+      const id = locks.internKey(key, key.length)
+      locks.set(id, Math.max(mode, locks.mode(id)), locks.mode(id) < 0 ? now : locks.timestamp(id))
+      return true
+    }
+    const text = keyText(key, 0, key.length)
+    if (!this.#rows.tryAcquire(owner, text, mode)) return false
+    this.#hold(owner, text, mode, now)
+    return true
+  }
+
+  /**
+   * A request that its gateway has given up can arrive after the owner's next one, and must not make that one fail.
+   * Throws lock_not_available, deadlock_detected, Misrouted.
+   */
+  async lock(request: LockRequest): Promise<LockAnswer> {
+    const owner = this.of(request.owner)
+    const text = keyText(request.key, 0, request.key.length)
+    try {
+      return await this.#lock(request, owner, text)
+    } catch (error) {
+      // A gateway that still waits for the lock asks again.
+      if (error === superseded) return notGranted(this.#host.nodeId)
+      if (owner.waiting?.lock.key === text) this.#rows.giveUp(owner)
+      throw error
+    }
+  }
+
+  async #lock(request: LockRequest, owner: LockOwner, text: string): Promise<LockAnswer> {
+    const { key, mode, policy } = request
+    const name = ownerName(request.owner)
+    let hasWaited = false
+    for (;;) {
+      // The transaction ended or its gateway left during the wait, so nobody would release the lock.
+      if (this.#owners.get(name) !== owner) throw gatewayDown()
+      const replica = this.#leases.serving(key, 0)
+      // A transfer has already sent the locks to the next leader, which would never learn of this one.
+      if (replica.frozen) throw new Misrouted(undefined)
+      const recall = this.recalls.get(replica)
+      if (recall !== undefined) {
+        await recall
+        continue
+      }
+      const blocking = this.#pending.blocking(text, maxTimestamp, request.transaction)
+      if (blocking !== undefined) {
+        if (policy === 'nowait') throw rowLockNotAvailable()
+        if (policy === 'skip') return notGranted(this.#host.nodeId)
+        await blocking.ready()
+        hasWaited = true
+        continue
+      }
+      if (request.ifExists && owner.waiting?.lock.key !== text) {
+        const step = this.#host.engine.get(key, maxTimestamp, this.#found)
+        if (step === END) return { ...notGranted(this.#host.nodeId), at: this.#host.clock.next() }
+        if (step === WAIT) {
+          await this.#found.ready()
+          continue
+        }
+      }
+      // An owner has one wait. Usually the other request was cancelled or has timed out.
+      const former = owner.waiting
+      if (former !== undefined && former.lock.key !== text) endWait(owner, superseded)
+      if (policy === 'wait') {
+        if (!this.#rows.acquire(owner, text, mode)) {
+          const wait = owner.waiting!
+          await wait.promise
+          if (wait.error !== undefined && owner.waiting !== wait) throw wait.error
+          hasWaited = true
+          continue
+        }
+      } else if (!this.#rows.tryAcquire(owner, text, mode)) {
+        if (policy === 'nowait') throw rowLockNotAvailable()
+        return notGranted(this.#host.nodeId)
+      }
+      const since = this.#hold(owner, text, mode, this.#host.clock.next())
+      const found = this.#host.engine.found()
+      const answer = this.#lockAnswer(replica, key, found, since, hasWaited)
+      if (answer !== undefined) return answer
+      await found.ready()
+    }
+  }
+
+  #lockAnswer(
+    replica: PartitionReplica,
+    key: Uint8Array,
+    found: Found,
+    since: Timestamp,
+    hasWaited = false,
+  ): LockAnswer | undefined {
+    const step = this.#host.engine.get(key, maxTimestamp, found)
+    if (step === WAIT) return undefined
+    const value = step === ROW ? copyOf(found.slab.bytes, found.valueStart, found.valueEnd) : undefined
+    return {
+      granted: true,
+      node: this.#host.nodeId,
+      lease: this.namesLeases() ? this.leaseOf(replica) : undefined,
+      hasWaited,
+      at: this.#host.clock.next(),
+      since,
+      timestamp: found.timestamp,
+      value,
+    }
+  }
+
+  leaseOf(replica: PartitionReplica): LeaseId {
+    const { partition, raft } = replica
+    let lease = this.#leaseIds.get(replica)
+    if (lease?.term !== raft.term || lease.generation !== partition.generation) {
+      lease = { partition: partition.id, generation: partition.generation, term: raft.term }
+      this.#leaseIds.set(replica, lease)
+    }
+    return lease
+  }
+
+  /** Takes the lock that an optimistic run went without. Throws serialization_failure instead of waiting. */
+  lockLate(id: OwnerId, { key, at, mode }: KeyCheck, text: string, upTo: Timestamp): void {
+    if (at > upTo) throw conflict('it read a version above its commit timestamp')
+    if (mode === undefined) return
+    const owner = this.of(id)
+    const replica = this.#leases.serving(key, 0)
+    if (replica.frozen || this.recalls.has(replica) || !this.#rows.tryAcquire(owner, text, mode))
+      throw conflict('a row that it needs is locked')
+    this.#hold(owner, text, mode, this.#host.clock.next())
+  }
+
+  /** Records a granted lock. Returns since when the owner has held a lock on the row. */
+  #hold(owner: LockOwner, text: string, mode: number, now: Timestamp): Timestamp {
+    let locks = this.#held.get(owner)
+    if (locks === undefined) this.#held.set(owner, (locks = new LockSet()))
+    this.grants?.set(mode + text, this.#host.clock.last)
+    const id = locks.intern(text)
+    const since = locks.mode(id) < 0 ? now : locks.timestamp(id)
+    locks.set(id, Math.max(mode, locks.mode(id)), since)
+    if (locks.large) this.#rows.keepImplicit(owner, locks)
+    return since
+  }
+
+  /** Whether a lock that conflicts with the mode has been granted on the row since then. Requires `grants`. */
+  wasContested(text: string, mode: number, since: Timestamp): boolean {
+    for (let other = forKeyShare; other <= forUpdate; other++)
+      if (rowConflicts[mode] & (1 << other) && (this.grants!.get(other + text) ?? 0) >= since) return true
+    return false
+  }
+
+  /** Grants a lock that the owner has held under an earlier lease. Returns false if another owner's lock conflicts. */
+  restore(id: OwnerId, text: string, mode: number, since: Timestamp): boolean {
+    const owner = this.of(id)
+    if (!this.#rows.tryAcquire(owner, text, mode)) return false
+    this.#hold(owner, text, mode, since)
+    return true
+  }
+
+  heldBy(id: OwnerId): LockSet | undefined {
+    const owner = this.#owners.get(ownerName(id))
+    return owner && this.#held.get(owner)
+  }
+
+  /**
+   * Whether a lock FOR KEY SHARE has been held without a break since `at`, so that other changes to the row do not matter.
+   * Throws serialization_failure if the lock is lost.
+   */
+  hasKept(held: LockSet | undefined, text: string, mode: number | undefined, at: Timestamp): boolean {
+    if (mode === undefined) return false
+    const id = held?.find(text) ?? -1
+    // A delayed downgrade may have weakened a lock that the transaction took again.
+    const since = id < 0 || held!.mode(id) < mode ? undefined : held!.timestamp(id)
+    if (since === undefined) probe('rowLockLost')
+    if (since === undefined) throw lostLock()
+    return mode === forKeyShare && since <= at
+  }
+
+  /** Whether another transaction has locked the row to write it. */
+  isWrittenByOther(id: OwnerId, text: string): boolean {
+    return this.#rows.blocks(this.#owners.get(ownerName(id)), text, forShare)
+  }
+
+  /** Releases all locks of a transaction without writes, and returns true, if this node has held these without a break. */
+  unlock({ owner, keys }: UnlockRequest): boolean {
+    const held = this.heldBy(owner)
+    const areKept = keys.every(({ key, at }) => {
+      const id = held?.find(keyText(key, 0, key.length)) ?? -1
+      return id >= 0 && held!.timestamp(id) <= at && this.#leases.serves(key, 0) !== undefined
+    })
+    if (areKept) this.releaseCommitted(owner)
+    return areKept
+  }
+
+  release({ owner: id, keys, keptMode }: ReleaseRequest): void {
+    const name = ownerName(id)
+    const owner = this.#owners.get(name)
+    if (owner === undefined) return
+    if (keys === undefined) {
+      if (owner.waiting !== undefined) endWait(owner, new DbError('query_canceled', 'the transaction has ended'))
+      this.releaseAll(owner)
+      this.#owners.delete(name)
+      return
+    }
+    const locks = this.#held.get(owner)
+    for (const key of keys) {
+      const lock = locks?.find(keyText(key, 0, key.length)) ?? -1
+      if (lock < 0) continue
+      if (keptMode === undefined) this.#releaseOne(owner, locks!, lock)
+      else if (locks!.mode(lock) > keptMode) {
+        locks!.set(lock, keptMode, locks!.timestamp(lock))
+        this.#rows.downgrade(owner, locks!.text(lock), keptMode)
+      }
+    }
+  }
+
+  /** Another gateway sends no release after the response to its commit. */
+  releaseCommitted(owner: OwnerId): void {
+    if (owner.node === this.#host.nodeId) this.releaseAll(this.of(owner))
+    else this.release({ owner, keys: undefined })
+  }
+
+  #releaseOne(owner: LockOwner, locks: LockSet, id: number): void {
+    locks.release(id)
+    this.#rows.release(owner, locks.text(id))
+  }
+
+  releaseAll(owner: LockOwner): void {
+    const locks = this.#held.get(owner)
+    if (locks === undefined) return
+    this.#held.delete(owner)
+    this.#rows.releaseSet(owner, locks)
+  }
+
+  /** Releases the locks in a partition that this node no longer leads. */
+  lose(span: Span): void {
+    const { start, end } = span
+    for (const [owner, locks] of this.#held)
+      for (let id = 0; id < locks.size; id++) if (locks.isHeldIn(id, start, end)) this.#releaseOne(owner, locks, id)
+    this.abortWaits(span)
+  }
+
+  /** Makes the requests that wait for locks in the span look for the leaseholder again. */
+  abortWaits(span: Span): void {
+    this.#rows.abortWaits((text) => covers(span, textKey(text)), new Misrouted(undefined))
+  }
+
+  /** Ends the transactions of a gateway that is gone. Their locks stay until `releaseAbandoned`. */
+  forgetNode(node: number): void {
+    for (const [name, owner] of [...this.#owners]) {
+      if (!name.startsWith(`${node}:`)) continue
+      endWait(owner, gatewayDown())
+      this.#abandoned.set(owner, Number(name.slice(name.indexOf(':') + 1)))
+      this.#owners.delete(name)
+    }
+  }
+
+  /**
+   * The gateway may only be cut off. A fence in each partition's log therefore precedes the release, so that no later
+   * leader lets it retake a lock that others have had. A failure leaves the owner to the next call.
+   */
+  async releaseAbandoned(fence: (transaction: number, key: Uint8Array) => Promise<unknown>): Promise<void> {
+    const release = async ([owner, transaction]: [LockOwner, number]): Promise<void> => {
+      this.#abandoned.delete(owner)
+      try {
+        await Promise.all(this.#partitionsOf(owner).map(({ start }) => fence(transaction, start)))
+      } catch (error) {
+        this.#abandoned.set(owner, transaction)
+        throw error
+      }
+      this.releaseAll(owner)
+    }
+    await Promise.all([...this.#abandoned].map(release))
+  }
+
+  /** The partitions that this node leads and in which the owner holds locks. */
+  #partitionsOf(owner: LockOwner): Span[] {
+    const locks = this.#held.get(owner)
+    const spans = new Set<Span>()
+    let last: Span | undefined
+    for (let id = 0; locks !== undefined && id < locks.size; id++) {
+      if (locks.mode(id) < 0 || (last !== undefined && locks.isHeldIn(id, last.start, last.end))) continue
+      const replica = this.#host.replicaFor(locks.key(id))
+      if (replica?.serving) spans.add((last = replica.partition))
+    }
+    if (spans.size > 0) probe('abandonedLocksFenced')
+    return [...spans]
+  }
+
+  hasAnyIn({ start, end }: Span, except?: OwnerId): boolean {
+    const own = except && this.heldBy(except)
+    for (const locks of this.#held.values())
+      for (let id = 0; locks !== own && id < locks.size; id++) if (locks.isHeldIn(id, start, end)) return true
+    return false
+  }
+
+  /** Encodes a partition's locks for its next leader. Throws object_in_use if they are too many. */
+  export({ start, end }: Span): Uint8Array {
+    const out: ExportedLock[] = []
+    for (const [name, owner] of this.#owners) {
+      const locks = this.#held.get(owner)
+      for (let id = 0; locks !== undefined && id < locks.size; id++) {
+        if (!locks.isHeldIn(id, start, end)) continue
+        if (out.push([name, locks.text(id), 1 << locks.mode(id), locks.timestamp(id)]) > maxExportedLocks)
+          throw tooManyLocks()
+      }
+    }
+    return Buffer.from(JSON.stringify(out))
+  }
+
+  import(locks: Uint8Array, accepts: (text: string, mode: number) => boolean): void {
+    const offered = JSON.parse(Buffer.from(locks).toString()) as ExportedLock[]
+    for (const [name, text, modes, since = maxTimestamp] of offered) {
+      const [node, session] = name.split(':').map(Number)
+      const mode = 31 - Math.clz32(modes)
+      if (accepts(text, mode)) this.restore({ node, session }, text, mode, since)
+    }
+  }
+}
+
+function gatewayDown(): DbError {
+  return new DbError('connection_failure', "the transaction's gateway is down")
+}
+
+function notGranted(node: number): LockAnswer {
+  return { granted: false, node, lease: undefined, at: 0, since: 0, timestamp: 0, value: undefined }
+}
+
+function tooManyLocks(): DbError {
+  return new DbError('object_in_use', `the lease cannot move while more than ${maxExportedLocks} rows are locked`, {
+    hint: 'Retry when the large transaction has ended.',
+  })
+}

@@ -9,6 +9,8 @@ import { intervalMicros } from '../row-retention.ts'
 const dayMicros = 86_400_000_000
 const maxDays = 36_500
 
+export const isInfinite = (table: RelationDescriptor): boolean => optionOf(table, 'ttl')!.toLowerCase() === 'infinity'
+
 /** Returns the lifetime of new rows, or 0 if they do not expire. */
 export function ttlMicros(table: RelationDescriptor, context: TypeContext): number {
   const text = optionOf(table, 'ttl')

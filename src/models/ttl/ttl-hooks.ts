@@ -11,7 +11,7 @@ import type { DdlContext } from '../../sql/session/contexts.ts'
 import { timestamptzOid } from '../../sql/types/oids.ts'
 import { conflictingFeature, isReferenced } from '../row-retention.ts'
 import { expiryColumn, expiryColumnName, hasRowTtl } from './expiry.ts'
-import { ttlMicros } from './time-to-live.ts'
+import { isInfinite, ttlMicros } from './time-to-live.ts'
 
 function refuseWithTtl(table: RelationDescriptor, feature: string): never {
   throw new DbError('feature_not_supported', `"${table.name}" cannot have both a ttl and ${feature}`, {
@@ -22,8 +22,6 @@ function refuseWithTtl(table: RelationDescriptor, feature: string): never {
 function checkReferenced(table: RelationDescriptor): void {
   if (hasRowTtl(table)) refuseWithTtl(table, 'a foreign key that references it')
 }
-
-const isInfinite = (table: RelationDescriptor): boolean => optionOf(table, 'ttl')!.toLowerCase() === 'infinity'
 
 function check(table: RelationDescriptor, needsColumn: boolean): void {
   if (!hasRowTtl(table)) return

@@ -1,5 +1,8 @@
 /** Fits row versions to a table whose schema differs from their writer's: which cells it shows, carries and discards. */
+
 import { DbError } from '../../base/index.ts'
+import { expiryColumn } from '../../models/ttl/expiry.ts'
+import { isInfinite, ttlMicros } from '../../models/ttl/time-to-live.ts'
 import {
   annotationColumn,
   type Cells,
@@ -17,6 +20,7 @@ import {
   type TableHeader,
   type Version,
 } from '../../replication/stream/index.ts'
+import { microsTo2000 } from '../../sql/session/type-context.ts'
 import { type StreamTable, selectColumns } from './stream-table.ts'
 
 export function withoutAnnotations({ vector, siblings }: RowState): RowState {
@@ -47,10 +51,27 @@ export function receivedState(table: StreamTable, state: RowState, sender: Table
     for (const name of header.columns) {
       if (cells.has(name)) continue
       const isDropped = sender.drops?.some(([column, count]) => column === name && count > table.dropsOf(name))
-      cells.set(name, { source: 'unset', since: isDropped && !sender.columns.includes(name) ? 0 : timestamp })
+      cells.set(name, {
+        text: expiryText(table, name, timestamp),
+        source: 'unset',
+        since: isDropped && !sender.columns.includes(name) ? 0 : timestamp,
+      })
     }
     fitCells(table, cells)
   })
+}
+
+/** A row from a peer without the TTL lives from its commit on. The value that the column was added with may be long past. */
+function expiryText(
+  { descriptor, names, access, context }: StreamTable,
+  name: string,
+  committed: number,
+): string | undefined {
+  const at = (expiryColumn(descriptor)?.number ?? 0) - 1
+  if (names[at] !== name || (access.missing[at] ?? null) === null) return undefined
+  if (isInfinite(descriptor)) return 'infinity'
+  const expiry = committed - microsTo2000 + ttlMicros(descriptor, context)
+  return expiry > access.missing[at] ? access.types[at].format(expiry, context) : undefined
 }
 
 /** Throws datatype_mismatch for a value that needs a widening which this peer has yet to run. */

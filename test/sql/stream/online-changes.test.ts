@@ -134,3 +134,20 @@ test(
     assert.deepEqual(await b.rows(`set role ann; set app.v = '4'; ${all}`), ['2 4'])
   }),
 )
+
+test(
+  'a row from a peer without the TTL has its full lifetime',
+  scenario(async (world) => {
+    const [a, b] = await world.peers('ab', table('v int'))
+    const migration = "alter table t set (ttl = '100s')"
+    await a.rows(migration)
+    await world.sleep(110_000)
+    await b.rows('insert into t values (1, 1)')
+    await world.sleep(70_000)
+    await world.expect([a, b], 'select id from t', ['1'], 1)
+    await b.rows(migration)
+    await world.sleep(15_000)
+    await world.expect(a, all, await b.rows(all), 1)
+    await world.expect([a, b], all, [], 100_000)
+  }),
+)

@@ -63,6 +63,7 @@ const own: Readonly<Record<string, readonly string[]>> = {
     '15068\tlattice_stream_remove\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t1\t0\t16\t25\t\\N\t\\N\t\\N\t\\N\tlattice_stream_remove',
     '15069\tlattice_stream_leave\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t0\t0\t16\t\t\\N\t\\N\t\\N\t\\N\tlattice_stream_leave',
     '15070\tlattice_stream_join\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t0\t0\t16\t\t\\N\t\\N\t\\N\t\\N\tlattice_stream_join',
+    '15079\tlattice_drop_event_database\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t1\t0\t16\t25\t\\N\t\\N\t\\N\t\\N\tlattice_drop_event_database',
     "15080\tlattice_backup\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t2\t1\t114\t25 114\t\\N\t\\N\tdestination options\t'{}'::json\tlattice_backup",
     '15081\tlattice_restore\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t2\t0\t114\t25 114\t\\N\t\\N\tsource options\t\\N\tlattice_restore',
     "15082\tlattice_schedule_backup\t11\t12\t1\t0\t0\t-\tf\tf\tf\tt\tf\tv\tu\t4\t1\t1184\t25 25 25 114\t\\N\t\\N\tname cron destinations options\t'{}'::json\tlattice_schedule_backup",

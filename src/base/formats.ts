@@ -76,8 +76,8 @@ export const formats = {
   partitionState: { title: 'partition state', current: 5, oldest: 1, media: ['disk', 'peer'] },
   /** The reserves of identifiers and the accepted addresses of nodes. */
   pool: { title: 'pool record', current: 1, oldest: 1, media: ['disk', 'peer'] },
-  /** Job records, with the payloads and checkpoints of all job kinds. Version 2 adds backups, restores and `awaited`, and 3 index drops. */
-  job: { title: 'job record', current: 3, oldest: 1, media: ['disk', 'peer'] },
+  /** Job records, with the payloads and checkpoints of all job kinds. Version 2 adds backups, restores and `awaited`, 3 index drops, and 4 mode changes. */
+  job: { title: 'job record', current: 4, oldest: 1, media: ['disk', 'peer'] },
   protection: { title: 'protected timestamp', current: 1, oldest: 1, media: ['disk', 'peer'] },
   replicationSlot: { title: 'replication slot', current: 1, oldest: 1, media: ['disk', 'peer'] },
   subscription: { title: 'subscription', current: 2, oldest: 1, media: ['disk', 'peer'] },
@@ -134,8 +134,9 @@ export const formats = {
   eventStore: { title: 'event store', current: 3, oldest: 3, media: ['disk', 'browser'] },
   /** The log stream and key prefix of embedded event stores; node/events/event-migration.ts migrates version 1. */
   eventPlacement: { title: 'event store placement', current: 2, oldest: 1, media: ['disk'] },
-  /** The settings of event databases, stored and gossiped. Version 2 adds `bySql`. */
-  eventRegister: { title: 'event database register', current: 2, oldest: 1, media: ['disk', 'peer'] },
+  /** The settings of event databases, stored and gossiped. Version 2 adds `bySql`, and 3 deletions. */
+  eventRegister: { title: 'event database register', current: 3, oldest: 1, media: ['disk', 'peer'] },
+  localIndex: { title: 'local table index', current: 1, oldest: 1, media: ['disk'] },
   eventViews: { title: 'event view', current: 1, oldest: 1, media: ['disk', 'browser'] },
   mergedRow: { title: 'merged row', current: 1, oldest: 1, media: ['disk', 'browser'] },
   /** The JSON events of local and bridged tables. Version 2 adds exact values, and the names of columns that were added again. */

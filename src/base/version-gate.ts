@@ -133,6 +133,7 @@ export const since = {
   transactionIds: 6,
   placedTokens: 6,
   latestDefinitions: 6,
+  modeChanges: 6,
   localMigrations: 6,
   leaderlessPolicies: 6,
   quorumUpserts: 6,

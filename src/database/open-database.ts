@@ -22,6 +22,7 @@ import { registerDiagnostics } from '../operations/diagnostics/views/index.ts'
 import { registerSubscriptions, SubscriptionService } from '../operations/import/subscriptions/index.ts'
 import { registerAdministration } from '../operations/jobs/administration.ts'
 import { LiveQueries, registerLiveQueries } from '../operations/live/live-queries.ts'
+import { modeChanges } from '../operations/mode-change/index.ts'
 import { registerPlacement, tablePlacement } from '../operations/placement/index.ts'
 import { Scrub } from '../operations/placement/scrub.ts'
 import { AutoAnalyze } from '../sql/background/auto-analyze.ts'
@@ -98,6 +99,7 @@ export async function openDatabase(
       ...indexMethodServices(),
       ...tableMethodServices(),
       schemaJobs,
+      modeChanges,
       // Last, because the other participants may add writes.
       transactionIdService,
     ],

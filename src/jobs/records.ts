@@ -69,14 +69,19 @@ export function updateRecord(
   id: number,
   change: RecordChange,
 ): Promise<JobRecord | undefined> {
-  const key = jobKey(id)
-  return transact(store, async (tx) => {
-    const stored = await readForUpdate(tx, key)
-    if (stored === undefined) return undefined
-    const before = decode(stored)
-    const changed = change(before)
-    const after = changed && { ...before, ...changed }
-    if (after !== undefined) putRecord(tx, after)
-    return after
-  })
+  return transact(store, (tx) => updateRecordIn(tx, id, change))
+}
+
+export async function updateRecordIn(
+  tx: Transaction,
+  id: number,
+  change: RecordChange,
+): Promise<JobRecord | undefined> {
+  const stored = await readForUpdate(tx, jobKey(id))
+  if (stored === undefined) return undefined
+  const before = decode(stored)
+  const changed = change(before)
+  const after = changed && { ...before, ...changed }
+  if (after !== undefined) putRecord(tx, after)
+  return after
 }

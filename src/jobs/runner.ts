@@ -21,6 +21,7 @@ import {
   type RecordChange,
   readRecords,
   updateRecord,
+  updateRecordIn,
 } from './records.ts'
 
 const leaseMicros = 10_000_000
@@ -42,6 +43,8 @@ export interface Job {
   readonly signal: AbortSignal
   /** Saves progress durably. Throws if the job must stop. */
   save(progress: Pick<JobRecord, 'checkpoint' | 'phase' | 'rows'>): Promise<void>
+  /** Saves progress atomically with the transaction. Throws unless this run has the job, and `from` is its stored checkpoint. */
+  saveIn(tx: OwnedTransaction, from: unknown, progress: Parameters<Job['save']>[0]): Promise<void>
   /** Throws if the job must stop. */
   pause(ms: number): Promise<void>
   /** Call it before each step of heavy work. Waits for the maintenance window, unless a client waits for the job. */
@@ -277,6 +280,13 @@ export class JobRunner {
       record: lease.record,
       signal,
       save: (progress) => this.#save(lease, progress).then(() => signal.throwIfAborted()),
+      saveIn: async (tx, from, progress) => {
+        const isCurrent = ({ attempt, state, checkpoint }: JobRecord): boolean =>
+          attempt === lease.record.attempt && state === 'running' && JSON.stringify(checkpoint) === JSON.stringify(from)
+        if (!(await updateRecordIn(tx, lease.record.id, (stored) => (isCurrent(stored) ? progress : undefined))))
+          throw new DbError('serialization_failure', 'the job was cancelled or adopted')
+        this.#noteProgress(lease, progress)
+      },
       pause: (ms) => sleep(this.#io.tasks, ms).then(() => signal.throwIfAborted()),
       awaitWindow: () => this.#awaitWindow(lease, signal),
     }
@@ -285,6 +295,10 @@ export class JobRunner {
   async #save(lease: Lease, progress: Parameters<Job['save']>[0]): Promise<void> {
     const { rows = 0 } = lease.record
     await this.#update(lease, () => progress)
+    this.#noteProgress(lease, progress, rows)
+  }
+
+  #noteProgress(lease: Lease, progress: Parameters<Job['save']>[0], rows = lease.record.rows ?? 0): void {
     lease.progressMicros = this.#io.clock.monotonicMicros()
     if ((progress.rows ?? 0) > rows || lease.progressMicros - lease.failedMicros > recoveredMicros)
       lease.failure = undefined

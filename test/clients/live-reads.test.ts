@@ -107,8 +107,8 @@ test('a read that no commit announces is refused, also if a function catches the
   await using cluster = await simCluster({ nodes: 1 })
   const db = cluster.connect(1)
   await db.script(`create table q (id int primary key) with (replication = quorum); create sequence s;
-    create table l (id text primary key) with (replication = local); create table t (id int primary key)`)
-  for (const source of ['q', 'l', 's', 'pg_stat_activity', "pg_relation_size('t')", 'pg_stat_get_numscans(1)'])
+    create table t (id int primary key)`)
+  for (const source of ['q', 's', 'pg_stat_activity', "pg_relation_size('t')", 'pg_stat_get_numscans(1)'])
     for (const body of [
       `sql as $$ select count(*) from ${source} $$`,
       `plpgsql as $$ begin return (select count(*) from ${source}); exception when others then return 0; end $$`,

@@ -112,7 +112,7 @@ for (const kind of ['embedded', 'remote']) {
 
     test('what no commit announces is rejected by name', async () => {
       await db.script(`create table e (id int primary key); create sequence s; create view dice as select random();
-        create table l (id text primary key) with (replication = local);
+        create table l (id text primary key) with (replication = quorum);
         create function f() returns int language sql as 'select 1'`)
       const rejected = {
         'select random()': /volatile function random\(\)/,

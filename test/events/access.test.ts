@@ -168,6 +168,8 @@ test('answers are as described, refusals included', async () => {
   await check('DELETE', '/db/{name}/sync', '?peer=x')
   await check('DELETE', '/db/{name}/v/{view}')
   await check('DELETE', '/db/{name}/v/{view}')
+  await check('DELETE', '/db/{name}')
+  await check('DELETE', '/db/{name}')
   assert.deepEqual(
     operations.filter((o) => !seen.has(o)),
     [],

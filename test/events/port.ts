@@ -51,7 +51,16 @@ export async function openTestPort({ maps = new Map(), ...options }: TestPortOpt
     maps.set(space, map)
     return { ...bound(map), close: async () => {} }
   }
-  const databases = await NodeEventDatabases.open({ io: { clock, random, tasks, scheduler, log: quiet }, web, openMap })
+  const clearMaps = async (spaces: readonly string[]) => {
+    for (const space of spaces) maps.delete(space)
+  }
+  const databases = await NodeEventDatabases.open({
+    io: { clock, random, tasks, scheduler, log: quiet },
+    web,
+    openMap,
+    clearMaps,
+  })
+  databases.drop = (name) => databases.delete(name, clock.wallMicros()).then(() => true)
   const app = fastify({ forceCloseConnections: true })
   const routes: string[] = []
   app.addHook('onRoute', ({ method, url }) => {

@@ -380,6 +380,29 @@ describe('beside MongoDB', { skip: !findProgram('mongod') && 'mongodb is not ins
       await same(stages, (c) => c.aggregate([{ $sort: { _id: 1 } }, ...stages]).toArray())
   })
 
+  test('$currentDate, duplicate keys and drop act alike', async () => {
+    await using db = await open(':memory:')
+    const run = async (c: any): Promise<unknown[]> => {
+      await c.createIndex({ n: 1 }, { unique: true })
+      await c.updateOne({ _id: 1, n: 1 }, { $currentDate: { at: true, 'in.at': { $type: 'date' } } }, { upsert: true })
+      const { at, in: inner } = await c.findOne({})
+      const insert = (doc: object) =>
+        c.insertOne(doc).then(
+          () => 0,
+          (error) => error.mongoCode ?? error.code,
+        )
+      const seen = [
+        at instanceof Date,
+        inner.at instanceof Date,
+        await insert({ _id: 1 }),
+        await insert({ _id: 2, n: 1 }),
+      ]
+      await c.drop()
+      return [...seen, await c.countDocuments(), await insert({ _id: 1, n: 1 }), await insert({ _id: 2, n: 1 })]
+    }
+    assert.deepEqual(await run(db.collection('c', { bson: true })), await run(mongo.db('dates').collection('c')))
+  })
+
   test('$text finds the same documents', async () => {
     await using db = await open(':memory:')
     const texts = [

@@ -3,6 +3,7 @@
  *
  *   0 │ store name  →  settings and view definitions as JSON
  *   1 │ store name  →  a record, as sync sends it
+ *   2 │ store name  →  nothing: the store was deleted at the entry's timestamp
  */
 import { crc32 } from 'node:zlib'
 import { knobs } from '../../base/index.ts'
@@ -14,6 +15,7 @@ import type { EventSettings, EventStores, NodeStores, Positions } from './source
 
 const settingsEntry = 0
 const recordEntry = 1
+const deletionEntry = 2
 /** The sender of restored records. */
 const noPeer = new Uint8Array(16)
 
@@ -27,7 +29,15 @@ const entryKey = (kind: number, name: string): Uint8Array => Buffer.concat([Uint
 export async function* readEvents({ events, batchBytes }: NodeStores, positions: Positions): AsyncGenerator<Batch> {
   const stores = await events?.()
   const builder = new BatchBuilder('events', batchBytes)
-  for (const [name, { schema, bySql }] of [...(stores?.registered() ?? [])]) {
+  for (const name of new Set([...(stores?.registered().keys() ?? []), ...(stores?.deletions.keys() ?? [])])) {
+    const deletedAt = stores!.deletions.get(name) ?? 0
+    if (deletedAt > (positions[`deleted ${name}`] ?? 0)) {
+      builder.add(entryKey(deletionEntry, name), deletedAt, new Uint8Array(0))
+      positions[`deleted ${name}`] = deletedAt
+      positions[`settings ${name}`] = 0
+    }
+    if (!stores!.registered().has(name)) continue
+    const { schema, bySql } = stores!.registered().get(name)!
     const { store, views } = (await stores!.open(name))!
     const settings: StoredSettings = { schema, bySql, views: Object.fromEntries(views.definitions()) }
     const text = Buffer.from(JSON.stringify(settings))
@@ -74,7 +84,10 @@ export async function applyEventEntries(
     for (const name of targets(Buffer.from(entry.key.subarray(1)).toString())) {
       if (entry.key[0] === settingsEntry)
         await configure(stores, name, JSON.parse(Buffer.from(entry.value!).toString()))
-      else if (records.has(name)) records.get(name)!.push(entry.value!)
+      else if (entry.key[0] === deletionEntry) {
+        records.delete(name)
+        await stores.delete(name, entry.timestamp)
+      } else if (records.has(name)) records.get(name)!.push(entry.value!)
       else records.set(name, [entry.value!])
     }
   }

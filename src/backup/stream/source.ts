@@ -15,6 +15,9 @@ export interface EventSettings {
 
 export interface EventStores {
   registered(): ReadonlyMap<string, EventSettings>
+  /** When each name was last deleted, in Unix microseconds. */
+  readonly deletions: ReadonlyMap<string, number>
+  delete(name: string, at: number): Promise<void>
   create(name: string, settings: EventSettings): Promise<unknown>
   open(name: string): Promise<{ readonly store: SyncStore; readonly views: Views } | undefined>
 }

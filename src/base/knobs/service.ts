@@ -143,6 +143,14 @@ export const serviceKnobs = {
   bridgePollMs: threshold(2_000, 200),
   /** Interval between sweeps for undelivered events. */
   localOutboxSweepMs: threshold(5_000, 1_000),
+  /** Rows that a change of replication mode copies in one transaction. */
+  modeChangeRows: threshold(2_000, 3),
+  /** The size that it aims at. */
+  modeChangeBytes: threshold(2 << 20, 512),
+  /** Size of the pieces in which a large insert into a local table leaves memory. */
+  localSpillBytes: threshold(4 << 20, 64 << 10),
+  /** A search of a local table's index that finds more rows scans the table instead. */
+  maxLocalIndexKeys: threshold(50_000, 5),
   /** Rows that a scan of a local table reads at once. */
   localPageRows: threshold(1_000, 2),
   /** Size at which a read by keys ends early. */
@@ -220,6 +228,9 @@ export const serviceKnobs = {
 }
 
 export const serviceProbes = [
+  'modeChangeContinued',
+  'localIndexSearched',
+  'localInsertSpilled',
   'lockAffinityFound',
   'assignedWholeColumn',
   'renewalRounded',

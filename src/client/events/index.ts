@@ -12,17 +12,19 @@ import { type DirectoryOptions, directoryOptions } from '../open/directory-optio
 import '../../io/node/node-version.ts'
 
 import { DbError } from '../../base/index.ts'
-import { memoryMap, openEventStore } from '../../events/store/index.ts'
+import { memoryMap, openEventStore, type SyncStore } from '../../events/store/index.ts'
 import type { InputOf, OutputOf, Schema } from '../../events/store/typed-schema.ts'
 import { type NodeIo, nodeIo } from '../../io/node/index.ts'
 import { nodeWeb as web } from '../../io/node/node-web.ts'
 import { meetOnce, stayInTouch } from '../../wire/sync/index.ts'
 import { warnOfOptions } from '../options.ts'
 import { type OpenedEvents, OwnEvents } from './opened-events.ts'
+import type { ServeOptions, Serving } from './serve-options.ts'
 import { storeHandle } from './store-handle.ts'
 import { checkOf, type SchemaOption, SyncedStore } from './synced-store.ts'
 
 export * from './exports.ts'
+export type { ServeOptions, Serving }
 
 export interface OpenOptions extends SchemaOption, DirectoryOptions {
   /** A directory, of one process at a time; other stores and `open()` may share it. ':memory:' (default): gone when closed. */
@@ -33,6 +35,7 @@ export interface OpenOptions extends SchemaOption, DirectoryOptions {
 
 interface Backend {
   readonly io: NodeIo
+  readonly store: SyncStore
   readonly opened: OpenedEvents
 }
 
@@ -42,6 +45,7 @@ async function openInMemory(name: string): Promise<Backend> {
   const store = await openEventStore({ name, map: memoryMap(), clock, random })
   return {
     io,
+    store,
     opened: new OwnEvents(
       store,
       { web, tasks, random },
@@ -69,10 +73,36 @@ async function openInDirectory(name: string, path: string, options: OpenOptions)
     stayInTouch: (url, options) => io.guest.during(stayInTouch(store, ports, url, options)),
     close: () => handle.close().then(release),
   }
-  return { io, opened }
+  return { io, store, opened }
 }
 
 export class EventStore<Out = unknown, In = Out> extends SyncedStore<Out, In> {
+  #serve: ((options: ServeOptions) => Promise<Serving>) | undefined
+  readonly #servers: Promise<Serving>[] = []
+
+  /**
+   * Serves this store and its views over HTTP, until the result or the store is closed.
+   *
+   *   const { url } = await orders.serve({ port: 7480 })
+   */
+  async serve(options: ServeOptions = {}): Promise<Serving> {
+    if (this.#serve === undefined) throw new DbError('store_closed', 'the store is closed')
+    this.#servers.push(this.#serve(options))
+    return this.#servers.at(-1)!
+  }
+
+  override async close(): Promise<void> {
+    this.#serve = undefined
+    if (this.#servers.length > 0) await Promise.allSettled(this.#servers.map(async (server) => (await server).close()))
+    await super.close()
+  }
+
+  /** Deletes a directory's store with its views. Its open handles then fail. Errors: object_in_use, if a table uses it. */
+  static async delete(name: string, { at, ...options }: DirectoryOptions & { readonly at: string }): Promise<void> {
+    const db = await (await import('../open/open.ts')).open(at, options)
+    await db.query('SELECT lattice_drop_event_database($1)', [name]).finally(() => db.close())
+  }
+
   /** Opens the store of that name, or makes it. Errors: lock_file_exists, incompatible_format, data_corrupted, … */
   static open<const S extends Schema>(
     name: string,
@@ -88,7 +118,9 @@ export class EventStore<Out = unknown, In = Out> extends SyncedStore<Out, In> {
       throw new DbError('invalid_parameter_value', `the option "${local}" applies only to a data directory`, {
         hint: 'Name the directory in the option "at".',
       })
-    const { io, opened } = await (at === ':memory:' ? openInMemory(name) : openInDirectory(name, at, options))
-    return new EventStore(opened, io, check)
+    const { io, store, opened } = await (at === ':memory:' ? openInMemory(name) : openInDirectory(name, at, options))
+    const events = new EventStore(opened, io, check)
+    events.#serve = async (how) => (await import('./serve.ts')).serve(io, store, await events.views(), check, how)
+    return events
   }
 }

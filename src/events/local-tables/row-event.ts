@@ -76,11 +76,15 @@ function isWhole(cell: RowCell): boolean {
 
 export function toBase64(bytes: Uint8Array): string {
   let binary = ''
-  for (const byte of bytes) binary += String.fromCharCode(byte)
+  for (let at = 0; at < bytes.length; at += 4096)
+    binary += Reflect.apply(String.fromCharCode, null, bytes.subarray(at, at + 4096))
   return btoa(binary)
 }
 
 /** Raises a DOMException for what is no base64. */
 export function fromBase64(text: string): Uint8Array {
-  return Uint8Array.from(atob(text), (c) => c.charCodeAt(0))
+  const binary = atob(text)
+  const bytes = new Uint8Array(binary.length)
+  for (let i = 0; i < bytes.length; i++) bytes[i] = binary.charCodeAt(i)
+  return bytes
 }

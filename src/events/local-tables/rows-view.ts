@@ -18,7 +18,7 @@ import {
   setValue,
 } from '../../replication/sync/index.ts'
 import { type View, view } from '../store/views/view.ts'
-import { fromBase64, readRowEvent, toBase64 } from './row-event.ts'
+import { fromBase64, type RowEvent, readRowEvent, toBase64 } from './row-event.ts'
 
 export const rowsViewName = 'rows'
 
@@ -41,9 +41,11 @@ export function rowsView(): View<State, RowAnswer> {
     initial: () => ({ cells: '' }),
     key: (event) => readRowEvent(jsonOf(event), event.timestamp)?.row,
     reduce: (state, event) => {
-      const { delta } = readRowEvent(jsonOf(event), event.timestamp)!
-      const joined = state.cells === '' ? delta : joinRows(stateCells(state), delta)
-      return { cells: toBase64(encodeCellRow(joined)) }
+      // `key` has validated the event.
+      const delta = { cells: (event.value as RowEvent).$cells }
+      return state.cells === ''
+        ? delta
+        : { cells: toBase64(encodeCellRow(joinRows(stateCells(state), stateCells(delta)))) }
     },
     result: (state) => ({ row: rowOf(stateCells(state)), cells: state.cells }),
   })

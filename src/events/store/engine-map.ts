@@ -246,6 +246,11 @@ export class EngineMaps {
     void this.#engine.discard(old).catch(() => undefined)
   }
 
+  async clear(names: readonly string[]): Promise<void> {
+    await this.loadNames()
+    for (const name of names) if (this.#stored.has(name)) await this.replace([[name, await this.spare()]])
+  }
+
   /** Estimates the size of those maps that exist. */
   async bytesOf(names: readonly string[]): Promise<number> {
     let bytes = 0

@@ -9,6 +9,7 @@ import { RowWriter } from '../../sql/execute/modify/row-writer.ts'
 import type { TableMethod } from '../../sql/methods/table-method.ts'
 import { relationPaths } from '../../sql/plan/paths/access-path.ts'
 import { consensusReport } from './consensus-report.ts'
+import { consensusMover } from './mover.ts'
 
 export const consensusMethod: TableMethod = {
   name: 'consensus',
@@ -19,6 +20,7 @@ export const consensusMethod: TableMethod = {
   paths: ({ rel, table, conditions, available, order, nearest }) =>
     relationPaths(rel, conditions, available, rel.scope.builder.tableAccess(table.oid), order, nearest),
   consistency: consensusReport,
+  mover: consensusMover,
   layout: chunkLayout,
   requireHistory: requireChunks,
   visibleRows: (table, entry, builder) => notExpired(table, entry) ?? inLiveChunk(table, entry, builder),

@@ -5,7 +5,7 @@
  * Not here: continuous views (continuous-views.ts), CREATE TABLE itself (ddl/table/tables.ts).
  */
 import { DbError, since } from '../../base/index.ts'
-import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import type { IndexInfo, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { optionOf, withOption } from '../../sql/catalog/table-traits.ts'
 import { declaresKey, keyConstraint, pendingKey } from '../../sql/ddl/table/pending-key.ts'
 import type { TableDefiner } from '../../sql/ddl/table-hooks.ts'
@@ -13,7 +13,7 @@ import { parse } from '../../sql/parse/parser.ts'
 import type { Query } from '../../sql/query.ts'
 import { int2Oid, int4Oid, int8Oid, textOid } from '../../sql/types/oids.ts'
 import type { TypeLookup } from '../../sql/types/type.ts'
-import { isMerging, keyColumn, memberName, mergeKind } from './local-table.ts'
+import { isMerging, keyColumn, memberName, mergeKind, storeName } from './local-table.ts'
 
 const mergeKinds = ['lww', 'counter', 'set']
 const integers = [int2Oid, int4Oid, int8Oid]
@@ -90,6 +90,11 @@ export function checkLocalTable(table: RelationDescriptor, types: TypeLookup): v
     throw new DbError('invalid_parameter_value', `invalid option ${invalid}`, {
       hint: 'Give the number of times that a column of this name was dropped.',
     })
+  const members = table.columns.map(({ name }) => memberName(table, name))
+  if (new Set(members).size < members.length)
+    throw new DbError('invalid_parameter_value', 'two columns have the same name in events', {
+      hint: 'Correct the options "member.COLUMN".',
+    })
   const key = keyColumn(table)
   if (isMerging(table)) {
     checkMerging(table, types)
@@ -148,16 +153,28 @@ function checkMergedColumns(table: RelationDescriptor): void {
 
 /** Raises feature_not_supported for statements that a local table cannot carry out. */
 export function checkLocalChange(table: RelationDescriptor, { command, modify }: Query): void {
-  if (modify!.conflict?.action === 'update')
-    throw refused(
-      `ON CONFLICT DO UPDATE is not supported on local table "${table.name}"`,
-      'Use ON CONFLICT DO NOTHING, then UPDATE.',
-    )
-  if (isMerging(table) || command === 'insert') return
+  if (isMerging(table) || (command === 'insert' && modify!.conflict?.action !== 'update')) return
   throw refused(
     `rows of "${table.name}" cannot be ${command === 'delete' ? 'deleted' : 'updated'}: the table is grow-only`,
     `Create the table with merge options ("merge.COLUMN" = 'lww'), append another row, or erase the event over HTTP.`,
   )
+}
+
+export function checkLocalIndex(table: RelationDescriptor, { unique, method, predicate, columns }: IndexInfo): void {
+  if (unique)
+    throw refused(
+      `a unique index is not supported on local table "${table.name}"`,
+      'Uniqueness needs coordination. Use a consensus table.',
+    )
+  if (
+    !['btree', 'hash'].includes(method) ||
+    predicate ||
+    columns.some(({ column }) => column === 0 || table.columns[column - 1].virtual)
+  )
+    throw refused(
+      `this index is not supported on local table "${table.name}"`,
+      'Use a B-tree index on plain columns and without WHERE, or a consensus table.',
+    )
 }
 
 /** What ALTER TABLE may do to a table whose rows are in other stores as well. */
@@ -166,6 +183,8 @@ const alterations = [
   'AT_DropColumn',
   'AT_ColumnDefault',
   'AT_DropNotNull',
+  'AT_SetNotNull',
+  'AT_AlterColumnType',
   'AT_ChangeOwner',
   'AT_DisableTrigAll',
   'AT_EnableTrigAll',
@@ -180,20 +199,44 @@ export function checkLocalAlteration(table: RelationDescriptor, { subtype, def }
   }
   throw refused(
     `this form of ALTER TABLE is not supported on local table "${table.name}"`,
-    'You can add and drop columns and change defaults. Otherwise, create another table and use INSERT … SELECT.',
+    'You can add, drop, rename and widen columns, and change defaults and NOT NULL. Otherwise use a consensus table.',
   )
 }
 
 const recreate = 'Create another table and fill it with INSERT … SELECT.'
 
+/** A later column of this name gets another one in events. */
+function withNameRetired(table: RelationDescriptor, name: string): RelationDescriptor {
+  const options = table.options!.filter((option) => !option.startsWith(`member.${name}=`))
+  return withOption(
+    { ...table, options },
+    `dropped.${name}`,
+    String(Number(optionOf(table, `dropped.${name}`) ?? 0) + 1),
+  )
+}
+
 /** Events never change, so a migration must leave the old ones readable as they are. */
 export const localMigrations = {
   storesNames: true,
+  readsAs: (from, to) => (from.name === 'numeric') === (to.name === 'numeric'),
+  renamed(session, table, { before, schema, column }) {
+    session.database.store.versionGate.check('renaming a local table or its columns', since.localMigrations)
+    if (column === undefined) {
+      session.change('relation', table.oid, { ...table, eventView: storeName(session.catalog, before, schema) })
+      return table.options
+    }
+    const [from, to] = [before, table].map(({ columns }) => columns[column - 1].name)
+    const kind = optionOf(table, `merge.${from}`) ?? (optionOf(table, `merge.${to}`) && 'lww')
+    if (column === keyColumn(table).number && kind !== undefined)
+      throw refused(`the key cannot take the name of the dropped column "${to}"`, 'Choose another name.')
+    const next = withOption(withNameRetired(table, from), `member.${to}`, memberName(table, from))
+    return (kind ? withOption(next, `merge.${to}`, kind) : next).options!.filter((o) => !o.startsWith(`merge.${from}=`))
+  },
   droppingColumn(session, table, { name, number }) {
     if (number === keyColumn(table).number)
       throw refused(`dropping the key column is not supported on local table "${table.name}"`, recreate)
     session.database.store.versionGate.check('dropping a column of a local table', since.localMigrations)
-    return withOption(table, `dropped.${name}`, String(Number(optionOf(table, `dropped.${name}`) ?? 0) + 1)).options
+    return withNameRetired(table, name).options
   },
   *columnsChanged(session, table, added) {
     if (added === undefined) return
@@ -204,14 +247,14 @@ export const localMigrations = {
       )
     const member = memberName(table, added.name)
     if (member !== added.name)
-      session.notice(`column "${added.name}" is "${member}" in events, because a dropped column had its name`)
+      session.notice(`column "${added.name}" is "${member}" in events, because another column had its name`)
   },
   altered(_session, table, { subtype }) {
     if (subtype === 'AT_AddColumn' && isMerging(table)) checkMergedColumns(table)
   },
   *convertingValues(_session, table, { kind, columns }) {
     const isIdentity = columns.some((c) => c.number === keyColumn(table).number || mergeKind(table, c) === 'set')
-    if (kind === 'field added' && !isIdentity) return table.options
+    if ((kind === 'field added' || kind === 'retyped') && !isIdentity) return table.options
     throw refused(
       `this change to the type of column "${columns[0].name}" is not supported on local table "${table.name}"`,
       recreate,

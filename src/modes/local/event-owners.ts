@@ -25,7 +25,11 @@ export function eventDatabasesOf(catalog: Catalog, table: RelationDescriptor): s
 }
 
 /** Returns the attached tables of all SQL databases, oldest first. `own` replaces its database's committed catalog. */
-function attachedTables({ database }: DdlContext, name: string, own?: Catalog): RelationDescriptor[] {
+export function attachedTables(
+  { database }: Pick<DdlContext, 'database'>,
+  name: string,
+  own?: Catalog,
+): RelationDescriptor[] {
   return [...database.databases()]
     .map(({ oid }) => (oid === own?.databaseOid ? own : database.catalog(oid)))
     .flatMap((catalog) => catalog.relationsWhere(isAttached).filter((t) => eventDatabasesOf(catalog, t).includes(name)))
@@ -42,7 +46,7 @@ function setOwner(session: DdlContext, name: string, owner: number, table?: Rela
   const before = session.catalog.eventDatabaseNamed(name)
   const claims = isLocalTable(table) && session.database.store.versionGate.allows(since.localMigrations)
   const sqlDatabase = claims ? session.databaseOid : before?.sqlDatabase
-  if (before?.owner === owner && before.sqlDatabase === sqlDatabase) return
+  if (before?.owner === owner && before.sqlDatabase === sqlDatabase && before.copiedEvents === undefined) return
   const oid = before?.oid ?? session.newOid()
   session.change('eventDatabase', oid, { kind: 'eventDatabase', oid, name, owner, sqlDatabase })
 }

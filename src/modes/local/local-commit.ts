@@ -9,15 +9,18 @@
  *
  * Not here: what was written (local-writes.ts), the transaction (transaction/).
  */
-import { DbError, END, type Step, WAIT } from '../../base/index.ts'
+import { DbError, END, knobs, probe, type Step, WAIT } from '../../base/index.ts'
 import { cellToleranceMicros, rowEvent } from '../../events/local-tables/row-event.ts'
 import { deltaOf, type RowStep } from '../../events/local-tables/row-step.ts'
 import { type RowAnswer, rowsViewName, stateCells } from '../../events/local-tables/rows-view.ts'
 import type { NewEvent } from '../../events/store/index.ts'
 import { newestTimestamp } from '../../replication/sync/index.ts'
+import { awaited } from '../../sql/execute/awaited.ts'
+import type { Execution } from '../../sql/execute/execution.ts'
+import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { OwnedTransaction } from '../../transaction/index.ts'
 import type { LocalTables, OpenTable } from './local-tables.ts'
-import type { LocalWrite, LocalWrites } from './local-writes.ts'
+import type { LocalWrite, LocalWrites, Spill } from './local-writes.ts'
 import { jsonType, maxEventBytes, type OutboxBatch, type OutboxEntry, parted } from './outbox.ts'
 import { changesOf, type PublishingSession } from './publishing.ts'
 
@@ -97,6 +100,7 @@ export class LocalCommit {
 
   async #prepare(): Promise<void> {
     this.#tables.outbox.check()
+    this.#entries = this.#writes.spills.flatMap(({ entries }) => entries.map((key) => ({ key })))
     const byStore = new Map<string, LocalWrite[]>()
     for (const w of this.#writes.all) {
       const list = byStore.get(w.store)
@@ -108,11 +112,8 @@ export class LocalCommit {
     const batches: OutboxBatch[] = []
     for (const name of names) {
       const writes = byStore.get(name)!
-      const merging = !(writes[0].what instanceof Uint8Array)
-      const table = await this.#tables.open(name, merging)
-      const events = merging ? await this.#deltas(table, writes) : plainEvents(writes)
-      if (!merging) await this.#tables.checkValues(name, events)
-      for (const [key, value] of events) checkSize(name, key, value)
+      if (!(writes[0].what instanceof Uint8Array)) this.#turns.push(await this.#tables.takeTurn(name))
+      const events = await eventsOf(this.#tables, writes)
       if (events.length > 0) batches.push({ store: name, events })
     }
     if (this.#publishing !== undefined) {
@@ -138,31 +139,63 @@ export class LocalCommit {
     const all: NewEvent[] = events.map(([key, value]) => ({ key, value: encoder.encode(value), contentType: jsonType }))
     await store.append(all)
   }
+}
 
-  async #deltas(table: OpenTable, writes: readonly LocalWrite[]): Promise<Events> {
-    this.#turns.push(await this.#tables.takeTurn(table.name))
-    const steps = new Map<string, RowStep[]>()
-    for (const { key, what } of writes) {
-      const own = steps.get(key)
-      if (own === undefined) steps.set(key, [what as RowStep])
-      else own.push(what as RowStep)
+async function eventsOf(tables: LocalTables, writes: readonly LocalWrite[]): Promise<Events> {
+  const [{ store, what }] = writes
+  const table = await tables.open(store, !(what instanceof Uint8Array))
+  const events = table.merging ? await deltas(tables, table, writes) : plainEvents(writes)
+  if (!table.merging) await tables.checkValues(store, events)
+  for (const [key, value] of events) checkSize(store, key, value)
+  return events
+}
+
+/** Turns a large insert's newest rows into outbox entries. It takes no turn, so a concurrent insert of the same key merges. */
+export function* spill(
+  x: Execution,
+  tables: LocalTables,
+  [writes, { store, entries }]: [LocalWrite[], Spill],
+): Writing {
+  probe('localInsertSpilled')
+  while (writes.length > 0) {
+    const events = yield* awaited(x, eventsOf(tables, writes.splice(0, knobs.localPageRows)))
+    for (const batch of parted([{ store, events }])) {
+      const [key, value] = [tables.outbox.entryKey(tables.newKey()), tables.outbox.entryValue(batch)]
+      entries.push(key)
+      x.tx.put(key, value, 0, value.length, true)
+      if (x.tx.overlay.backlog) yield* awaited(x, x.tx.overlay.backlog)
     }
-    const out: Events = []
-    for (const [row, list] of steps) {
-      const answer = (await table.views.get(rowsViewName, row)) as RowAnswer | undefined
-      const before = answer === undefined ? undefined : stateCells(answer)
-      const seen = before === undefined ? 0 : newestTimestamp(before)
-      const time = () => this.#tables.newTime(table, seen, cellToleranceMicros / 2)
-      const delta = deltaOf(before, list, time)
-      if (delta === 'taken') {
-        throw new DbError('unique_violation', `a row with key (${row}) already exists in "${table.name}"`, {
-          hint: 'It was inserted concurrently. Retry the transaction.',
-        })
-      }
-      if (delta !== undefined) out.push([this.#tables.newKey(), JSON.stringify(rowEvent(row, delta))])
-    }
-    return out
   }
+}
+
+async function deltas(tables: LocalTables, table: OpenTable, writes: readonly LocalWrite[]): Promise<Events> {
+  const steps = new Map<string, RowStep[]>()
+  for (const { key, what } of writes) {
+    const own = steps.get(key)
+    if (own === undefined) steps.set(key, [what as RowStep])
+    else own.push(what as RowStep)
+  }
+  const out: Events = []
+  const answers = (await table.views.getAll(rowsViewName, [...steps.keys()])).reverse()
+  for (const [row, list] of steps) {
+    const answer = answers.pop() as RowAnswer | undefined
+    const before = answer === undefined ? undefined : stateCells(answer)
+    const seen = before === undefined ? 0 : newestTimestamp(before)
+    const time = () => tables.newTime(table, seen, cellToleranceMicros / 2)
+    const delta = deltaOf(before, list, time)
+    if (delta === 'taken') {
+      const mayRetry = writes.find(({ key }) => key === row)!.isConditional
+      throw new DbError(
+        mayRetry ? 'serialization_failure' : 'unique_violation',
+        `a row with key (${row}) already exists in "${table.name}"`,
+        {
+          hint: 'It was inserted concurrently. Retry the transaction.',
+        },
+      )
+    }
+    if (delta !== undefined) out.push([tables.newKey(), JSON.stringify(rowEvent(row, delta))])
+  }
+  return out
 }
 
 /** What a store would refuse after the commit is refused before. */

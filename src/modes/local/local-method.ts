@@ -5,14 +5,17 @@ import { replicationOf } from '../../sql/catalog/table-traits.ts'
 import { saved } from '../../sql/ddl/table/constraints.ts'
 import { pendingKey } from '../../sql/ddl/table/pending-key.ts'
 import { sharedTableHooks } from '../../sql/ddl/table-hooks.ts'
-import { awaited } from '../../sql/execute/awaited.ts'
+import { awaited, suspendFor } from '../../sql/execute/awaited.ts'
 import { findParticipant } from '../../sql/execute/participant.ts'
 import { registerTableMethod, type TableMethod } from '../../sql/methods/table-method.ts'
 import { checkRights, requireAllRows } from '../../sql/plan/query-privileges.ts'
+import type { CallContext } from '../../sql/session/contexts.ts'
+import { superuser } from '../../sql/session/database/database.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
 import {
   checkLocalAlteration,
   checkLocalChange,
+  checkLocalIndex,
   checkLocalTable,
   localElements,
   localMigrations,
@@ -24,26 +27,27 @@ import { LocalRowWriter } from './local-row-writer.ts'
 import { LocalService } from './local-service.ts'
 import { LocalSession, requireLocal } from './local-session.ts'
 import { isContinuousView, isMerging, storeName } from './local-table.ts'
+import { localMover } from './mover.ts'
 import { withMissingValues } from './pending-key.ts'
 import { continuousRestore, localRestore } from './restore.ts'
 import { restoresDefaultKey, settlePendingKey, suspendKey } from './restored-key.ts'
 import { withStore } from './store-choice.ts'
 
+const coordination = 'The constraint needs coordination between stores. Use a consensus table.'
+
 const eventBacked = {
   description: 'is replicated locally',
   hints: {
-    exclusion: 'The constraint needs coordination between stores.',
-    foreignKeys: 'The constraint needs coordination between stores.',
-    indexes: 'Create a continuous materialized view, or INSERT … SELECT into another table.',
-    inheritance: 'Its rows are stored in an event database.',
-    merge: 'Use INSERT … ON CONFLICT DO NOTHING, then UPDATE.',
-    partitioning: 'Its rows are stored in one event database. Omit the replication option.',
-    rewrite: 'Other stores may still send rows in the old form.',
-    rowLocks: 'Concurrent changes merge without row locks.',
-    rules: 'Sync and HTTP writes would bypass the rules.',
-    statistics: 'ANALYZE skips it.',
-    triggers: 'Subscribe to its events instead.',
-    truncate: 'DELETE its rows, or erase its events over HTTP.',
+    exclusion: coordination,
+    foreignKeys: coordination,
+    indexes: 'Index the local table, or INSERT … SELECT into a consensus table.',
+    merge: 'Use INSERT … ON CONFLICT.',
+    rewrite:
+      'Other stores may still send rows in the old form. Use a new column, or change to a consensus table first.',
+    rowLocks: 'Concurrent changes merge without row locks. Use a counter column, or a consensus table.',
+    rules: 'Sync and HTTP writes would bypass the rules. Use a consensus table.',
+    triggers: 'Use a live query, or subscribe to its events.',
+    truncate: 'Use DELETE, or erase its events over HTTP.',
   },
   paths: ({ rel, conditions, available }) => localPaths(rel, conditions, available),
   consistency: ({ database }, _table, use) => ({
@@ -69,7 +73,19 @@ const localMethod: TableMethod = {
   ...eventBacked,
   ...localMigrations,
   name: 'local',
-  capabilities: new Set(['insert', 'update', 'delete', 'primaryKey', 'alter', 'offline', 'rowSecurity']),
+  capabilities: new Set([
+    'insert',
+    'update',
+    'delete',
+    'primaryKey',
+    'alter',
+    'offline',
+    'rowSecurity',
+    'indexes',
+    'liveQueries',
+    'upsert',
+    'rename',
+  ]),
   mergesByKey: isMerging,
   owns: (relation) => replicationOf(relation) === 'local',
   service: (database, { events }) => events && new LocalService(database, events),
@@ -79,12 +95,14 @@ const localMethod: TableMethod = {
     index ? 0 : (findParticipant(context, LocalSession)?.tables.bytesOf(storeName(context.catalog, table)) ?? 0),
   checkModify: checkLocalChange,
   restore: localRestore,
+  mover: localMover,
+  checkIndex: checkLocalIndex,
   writer: (options, catalog) =>
     new LocalRowWriter(
       { ...options, indexes: [], unordered: [], exclusions: [] },
       storeName(catalog, options.access.descriptor),
     ),
-  acceptsOption: (name) => /^(primary_key$|event_database$|dropped\.|merge\.|missing\.)/.test(name),
+  acceptsOption: (name) => /^(primary_key$|event_database$|dropped\.|member\.|merge\.|missing\.)/.test(name),
   draft(session, { elements, options: written, temporary }) {
     const restoresKey = pendingKey({ options: written }) === undefined && restoresDefaultKey(session, elements)
     const options = restoresKey ? [...written, 'primary_key=key'] : written
@@ -120,7 +138,7 @@ const localMethod: TableMethod = {
 const continuousMethod: TableMethod = {
   ...eventBacked,
   name: 'continuous',
-  capabilities: new Set(['createAs', 'alter', 'offline']),
+  capabilities: new Set(['createAs', 'alter', 'offline', 'liveQueries']),
   owns: (relation) => isContinuousView(relation) && replicationOf(relation) === 'consensus',
   readsSources: true,
   restore: continuousRestore,
@@ -147,10 +165,22 @@ const continuousMethod: TableMethod = {
   },
 }
 
+function dropEventDatabase(session: CallContext, name: string): boolean {
+  return suspendFor(session.running!, dropEventDatabase, () => {
+    if (!session.rights.owns(session.catalog.eventDatabaseNamed(name)?.owner ?? superuser))
+      throw new DbError('insufficient_privilege', `must be owner of event database ${name}`)
+    session.requireWritable('lattice_drop_event_database()', undefined)
+    if (session.block.outlastsCommand)
+      throw new DbError('active_sql_transaction', 'lattice_drop_event_database() cannot run inside a transaction block')
+    return session.database.service(LocalService).drops.drop(name)
+  })
+}
+
 /** Call this after registering the consensus method, which owns all other materialized views. */
 export function registerLocalTables(): void {
   registerTableMethod(localMethod)
   registerTableMethod(continuousMethod)
   sharedTableHooks.add(eventHooks)
+  sessionFunction('lattice_drop_event_database', dropEventDatabase)
   sessionFunction('ulid', (session) => session.generated.keep('ulid', () => requireLocal({ session }).tables.newKey()))
 }

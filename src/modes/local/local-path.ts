@@ -1,4 +1,4 @@
-/** Ways to read a local table: all of it, or the rows of some keys. */
+/** Ways to read a local table: all of it, the rows of some keys, or by a secondary index. */
 import type { Execution } from '../../sql/execute/execution.ts'
 import { LateRegisters } from '../../sql/execute/operators/rename.ts'
 import { operatorByOid } from '../../sql/functions/registry.ts'
@@ -11,12 +11,15 @@ import { conditionFolding, isColumn } from '../../sql/plan/paths/key-bounds.ts'
 import type { Expr } from '../../sql/query.ts'
 import type { SqlArray } from '../../sql/types/container/array.ts'
 import type { Value } from '../../sql/types/type.ts'
+import { type IndexSearch, indexBounds, indexSearch } from './index-search.ts'
 import { hasSpellings } from './key-spellings.ts'
 import { LocalScan } from './local-scan.ts'
 import { isLocalTable, keyColumn, storeName } from './local-table.ts'
 
 /** Of one key that is looked up in the store. */
 const keyCost = 0.2
+/** Estimate: plans are cached, and a table with an index will not stay small. */
+const minIndexedRows = 1000
 
 interface Lookup {
   readonly condition: Condition
@@ -39,29 +42,38 @@ export function localPaths(rel: Rel, conditions: readonly Condition[], available
       : undefined
   const filtered = usable.reduce((n, c) => n * selectivity(c), total)
   const found = lookup?.list ? 10 : 1
-  return [
-    {
-      rows: Math.max(1e-6, lookup === undefined ? filtered : Math.min(filtered, found)),
-      cost: lookup === undefined ? total * rowCost * (1 + 0.25 * usable.length) : found * keyCost,
-      startup: 0,
-      ordered: false,
-      build: () => {
-        const source = scope.source(rel.entry)
-        const byColumn = source.kind === 'registers' ? source.byColumn : new Map<number, number>()
-        const filter = usable.length === 0 ? undefined : compileAll(usable)
-        const keys = lookup && {
-          values: valuesOf(lookup),
-          text: exprText(lookup.condition.scope, lookup.condition.expr),
-        }
-        const key = column && { column, type: typeOf(scope, column.type) }
-        const store = storeName(catalog, table)
-        return new LateRegisters(
-          (registers) => new LocalScan({ table, store, alias: entry.alias, registers, filter, keys, key }),
-          byColumn,
-        )
-      },
+  const pathOf = (cost: number, search?: () => IndexSearch): Path => ({
+    rows: Math.max(1e-6, lookup === undefined ? filtered : Math.min(filtered, found)),
+    cost,
+    startup: 0,
+    ordered: false,
+    build: () => {
+      const source = scope.source(rel.entry)
+      const byColumn = source.kind === 'registers' ? source.byColumn : new Map<number, number>()
+      const filter = usable.length === 0 ? undefined : compileAll(usable)
+      const keys = lookup && {
+        values: valuesOf(lookup),
+        text: exprText(lookup.condition.scope, lookup.condition.expr),
+      }
+      const key = column && { column, type: typeOf(scope, column.type) }
+      const store = storeName(catalog, table)
+      const index = search?.()
+      return new LateRegisters(
+        (registers) => new LocalScan({ table, store, alias: entry.alias, registers, filter, keys, key, index }),
+        byColumn,
+      )
     },
-  ]
+  })
+  if (lookup !== undefined) return [pathOf(found * keyCost)]
+  const size = table.indexes.length > 1 ? Math.max(total, minIndexedRows) : total
+  const paths = [pathOf(size * rowCost * (1 + 0.25 * usable.length))]
+  for (const index of table.indexes.map((oid) => catalog.relationOf(oid))) {
+    const bounds = index.index!.primary || index.index!.build ? [] : indexBounds(rel, index, usable)
+    const matching = bounds.flat().reduce((n, { condition }) => n * selectivity(condition), size)
+    const cost = keyCost + 2 * matching * rowCost + scope.builder.penalty('indexscan')
+    if (bounds.length > 0) paths.push(pathOf(cost, () => indexSearch(rel, index, bounds)))
+  }
+  return paths
 }
 
 function valuesOf({ condition, value, list }: Lookup): (x: Execution) => readonly Value[] {

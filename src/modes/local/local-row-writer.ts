@@ -22,10 +22,11 @@ import {
 import type { SqlArray } from '../../sql/types/container/array.ts'
 import { portableContext, type Type, type Value } from '../../sql/types/type.ts'
 import { hasSpellings, keySpellings } from './key-spellings.ts'
+import { spill } from './local-commit.ts'
 import { requireLocal } from './local-session.ts'
 import { isMerging, keyColumn, memberName, mergeKind, registerGroups } from './local-table.ts'
 import { RowJson } from './row-json.ts'
-import { eventsByKey, mergedByKey } from './row-source.ts'
+import { type FoundRow, rowsByKey } from './row-source.ts'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
@@ -38,6 +39,10 @@ export class LocalRowWriter extends RowWriter {
   readonly #keyType: Type
   readonly #groups: readonly { readonly cell: string; readonly columns: readonly Column[] }[]
   readonly #counted: readonly { readonly cell: string; readonly column: Column; readonly kind: 'counter' | 'set' }[]
+  /** Whether its statement has ON CONFLICT, which reads its own rows. */
+  #looksUp = false
+  /** The first row of the last lookup. */
+  #found: FoundRow | undefined
   #spelled: boolean | undefined
   #json: RowJson | undefined
   /** Identifies the session that `#json` serves. */
@@ -103,27 +108,42 @@ export class LocalRowWriter extends RowWriter {
     key: Uint8Array,
     _only: ReadonlySet<number> | undefined,
   ): Writing<ConflictingRow | undefined> {
+    this.#looksUp = true
+    requireLocal(x).writes.requireReadable(this.#store)
     const taken = yield* this.#taken(x, [decoder.decode(key), ...(yield* this.#equalKeys(x, values))])
-    return taken.length === 0 ? undefined : { key, index: this.options.access.primary }
+    return taken.length === 0 ? undefined : { key: encoder.encode(taken[0]), index: this.options.access.primary }
+  }
+
+  override *conflictingValues(x: Execution, key: Uint8Array): Writing<Value[] | undefined> {
+    const local = requireLocal(x)
+    local.checkReading(x.tx, this.#table)
+    const own = local.writes.find(this.#store, decoder.decode(key))
+    return own === undefined ? this.#rows(x).values(this.#found!) : [...own.values!]
   }
 
   override *insert(x: Execution, values: readonly Value[], key: Uint8Array): Generator<Step, void, void> {
     const text = decoder.decode(key)
-    const { writes, tables } = requireLocal(x)
+    const local = requireLocal(x)
+    const { writes, tables } = local
     const own = writes.find(this.#store, text)
-    if (own !== undefined && own.values !== undefined) throw this.#duplicate(text)
+    if (own?.values !== undefined || writes.hasSpilled(this.#store, text)) throw this.#duplicate(text)
     // Events outlast their tables: a restore on the same cluster finds its rows in place.
     if (this.#restoring && tables.countOf(this.#store) !== 0 && (yield* this.#taken(x, [text])).length > 0) return
     if (this.#hasSpellings(x) && (yield* this.#taken(x, yield* this.#equalKeys(x, values, text))).length > 0)
       throw this.#duplicate(text)
-    if (own === undefined && tables.newestKey !== text) this.#lookUp(x, text, values)
-    this.put(x, values, key)
+    if (own === undefined && !this.#looksUp && tables.newestKey !== text) this.#lookUp(x, text, values)
+    this.put(x, values, key, own === undefined && !this.#looksUp && !this.#spelled)
+    if (!local.shouldSpill) return
+    const given = this.#checkedBy === x ? this.#given.splice(0) : []
+    const [taken] = yield* this.#inStore(x, given)
+    if (taken !== undefined) throw this.#duplicate(taken)
+    yield* spill(x, tables, writes.takeRun(given.length > 0))
   }
 
   /** Writes the row, unchecked. */
-  override put(x: Execution, values: readonly Value[], key: Uint8Array): void {
+  override put(x: Execution, values: readonly Value[], key: Uint8Array, maySpill = false): void {
     const what = this.#merging ? this.#inserted(x, values) : this.#rows(x).encode(values)
-    this.#write(x, decoder.decode(key), values, what)
+    this.#write(x, decoder.decode(key), values, what, maySpill)
   }
 
   override *update(
@@ -165,10 +185,19 @@ export class LocalRowWriter extends RowWriter {
     return this.#json
   }
 
-  #write(x: Execution, key: string, values: readonly Value[] | undefined, what: Uint8Array | RowStep): void {
+  #write(
+    x: Execution,
+    key: string,
+    values: readonly Value[] | undefined,
+    what: Uint8Array | RowStep,
+    maySpill = false,
+  ): void {
     const { statement } = x.tx
     const kept = values && [...values]
-    requireLocal(x).writes.add({ store: this.#store, key, statement, values: kept, what })
+    requireLocal(x).writes.add(
+      { store: this.#store, key, statement, values: kept, what, isConditional: this.#looksUp },
+      maySpill,
+    )
   }
 
   /** One look-up for all keys that the statement gives. */
@@ -217,11 +246,12 @@ export class LocalRowWriter extends RowWriter {
   *#inStore(x: Execution, keys: readonly string[]): Writing<string[]> {
     if (keys.length === 0) return []
     const table = yield* awaited(x, requireLocal(x).tables.open(this.#store, this.#merging))
-    const pages = this.#merging ? mergedByKey(table, keys, undefined) : eventsByKey(table, keys, undefined)
+    const pages = rowsByKey(table, keys)
     const found: string[] = []
     for (;;) {
       const page = yield* awaited(x, pages())
       if (page === undefined) return found
+      if (found.length === 0) this.#found = page[0]
       for (const { key } of page) found.push(key)
     }
   }

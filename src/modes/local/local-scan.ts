@@ -5,25 +5,19 @@
  *
  * Not here: where pages come from (row-source.ts).
  */
-import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { DbError, END, probe, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import type { Column, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../../sql/execute/execution.ts'
 import type { Condition } from '../../sql/execute/operators/basic.ts'
 import { portableContext, type Type, type TypeContext, type Value } from '../../sql/types/type.ts'
+import type { IndexSearch } from './index-search.ts'
+import type { TermRange } from './local-index.ts'
 import type { LocalSession } from './local-session.ts'
 import { requireLocal } from './local-session.ts'
 import { isContinuousView, isMerging } from './local-table.ts'
 import type { OpenTable } from './local-tables.ts'
 import { RowJson } from './row-json.ts'
-import {
-  eventPages,
-  eventsByKey,
-  type FoundRow,
-  groupPages,
-  mergedByKey,
-  mergedPages,
-  type RowPages,
-} from './row-source.ts'
+import { eventPages, type FoundRow, groupPages, mergedPages, type RowPages, rowsByKey } from './row-source.ts'
 
 /** Attribute numbers of the pseudo columns, as in plan/expressions/compile.ts. */
 const rowKeyColumn = -101
@@ -39,6 +33,7 @@ export interface LocalScanOptions {
   readonly filter: Condition | undefined
   /** The keys to look up; undefined: all rows are read. */
   readonly keys: { readonly values: (x: Execution) => readonly Value[]; readonly text: string } | undefined
+  readonly index: IndexSearch | undefined
   /** The column that is the event's key or the row's, and its type; a continuous view has none. */
   readonly key: { readonly column: Column; readonly type: Type } | undefined
 }
@@ -105,12 +100,14 @@ export class LocalScan extends Operator {
     const { table, store, keys, key } = this.options
     const local = requireLocal(x)
     local.checkReading(x.tx, table.name)
+    local.writes.requireReadable(store, x.tx.statement)
     if (this.#jsonTypes !== x.types) this.#json = undefined
     this.#jsonTypes = x.types
     this.#json ??= new RowJson(table, x.types, key?.column)
     const plain = portableContext(x.types)
     const wanted = keys?.values(x).filter((v) => v !== null)
     const texts = wanted && [...new Set(wanted.flatMap((v) => storedText(key!, v, plain)))]
+    const ranges = this.options.index?.ranges(x)
     this.#started = true
     this.#own.clear()
     if (texts === undefined) for (const w of local.writes.rows(store, x.tx.statement)) this.#own.set(w.key, w.values)
@@ -127,20 +124,22 @@ export class LocalScan extends Operator {
     this.#error = undefined
     this.#pages = undefined
     if (texts?.length === 0) this.#pages = async () => undefined
-    else this.#read(x, this.#begin(local, x, texts))
+    else this.#read(x, this.#begin(local, x, texts, ranges))
   }
 
-  async #begin(local: LocalSession, x: Execution, keys: readonly string[] | undefined): Promise<void> {
-    const { table: relation, store } = this.options
-    if (isContinuousView(relation)) {
-      const table = await local.openView(relation)
-      this.#pages = groupPages(table, store, local.boundOf(x.tx, table))
-      return
-    }
-    const table: OpenTable = await local.tables.open(store, this.#merging)
+  async #begin(local: LocalSession, x: Execution, given?: readonly string[], ranges?: TermRange[]): Promise<void> {
+    const { table: relation, store, index: search } = this.options
+    const { reads } = x.session
+    const isView = isContinuousView(relation)
+    const table: OpenTable = await (isView ? local.openView(relation) : local.tables.open(store, this.#merging))
     const bound = local.boundOf(x.tx, table)
-    if (this.#merging) this.#pages = keys === undefined ? mergedPages(table, bound) : mergedByKey(table, keys, bound)
-    else this.#pages = keys === undefined ? eventPages(table, bound) : eventsByKey(table, keys, bound)
+    reads?.outside.set(table, (changed) => local.tables.watch(table, bound!, changed))
+    const index = search && local.indexes.usable(table, search.index.storage, search.definition)
+    const keys = index ? await index.candidates(ranges!, bound) : given
+    if (index && keys) probe('localIndexSearched')
+    if (isView) this.#pages = groupPages(table, store, bound)
+    else if (keys !== undefined) this.#pages = rowsByKey(table, keys, bound)
+    else this.#pages = this.#merging ? mergedPages(table, bound) : eventPages(table, bound)
   }
 
   #read(x: Execution, work: Promise<void>): void {
@@ -238,9 +237,10 @@ export class LocalScan extends Operator {
   }
 
   describe(): NodeDescription {
-    const { table, alias, filter, keys } = this.options
+    const { table, alias, filter, keys, index } = this.options
     const details: [string, string][] = []
     if (keys !== undefined) details.push(['Key', keys.text])
+    if (index !== undefined) details.push(['Index', index.index.name], ['Index Cond', index.text])
     if (filter !== undefined) details.push(['Filter', filter.text])
     return {
       name: 'Local Scan',

@@ -7,30 +7,35 @@
  *
  * Not here: the commit (local-commit.ts), scans.
  */
-import { DbError, END, type Step } from '../../base/index.ts'
+import { DbError, END, knobs, type Step } from '../../base/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { Execution } from '../../sql/execute/execution.ts'
 import { findParticipant, type TransactionParticipant } from '../../sql/execute/participant.ts'
+import type { QueryContext } from '../../sql/session/contexts.ts'
 import type { OwnedTransaction, Transaction } from '../../transaction/index.ts'
 import type { ContinuousViews } from './continuous-views.ts'
 import { LocalCommit } from './local-commit.ts'
+import type { LocalIndexes } from './local-indexes.ts'
 import type { LocalTables, OpenTable } from './local-tables.ts'
 import { LocalWrites } from './local-writes.ts'
-import { type PublishingSession, writesBridged } from './publishing.ts'
+import { writesBridged } from './publishing.ts'
 
 export class LocalSession implements TransactionParticipant {
   readonly tables: LocalTables
-  readonly writes = new LocalWrites()
+  readonly writes: LocalWrites
+  readonly indexes: LocalIndexes
   /** Tables whose restore this transaction completes. Their rows are not changes, and are not published. */
   readonly restored = new Set<number>()
   readonly #bounds = new Map<string, Pick<OpenTable, 'store'> & { readonly position: number }>()
   readonly views: ContinuousViews
-  readonly #session: Omit<PublishingSession, 'restored'>
+  readonly #session: QueryContext
   #commit: LocalCommit | undefined
   /** Rows of bridged tables come from events: they are not published again. */
   applies = false
 
-  constructor(tables: LocalTables, session: Omit<PublishingSession, 'restored'>, views: ContinuousViews) {
+  constructor({ tables, views, indexes }: Pick<LocalSession, 'tables' | 'views' | 'indexes'>, session: QueryContext) {
+    this.writes = new LocalWrites(session)
+    this.indexes = indexes
     this.tables = tables
     this.#session = session
     this.views = views
@@ -43,6 +48,14 @@ export class LocalSession implements TransactionParticipant {
       detail: 'Local tables are not ordered with other transactions.',
       hint: 'Use REPEATABLE READ, or read it in a separate transaction.',
     })
+  }
+
+  /** Whether an insert should move its rows to the outbox, which the transaction can keep on disk. */
+  get shouldSpill(): boolean {
+    const { run, spills, bytes } = this.writes
+    if (run.bytes < knobs.localSpillBytes) return false
+    const { memory, store } = this.#session.database
+    return spills.length > 0 || bytes > memory.sessions.limit / (store.budget?.isExplicit ? 3 : 1)
   }
 
   /** The event database of a continuous view. */

@@ -44,15 +44,18 @@ export function mergeKind(relation: RelationDescriptor, column: Column): MergeKi
 /** Returns a column's name in events. A column that reuses a dropped one's name has another, so that it starts empty. */
 export function memberName(table: RelationDescriptor, column: string): string {
   const drops = optionOf(table, `dropped.${column}`)
-  return drops === undefined ? column : `${column}#${Number(drops) + 1}`
+  return optionOf(table, `member.${column}`) ?? (drops === undefined ? column : `${column}#${Number(drops) + 1}`)
 }
 
 export const storeOption = 'event_database'
 
 /** The event database of a table: of its name, and of its schema where that is not public. */
-export function storeName(catalog: Catalog, table: RelationDescriptor): string {
+export function storeName(
+  catalog: Catalog,
+  table: RelationDescriptor,
+  schema = catalog.schema(table.schema)?.name,
+): string {
   if (table.eventView !== undefined) return table.eventView
-  const schema = catalog.schema(table.schema)?.name
   return schema === undefined || schema === 'public' ? table.name : `${schema}-${table.name}`
 }
 

@@ -29,6 +29,7 @@ export class LocalTables {
   readonly #opened = new Map<string, Promise<OpenTable>>()
   readonly #stores = new Map<string, EventStore>()
   readonly #turns = new Map<string, Promise<void>>()
+  readonly #watchers = new Set<() => void>()
   readonly #place: OutboxPlace
   #ready: Promise<void> | undefined
 
@@ -81,16 +82,36 @@ export class LocalTables {
     return opened
   }
 
+  /** Lets `countOf` see a database, without creating it. */
+  async openExisting(name: string): Promise<void> {
+    const found = await (await this.databases()).open(name)
+    if (found !== undefined) this.#stores.set(name, found.store)
+  }
+
   forget(name: string): void {
     for (const kind of 'me') this.#opened.delete(`${kind} ${name}`)
+    this.#stores.delete(name)
+    for (const changed of this.#watchers) changed()
+  }
+
+  /** Calls back whenever the table may differ from what it was at the position. Returns a function that ends this. */
+  watch({ store, name }: OpenTable, position: number, changed: () => void): () => void {
+    const listener = (): void => changed()
+    const unsubscribe = store.subscribe(listener)
+    this.#watchers.add(listener)
+    if (store.position !== position || this.#stores.get(name) !== store) changed()
+    return () => {
+      unsubscribe()
+      this.#watchers.delete(listener)
+    }
   }
 
   async #open(name: string, merging: boolean): Promise<OpenTable> {
     await this.#drained()
-    const { store, views } = await this.#events.open(name)
+    const { store, views, derived } = await this.#events.open(name)
     if (merging) await views.add(rowsView())
     this.#stores.set(name, store)
-    return { store, views, name, merging }
+    return { store, views, derived, name, merging }
   }
 
   /** Raises event_schema_violation for what the event database's schema, if it has one, does not allow. */

@@ -11,7 +11,7 @@
  *
  * Not here: who writes entries (local-commit.ts).
  */
-import { DbError, knobs, storageIds, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, storageIds, successor, type Timestamp } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import type { NewEvent } from '../../events/store/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
@@ -68,7 +68,8 @@ export function parted(batches: readonly OutboxBatch[]): OutboxBatch[] {
 
 export interface OutboxEntry {
   readonly key: Uint8Array
-  readonly batch: OutboxBatch
+  /** Absent if it has to be read from the store. */
+  readonly batch?: OutboxBatch
 }
 
 export class Outbox {
@@ -123,19 +124,20 @@ export class Outbox {
     return encoder.encode(JSON.stringify(batch))
   }
 
-  /** Delivers all entries of this node. */
-  async drain(): Promise<void> {
-    for (const { entry, at, node } of await this.#read()) if (node === this.#place.node) await this.#deliver(entry, at)
+  /** Delivers all entries of this node, or of all nodes. */
+  async drain(ofAll = false): Promise<void> {
+    for (const { entry, at, node } of await this.#read())
+      if (ofAll || node === this.#place.node) await this.#deliver(entry, at, node === this.#place.node)
   }
 
   async #read(): Promise<{ entry: OutboxEntry; at: Timestamp; node: number }[]> {
     const found: { entry: OutboxEntry; at: Timestamp; node: number }[] = []
-    const collect = (key: Uint8Array, value: Uint8Array, at: Timestamp): void => {
+    const collect = (key: Uint8Array, _value: Uint8Array, at: Timestamp): void => {
       if (key.length !== keyBytes) return
       const writer = new DataView(key.buffer, key.byteOffset, key.length).getUint32(4)
       // Node 1 inherits the entries of the standalone node that it was converted from.
       const node = writer === 0 && this.#place.node > 0 ? 1 : writer
-      found.push({ entry: { key: key.slice(), batch: JSON.parse(Buffer.from(value).toString()) }, at, node })
+      found.push({ entry: { key: new Uint8Array(key) }, at, node })
     }
     // Outbox format 1 shared the cluster's storage id. Delivering those entries deletes them, which migrates them.
     await readAll(this.#place.store, storageIds.cluster, collect)
@@ -165,7 +167,11 @@ export class Outbox {
 
   /** Appends committed entries' events. Never rejects: what fails is retried. @param at of their commit */
   deliver(entries: readonly OutboxEntry[], at: Timestamp): Promise<void> {
-    const going = Promise.all(entries.map((entry) => this.#deliver(entry, at))).then(
+    const all = async (): Promise<void> => {
+      for (const entry of entries) if (entry.batch === undefined) await this.#deliver(entry, at)
+      await Promise.all(entries.map((entry) => entry.batch && this.#deliver(entry, at)))
+    }
+    const going = all().then(
       () => {},
       (error) => {
         this.#failure = error
@@ -178,6 +184,11 @@ export class Outbox {
   }
 
   async #deliver({ key, batch }: OutboxEntry, at: Timestamp, deletes = true): Promise<void> {
+    if (batch === undefined)
+      await this.#place.store.scan({ start: key, end: successor(key) }, (_key, value) => {
+        batch = JSON.parse(Buffer.from(value).toString())
+      })
+    if (batch === undefined) return
     const { store: name, origin } = batch
     const events = origin === undefined ? batch.events : batch.events.map((e) => stamped(e, origin, at))
     const { store: local } = await this.#events.open(name)
@@ -206,7 +217,7 @@ export class Outbox {
 }
 
 function stores(entries: readonly OutboxEntry[]): string {
-  return [...new Set(entries.map((e) => e.batch.store))].join(' ')
+  return [...new Set(entries.map((e) => e.batch?.store))].join(' ')
 }
 
 function isConflict(error: unknown): boolean {

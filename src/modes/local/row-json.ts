@@ -44,12 +44,16 @@ export type RowText = Uint8Array | { readonly row: Readonly<Record<string, unkno
 export class RowJson {
   readonly #members: (Member | undefined)[]
   readonly #context: TypeContext
+  readonly #key: Column | undefined
+  readonly #numbers: readonly number[]
   /** DROP COLUMN can split a register, and the old one must not show through. */
   readonly #writesNulls: boolean
 
   /** @param without the key, which is not a member */
   constructor(table: RelationDescriptor, types: TypeContext, without: Column | undefined) {
     this.#context = portableContext(types)
+    this.#key = without
+    this.#numbers = table.columns.map(({ number }) => number)
     this.#writesNulls = isMerging(table) && table.layouts.length > 1
     this.#members = table.columns.map((column) => {
       if (column.dropped || column === without) return undefined
@@ -118,6 +122,15 @@ export class RowJson {
       return type.parse(hstoreText(JSON.parse(text)), -1, this.#context)
     const written = type.name === 'jsonb' ? undefined : { text, node: readJsonText(text) }
     return valueFromJson(parseJson(text), type, typmod, this.#context, written)
+  }
+
+  /** Returns a row with its key and the given columns. The others are NULL. */
+  values({ key, row }: { readonly key: string; readonly row: RowText }, columns = this.#numbers): Value[] {
+    const values: Value[] = this.#numbers.map(() => null)
+    const { number, type } = this.#key!
+    this.decode(row, columns, values)
+    values[number - 1] = orNull(() => this.#context.types.type(type).parse(key, -1, this.#context))
+    return values
   }
 
   /** Sets the values of some columns, by attribute number − 1. */
@@ -196,7 +209,7 @@ function orNull(read: () => Value): Value {
   }
 }
 
-function parsed(bytes: Uint8Array): Readonly<Record<string, unknown>> {
+export function parsed(bytes: Uint8Array): Readonly<Record<string, unknown>> {
   try {
     const value: unknown = JSON.parse(decoder.decode(bytes))
     return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {}

@@ -32,7 +32,7 @@ export function eventPages({ store }: OpenTable, bound: number | undefined): Row
   }
 }
 
-export function eventsByKey({ store }: OpenTable, keys: readonly string[], bound: number | undefined): RowPages {
+function eventsByKey({ store }: OpenTable, keys: readonly string[], bound: number | undefined): RowPages {
   const upTo = bound ?? store.position
   let done = 0
   return async () => {
@@ -79,22 +79,37 @@ function entryPages(
   }
 }
 
-export function mergedByKey({ views }: OpenTable, keys: readonly string[], bound: number | undefined): RowPages {
-  const read = (key: string) =>
-    bound === undefined ? views.get(rowsViewName, key) : views.asOf(rowsViewName, { position: bound }, key)
-  return once(async () => (await Promise.all(keys.map(async (key) => living(key, await read(key))))).flat())
+function mergedByKey({ views }: OpenTable, keys: readonly string[], bound: number | undefined): RowPages {
+  const read = (page: string[]): Promise<unknown[]> =>
+    bound === undefined
+      ? views.getAll(rowsViewName, page)
+      : Promise.all(page.map((key) => views.asOf(rowsViewName, { position: bound }, key)))
+  let done = 0
+  return async () => {
+    const page = keys.slice(done, (done += knobs.localPageRows))
+    return page.length === 0 ? undefined : (await read(page)).flatMap((answer, i) => living(page[i], answer))
+  }
 }
 
-function living(key: string, answer: unknown): FoundRow[] {
+/** Reads in key order, which unlike positions is the same on every node. */
+export async function pageByKey(
+  { store, views, merging }: OpenTable,
+  after: string | undefined,
+  limit: number,
+): Promise<{ found: FoundRow[]; next: string | undefined }> {
+  if (!merging) {
+    const { events, afterKey } = await store.range({ afterKey: after, limit })
+    return { found: rowsOf(events, store.position), next: afterKey }
+  }
+  const entries = await views.entries(rowsViewName, { behind: after, limit })
+  return { found: entries.flatMap(({ key, value }) => living(key, value)), next: entries[limit - 1]?.key }
+}
+
+export function rowsByKey(table: OpenTable, keys: readonly string[], bound?: number): RowPages {
+  return (table.merging ? mergedByKey : eventsByKey)(table, keys, bound)
+}
+
+export function living(key: string, answer: unknown): FoundRow[] {
   const row = (answer as RowAnswer | undefined)?.row
   return row === null || row === undefined ? [] : [{ key, row: answer as RowText }]
-}
-
-function once(read: () => Promise<FoundRow[]>): RowPages {
-  let done = false
-  return async () => {
-    if (done) return undefined
-    done = true
-    return read()
-  }
 }

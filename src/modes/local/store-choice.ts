@@ -41,7 +41,7 @@ export function withStore(session: DdlContext, table: RelationDescriptor): Relat
       hint: `Use that name for sync and HTTP, or choose one with the option ${storeOption}.`,
     })
   const options = table.options!.filter((option) => !option.startsWith(`${storeOption}=`))
-  return { ...table, options, eventView: name === usual ? undefined : name }
+  return { ...table, options, eventView: name === usual && given === undefined ? undefined : name }
 }
 
 /** Earlier releases gave local tables of one name the same event database. They keep it. */

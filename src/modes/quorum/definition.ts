@@ -36,6 +36,8 @@ const alterations = new Set([
   'AT_DropColumn',
   'AT_ColumnDefault',
   'AT_DropNotNull',
+  'AT_SetNotNull',
+  'AT_AlterColumnType',
   'AT_ChangeOwner',
   'AT_SetRelOptions',
   'AT_ResetRelOptions',
@@ -68,6 +70,7 @@ export const quorumDefinition = {
     yield* awaited(session, quorumSession(session).quorum.loadRing(replicasOfTable(table)))
   },
   checkIndex,
+  readsAs: (from, to) => from.storage === to.storage,
   alter(session, table, action) {
     if (settleKey(session, table, action)) return true
     if (dropsKeyInRestore(session, table, action)) return saved(session, withKeyOption(table)) !== undefined
@@ -159,7 +162,7 @@ function mergedColumn(table: RelationDescriptor, option: string): RelationDescri
   return table.columns.find(({ name, dropped }) => !dropped && option.startsWith(`merge.${name}=`))
 }
 
-function checkTable(session: DdlContext, table: RelationDescriptor): void {
+export function checkTable(session: DdlContext, table: RelationDescriptor): void {
   const primary = table.constraints.find(({ type }) => type === 'p')
   if (primary === undefined)
     throw new DbError('invalid_table_definition', `quorum table "${table.name}" needs a primary key`, {

@@ -5,6 +5,7 @@ import { findParticipant } from '../../sql/execute/participant.ts'
 import { registerTableMethod, type TableMethod } from '../../sql/methods/table-method.ts'
 import { registerAdministration } from './administration.ts'
 import { quorumDefinition } from './definition.ts'
+import { quorumMover } from './mover.ts'
 import { quorumPaths } from './quorum-paths.ts'
 import { quorumReport } from './quorum-report.ts'
 import { QuorumService } from './quorum-service.ts'
@@ -56,6 +57,7 @@ const quorumMethod: TableMethod = {
     const span = tableSpan(index ? indexSpace : rowSpace, replicas, (index ?? table).storage)
     return (replica?.engine.estimate(span).bytes ?? 0) * Math.max(1, nodes / wantedReplicas(table))
   },
+  mover: quorumMover,
   paths: quorumPaths,
   consistency: quorumReport,
   checkModify: checkQuorumModify,

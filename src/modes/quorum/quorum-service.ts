@@ -7,6 +7,7 @@ import { isFinished } from '../../jobs/index.ts'
 import type { IndexDefinition } from '../../replication/quorum/index.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import { modeChangeKind } from '../../sql/methods/table-mover.ts'
 import { restoreKind } from '../../sql/methods/table-restorer.ts'
 import type { SqlQuorum } from '../../sql/ports/quorum.ts'
 import type { CallContext, PreparedStatements } from '../../sql/session/contexts.ts'
@@ -122,8 +123,11 @@ export class QuorumService implements DatabaseService {
     const { replica } = this.quorum.node
     for (const replicas of new Set(this.#tables.map(replicasOfTable))) await this.quorum.loadRing(replicas)
     if (sync?.isCurrent() === false) return
-    // A restore writes rows long before it commits their table.
-    if (this.#unnamedSince.size > 0 && (await jobs.list()).some((job) => job.kind === restoreKind && !isFinished(job)))
+    // A restore or a change of mode writes rows long before it commits their table.
+    if (
+      this.#unnamedSince.size > 0 &&
+      (await jobs.list()).some((job) => [restoreKind, modeChangeKind].includes(job.kind) && !isFinished(job))
+    )
       this.#unnamedSince.clear()
     const needed = this.#unnamedSince.size > 0 ? await oldestUnread(store) : 0
     if (sync?.isCurrent() === false) return

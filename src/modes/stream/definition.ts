@@ -191,7 +191,7 @@ function streamNameOf(session: DdlContext, table: RelationDescriptor): string {
   return name
 }
 
-function checkKey(session: DdlContext, table: RelationDescriptor): void {
+export function checkKey(session: DdlContext, table: RelationDescriptor): void {
   const key = table.constraints.find(({ type }) => type === 'p')
   if (key === undefined)
     throw new DbError('invalid_table_definition', `stream table "${table.name}" needs a primary key`, {
@@ -233,7 +233,7 @@ function checkCounter(session: DdlContext, table: RelationDescriptor): void {
 }
 
 /** A dump may create the function after the table. */
-function checkPolicy(session: DdlContext, table: RelationDescriptor): void {
+export function checkPolicy(session: DdlContext, table: RelationDescriptor): void {
   historyOf(table)
   checkAliases(table)
   for (const option of table.options!)

@@ -5,6 +5,7 @@ import { registerTableMethod, type TableMethod } from '../../sql/methods/table-m
 import { registerAdministration } from './administration.ts'
 import { streamWriter } from './backfill.ts'
 import { streamDefinition } from './definition.ts'
+import { streamMover } from './mover.ts'
 import { neededPeers } from './operations.ts'
 import { streamPaths } from './peer-fallback.ts'
 import { StreamService } from './stream-service.ts'
@@ -35,6 +36,7 @@ const streamMethod: TableMethod = {
     'rename',
     'rewrite',
     'changeFeed',
+    'liveQueries',
   ]),
   hints: {
     unique: coordination,
@@ -46,6 +48,7 @@ const streamMethod: TableMethod = {
   owns: (relation) => ('oid' in relation ? 'streamName' in relation : replicationOf(relation) === 'stream'),
   service: (database, { streams }) => new StreamService(database, streams),
   estimateRows: (context, table) => context.storedRows(table),
+  mover: streamMover,
   paths: streamPaths,
   writer: (options, _catalog, query) => streamWriter(options, query),
   visibleRows: (table, entry, { context }) => (context.replicated === table.oid ? undefined : notExpired(table, entry)),

@@ -155,6 +155,7 @@ const schema = v.strictObject({
         name: filled,
         sha256: v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/, 'must be 64 hexadecimal digits in lower case')),
         scopes: v.pipe(v.array(v.picklist(['read', 'write', 'broker', 'monitor', 'admin'])), v.minLength(1)),
+        databases: v.optional(v.pipe(v.array(filled), v.minLength(1))),
       }),
     ),
     [],

@@ -2,7 +2,7 @@
  * The event databases of a node: a register of names and settings, and a store with its views for each, opened when
  * somebody asks, or at once when it stays in touch with others.
  *
- *   register      name → {"schema"?, "bySql"?, "peers"?: [{"peer", "token"?}]}
+ *   register      name → {"schema"?, "bySql"?, "deletedAt"?, "absent"?, "peers"?: [{"peer", "token"?}]}
  *   events/NAME   the store         views/NAME   what its views keep
  *
  * Not here: routes (wire/http), where spaces are kept (the caller's `openMap`).
@@ -13,6 +13,7 @@ import { EngineMaps } from '../../events/store/engine-map.ts'
 import { type OrderedMap, openEventStore, type SyncReport, type SyncStore } from '../../events/store/index.ts'
 import { openViews } from '../../events/store/views/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
+import type { LocalStore } from '../../sql/ports/local.ts'
 import type { CommitLog, Engine } from '../../storage/index.ts'
 import type { DatabaseSettings, EventDatabase, EventDatabases } from '../../wire/index.ts'
 import { checkPeer, cleanToken, type LivePorts, meetOnce, withoutCredentials } from '../../wire/sync/index.ts'
@@ -26,6 +27,8 @@ export interface EventDatabasesOptions extends EventOptions {
   readonly web: LivePorts['web']
   /** The space of that name; the same name gives the same bytes, also after a restart. */
   readonly openMap: (space: string) => Promise<OrderedMap>
+  /** Empties spaces, none of which is open. */
+  readonly clearMaps: (spaces: readonly string[]) => Promise<void>
   /** Called at the end. */
   readonly onClose?: () => void
 }
@@ -39,10 +42,14 @@ export interface Registered extends DatabaseSettings {
   /** SQL created it, rather than HTTP or `EventStore.open()`. */
   readonly bySql?: boolean
   readonly peers?: readonly Peer[]
+  /** When a database of this name was last deleted, in Unix microseconds. Nodes sync only stores that agree on it. */
+  readonly deletedAt?: number | undefined
+  /** It has not been created since. */
+  readonly absent?: true
 }
 
 interface Opened {
-  readonly database: EventDatabase
+  readonly database: EventDatabase & LocalStore
   readonly links: EventLinks
 }
 
@@ -65,6 +72,9 @@ export class NodeEventDatabases implements EventDatabases {
   readonly #register: OrderedMap
   readonly #registered: Map<string, Registered>
   readonly #opened = new Map<string, Promise<Opened>>()
+  /** `deletedAt` by name. */
+  readonly deletions = new Map<string, number>()
+  drop: EventDatabases['drop']
   /** Told of every name that is registered, or registered with other settings. */
   onRegistered: ((name: string, settings: Registered) => void) | undefined
   /** Told of views that clients have added by definition here, or removed: undefined. */
@@ -78,6 +88,10 @@ export class NodeEventDatabases implements EventDatabases {
     this.#options = options
     this.#register = register
     this.#registered = registered
+    for (const [name, { deletedAt, absent }] of registered) {
+      if (deletedAt !== undefined) this.deletions.set(name, deletedAt)
+      if (absent) registered.delete(name)
+    }
   }
 
   static async open(options: EventDatabasesOptions): Promise<NodeEventDatabases> {
@@ -99,12 +113,36 @@ export class NodeEventDatabases implements EventDatabases {
     return [...this.#registered.keys()].sort()
   }
 
-  create(name: string, { schema, bySql }: Registered): Promise<boolean> {
+  /** Deletes this node's copy, unless it knows of that deletion or a later one. */
+  delete(name: string, deletedAt: number): Promise<void> {
     return this.#mutex.run(async () => {
+      if (deletedAt <= (this.deletions.get(name) ?? 0)) return
+      await this.#register.write([entryOf(name, { deletedAt, absent: true })])
+      const opened = this.#opened.get(name)
+      this.deletions.set(name, deletedAt)
+      this.#registered.delete(name)
+      this.#opened.delete(name)
+      for (const listener of this.onReopened) listener(name)
+      await opened?.then(closeOpened, () => undefined)
+      await this.#clear(name)
+    })
+  }
+
+  #clear(name: string): Promise<void> {
+    return this.#options.clearMaps([`events/${name}`, `views/${name}`])
+  }
+
+  /** With `deletedAt`, it does nothing after a later deletion. */
+  create(name: string, { schema, bySql, deletedAt: known }: Registered): Promise<boolean> {
+    return this.#mutex.run(async () => {
+      const deletedAt = this.deletions.get(name)
+      if (known !== undefined && known < (deletedAt ?? 0)) return false
       const present = this.#registered.get(name)
       if (present !== undefined && schema === undefined) return false
       if (schema !== undefined) await checkNewSchema(schema)
-      await this.#write(name, { ...(present ?? { bySql }), schema })
+      // A crash may have interrupted the deletion.
+      if (present === undefined && deletedAt !== undefined) await this.#clear(name)
+      await this.#write(name, { ...(present ?? { bySql, deletedAt }), schema })
       const opened = this.#opened.get(name)
       if (opened !== undefined)
         this.#opened.set(
@@ -115,7 +153,7 @@ export class NodeEventDatabases implements EventDatabases {
     })
   }
 
-  async open(name: string): Promise<EventDatabase | undefined> {
+  async open(name: string): Promise<Opened['database'] | undefined> {
     return (await this.#find(name))?.database
   }
 
@@ -135,8 +173,9 @@ export class NodeEventDatabases implements EventDatabases {
     const { io, web, openMap } = this.#options
     const { clock, random, tasks, log } = io
     const store = await openEventStore({ name, map: await openMap(`events/${name}`), clock, random })
+    const derived = await openMap(`views/${name}`)
     const views = await openViews({
-      map: await openMap(`views/${name}`),
+      map: derived,
       stores: [store],
       clock,
       tasks: io.scheduler.paced('event views'),
@@ -144,7 +183,7 @@ export class NodeEventDatabases implements EventDatabases {
     })
     const links = new EventLinks(store, { web, tasks, random, guest: io.guest }, log, this.#options.syncPeers)
     const viewChanged = (view: string) => this.onView?.(name, view, views.definitions().get(view))
-    const opened = { database: { store, views, settings: {}, links: () => links.list(), viewChanged }, links }
+    const opened = { database: { store, views, derived, settings: {}, links: () => links.list(), viewChanged }, links }
     const complete = await withSchema(opened, schema, io)
     for (const { peer, token } of peers) links.join(peer, token)
     return complete
@@ -177,8 +216,8 @@ export class NodeEventDatabases implements EventDatabases {
 
   #setPeers(name: string, change: (peers: readonly Peer[]) => readonly Peer[]): Promise<void> {
     return this.#mutex.run(async () => {
-      const registered = this.#registered.get(name)!
-      await this.#write(name, { ...registered, peers: change(registered.peers ?? []) })
+      const registered = this.#registered.get(name)
+      if (registered !== undefined) await this.#write(name, { ...registered, peers: change(registered.peers ?? []) })
     })
   }
 
@@ -190,17 +229,25 @@ export class NodeEventDatabases implements EventDatabases {
 
   rewriteRegister(maps: EngineMaps): Promise<void> {
     return this.#mutex.run(() => {
-      const entries = [...this.#registered].map(([name, registered]) => entryOf(name, registered))
+      const deleted = [...this.deletions].map(([name, deletedAt]): [string, Registered] => [
+        name,
+        { deletedAt, absent: true },
+      ])
+      const entries = [...new Map([...deleted, ...this.#registered])].map(([name, registered]) =>
+        entryOf(name, registered),
+      )
       return maps.rewrite(registerMap, entries)
     })
   }
 
   async beginReplacement(name: string, maps: EngineMaps): Promise<Replacement> {
     const { clock, random } = this.#options.io
+    const deletedAt = this.deletions.get(name)
     const [events, views] = [await maps.spare(), await maps.spare()]
     const store = await openEventStore({ name, map: await maps.map(events), clock, random })
     const commit: Replacement['commit'] = (finish) =>
       this.#reopen(name, async (old) => {
+        if (deletedAt !== this.deletions.get(name)) return
         await finish(old)
         await maps.replace([
           [`events/${name}`, events],
@@ -214,7 +261,8 @@ export class NodeEventDatabases implements EventDatabases {
   /** Opens a database again once `change` has succeeded, which runs while its store takes no writes. Calls of `open` wait. */
   #reopen(name: string, change: (old: SyncStore) => Promise<void>): Promise<void> {
     return this.#mutex.run(async () => {
-      const old = await this.#find(name)!
+      const old = await this.#find(name)
+      if (old === undefined) return
       const { store } = old.database
       const changed = store.setReadOnly(true).then(() => change(store))
       const opened = changed.then(
@@ -281,5 +329,12 @@ export async function openEventDatabases(
   const openMap = (space: string) => maps.map(space)
   const reclaiming = new PeriodicTask(io, 'event store garbage collection', housekeepingMs, () => void maps.reclaim())
   if (log !== undefined) reclaiming.runNow()
-  return NodeEventDatabases.open({ io, web, openMap, syncPeers, onClose: () => void reclaiming.stop() })
+  return NodeEventDatabases.open({
+    io,
+    web,
+    openMap,
+    clearMaps: (spaces) => maps.clear(spaces),
+    syncPeers,
+    onClose: () => void reclaiming.stop(),
+  })
 }

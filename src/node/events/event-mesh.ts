@@ -23,6 +23,7 @@ import { EventRepair } from './event-repair.ts'
 import { eventTopic } from './sql-events.ts'
 
 const viewTopic = 'view '
+const deletedTopic = 'deleted events '
 /** Of what is told again after a restart: all that was told since is newer. */
 const oldestVersion = 1
 /** Appends that follow each other closely travel together. */
@@ -56,19 +57,24 @@ export class EventMesh {
     membership.onInfo(({ key, value }) => {
       if (key.startsWith(eventTopic)) this.#learn(key.slice(eventTopic.length), value)
       else if (key.startsWith(viewTopic)) this.#learnView(key, value)
+      else if (key.startsWith(deletedTopic)) this.#learnDeletion(key)
     })
+    for (const { key } of membership.infoEntries(deletedTopic)) this.#learnDeletion(key)
+    for (const name of databases.deletions.keys()) this.#deleted(name)
     for (const { key, value } of membership.infoEntries(eventTopic)) this.#learn(key.slice(eventTopic.length), value)
     databases.onRegistered = (name, settings) => this.#registered(name, settings)
     databases.onView = (name, view, definition) => {
       const value = definition === undefined ? null : JSON.stringify(definition)
-      if (!this.#stopped) membership.publish(`${viewTopic}${name}/${view}`, value)
+      if (!this.#stopped) membership.publish(`${viewTopic}${this.#label(name)}/${view}`, value)
     }
     for (const [name, settings] of databases.registered()) this.#registered(name, settings)
     this.#sweep = new PeriodicTask(opened.store.io, 'event store sync', sweepMs, () => this.#syncAll()).start()
     this.#repair = new EventRepair(databases, maps, opened, (name, node) => this.#exchange(name, node))
     databases.onReopened.add((name) => {
       this.#meetings.delete(name)
-      this.#registered(name, databases.registered().get(name)!)
+      const settings = databases.registered().get(name)
+      if (settings === undefined) this.#deleted(name)
+      else this.#registered(name, settings)
     })
   }
 
@@ -84,6 +90,38 @@ export class EventMesh {
     else this.#unreplicated.set(name, (this.#unreplicated.get(name) ?? new Map()).set(id, done))
   }
 
+  async syncNow(name: string, store: SyncStore): Promise<void> {
+    const { membership, host } = this.#opened
+    for (const { nodeId, state } of membership.members)
+      if (nodeId !== host.nodeId && state !== 'left')
+        await syncWith(store, this.#exchange(name, nodeId), { signal: this.#abort.signal }).catch((cause: Error) => {
+          throw new DbError('connection_failure', `could not sync "${name}" with node ${nodeId}: ${cause.message}`)
+        })
+  }
+
+  /** Names a database among the nodes. A deleted database and its successor have different labels. */
+  #label(name: string): string {
+    const deletedAt = this.#databases.deletions.get(name)
+    return deletedAt === undefined ? name : `${name}#${deletedAt}`
+  }
+
+  async #open(label: string): ReturnType<NodeEventDatabases['open']> {
+    const [name] = label.split('#')
+    return this.#label(name) === label ? this.#databases.open(name) : undefined
+  }
+
+  #deleted(name: string): void {
+    if (this.#stopped) return
+    this.#opened.membership.publish(deletedTopic + this.#label(name), true)
+    for (const done of this.#unreplicated.get(name)?.values() ?? []) done()
+    this.#unreplicated.delete(name)
+  }
+
+  #learnDeletion(key: string): void {
+    const [name, deletedAt] = key.slice(deletedTopic.length).split('#')
+    this.#inBackground(() => this.#databases.delete(name, Number(deletedAt)))
+  }
+
   get #stopped(): boolean {
     return this.#abort.signal.aborted || this.#opened.store.io.dead
   }
@@ -91,7 +129,7 @@ export class EventMesh {
   async #answer(body: Uint8Array): Promise<Uint8Array> {
     const read = new ByteReader(body)
     const name = read.text()
-    const database = await this.#databases.open(name)
+    const database = await this.#open(name)
     if (database === undefined)
       throw new DbError('invalid_catalog_name', `this node has no event database "${name}" yet`)
     return answerSync(database.store, read.rest())
@@ -99,13 +137,15 @@ export class EventMesh {
 
   // ---- which there are
 
-  #learn(name: string, value: unknown): void {
+  #learn(label: string, value: unknown): void {
     if (typeof value !== 'string') return
     this.#inBackground(async () => {
       const { schema, bySql }: Registered = JSON.parse(value)
+      const [name, deletedAt = 0] = label.split('#')
+      if (deletedAt !== 0) await this.#databases.delete(name, Number(deletedAt))
       const known = this.#databases.registered().get(name)
       if (known !== undefined && JSON.stringify(known.schema) === JSON.stringify(schema)) return
-      await this.#databases.create(name, { schema, bySql })
+      await this.#databases.create(name, { schema, bySql, deletedAt: Number(deletedAt) })
     })
   }
 
@@ -113,16 +153,17 @@ export class EventMesh {
     if (this.#stopped) return
     const { membership } = this.#opened
     const value = JSON.stringify({ schema, bySql })
-    if (membership.info(eventTopic + name) !== value) membership.publish(eventTopic + name, value)
+    const label = this.#label(name)
+    if (membership.info(eventTopic + label) !== value) membership.publish(eventTopic + label, value)
     if (this.#meetings.has(name)) return
     const meetings = new Map<number, Meeting>()
     this.#meetings.set(name, meetings)
     this.#inBackground(async () => {
       const database = await this.#databases.open(name)
       if (database === undefined || this.#stopped) return
-      for (const { key, value } of membership.infoEntries(`${viewTopic}${name}/`)) this.#learnView(key, value)
+      for (const { key, value } of membership.infoEntries(`${viewTopic}${label}/`)) this.#learnView(key, value)
       for (const [view, definition] of database.views.definitions()) {
-        const key = `${viewTopic}${name}/${view}`
+        const key = `${viewTopic}${label}/${view}`
         if (membership.info(key) === undefined) membership.publish(key, JSON.stringify(definition), oldestVersion)
       }
       database.store.subscribe(() => this.#meetAll(name, database.store, meetings))
@@ -134,7 +175,7 @@ export class EventMesh {
   #learnView(key: string, value: unknown): void {
     const [name, view] = key.slice(viewTopic.length).split('/')
     this.#inBackground(async () => {
-      const views = (await this.#databases.open(name))?.views
+      const views = (await this.#open(name))?.views
       if (views === undefined) return
       const known = views.definitions().get(view) as { readonly version: number } | undefined
       if (value === null && known !== undefined) await views.remove(view)
@@ -182,9 +223,10 @@ export class EventMesh {
   }
 
   #exchange(name: string, node: number): SyncExchange {
+    const label = this.#label(name)
     return (request) => {
       const out = new ByteWriter(request.length + name.length + 8)
-      out.text(name)
+      out.text(label)
       out.raw(request)
       return this.#opened.transport.request(node, serviceEvents, out.copy(), requestMs + sendingMs(out.length))
     }

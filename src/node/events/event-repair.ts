@@ -10,6 +10,7 @@ import { DbError } from '../../base/index.ts'
 import type { EngineMaps } from '../../events/store/engine-map.ts'
 import { type SyncExchange, type SyncStore, syncWith } from '../../events/store/index.ts'
 import { PeriodicTask } from '../../io/index.ts'
+import { mustOpen } from '../../wire/http/event-databases.ts'
 import type { OpenedCluster } from '../cluster/cluster.ts'
 import { type NodeEventDatabases, type Replacement, registerMap } from './event-databases.ts'
 
@@ -70,7 +71,7 @@ export class EventRepair {
 
   /** Returns the old store's position up to which the new one has every event. */
   async #fill(name: string, next: SyncStore, node: number): Promise<number> {
-    const old = (await this.#databases.open(name))!.store
+    const old = (await mustOpen(this.#databases, name)).store
     const exchange = this.#exchange(name, node)
     // The first sync names the node's store. The second brings all that it had acknowledged before.
     const { peer } = await syncWith(next, exchange)

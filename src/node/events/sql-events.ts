@@ -5,7 +5,7 @@
  * Not here: tables (modes/local), the databases (event-databases.ts), keeping them alike (event-mesh.ts).
  */
 import { logStreams } from '../../base/index.ts'
-import type { SqlEvents } from '../../database/index.ts'
+import type { LocalStore, SqlEvents } from '../../database/index.ts'
 import type { EngineMaps } from '../../events/store/engine-map.ts'
 import type { Io } from '../../io/index.ts'
 import { checkName, type EventDatabase } from '../../wire/http/event-databases.ts'
@@ -26,6 +26,7 @@ export interface EventOptions {
 
 export class NodeSqlEvents implements SqlEvents {
   onReopened: ((name: string) => void) | undefined
+  drop: SqlEvents['drop']
   readonly #io: Io
   readonly #opened: OpenedStore
   readonly #options: EventOptions
@@ -67,10 +68,11 @@ export class NodeSqlEvents implements SqlEvents {
     const maps = await openNodeMaps(this.#io, this.#opened.log, this.#opened.engine)
     this.#maps = maps
     const databases = await openEventDatabases(this.#io, this.#opened, this.#options, maps)
+    databases.onReopened.add((name) => this.onReopened?.(name))
+    databases.drop = (name) => this.drop!(name)
     if (this.#cluster === undefined) return databases
     const { EventMesh } = await import('./event-mesh.ts')
     await maps.loadNames()
-    databases.onReopened.add((name) => this.onReopened?.(name))
     if (!this.#closed) this.#mesh = new EventMesh(databases, maps, this.#cluster)
     return databases
   }
@@ -90,12 +92,16 @@ export class NodeSqlEvents implements SqlEvents {
     return found === undefined || (found.store.count === 0 && databases.registered().get(name)?.bySql === true)
   }
 
-  async open(name: string, bySql = true): Promise<EventDatabase> {
+  async open(name: string, bySql = true): Promise<EventDatabase & LocalStore> {
     const databases = await this.databases()
     const there = await databases.open(name)
     if (there !== undefined) return there
     await databases.create(name, { bySql })
     return (await databases.open(name))!
+  }
+
+  async syncWithNodes(name: string): Promise<void> {
+    await this.#mesh?.syncNow(name, (await this.open(name)).store)
   }
 
   whenReplicated(name: string, id: string, done: () => void): void {

@@ -58,15 +58,19 @@ function refuseSchema(): never {
   throw new Error('a route with a JSON Schema requires the schema compilers')
 }
 
-/** Ready for requests, and listening nowhere. */
-export async function openPages(pages: HttpPages, events: EventPort): Promise<FastifyInstance> {
-  const app: FastifyInstance = fastify({
+export function emptyApp(): FastifyInstance {
+  return fastify({
     logger: false,
     schemaController: noSchemas,
     frameworkErrors: (error, _request, reply) => {
       refuse(reply, new DbError('protocol_violation', error.message), error.statusCode)
     },
   })
+}
+
+/** Ready for requests, and listening nowhere. */
+export async function openPages(pages: HttpPages, events: EventPort): Promise<FastifyInstance> {
+  const app = emptyApp()
   app.setNotFoundHandler(({ method, url }, reply) =>
     refuse(
       reply,

@@ -57,6 +57,8 @@ function upgradingOnly(accepts: (request: IncomingMessage) => boolean): typeof I
   }
 }
 
+export type Probes = Pick<HttpPages, 'unready' | 'failing'>
+
 export class HttpServer {
   readonly #server: Server
   /** Includes sockets in a TLS handshake and upgraded ones, which `closeAllConnections` misses. */
@@ -64,7 +66,7 @@ export class HttpServer {
   readonly #load: () => Promise<FastifyInstance>
   #pages: Promise<FastifyInstance> | undefined
 
-  private constructor({ tls, hosts }: HttpListener, pages: HttpPages, events: EventPort) {
+  private constructor({ tls, hosts }: HttpListener, pages: Probes, load: () => Promise<FastifyInstance>) {
     const options = {
       keepAliveTimeout: keepAliveMs,
       // TCP keepalive frees the WebSockets of clients that vanished.
@@ -103,12 +105,17 @@ export class HttpServer {
       socket.on('error', () => socket.destroy())
       void this.#opened().then((app) => app.server.emit('upgrade', request, socket, head))
     })
-    this.#load = async () => (await import('./http-pages.ts')).openPages(pages, events)
+    this.#load = load
   }
 
   /** Raises object_in_use when the port is taken. */
-  static async start(address: HttpListener, pages: HttpPages, events: EventPort): Promise<HttpServer> {
-    const http = new HttpServer(address, pages, events)
+  static start(address: HttpListener, pages: HttpPages, events: EventPort): Promise<HttpServer> {
+    return HttpServer.serve(address, pages, async () => (await import('./http-pages.ts')).openPages(pages, events))
+  }
+
+  /** As `start`, with other routes. */
+  static async serve(address: HttpListener, probes: Probes, load: () => Promise<FastifyInstance>): Promise<HttpServer> {
+    const http = new HttpServer(address, probes, load)
     await new Promise<void>((listening, fail) => {
       http.#server.once('error', (error) => fail(listenError(error, address)))
       http.#server.listen(address.port, address.host, listening)

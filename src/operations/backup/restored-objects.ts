@@ -15,7 +15,7 @@ export const fullRestoreHint = 'Restore the backup to a directory, and copy from
 /** A copy must not exchange changes with the original's peers, so stream and bridge options are dropped. */
 const linkOption = /^(replication|conflict|stream_name|publish\.to|apply\.from)=/
 
-function detached(relation: RelationDescriptor): RelationDescriptor {
+function detached({ modeChange: _, ...relation }: RelationDescriptor): RelationDescriptor {
   if (tableRestorers.of(relation).restore !== undefined) return relation
   const options = relation.options?.filter((option) => !linkOption.test(option))
   const unlinked = { streamName: undefined, versionStorage: undefined, options: options?.length ? options : undefined }

@@ -71,7 +71,13 @@ class TableCursor {
     this.#changes = new RowChanges({
       session,
       after,
-      tables: (catalog) => (catalog.relation(table) === undefined ? [] : leavesOf(catalog, catalog.relationOf(table))),
+      tables(catalog) {
+        const relation = catalog.relation(table)
+        if (relation === undefined) return []
+        // It may have been in another mode since the position.
+        requireCapability(relation, 'changeFeed', 'change data capture at this position')
+        return leavesOf(catalog, relation)
+      },
     })
     this.#forget = session.onClose(() => this.close())
   }

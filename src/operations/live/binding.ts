@@ -71,7 +71,7 @@ export class Binding {
       this.isRowLocal = false
       for (const { descriptor } of tables) inRoutine(descriptor.oid)
     }
-    this.isRowLocal &&= !reads.readsClock
+    this.isRowLocal &&= !reads.readsClock && reads.outside.size === 0
     if (!reads.readsCatalog || this.#readsCatalog) return
     this.#readsCatalog = true
     this.#catalog &&= catalog

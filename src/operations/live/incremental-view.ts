@@ -5,6 +5,7 @@ import { functionRow } from '../../sql/bind/calls.ts'
 import { conjuncts, forEachChild, forEachQueryExpr } from '../../sql/bind/scope.ts'
 import { isNondeterministic } from '../../sql/catalog/collations.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import { supports } from '../../sql/catalog/table-traits.ts'
 import { familiesOf, operatorByOid } from '../../sql/functions/registry.ts'
 import { compile } from '../../sql/plan/expressions/compile.ts'
 import { rowConditions } from '../../sql/plan/row-security.ts'
@@ -76,6 +77,7 @@ function isRowLocal(scope: PlanScope, joined: readonly Joined[]): boolean {
   }
   forEachQueryExpr(query, visit)
   for (const { entry, table } of joined) {
+    if (!supports(table, 'changeFeed')) return false
     if (table.columns.some((column) => column.virtual || isFolding(column))) return false
     if (tablePlanners.of(table).visibleRows?.(table, entry, builder) !== undefined) return false
     rowConditions(scope, entry, table).forEach(visit)

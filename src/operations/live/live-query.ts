@@ -6,7 +6,7 @@
  */
 import { DbError, knobs, probe, type Timestamp } from '../../base/index.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
-import { ReadRecorder } from '../../sql/execute/reads/read-recorder.ts'
+import { type OutsideSource, ReadRecorder } from '../../sql/execute/reads/read-recorder.ts'
 import type { Plan } from '../../sql/plan/plan.ts'
 import { lockedPlan } from '../../sql/session/portals/plan-locks.ts'
 import { rowBytes } from '../../sql/types/value-bytes.ts'
@@ -68,6 +68,9 @@ export class LiveQuery implements RoutedQuery {
   /** Set when the query has to be evaluated at the present time. */
   #isExpired = false
   #runsSubplans = true
+  /** Ends the watches of sources outside the change feed. */
+  #unwatchOutside: (() => void)[] = []
+  #hasOutsideChanges = false
   /** In commit order. */
   #queue: RowChange[] = []
   #queuedBytes = 0
@@ -117,7 +120,7 @@ export class LiveQuery implements RoutedQuery {
   /** Whether a commit has changed rows that it read. */
   get hasChanges(): boolean {
     const first = Math.min(this.#changedAt, this.#queue[0]?.timestamp ?? never)
-    return this.position < this.#staleBelow || first <= this.#host.router.resolved
+    return this.#hasOutsideChanges || this.position < this.#staleBelow || first <= this.#host.router.resolved
   }
 
   get isBehind(): boolean {
@@ -181,7 +184,10 @@ export class LiveQuery implements RoutedQuery {
   sync(): void {
     if (this.#syncAt !== undefined || !this.hasResult) return
     const { router } = this.#host
-    this.#isExpired ||= this.readsClock || timeLiterals.test([this.#text, ...this.#parameters].join("'"))
+    this.#isExpired ||=
+      this.readsClock ||
+      this.#unwatchOutside.length > 0 ||
+      timeLiterals.test([this.#text, ...this.#parameters].join("'"))
     this.#syncAt = never
     router.whenCurrent(() => {
       this.#syncAt = router.resolved
@@ -210,6 +216,7 @@ export class LiveQuery implements RoutedQuery {
   close(): void {
     this.#host.bindings.release(this.#bound.binding)
     this.#watches.replace([], never)
+    this.#watchOutside([])
     this.#host.router.detach(this)
     this.#take(never)
   }
@@ -246,6 +253,7 @@ export class LiveQuery implements RoutedQuery {
     this.position = at
     this.readsClock = reads.readsClock
     this.#watch(reads, needsLoad)
+    this.#watchOutside([...reads.outside.values()])
     return (this.#isIntact = true)
   }
 
@@ -261,6 +269,17 @@ export class LiveQuery implements RoutedQuery {
 
   repetition(isStale: boolean): string {
     return this.#sent.repetition(isStale)
+  }
+
+  #watchOutside(sources: readonly OutsideSource[]): void {
+    for (const unwatch of this.#unwatchOutside) unwatch()
+    this.#hasOutsideChanges = false
+    this.#unwatchOutside = sources.map((watch) =>
+      watch(() => {
+        this.#hasOutsideChanges = true
+        this.#host.wake(this)
+      }),
+    )
   }
 
   #watch(reads: ReadRecorder, isLoad: boolean): void {

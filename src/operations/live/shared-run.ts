@@ -52,6 +52,7 @@ export function* readOrShare(bound: BoundQuery, plan: Plan, consume: (row: strin
   }
   isPersonal ||=
     reads.readsClock ||
+    reads.outside.size > 0 ||
     reads.readsCatalog ||
     reads.isSpoiled ||
     reads.refusal !== undefined ||

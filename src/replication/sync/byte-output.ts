@@ -76,7 +76,10 @@ export class ByteOutput {
   }
 
   text(text: string): void {
-    this.block(encoder.encode(text))
+    if (/[^ -~]/.test(text)) return this.block(encoder.encode(text))
+    this.varint(text.length)
+    this.#room(text.length)
+    for (let i = 0; i < text.length; i++) this.buffer[this.length++] = text.charCodeAt(i)
   }
 
   #room(count: number): void {

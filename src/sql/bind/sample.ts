@@ -1,7 +1,7 @@
 /** TABLESAMPLE: how many of a table's rows are looked at, and by which seed. */
 import { DbError } from '../../base/index.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
-import { supports } from '../catalog/table-traits.ts'
+import { requireCapability } from '../catalog/table-traits.ts'
 import type { Entry, Expr, Sample } from '../query.ts'
 import { float4Oid, float8Oid } from '../types/oids.ts'
 import { coerce } from './coerce.ts'
@@ -13,10 +13,8 @@ import { nameParts } from './type-name.ts'
 export function sampled(scope: QueryScope, node: any, entry: Entry): Entry {
   const fail = (error: DbError) => errorAt(scope.context, node.location, error)
   const relation = entry.kind === 'relation' ? scope.context.names.catalog.relation(entry.relation) : undefined
-  if (
-    entry.kind === 'relation' &&
-    (systemRelation(entry.relation) !== undefined || (relation !== undefined && !supports(relation, 'sampling')))
-  )
+  if (relation !== undefined) requireCapability(relation, 'sampling', 'TABLESAMPLE')
+  if (entry.kind === 'relation' && systemRelation(entry.relation) !== undefined)
     throw fail(new DbError('feature_not_supported', `TABLESAMPLE of "${entry.alias}" is not supported`))
   if (entry.kind !== 'relation' || !/[rm]/.test(relation?.relkind ?? ''))
     throw fail(

@@ -56,6 +56,8 @@ export interface EventDatabaseDescriptor extends Named {
   readonly kind: 'eventDatabase'
   /** The OID of the database whose local table last had it. A table of the same name elsewhere gets another. */
   readonly sqlDatabase?: number | undefined
+  /** Its event count when its table left the local mode. No table has the later events. */
+  readonly copiedEvents?: number | undefined
 }
 
 export interface RoleDescriptor extends Named {
@@ -378,6 +380,8 @@ export interface RelationDescriptor extends Named {
   readonly streamName?: string
   /** The storage id of a stream table's row versions. */
   readonly versionStorage?: number
+  /** Set while a job copies the rows to these storages of another mode. The table takes no writes meanwhile. */
+  readonly modeChange?: { readonly job: number; readonly storages: readonly number[] }
   /** The storage replaced by the last TRUNCATE, or by a rewrite that PostgreSQL needs too. Older snapshots see no rows. */
   readonly emptiedStorage?: number
   /** Storages that other rebuilds replaced, oldest first. Nodes keep them while an older snapshot may read them. */
@@ -674,8 +678,8 @@ export type Descriptor =
   | SearchDescriptor
 
 /** Returns the storage ids that a relation owns, apart from those of its indexes. */
-export function storagesOf({ storage, versionStorage }: RelationDescriptor): number[] {
-  return versionStorage === undefined ? [storage] : [storage, versionStorage]
+export function storagesOf({ storage, versionStorage, modeChange }: RelationDescriptor): number[] {
+  return [storage, versionStorage ?? [], modeChange?.storages ?? []].flat()
 }
 
 export interface TriggerState {

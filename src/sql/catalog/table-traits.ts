@@ -36,6 +36,8 @@ export const tableCapabilities = [
   'rewrite',
   // The rows are in the transactional store, so the change feed carries them: publications and lattice_changes().
   'changeFeed',
+  // Without the change feed, its scans must report an `OutsideSource` to the run's read recorder.
+  'liveQueries',
   // Committed rows have xmin and xmax.
   'xmin',
   // A row can carry its transaction's id, so its xmin is known before the commit.
@@ -143,4 +145,11 @@ export function optionOf(relation: Pick<RelationDescriptor, 'options'>, name: st
 export function withOption(table: RelationDescriptor, name: string, value: string): RelationDescriptor {
   const others = table.options?.filter((option) => !option.startsWith(`${name}=`)) ?? []
   return { ...table, options: [...others, `${name}=${value}`] }
+}
+
+/** Writers normally wait for the job's lock. They get this error while no node runs the job. */
+export function changingMode({ name, modeChange }: RelationDescriptor): DbError {
+  return new DbError('serialization_failure', `"${name}" is changing its replication mode`, {
+    hint: `Retry when job ${modeChange!.job} in lattice_jobs has ended, or cancel it with lattice_cancel_job().`,
+  })
 }

@@ -5,7 +5,7 @@ import { share } from '../../transaction/index.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { withStemMark } from '../catalog/index-stems.ts'
-import { replicationOf } from '../catalog/table-traits.ts'
+import { supports } from '../catalog/table-traits.ts'
 import { requireMaintain } from '../ddl/access/privileges.ts'
 import { contextOf, lockRelation, refuseInBlock } from '../ddl/context.ts'
 import { indexDefiners } from '../ddl/index/index-definer.ts'
@@ -48,7 +48,7 @@ export function indexesToRebuild(session: DdlContext, node: ReindexStmt): number
     }
     // A primary key is the table's own storage, and the replicas of a quorum table repair their indexes themselves.
     const isFilled = (index.index!.build ?? 'filled') === 'filled'
-    if (index.storage === table.storage || !isFilled || replicationOf(table) === 'quorum') continue
+    if (index.storage === table.storage || !isFilled || !supports(table, 'rewrite')) continue
     chosen.push(oid)
   }
   return chosen

@@ -3,11 +3,19 @@ import type { AlterTableCmd } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Column, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
-import { requireCapability, supports, type TableKind, TableMethods, type TableTraits } from '../catalog/table-traits.ts'
+import {
+  optionOf,
+  requireCapability,
+  supports,
+  type TableKind,
+  TableMethods,
+  type TableTraits,
+} from '../catalog/table-traits.ts'
 import type { Writing } from '../execute/modify/row-writer.ts'
 import type { Query } from '../query.ts'
 import type { DdlContext } from '../session/contexts.ts'
-import type { Value } from '../types/type.ts'
+import type { Type, Value } from '../types/type.ts'
+import { optionsOf } from './storage-parameters.ts'
 
 export type TableEvent = 'column renamed' | 'emptied'
 
@@ -98,6 +106,8 @@ export interface TableDefiner extends TableTraits, TableHooks {
   columnsChanged?(session: DdlContext, table: RelationDescriptor, added?: Column): Writing
   /** Runs after a renaming has been saved. Returns the table's next options. */
   renamed?(session: DdlContext, table: RelationDescriptor, renaming: Renaming): Options
+  /** Without the capability `rewrite`: whether a column's stored values can be read as a wider type. */
+  readsAs?(from: Type, to: Type): boolean
   /** Runs before the rows move to new storage. */
   rewriting?(session: DdlContext, table: RelationDescriptor): void
   /** Validates CREATE TABLE, and may add elements and options. */
@@ -173,13 +183,32 @@ export function checkDescriptor(before: RelationDescriptor | undefined, after: R
 /** Validates an ALTER TABLE action. Returns true if a hook has carried it out. */
 export function interceptAlter(session: DdlContext, table: RelationDescriptor, action: AlterTableCmd): boolean {
   requireCapability(table, 'alter', 'ALTER TABLE')
+  const mode = table.relkind === 'r' ? requestedMode(action) : undefined
+  if (mode !== undefined && mode !== tableDefiners.of(table).name)
+    throw new DbError(
+      'active_sql_transaction',
+      `changing the replication mode of "${table.name}" needs its own transaction`,
+      {
+        hint: 'Run ALTER TABLE … SET (replication = …) alone, outside a transaction block.',
+      },
+    )
+  if (mode !== undefined && 'List' in action.def! && action.def.List.items!.length === 1) return true
   if (hooksOf(table).some((hooks) => hooks.alter?.(session, table, action))) return true
-  if (action.subtype === 'AT_AlterColumnType') requireCapability(table, 'rewrite', 'ALTER COLUMN … TYPE')
+  if (action.subtype === 'AT_AlterColumnType' && !tableDefiners.of(table).readsAs)
+    requireCapability(table, 'rewrite', 'ALTER COLUMN … TYPE')
   if (changesMethod(table, action))
     throw new DbError('feature_not_supported', `cannot change the replication mode of "${table.name}"`, {
       hint: 'Create another table WITH (replication = …) and fill it with INSERT … SELECT.',
     })
   return false
+}
+
+/** Returns the replication mode that SET (…) or RESET (…) asks for. */
+export function requestedMode({ subtype, def }: AlterTableCmd): string | undefined {
+  if (!subtype!.endsWith('RelOptions') || !('List' in def!)) return undefined
+  const options = optionsOf({ options: def.List.items })
+  const mode = optionOf({ options }, 'replication')
+  return mode !== undefined && subtype === 'AT_ResetRelOptions' ? 'consensus' : mode
 }
 
 function changesMethod(table: RelationDescriptor, { subtype, def }: AlterTableCmd): boolean {

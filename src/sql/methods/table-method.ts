@@ -6,9 +6,10 @@ import { type TableExplainer, tableExplainers } from '../commands/explain-consis
 import { type TableDefiner, tableDefiners } from '../ddl/table-hooks.ts'
 import { type TablePlanner, tablePlanners } from '../plan/table-planner.ts'
 import type { ServiceFactory } from '../session/modules.ts'
+import { type MovableTables, tableMovers } from './table-mover.ts'
 import { type TableRestorer, tableRestorers } from './table-restorer.ts'
 
-export interface TableMethod extends TablePlanner, TableDefiner, TableExplainer, TableRestorer {
+export interface TableMethod extends TablePlanner, TableDefiner, TableExplainer, TableRestorer, MovableTables {
   /** Creates the method's state on a node. The service supplies each session's transaction participant. */
   readonly service?: ServiceFactory
 }
@@ -21,7 +22,7 @@ export function registerTableMethod(method: TableMethod): void {
   if (methods.some(({ name }) => name === method.name))
     throw new DbError('duplicate_object', `table method "${method.name}" already exists`)
   methods.push(method)
-  for (const layer of [tableTraits, tablePlanners, tableDefiners, tableExplainers, tableRestorers])
+  for (const layer of [tableTraits, tablePlanners, tableDefiners, tableExplainers, tableRestorers, tableMovers])
     layer.all.push(method)
 }
 

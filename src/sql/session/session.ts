@@ -25,6 +25,7 @@ import { explicitPath, type NameScope, schemaName, splitPath } from '../catalog/
 import { Rights } from '../catalog/privileges.ts'
 import { isRegional } from '../catalog/regional-tables.ts'
 import { storedContext } from '../catalog/stored-constants.ts'
+import { changingMode } from '../catalog/table-traits.ts'
 import { Currvals } from '../execute/currvals.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
 import { GeneratedValues } from '../execute/generated-values.ts'
@@ -567,7 +568,8 @@ export class Session implements SqlSession, CommandContext {
   }
   relyOn(table: number): void {
     this.effectCount++
-    const relation = this.database.fenceOf && this.catalog.relation(table)
+    const relation = this.catalog.relation(table)
+    if (relation?.modeChange !== undefined) throw changingMode(relation)
     // Its fence lies in one region. DDL that matters to stored rows also raises the fences of its partitions.
     if (relation?.partitioning !== undefined && isRegional(this.catalog, relation)) return
     this.catalogWriter.relyOn(this.block.tx!, table)

@@ -17,11 +17,28 @@ export interface AccessToken {
   /** Of the token's text, 64 hexadecimal digits. */
   readonly sha256: string
   readonly scopes: readonly Scope[]
+  /** If set, the token is valid only for these event databases. */
+  readonly databases?: readonly string[] | undefined
 }
 
-/** Raises invalid_authorization_specification (401) and insufficient_privilege (403). */
+/** As `findToken`, for a request that concerns the whole node. */
 export function checkToken(tokens: readonly AccessToken[], token: string | undefined, ...anyOf: Scope[]): void {
-  if (tokens.length === 0) return
+  checkDatabase(findToken(tokens, token, ...anyOf), undefined)
+}
+
+/** Raises insufficient_privilege (403) if the token is limited to other databases. */
+export function checkDatabase(token: AccessToken | undefined, name: string | undefined): void {
+  if (token?.databases === undefined || token.databases.some((allowed) => allowed === name)) return
+  throw new DbError('insufficient_privilege', `the token "${token.name}" is limited to: ${token.databases.join(', ')}`)
+}
+
+/** Returns undefined if no tokens are needed. Raises invalid_authorization_specification (401) and insufficient_privilege (403). */
+export function findToken(
+  tokens: readonly AccessToken[],
+  token: string | undefined,
+  ...anyOf: Scope[]
+): AccessToken | undefined {
+  if (tokens.length === 0) return undefined
   if (token === undefined) {
     throw new DbError('invalid_authorization_specification', 'a bearer token is required', {
       hint: 'Send the header Authorization: Bearer TOKEN.',
@@ -33,7 +50,7 @@ export function checkToken(tokens: readonly AccessToken[], token: string | undef
     if (timingSafeEqual(Buffer.from(one.sha256, 'hex'), hash)) found = one
   }
   if (found === undefined) throw new DbError('invalid_authorization_specification', 'unknown token')
-  if (found.scopes.some((scope) => anyOf.includes(scope))) return
+  if (found.scopes.some((scope) => anyOf.includes(scope))) return found
   throw new DbError('insufficient_privilege', `the token "${found.name}" lacks the scope "${anyOf[0]}"`, {
     detail: `Its scopes are ${found.scopes.join(', ') || 'none'}.`,
   })

@@ -4,6 +4,7 @@
  *   GET  /db             {"databases": ["orders", …]}
  *   PUT  /db/{name}      makes it (201), or is content that it is there (200); {"schema": …} sets its JSON Schema
  *   POST /db/{name}      makes it (201), or refuses when it is there (409)
+ *   DELETE /db/{name}    deletes it (204)
  *   GET  /db/{name}      {"name", "store", "incarnation", "position", "count", "schema"?}
  *
  * Not here: events (event-routes.ts).
@@ -11,6 +12,8 @@
 import type { Readable } from 'node:stream'
 import type { FastifyInstance } from 'fastify'
 import { DbError } from '../../base/index.ts'
+import { tokenOf } from '../sync/bearer-token.ts'
+import { findToken } from './access.ts'
 import { decode, parse, readWhole, unsupported } from './event-body.ts'
 import { checkName, type DatabaseSettings, type EventDatabase, mustOpen } from './event-databases.ts'
 import type { EventPort } from './event-port.ts'
@@ -26,7 +29,22 @@ export interface DatabasePath {
 export function databaseRoutes(app: FastifyInstance, port: EventPort): void {
   app.get<{ Querystring: Query }>('/db', async (request, reply) => {
     onlyParameters(request.query)
-    return answer(request, reply, 'application/json', JSON.stringify({ databases: await port.databases.list() }))
+    const allowed = findToken(
+      port.tokens,
+      tokenOf(request.headers.authorization, request.headers['sec-websocket-protocol']),
+      'read',
+    )?.databases
+    const databases = (await port.databases.list()).filter((name) => allowed?.includes(name) ?? true)
+    return answer(request, reply, 'application/json', JSON.stringify({ databases }))
+  })
+
+  app.delete<DatabasePath>('/db/:name', { config: { scope: 'admin' } }, async (request, reply) => {
+    onlyParameters(request.query)
+    await mustOpen(port.databases, request.params.name)
+    if (port.databases.drop === undefined)
+      throw new DbError('feature_not_supported', 'this port cannot delete databases')
+    await port.databases.drop(request.params.name)
+    return reply.code(204).send()
   })
 
   app.get<DatabasePath>('/db/:name', async (request, reply) => {

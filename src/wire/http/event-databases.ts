@@ -46,6 +46,8 @@ export interface EventDatabases {
    */
   create(name: string, settings: DatabaseSettings): Promise<boolean>
   open(name: string): Promise<EventDatabase | undefined>
+  /** Deletes it on all nodes. Absent where databases cannot be deleted. Errors: object_in_use, connection_failure. */
+  readonly drop?: ((name: string) => Promise<boolean>) | undefined
   /** Syncs once. Errors: those of `meetOnce` (wire/sync). */
   meet(store: SyncStore, peer: string, options: { token?: string; signal: AbortSignal }): Promise<SyncReport>
   /** Stays in touch from now on; durable once resolved. Errors: invalid_parameter_value. */

@@ -17,7 +17,7 @@ import { knobs } from '../../base/index.ts'
 import type { Log, Tasks } from '../../io/index.ts'
 import { tokenOf } from '../sync/bearer-token.ts'
 import { syncProtocol } from '../sync/peer-address.ts'
-import { type AccessToken, checkOrigin, checkToken, type Scope } from './access.ts'
+import { type AccessToken, checkDatabase, checkOrigin, findToken, type Scope } from './access.ts'
 import { databaseRoutes } from './database-routes.ts'
 import type { EventDatabases } from './event-databases.ts'
 import { eventRoutes } from './event-routes.ts'
@@ -68,7 +68,8 @@ export async function eventPort(app: FastifyInstance, port: EventPort): Promise<
     if (changing) checkOrigin(port.origins, headers.origin, headers.host)
     const scope = request.routeOptions.config.scope ?? (changing ? 'write' : 'read')
     if (scope === 'open') return
-    checkToken(port.tokens, tokenOf(headers.authorization, headers['sec-websocket-protocol']), scope)
+    const token = findToken(port.tokens, tokenOf(headers.authorization, headers['sec-websocket-protocol']), scope)
+    if (request.routeOptions.url !== '/db') checkDatabase(token, (request.params as { name?: string }).name)
     if (changing) port.requireWritable?.()
   })
   await app.register(compress, {

@@ -292,6 +292,11 @@ export const openApi = {
         responses: { ...made, 200: answer('Already exists.', ref('Database')) },
       },
       post: { summary: 'Create a database', parameters: [name], ...settings, responses: made },
+      delete: {
+        summary: 'Delete a database with its events and views',
+        parameters: [name],
+        responses: { ...common, 204: { description: 'Deleted.' }, 409: made[409] },
+      },
     },
     '/db/{name}/e': { get: feed, post: appended, delete: erased },
     '/db/{name}/e/{key}': oneEvent,

@@ -83,6 +83,26 @@ test('dump and restore', { skip }, async (t) => {
   })
 })
 
+test('tables that have changed their mode and their names restore', { skip }, async (t) => {
+  const [source, copy] = [await startTestServer('modes'), await startTestServer('modes-copy')]
+  t.after(() => Promise.all([source.close(), copy.close()]))
+  for (const mode of ['quorum', 'stream', 'local']) {
+    const script = [
+      `create table t (id int constraint ${mode}_key primary key, a text, b int check (b > 0)); create index on t using hash (a);
+       insert into t values (1, 'a', 2); alter table t add c int default 3, alter a set storage plain, alter b set statistics 5`,
+      `alter table t set (replication = ${mode})`,
+      `alter table t rename a to d; alter table t add a int; alter table t rename id to k; alter table t rename to ${mode}_t`,
+    ]
+    await psql(source.url, ...script.flatMap((sql) => ['-c', sql]))
+  }
+  await run('sh', '-c', `pg_dump ${source.url} | psql -Xq -v ON_ERROR_STOP=1 ${copy.url}`)
+  assert.deepEqual(await dump(copy.url), await dump(source.url))
+  assert.equal(
+    await psql(copy.url, '-c', 'table quorum_t union all table stream_t union all table local_t'),
+    '1|a|2|3|\n'.repeat(3),
+  )
+})
+
 test('a role without privileges dumps its own table', { skip }, async (t) => {
   const server = await startTestServer('own-dump')
   t.after(() => server.close())

@@ -126,8 +126,7 @@ test('what cannot merge is refused', async () => {
   assert.equal((await here.refusal(`update todo set id = 'z' where id = 'a'`)).state, '0A000')
   assert.equal((await here.refusal(`update todo set tags = '{null}' where id = 'a'`)).state, '22004')
   assert.equal(
-    (await here.refusal(`insert into todo (id, title) values ('a', '') on conflict (id) do update set title = 'x'`))
-      .state,
+    (await here.refusal(`insert into todo (id, title) values ('a', '') on conflict (id) do update set id = 'x'`)).state,
     '0A000',
   )
 })

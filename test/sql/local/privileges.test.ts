@@ -135,11 +135,11 @@ test('only the owner attaches tables to an event database', async () => {
     const outcome = await as('eve', `begin; ${local(name)}; do $$ begin ${isApart}; end $$; rollback`, 'own')
     assert.equal(outcome, ['pay', 'merging', 'dropped'].includes(name) ? 'ok' : '42501', name)
   }
-  for (const sql of [
-    `create schema s; ${local('s.pay')}; drop schema public; alter schema s rename to public`,
-    `create table p ${columns} partition by list (key); create table pay partition of p default with (replication = local)`,
-  ])
-    assert.equal(await as('eve', sql, 'own'), '0A000', sql)
+  const renamed = `begin; create schema s; ${local('s.pay')}; drop schema public; alter schema s rename to public;
+    do $$ begin assert (select 'event_database=s-pay' = any (reloptions) from pg_class where relname = 'pay'); end $$; rollback`
+  assert.equal(await as('eve', renamed, 'own'), 'ok')
+  const partition = `create table p ${columns} partition by list (key); create table pay partition of p default with (replication = local)`
+  assert.equal(await as('eve', partition, 'own'), '0A000')
   assert.equal(await as('ann', `${local('dropped')}; ${local('outgoing')}`), 'ok')
 })
 

@@ -93,13 +93,9 @@ test('a policy on a tenant column', async (t) => {
       ['insert into $ values (2, 1, 9, 0)', mode === 'quorum' ? '42501' : '23505'],
       ['update $ set tenant = 2', '42501'],
       ['update $ set v = 5, n = n + 1 returning n', '1,1'],
-      ...(mode === 'local'
-        ? []
-        : [
-            [upsert(2), '42501'],
-            [upsert(3), '7'],
-            [upsert(4), '7'],
-          ]),
+      [upsert(2), '42501'],
+      [upsert(3), '7'],
+      [upsert(4), '7'],
       ['delete from $ where id in (2, 3, 4)', ''],
     ])
       assert.equal(await outcome(sql.replace('$', table)), expected, `${mode}: ${sql}`)

@@ -17,6 +17,7 @@ export const tableKinds = {
     "time_column = at, chunk_interval = '1 day'",
   ],
   bridge: ['primary key (id)', `"publish.to" = changes`],
+  moving: ['primary key (id), note text', 'replication = consensus'],
   'lone stream': ['primary key (id)', 'replication = stream'],
 } as const
 
@@ -104,11 +105,13 @@ async function play(kind: TableKind, seed: number, steps: string[], count = step
   for (let i = 0; i < count; i++) {
     const sql = (steps[i] ??= draw.chance(0.02)
       ? restart
-      : /time-series|grow-only/.test(kind) && draw.chance(0.06)
-        ? drawModeStep(draw, kind, seed, i)
-        : /^(quorum|local|lone stream)$/.test(kind) && draw.chance(0.1)
-          ? drawOptionStep(draw, kind, i)
-          : await drawStep(draw, oracle, i))
+      : kind === 'moving' && i % 4 === 3
+        ? `alter table t set (replication = ${i % 8 === 7 ? 'consensus' : draw.of(['quorum', 'stream', 'local'])})\nselect limit 0`
+        : /time-series|grow-only/.test(kind) && draw.chance(0.06)
+          ? drawModeStep(draw, kind, seed, i)
+          : /^(quorum|local|lone stream)$/.test(kind) && draw.chance(0.1)
+            ? drawOptionStep(draw, kind, i)
+            : await drawStep(draw, oracle, i))
     try {
       if (sql === restart) {
         await cluster.crash(nodes)

@@ -10,6 +10,7 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { open } from '../../../src/client/index.ts'
 import { metricDescriptions } from '../../../src/monitoring/metric-names.ts'
 import { checkConfig } from '../../../src/node/config/config.ts'
 import { planWays } from '../../../src/sql/bind/context.ts'
@@ -17,6 +18,10 @@ import { systemRelations } from '../../../src/sql/catalog/system-schema.ts'
 import { Settings, settingFacts } from '../../../src/sql/session/settings/settings.ts'
 import { registerSystemCatalogs } from '../../../src/sql/system/views/index.ts'
 import { openApi } from '../../../src/wire/http/openapi.ts'
+import { features, has, modes } from '../modes/features.ts'
+
+// Registers the table methods.
+await (await open(':memory:')).close()
 
 export const root = join(import.meta.dirname, '../../..')
 const read = (path: string) => readFileSync(join(root, path), 'utf8')
@@ -197,6 +202,14 @@ export const blocks: Readonly<Record<string, () => string>> = {
       Object.entries(metricDescriptions).map(([name, text]) => [code(name), text]),
     ),
   'live relations': liveRelations,
+  'table modes': () =>
+    table(
+      ['Feature', ...Object.keys(modes)],
+      Object.entries(features).map(([capability, [title]]) => [
+        title,
+        ...Object.keys(modes).map((mode) => (has(mode, capability) ? 'Yes' : 'No')),
+      ]),
+    ),
   pages,
   'event routes': eventRoutes,
   commands,

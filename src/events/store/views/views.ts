@@ -129,6 +129,8 @@ export interface Views {
    * had answered was made of something that is erased now).
    */
   get(name: string, key?: string, options?: ReadOptions): Promise<unknown>
+  /** As `get`, for several keys of a keyed view. */
+  getAll(name: string, keys: readonly string[]): Promise<unknown[]>
   /** Keys with answers, in the order of their UTF-8. A view of one state has the key ''. Errors as of `get`. */
   entries(name: string, options: EntriesOptions & ReadOptions): Promise<{ key: string; value: unknown }[]>
   /**
@@ -304,6 +306,11 @@ class StoredViews implements Views {
     view.checkKey(key)
     const record = await (await view.answering(wait)).space.records([key ?? ''])
     return parsed(record[0]?.answer)
+  }
+
+  async getAll(name: string, keys: readonly string[]): Promise<unknown[]> {
+    const { space } = await this.#view(name).answering(true)
+    return (await space.records(keys)).map((record) => parsed(record?.answer))
   }
 
   async entries(name: string, { from, behind, limit, asOf, wait = true }: EntriesOptions & ReadOptions) {

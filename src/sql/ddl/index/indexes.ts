@@ -16,7 +16,7 @@ import type { IndexColumn, IndexInfo, RelationDescriptor } from '../../catalog/d
 import { schemaOfFact } from '../../catalog/extensions.ts'
 import { withLayouts } from '../../catalog/index-layout.ts'
 import { withStemMark } from '../../catalog/index-stems.ts'
-import { replicationOf, requireCapability } from '../../catalog/table-traits.ts'
+import { replicationOf, requireCapability, supports } from '../../catalog/table-traits.ts'
 import { classInput } from '../../catalog/type-lookup.ts'
 import { immediateChecks, runChecks } from '../../execute/constraints/checks.ts'
 import {
@@ -221,8 +221,7 @@ export function* createIndex(
   // The table's keys change form: with rows, they move to new storage.
   const storage = clustered ? (empty ? table.storage : session.newOid()) : session.newOid()
   // The definition may be a copy from another table.
-  const version = info.exclusion === undefined ? versionOf(table, info.method, info.columns) : undefined
-  const index = indexDescriptor(table, { oid, storage, name }, { ...laidOut(session, table, info), version })
+  const index = indexDescriptor(table, { oid, storage, name }, indexFor(session, table, info))
   session.change('relation', oid, index)
   const next: RelationDescriptor = {
     ...table,
@@ -697,6 +696,12 @@ export function* defineIndex(
   return { table, name, info: laidOut(session, table, info), options }
 }
 
+/** Returns the definition with the structure that the table's mode gives a new index. */
+export function indexFor(session: DdlContext, table: RelationDescriptor, info: IndexInfo): IndexInfo {
+  const version = info.exclusion === undefined ? versionOf(table, info.method, info.columns) : undefined
+  return { ...laidOut(session, table, info), version }
+}
+
 export function laidOut(session: DdlContext, table: RelationDescriptor, info: IndexInfo): IndexInfo {
   const replication = replicationOf(table)
   if (
@@ -719,8 +724,8 @@ export function laidOut(session: DdlContext, table: RelationDescriptor, info: In
 
 /** Returns 2 if that version selects another index method than the first release's. */
 function versionOf(table: RelationDescriptor, method: string, columns: readonly IndexColumn[]): 2 | undefined {
-  // Hash indexes remain B-trees on quorum tables.
-  if (method === 'hash' && replicationOf(table) === 'quorum') return undefined
+  // Hash indexes remain B-trees on quorum and local tables.
+  if (method === 'hash' && !supports(table, 'rewrite')) return undefined
   const changes = (column: IndexColumn): boolean =>
     indexDefiners.of({ method, version: 2, columns: [column] }) !== indexDefiners.of({ method, columns: [column] })
   return columns.some(changes) ? 2 : undefined

@@ -21,6 +21,7 @@ import {
 import type { Column, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { withHeirs } from '../../catalog/inheritance.ts'
 import { leavesOf, withParts } from '../../catalog/partitions.ts'
+import { requireCapability, supports } from '../../catalog/table-traits.ts'
 import { deparserOver } from '../../deparse/definitions.ts'
 import { deparse } from '../../deparse/expression.ts'
 import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
@@ -43,7 +44,7 @@ import { describeObject } from '../dependency/object-names.ts'
 import { columnNames, indexColumn, laidOut } from '../index/indexes.ts'
 import { requireUnpublished } from '../publication/publication-dependents.ts'
 import { alterSequence } from '../sequences.ts'
-import { convertingValues } from '../table-hooks.ts'
+import { convertingValues, tableDefiners } from '../table-hooks.ts'
 import { convertedText } from '../type/stored-values.ts'
 import { columnType, requireIdentityType, stripped } from './columns.ts'
 import { requireComparable, saved } from './constraints.ts'
@@ -81,7 +82,8 @@ export function* alterTypes(
     const earlier = changes.get(number)?.column
     if (earlier !== undefined && (earlier.type !== type || earlier.typmod !== typmod))
       throw new DbError('feature_not_supported', `cannot alter type of column "${cmd.name}" twice`)
-    changes.set(number, retyping(session, table, cmd))
+    const change = retyping(session, table, cmd)
+    changes.set(number, supports(table, 'rewrite') ? change : inPlace(session, table, change))
     forgetStatisticsOf(session, table, number)
   }
   const computed = [...changes.values()].filter((c) => c.value !== undefined)
@@ -132,6 +134,17 @@ function* applyTypes(
   for (const c of now.constraints)
     if (c.check && c.validated && columnsOf(c.check).some((n) => changes.get(n)?.value))
       yield* checkRows(session, now, c)
+}
+
+/** For a table whose rows cannot be rewritten. Throws feature_not_supported unless they need no change. */
+function inPlace({ types: { types } }: DdlContext, table: RelationDescriptor, change: Retyping): Retyping {
+  const { column, textStays, valuesStay } = change
+  const { type, typmod, collation, missing, generated } = table.columns[column.number - 1]
+  const isSame = valuesStay && type === column.type && typmod === column.typmod
+  const isWider = textStays && !generated && tableDefiners.of(table).readsAs!(types.type(type), types.type(column.type))
+  if (!(isSame || isWider) || !sameOrder(collation, column.collation))
+    requireCapability(table, 'rewrite', 'this ALTER COLUMN … TYPE')
+  return { ...change, column: { ...column, missing }, value: undefined }
 }
 
 function targetOf(

@@ -11,7 +11,11 @@ export interface RunInput {
   readonly value: Value
 }
 
+/** Rows that the change feed does not carry. It calls back if they have changed since the read, until its result is called. */
+export type OutsideSource = (changed: () => void) => () => void
+
 export class ReadRecorder {
+  readonly outside = new Map<object, OutsideSource>()
   readonly inputs: RunInput[] = []
   isInInput = false
   /** The plan whose inputs are recorded, and the sites that it has scanned outside them. */

@@ -20,14 +20,14 @@ const nodeState = /^(pg_stat_get_|pg_get_replication_slots|(pg|txid)_current_sna
 export function unfollowedRelation(kind: string, name: string): DbError {
   return notLive(
     `cannot read the ${kind} "${name}"`,
-    'Live queries follow consensus and stream tables, and views of them.',
+    'Live queries follow consensus, stream and local tables, and views of them.',
   )
 }
 
 export function requireFollowed({ reads, types }: BindContext, table: RelationDescriptor): void {
   try {
     if (table.persistence === 't') throw unfollowedRelation('temporary relation', table.name)
-    requireCapability(table, 'changeFeed', 'a live query')
+    requireCapability(table, 'liveQueries', 'a live query')
   } catch (error) {
     reads!(types).refuse(error as DbError)
   }

@@ -2,6 +2,7 @@
 import { knobs, probe } from '../../../base/index.ts'
 import { forEachChild } from '../../bind/scope.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import { supports } from '../../catalog/table-traits.ts'
 import type { Operator } from '../../execute/execution.ts'
 import type { JoinKey, JoinType } from '../../execute/join/join.ts'
 import { rowOrder } from '../../execute/operators/sort-order.ts'
@@ -46,6 +47,7 @@ export function withRecording(rel: Rel, table: RelationDescriptor, paths: Item['
     }),
   ) ?? [{ descriptor: table, positions: undefined }]
   for (const { descriptor } of tables) requireFollowed(builder.context, descriptor)
+  if (!supports(table, 'changeFeed')) return paths
   return (available, conditions, order) =>
     paths(available, conditions, order).map((path) => ({
       ...path,

@@ -8,7 +8,7 @@
 import { DbError, requireOrderingThread } from '../../../base/index.ts'
 import { rowKey } from '../../bind/scope.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
-import { supports } from '../../catalog/table-traits.ts'
+import { requireCapability, supports } from '../../catalog/table-traits.ts'
 import { suspendOn } from '../../execute/awaited.ts'
 import type { Execution } from '../../execute/execution.ts'
 import { markerOf, movedAt } from '../../execute/modify/moved-rows.ts'
@@ -57,6 +57,7 @@ export function currentRow(
   const wrong = (what: string) => new DbError('invalid_cursor_state', `cursor "${name}" ${what}`)
   const cursor = cursorNamed(session, name)
   if (!cursor.isOf(session.block.open())) throw wrong('is held from a previous transaction')
+  requireCapability(session.catalog.relationOf(table), 'currentOf', 'WHERE CURRENT OF')
   const { name: shown, storage } = session.catalog.relationOf(table)
   const places = cursor.keyed.flatMap((t, i) => (t === table ? [i] : []))
   if (cursor.locks && places.length !== 1)

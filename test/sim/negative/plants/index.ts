@@ -23,6 +23,7 @@ import { laterSqlPlants } from './later-sql.ts'
 import { leasePlants } from './leases.ts'
 import { livePlants } from './live.ts'
 import { longTransactionPlants } from './long-transactions.ts'
+import { modeChangePlants } from './mode-changes.ts'
 import { modeMigrationPlants } from './mode-migrations.ts'
 import { operationPlants } from './operations.ts'
 import { parallelCommitPlants } from './parallel-commits.ts'
@@ -85,6 +86,7 @@ export const plants: readonly Plant[] = [
   ...threadPlants,
   ...scalePlants,
   ...swarmPlants,
+  ...modeChangePlants,
   ...modeMigrationPlants,
   ...handoverPlants,
   ...sickHostPlants,

@@ -155,6 +155,7 @@ test('a statement that PostgreSQL rejects draws one warning', async (t) => {
     'update v set n = default where false',
     'reindex (thorough) table t',
     'alter table p set without cluster',
+    'create table p1 partition of p (unique (n)) default; alter table p add foreign key (n) references p1 (n)',
     'alter table base alter m set storage external',
     'alter table base alter m set statistics -5',
     'alter table v force row level security',
@@ -169,6 +170,8 @@ test('a statement that PostgreSQL rejects draws one warning', async (t) => {
     await client.query(sql)
     assert.match(warnings.splice(0).join('\n'), /^.* PostgreSQL rejects it$/, sql)
   }
+  await client.query('alter table t add checked d')
+  assert.deepEqual(warnings, ['column "checked" is NULL in the rows of "t" that "holder" stores'])
 })
 
 test('DDL fails if a running write or a cursor would miss its effect', async () => {

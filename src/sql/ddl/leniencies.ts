@@ -3,6 +3,7 @@ import type { AlterTableCmd, Node, RangeVar } from '@pgsql/types'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { creationSchemaName, findRelation, isForeignTemporary } from '../catalog/names.ts'
+import { withParts } from '../catalog/partitions.ts'
 import { referencesTo } from '../execute/constraints/foreign-keys.ts'
 import { leniency } from '../parse/lenient-syntax.ts'
 import { all, anyOf } from '../parse/syntax-restrictions.ts'
@@ -156,6 +157,10 @@ function* ofRelation({ catalog, types }: DdlContext, before: Catalog, relation: 
   for (const { child, constraint } of hasMoved ? [...keys, ...referencesTo(catalog, relation.oid)] : keys)
     yield /pu|t[pu]/.test(child.persistence + catalog.relation(constraint.foreign!.table)?.persistence) &&
       'a foreign key between tables of different persistence'
+  for (const { constraint } of relation.partitioning ? keys : [])
+    yield withParts(catalog, relation.oid)
+      .slice(1)
+      .some(({ oid }) => oid === constraint.foreign!.table) && "a foreign key to the table's own partition"
   const table = catalog.relation(relation.sequence?.ownedTable ?? 0)
   if (
     table !== undefined &&

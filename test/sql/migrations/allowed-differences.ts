@@ -1,6 +1,6 @@
 /**
  * The differences from PostgreSQL 15 that a migration history may show. None lets a statement return or store other rows.
- * Besides, sequences may skip values, and generated names may differ. COMPAT.md describes each.
+ * Besides, sequences may skip values, generated names may differ, and history.ts skips the steps that corrupt PostgreSQL's row constants.
  */
 import type { Outcome } from './connections.ts'
 import type { Schema, SchemaObject } from './schema.ts'
@@ -28,6 +28,8 @@ export const isRefusal = (ours: Outcome): boolean =>
     /^cannot alter table .* uses its row type$/,
     /^cannot execute MERGE on relation|has rules, and cannot be changed through another view/,
     /^data type \S*(\[\]|[ty]\d+) has no default operator class/,
+    // SET EXPRESSION above a child's plain column, as in version 18. Version 15 gets the step without that command.
+    /is not a generated column$/,
   )
 
 /** 4. PostgreSQL reports a broken function body when it plans a call, and a literal outside its domain when it parses. LatticeDB does when they run. */

@@ -72,7 +72,8 @@ export class Histories implements AsyncDisposable {
     dumps: 0,
     /** Counts by first error. The history has broken a definition, and PostgreSQL's own restore has the same errors. */
     partialRestores: {} as Record<string, number>,
-    endedByReportedProblem: 0,
+    /** The rows of `lattice_problems` that ended a history at its upgrade. */
+    reported: [] as string[],
   }
   readonly #target: Target
   readonly #postgres: { readonly port: number }
@@ -139,7 +140,7 @@ export class Histories implements AsyncDisposable {
     } catch (error) {
       if (!(error instanceof Difference)) throw error
       // The release has left a definition that needs an operator.
-      return error.kind === 'reported' ? void this.counts.endedByReportedProblem++ : error
+      return error.kind === 'reported' ? void this.counts.reported.push(error.message) : error
     }
   }
 
@@ -333,8 +334,14 @@ export class Histories implements AsyncDisposable {
       for (const [subject, outcome] of changed) {
         const other = expected.get(subject)
         // PostgreSQL has no result for an object that only its own restore lost.
-        const isLost = other === undefined || (other.error && !outcome.error && theirErrors.length > errors.length)
-        if (!isLost) requireSame('dump', `${subject}, after the restore`, outcome, other)
+        if (other === undefined) continue
+        const lines = new Set(outcome.text.split('\n'))
+        const hasMore =
+          subject === 'the catalogs'
+            ? other.text.split('\n').every((line) => lines.has(line))
+            : other.error && !outcome.error
+        if (!hasMore || theirErrors.length <= errors.length)
+          requireSame('dump', `${subject}, after the restore`, outcome, other)
       }
     }
     const cause = errors[0]?.message.replace(/".*?"|\S*\d\S*/g, '…')

@@ -448,7 +448,12 @@ function* addColumn(
   let next: RelationDescriptor = { ...table, columns, layouts }
   refuseNestedGeneration(next)
   if (column.virtual && table.partitioning === undefined) requireNoHolders(session, table)
-  const [holder] = (column.generated ?? column.default ?? column.identity) ? holdersOf(session, table) : []
+  const isFilled =
+    column.generated ??
+    column.default ??
+    column.identity ??
+    (table.relkind === 'r' && hasDomainRules(session, column.type))
+  const [holder] = isFilled ? holdersOf(session, table) : []
   // PostgreSQL accepts a virtual column of a partitioned table too.
   if (holder !== undefined && !column.virtual)
     session.notice(
@@ -490,6 +495,14 @@ function* addColumn(
       yield* addAndCheck(session, session.catalog.relationOf(table.oid), w, names)
     }
   }
+}
+
+function hasDomainRules(session: DdlContext, type: number): boolean {
+  const domain = session.catalog.type(type)
+  return (
+    domain?.form === 'domain' &&
+    Boolean(domain.default || domain.notNull || domain.checks?.length || hasDomainRules(session, domain.base!))
+  )
 }
 
 /** Whether every row gets the same value: no columns, nothing volatile. now() counts, as in PostgreSQL. */

@@ -152,8 +152,6 @@ function* optionsChanged(session: DdlContext, table: RelationDescriptor, before:
   if (wantedReplicas(table) === wantedReplicas(before)) return
   versionGate.check('changing the replicas of a quorum table', since.quorumMigrations)
   saved(session, withOption(table, firstReplicasOption, String(replicasOfTable(before))))
-  // TRUNCATE will need this ring, and writes after it may have no Raft majority to create it.
-  yield* awaited(session, quorumSession(session).quorum.loadRing(wantedReplicas(table)))
   if (session.database.cluster !== undefined)
     session.notice(`the replicas of "${table.name}" change in the background; lattice_ring shows the progress`)
 }

@@ -334,7 +334,8 @@ export class Interpreter {
         })
       return
     }
-    if (names.length === 0) throw new DbError('syntax_error', 'INTO used with a command that cannot return data')
+    if (names.length === 0 && command !== 'select')
+      throw new DbError('syntax_error', 'INTO used with a command that cannot return data')
     if (s.strict && rows.length === 0) throw new DbError('no_data_found', 'query returned no rows')
     if (rows.length > 1 && (s.strict || (command !== 'select' && !dynamic)))
       throw new DbError('too_many_rows', 'query returned more than one row', {

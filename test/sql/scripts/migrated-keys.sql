@@ -70,3 +70,11 @@ alter type pair rename attribute b to z cascade
 
 create sequence counter;
 alter table counter rename last_value to latest
+
+-- A table that has lost its last column keeps its rows.
+create table bare as select generate_series(1, 3) as n;
+create function returned() returns setof bare language plpgsql as 'begin return query select * from bare; end';
+create function executed() returns setof bare language plpgsql as $$ begin return query execute 'table bare'; end $$;
+create function has_row() returns bool language plpgsql as 'declare r record; begin select * into r from bare; return found; end';
+alter table bare drop n;
+select (select count(*) from returned()), (select count(*) from executed()), has_row()

@@ -162,7 +162,10 @@ export function* runPlan(
     for (;;) {
       try {
         const result = yield* rowsOf(run, fields, most)
-        return { ...result, affected: run.x.affected }
+        // Rows without columns are still rows.
+        if (plan.fields?.length === 0) run.x.grow(8 * result.count)
+        const rows = plan.fields?.length === 0 ? new Array(Math.min(result.count, most)).fill([]) : result.rows
+        return { rows, count: result.count, affected: run.x.affected }
       } catch (error) {
         if (error !== rerunStatement || !run.isStatement || tx.isolation !== 'read committed') throw error
         // Nobody has seen anything of it.

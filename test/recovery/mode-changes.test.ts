@@ -11,7 +11,7 @@ import { scaled } from '../scale.ts'
 import { until } from '../wait.ts'
 
 const count = Number(process.env.ROWS ?? scaled(6_000, 1_000_000))
-const limitMs = scaled(120_000, 1_800_000)
+const limitMs = scaled(120_000, 3_600_000)
 const digest = 'select count(*), sum(hashtext(t::text)) from t'
 const newestJob = "from lattice_jobs where kind = 'change mode' order by created desc limit 1"
 

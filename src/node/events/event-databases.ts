@@ -153,7 +153,7 @@ export class NodeEventDatabases implements EventDatabases {
     })
   }
 
-  async open(name: string): Promise<Opened['database'] | undefined> {
+  async open(name: string): Promise<(EventDatabase & LocalStore) | undefined> {
     return (await this.#find(name))?.database
   }
 

@@ -91,4 +91,9 @@ test('renames, a new counter and more replicas keep the rows', async () => {
   assert.deepEqual(await rowsOf(cluster.connect(3))("select sum(views) a, sum(n) b from t where who = 'a'"), [
     '100 150',
   ])
+  await cluster.restart(1)
+  await cluster.advance('5s')
+  const again = rowsOf(cluster.connect(2))
+  for (const sql of ['truncate t', 'insert into t values (1, 1)']) await again(sql)
+  assert.match(String(await again('explain (consistency) table t')), /Asked: 2 of 3/)
 })

@@ -114,3 +114,21 @@ test('an unavailable partition delays only the queries that read it', async () =
   }
   assert.deepEqual(shown(), [6, 6, 20])
 })
+
+for (const nodes of [1, 3])
+  test(`a table that is rewritten before a function reaches it never seems empty: ${nodes} nodes`, async () => {
+    await using cluster = await simCluster({ nodes, seed: 1 })
+    const db = cluster.connect(nodes)
+    await db.script(`${schema}; insert into a values (1), (2)`)
+    await using live = db.live('select slow(count(*), 1) as b, of_a() + 0 * count(*) as a from b')
+    await live.next()
+    for (const [i, ddl] of [
+      'alter table a alter id type text',
+      'truncate a; insert into a values (3), (4)',
+    ].entries()) {
+      await db.query(`insert into b values (${i})`)
+      await cluster.advance('300ms')
+      await db.script(ddl)
+      assert.deepEqual((await live.next()).value.rows, [{ b: i + 1, a: 2 }], ddl)
+    }
+  })

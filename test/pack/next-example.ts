@@ -98,7 +98,19 @@ async function useExample(url: string, killNode: () => Promise<void>): Promise<v
   await shows(watching, 'green tea', 'oat milk')
   assert.deepEqual(await titles(bob), ['wood glue', '<b>nails</b>'])
   await watching.getByLabel('Hide done').check()
+  // The optimistic update shows while its write is held back.
+  const sent = Promise.withResolvers<void>()
+  await ada.route(
+    ({ pathname }) => pathname === '/',
+    (route) => sent.promise.then(() => route.continue()),
+    { times: 1 },
+  )
   await ada.getByLabel('oat milk').click()
+  await ada.getByRole('checkbox', { name: 'oat milk', checked: true }).waitFor()
+  await shows(watching, 'green tea', 'oat milk')
+  sent.resolve()
+  await isLive(ada)
+  assert.ok(await ada.getByLabel('oat milk').isChecked())
   await shows(watching, 'green tea')
   await ada.screenshot({ path: join(screenshots, 'next.png') })
   const rendered = await (await ada.request.get(url)).text()

@@ -245,7 +245,12 @@ export class LiveQuery implements RoutedQuery {
     this.#runsSubplans &&= !reads.isSpoiled
     if (at === undefined || reads.isSpoiled) return false
     const { binding } = this.#bound
-    binding.noteRun(catalog, session.block.tx!.lockedTables, reads)
+    const { lockedTables } = session.block.tx!
+    binding.noteRun(catalog, lockedTables, reads)
+    // A function locks its tables after the snapshot is taken. One that was rewritten in between has seemed empty.
+    const present = session.database.catalog(session.databaseOid)
+    if (present !== catalog && lockedTables.some((key) => present.relation(+key) !== catalog.relation(+key)))
+      return false
     if (this.#view!.apply !== undefined && !binding.isRowLocal) {
       this.#setView(new RerunView(this.#bound))
       return false

@@ -19,8 +19,8 @@ export const indexBuildPlants: readonly Plant[] = [
     'a row that is written during the load gets no entry, so its duplicate is missed',
     /a duplicate in any phase/,
     file,
-    'readonly string[] = rows;',
-    'readonly string[] = [];',
+    'const batch = { ...done, skipped }',
+    'const batch = done',
   ),
   tested(
     'earlier-load-trusted',

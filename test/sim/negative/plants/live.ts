@@ -19,6 +19,14 @@ function generated(name: string, breaks: string, file: string, find: string, rep
 
 export const livePlants: readonly Plant[] = [
   ofIsolation(
+    'live-rewritten-table-empty',
+    'a run reads a storage that is newer than its snapshot',
+    /never seems empty/,
+    'operations/live/live-query.ts',
+    'present !== catalog &&',
+    'false &&',
+  ),
+  ofIsolation(
     'live-unavailable-table-ignored',
     'the queries of a table that the feed omits never run again',
     /an unavailable partition/,

@@ -51,6 +51,38 @@ test('an incremental backup stores only the quorum rows that changed', async () 
   })
 })
 
+test('backups have the upserts, lifetimes and replica counts that no sweep has seen', async () => {
+  const { io, run } = simIo(1)
+  await run(async () => {
+    const { db, column, sleep } = await openSimulated(io, '/data')
+    const hit = (last) =>
+      `insert into q select generate_series(1, ${last}), 1 on conflict (id) do update set n = q.n + 1`
+    const all = "select id || ' ' || n from q order by id"
+    const steps = [
+      [
+        `create table q (id int primary key, n bigint) with (replication = quorum, "merge.n" = counter)`,
+        hit(3),
+        hit(4),
+      ],
+      ['delete from q where id = 2', hit(5)],
+      ['alter table q set (replicas = 1)', hit(6)],
+      [`set local lattice.ttl = '50s'; ${hit(2)}`],
+    ]
+    for (const [i, statements] of steps.entries()) {
+      for (const statement of statements) await db.script(statement)
+      await db.backup(location)
+      await restoreDirectory(io, { from: location, directory: `/restored-${i}` })
+      const restored = await openSimulated(io, `/restored-${i}`)
+      for (const one of [db, restored.db]) await one.query(hit(1))
+      assert.deepEqual(await restored.column(all), await column(all))
+      await sleep(60_000)
+      assert.deepEqual(await restored.column(all), await column(all))
+      await restored.db.close()
+    }
+    assert.deepEqual(await column(all), ['3 4', '4 3', '5 2', '6 1'])
+  })
+})
+
 test('a quorum row that one backup missed forces the next one to be full', async () => {
   const { io, run } = simIo(1)
   await run(async () => {

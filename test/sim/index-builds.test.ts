@@ -44,6 +44,7 @@ async function buildBeside(t, cluster, phase, write) {
   }
   const { changedRows } = SnapshotLoad.prototype
   let passes = 0
+  probeCounts.clear()
   const hook = t.mock.method(SnapshotLoad.prototype, 'changedRows', async function* () {
     yield* changedRows.call(this)
     if (phase === ['cleanup', 'backfill'][passes++]) await resumed.promise
@@ -70,6 +71,7 @@ async function buildBeside(t, cluster, phase, write) {
   await reader.commit()
   const outcomes = [written, await built]
   hook.mock.restore()
+  assert.ok(passes <= 2 && !probeCounts.has('indexFilledByRows'), 'the build started over')
   return outcomes
 }
 
@@ -149,12 +151,11 @@ test('REINDEX CONCURRENTLY keeps the constraint, and the old entries for their r
   await app.query('insert into child values (1001)')
 })
 
-test('a build without writers commits no batch of rows', async (t) => {
+test('a build without writers commits no batch of rows', async () => {
   await using db = await open(':memory:')
   await db.script(table)
-  const removals = t.mock.method(SnapshotLoad.prototype, 'removeEntries')
   probeCounts.clear()
   for (const text of ['create index concurrently i on t (v)', 'reindex index concurrently i']) await db.query(text)
-  assert.deepEqual([probeCounts.get('indexSnapshotLoaded'), removals.mock.callCount()], [2, 0])
+  assert.deepEqual([probeCounts.get('indexSnapshotLoaded'), probeCounts.has('indexFilledByRows')], [2, false])
   await assertIndexEqualsTable(db)
 })

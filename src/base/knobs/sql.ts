@@ -122,6 +122,7 @@ export const sqlProbes = [
   'sharedLiteralPlans',
   'slowStatementReplan',
   'indexSnapshotLoaded',
+  'indexFilledByRows',
   'compiledRoutines',
   'simpleExpressions',
   'copyCellParsers',

@@ -3,7 +3,7 @@
  * The batch waits for a row lock only while it holds none, so it cannot deadlock a writer. Busy rows go to the next batch.
  */
 
-import { knobs, ROW, successor, WAIT } from '../../base/index.ts'
+import { knobs, probe, ROW, successor, WAIT } from '../../base/index.ts'
 import { forShare, keyText, rowExclusive, textKey } from '../../transaction/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { relay, writerFor } from '../ddl/index/indexes.ts'
@@ -84,6 +84,7 @@ function* firstCheckpoint(
   index: RelationDescriptor,
 ): Steps<BackfillCheckpoint> {
   const span = rowSpan(table)
+  probe('indexFilledByRows')
   const [last] = yield* readKeys(x, span, true)
   const range =
     last === undefined ? { next: undefined, end: '' } : { next: text(span.start), end: text(successor(last)) }

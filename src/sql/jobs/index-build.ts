@@ -36,6 +36,9 @@ import { clearEntries, isLoadable, SnapshotLoad } from './snapshot-load.ts'
 
 const tag = 'CREATE INDEX'
 
+/** Limit: conflicts that one run retries itself. The job's own retry would lose the loaded snapshot. */
+const maxConflicts = 8
+
 interface Payload {
   readonly index: number
   /** Of REINDEX: the index of which this one is a copy, and its storage at the start. */
@@ -75,7 +78,14 @@ class IndexBuild {
 
   async run(): Promise<void> {
     try {
-      await this.#advance()
+      for (let conflicts = 0; ; conflicts++) {
+        try {
+          return await this.#advance()
+        } catch (error) {
+          const isConflict = error instanceof DbError && error.code === 'serialization_failure'
+          if (!isConflict || conflicts === maxConflicts) throw error
+        }
+      }
     } finally {
       this.#closeLoad()
     }

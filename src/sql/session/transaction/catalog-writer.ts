@@ -65,7 +65,8 @@ export class CatalogWriter {
 
   /** Changes a relation in a way that writes planned on its previous descriptor can safely ignore. */
   changeUnfenced(oid: number, descriptor: RelationDescriptor | undefined): void {
-    this.relyOn(this.#block.open(), oid)
+    // The age of an index's descriptor is kept under its table.
+    this.relyOn(this.#block.open(), this.#own.current.relation(oid)?.index?.table ?? oid)
     this.#change(this.#databaseOid, { kind: 'relation', oid, sub: 0, descriptor }, false)
   }
 

@@ -156,6 +156,7 @@ test('a statement that PostgreSQL rejects draws one warning', async (t) => {
     'reindex (thorough) table t',
     'alter table p set without cluster',
     'create table p1 partition of p (unique (n)) default; alter table p add foreign key (n) references p1 (n)',
+    'create table kind (id int primary key); alter table only p add foreign key (n) references kind',
     'alter table base alter m set storage external',
     'alter table base alter m set statistics -5',
     'alter table v force row level security',

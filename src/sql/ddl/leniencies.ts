@@ -138,6 +138,8 @@ function* beforeCommand(session: DdlContext, node: Node): Iterable<Finding> {
     yield hasPendingChecks(session, table) && `DDL on "${table.name}", which has pending trigger events,`
     for (const action of all('AlterTableCmd', alter?.cmds)) {
       yield ofAction(session, table, action)
+      if (!alter.relation!.inh && table.partitioning && all('Constraint', [action.def])[0]?.pktable)
+        yield 'ONLY with a foreign key, which covers the partitions too,'
       if (alter.relation!.inh && recursingActions.test(action.subtype!))
         yield table.heirs?.some((oid) => isForeignTemporary(session.names, session.catalog.relationOf(oid))) &&
           "altering another session's temporary child table"

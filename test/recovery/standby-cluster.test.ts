@@ -23,13 +23,14 @@ test('a standby cluster shows whole transactions on every node, and takes writes
   await using db = await open(primary.url)
   await db.script(`create table account (id int primary key, balance int); create table transfer (n serial, note text);
     insert into account select generate_series(1, 100), 100`)
-  await db.query("create table visit (id int primary key) with (replication = 'quorum')")
+  await db.query("create table visit (id int primary key) with (replication = 'quorum', replicas = 2)")
+  await db.query('alter table visit set (replicas = 3)')
   let transfers = 0
   const transfer = async (client: Client) => {
     const id = 1 + (++transfers % 99)
     await client.script(`update account set balance = balance - 7 where id = ${id};
       update account set balance = balance + 7 where id = ${id + 1}; insert into transfer (note) values ('paid')`)
-    await client.query('insert into visit values ($1)', [transfers])
+    await client.query(`insert into visit values ($1) ${transfers % 2 ? 'on conflict do nothing' : ''}`, [transfers])
   }
   await transfer(db)
   const args = ['--standby-of', archive]

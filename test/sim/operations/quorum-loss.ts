@@ -9,7 +9,8 @@ const accounts = 30
 const schema = `create table account (id int primary key, balance int);
   insert into account select generate_series(1, ${accounts}), 100;
   create table mark (id serial primary key);
-  create table hit (id int primary key, v int) with (replication = quorum); create index on hit (v);
+  create table hit (id int primary key, v int) with (replication = quorum, replicas = 2); create index on hit (v);
+  alter table hit set (replicas = 3);
   create table note (key text primary key default ulid(), body text) with (replication = local)`
 const state = `select (select sum(balance)::int from account) as total, (select count(*)::int from mark) as marks,
   (select count(*)::int from hit where v = 7) as hits, (select count(*)::int from note) as notes`
@@ -59,7 +60,8 @@ async function loseQuorum({ cluster, counts, events }: Scenario, survivors: read
   const db = cluster.connect(1)
   await db.script(schema)
   await db.query('insert into mark default values')
-  await db.query('insert into hit select generate_series(1, 20), 7')
+  await db.query('insert into hit select generate_series(1, 10), 7')
+  await db.query('insert into hit select generate_series(8, 20), 7 on conflict (id) do update set v = 7')
   await db.query(`insert into note (body) values ('kept')`)
   for (const id of [10, 20]) await cluster.splitAt('account', id)
   for (const position of [0, 1, 2]) await cluster.transferPartition(position, 2 + (position % 2))

@@ -132,3 +132,17 @@ for (const nodes of [1, 3])
       assert.deepEqual((await live.next()).value.rows, [{ b: i + 1, a: 2 }], ddl)
     }
   })
+
+test('a commit shows at once after its lease has joined that of a quiet table', async () => {
+  await using cluster = await simCluster({ seed: 1 })
+  const db = cluster.connect(3)
+  await db.script(schema)
+  await cluster.splitAt('b', 0)
+  const [state, last] = [follow(db, 'select count(*) from b'), (await cluster.partitionsOf()).length - 1]
+  for (let count = 1; count <= 12; count++) {
+    if (count % 3 === 1) await cluster.transferPartition(last, 1 + (count % 2))
+    await db.query(`insert into b values (${count})`)
+    await cluster.advance('150ms')
+    assert.equal(state.value, count)
+  }
+})

@@ -1,6 +1,6 @@
 /** Reads one database's row changes once for all live queries of a node, and routes each to the queries that read the row. */
 import { asDbError, type DbError, knobs, type MemoryAccount, probe, type Timestamp } from '../../base/index.ts'
-import { sleep } from '../../io/timers.ts'
+import { Backoff, sleep } from '../../io/timers.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import { databaseCatalogSpan } from '../../sql/catalog/catalog-history.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
@@ -220,6 +220,8 @@ export class ChangeRouter {
     const { clock, scheduler, tasks } = this.#session.database.io
     // The number of barriers that are older than the feed's present round. Undefined between rounds.
     let covered: number | undefined
+    // Pauses grow gradually, since one slow round may only have met a garbage collection.
+    const ceiling = new Backoff(2 * batchingMs, knobs.maxLiveRoutingPauseMs)
     while (this.#feed === feed) {
       covered ??= this.#barriers.length
       this.#askedMicros = clock.monotonicMicros()
@@ -236,8 +238,9 @@ export class ChangeRouter {
       this.pacer.charge(clock.monotonicMicros() - began + roundMicros)
       const rate = this.#rateAt(began)
       const worthMs = rate < coalescingRate ? 0 : (rate * this.#queries.size) / changesPerPauseMs
-      this.pacer.limitPause(batchingMs + worthMs)
+      this.pacer.limitPause(Math.min(batchingMs + worthMs, ceiling.next()))
       const { pauseMs } = this.pacer
+      if (pauseMs <= batchingMs) ceiling.reset()
       // The results are delivered first, and the commits of this turn share the next round.
       await (pauseMs > 0 ? sleep(tasks, pauseMs) : scheduler.pace('live queries', 'urgent'))
     }

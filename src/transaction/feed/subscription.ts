@@ -34,7 +34,7 @@ export class Subscription implements FeedSubscription {
   readonly #spans: readonly Span[]
   readonly #previous: boolean
   readonly #rank: FeedOptions['rank']
-  /** The watches in flight, by their first key. One that outlasts a round is reused. */
+  /** The watches in flight, by their spans' first keys. One that outlasts a round is reused, unless a lease has moved. */
   readonly #watches = new Set<string>()
   #sorter: ChangeSorter | undefined
   #wake: (() => void) | undefined
@@ -122,7 +122,7 @@ export class Subscription implements FeedSubscription {
   #watch(waitMs: number): Promise<void> {
     const { source } = this.#host
     for (const spans of this.#spans.length === 0 ? [] : source.group(this.#spans)) {
-      const name = keyText(spans[0].start, 0, spans[0].start.length)
+      const name = spans.map(({ start }) => keyText(start, 0, start.length)).join()
       if (this.#watches.has(name)) continue
       this.#watches.add(name)
       // The round that follows a failed watch reports the error.

@@ -222,3 +222,20 @@ test('a template is not copied if a plain oid may name one of its objects', asyn
     await assert.rejects(client.query('create database stale template lattice'), { code: '0A000' })
   }
 })
+
+test("indexes and checks follow a change of type or collation under the database's locale", async (t) => {
+  const server = await startOurs()
+  await using admin = await open(server.url)
+  t.after(server.close)
+  await admin.query("create database english locale 'en_US.UTF-8' template template0")
+  await using english = await open(server.url, { database: 'english' })
+  await english.script(`create table word (s varchar(5) constraint early check (s >= 'a')); create index on word (s);
+    insert into word values ('a'), ('B'), ('c'); set enable_seqscan = off; alter table word alter s type varchar(9)`)
+  const later = async (): Promise<unknown[]> =>
+    (await english.sql`select s from word where s >= 'B' order by s`).map(({ s }) => s)
+  assert.deepEqual(await english.sql`select s from word where s = 'B'`, [{ s: 'B' }])
+  assert.deepEqual(await later(), ['B', 'c'])
+  await assert.rejects(english.query('alter table word alter s type text collate "C"'), { code: 'check_violation' })
+  await english.query('alter table word drop constraint early, alter s type text collate "C"')
+  assert.deepEqual(await later(), ['B', 'a', 'c'])
+})

@@ -29,6 +29,7 @@ const entries = new Map<string, Entry>([
   ...each('schedule_backup', ['denied', "'a', '* * * * *', 'memory://none'"]),
   ...each('commit_outcome commit_result', ['denied', `'99-${'0'.repeat(24)}-1-1'`]),
   ...each('cpu_profile', ['denied', '1, 1']),
+  ...each('drop_event_database', ['denied', "'secret_local'"]),
   ...each('keep_history', ['denied', '1']),
   ...each('drop_chunks', ['denied', "'secret', '2001-01-01'"]),
   ...each('resolve_conflict', ['denied', "'secret_stream', '{}', 'a'"]),

@@ -12,6 +12,8 @@ import { request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { type Client, open } from '../src/client/index.ts'
 import { createLiveClient, type LiveState } from '../src/client/web/live-client.ts'
 import { until } from '../test/wait.ts'
@@ -75,6 +77,17 @@ function lightFetch(url: string, { method, headers, body, signal }: RequestInit)
     })
     sent.on('error', reject).end(body)
   })
+}
+
+/**
+ * Real browsers share no heap. A major collection of the load generator would stall all of them and the writer, so it runs
+ * between the measurements. The database and the application collect as usual.
+ */
+function collectNow(): Disposable {
+  setFlagsFromString('--expose-gc --heap-growing-percent=400')
+  runInNewContext('gc')()
+  setFlagsFromString('--no-incremental-marking')
+  return { [Symbol.dispose]: () => setFlagsFromString('--incremental-marking --heap-growing-percent=0') }
 }
 
 class Browsers {
@@ -198,6 +211,7 @@ export async function manyUsers(report: Report, options: Options): Promise<void>
     const began = performance.now()
     await browsers.grow(count)
     const connectMs = performance.now() - began
+    cleanup.use(collectNow())
     await browsers.chat(rate, warmUpSeconds)
     const pids = [server.pid, application.pid!, process.pid]
     const before = pids.map(cpuMs)

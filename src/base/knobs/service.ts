@@ -99,6 +99,10 @@ export const serviceKnobs = {
   maxLiveSharedRunBytes: threshold(64 * 1024, 16),
   /** A live query that has run for longer next runs behind requests, and outside its identity's rounds. */
   slowLiveRunMicros: threshold(100_000, 100),
+  /** The largest result that a client keeps as one string. */
+  maxPackedLiveBytes: threshold(16 * 1024, 64),
+  /** Queries without changed rows that are looked at in one turn, as after DDL. */
+  liveReviewsPerTurn: threshold(500, 1),
   /** The age at which a result that depends on the time is refreshed. */
   liveClockMs: threshold(60_000, 5_000),
   /** Output after which one call for live results returns. */
@@ -251,6 +255,8 @@ export const serviceProbes = [
   'liveChangeReplayed',
   'liveQueryParked',
   'liveRunOvertaken',
+  'liveReviewDeferred',
+  'packedLiveResult',
   'liveRoundExpired',
   'liveTablePolled',
   'nodeWarmedUp',

@@ -8,9 +8,9 @@ import { closed } from '../connection/pool.ts'
 import { checkOptions } from '../options.ts'
 import { SessionSettings } from '../session/session-settings.ts'
 import { formatValue } from '../values/values.ts'
-import { LiveResults, type RowMapper } from './live-query.ts'
+import { type Consumer, LiveResults, type LiveSource, type RowMapper } from './live-query.ts'
 import { dependsOnType, LiveSession } from './live-session.ts'
-import { type Consumer, type SettingList, SharedSubscription } from './shared-subscription.ts'
+import { type SettingList, SharedSubscription } from './shared-subscription.ts'
 
 export interface LiveStatement {
   readonly text: string
@@ -47,14 +47,16 @@ export class LiveQueries {
     checkOptions(options, ['signal', 'role', 'settings', 'onStale'], 'live')
     if (options.onStale !== undefined && typeof options.onStale !== 'function')
       throw new DbError('invalid_parameter_value', 'the option "onStale" must be a function')
-    const settings = settingsOf(inherited, options)
+    return new LiveResults(this.#sourceOf(statement, settingsOf(inherited, options)), options, statement.map)
+  }
+
+  #sourceOf({ text, values }: LiveStatement, settings: SettingList): LiveSource {
     let leave: (() => Promise<void>) | undefined
-    const start = (): void => {
-      if (this.#isClosed) results.fail(closed())
-      else leave = this.#join(statement, settings, results)
+    const start = (consumer: Consumer): void => {
+      if (this.#isClosed) consumer.fail(closed())
+      else leave = this.#join({ text, values }, settings, consumer)
     }
-    const results = new LiveResults({ start, stop: async () => leave?.() }, options, statement.map)
-    return results
+    return { start, stop: async () => leave?.() }
   }
 
   async close(): Promise<void> {
@@ -70,7 +72,7 @@ export class LiveQueries {
     const { identity = [], session = [] } = Object.groupBy(settings, ([name]) =>
       isIdentitySetting(name) ? 'identity' : 'session',
     )
-    const subscription = known ?? new SharedSubscription(text, values, identity)
+    const subscription = known ?? new SharedSubscription(text, values, identity.slice())
     this.#subscriptions.set(key, subscription)
     subscription.consumers.set(consumer, 'new')
     if (known === undefined) this.#place(subscription, session)

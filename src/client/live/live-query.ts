@@ -7,6 +7,7 @@ import { withCallerStack } from '../caller-stack.ts'
 import type { AnyRow, LiveChange, LiveOptions, LiveQuery, LiveResult } from '../client.ts'
 import { RowMaker } from '../values/rows.ts'
 import { applyEdits, type Edit } from './edits.ts'
+import { ForwardedQuery, type ResultSink } from './forwarded-query.ts'
 
 /** A row of the server's message. An update keeps the id, within one subscription. */
 export interface SentRow {
@@ -17,7 +18,11 @@ export interface SentRow {
 export type Columns = readonly (readonly [name: string, type: number])[]
 
 /** Converts rows from their text form, as an ORM does. Returns one value for each. */
-export type RowMapper<Row> = (columns: Columns, rows: readonly SentRow['values'][]) => Promise<readonly Row[]>
+export interface RowMapper<Row> {
+  (columns: Columns, rows: readonly SentRow['values'][]): Promise<readonly Row[]>
+  /** A slower equivalent that keeps less memory between its calls. */
+  readonly compact?: RowMapper<Row>
+}
 
 /** The new result, as rows and as runs `[start, count]` of the previous one. The first message has the header. */
 export interface LiveMessage {
@@ -41,9 +46,11 @@ interface Entry<Row> extends SentRow {
   shownIn: number
 }
 
+export type Consumer = Pick<LiveResults, 'receive' | 'setStale' | 'fail' | 'close'>
+
 export interface LiveSource {
   /** Subscribes. Called at most once. */
-  start(): void
+  start(consumer: Consumer): void
   stop(): Promise<void>
 }
 
@@ -82,6 +89,11 @@ export class LiveResults<Row = AnyRow> implements LiveQuery<Row> {
     this.#signal = signal
   }
 
+  /** Starts the query for a sink, instead of iterating it. */
+  forwardTo(sink: ResultSink): ForwardedQuery {
+    return new ForwardedQuery(this.#source, this.#map?.compact ?? this.#map, sink)
+  }
+
   [Symbol.asyncIterator](): this {
     return this
   }
@@ -91,7 +103,7 @@ export class LiveResults<Row = AnyRow> implements LiveQuery<Row> {
       this.#started = true
       this.#signal?.addEventListener('abort', this.#abort)
       if (this.#signal?.aborted) this.#abort()
-      else this.#source.start()
+      else this.#source.start(this)
     }
     const waiter = Promise.withResolvers<IteratorResult<LiveResult<Row>>>()
     this.#waiters.push(waiter)
@@ -265,5 +277,5 @@ function twinsAmong<Row>(
 function parse<Row>(entry: Entry<Row>): Row {
   const { maker, values, mapped } = entry
   if (mapped !== undefined) return (entry.row = mapped)
-  return (entry.row = maker.make(values.map((text, i) => (text === null ? null : maker.parsers[i](text)))) as Row)
+  return (entry.row = maker.parse(values) as Row)
 }

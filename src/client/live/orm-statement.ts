@@ -53,12 +53,24 @@ function drizzleForm({ sql, params }: ReturnType<DrizzleQuery['toSQL']>): LiveSt
 }
 
 function drizzleStatement(query: DrizzleQuery): LiveStatement {
-  const prepared = Object.assign(query.prepare(), unobserved)
-  const { text, values } = drizzleForm(prepared.getQuery())
-  // findFirst() returns its row alone.
-  const map: RowMapper<unknown> = async (columns, rows) =>
-    [await replay({ text, columns, rows }, () => prepared.execute())].flat()
-  return { text, values, map }
+  const prepared = query.prepare()
+  // A prepared relational query holds its whole tree, about 20 KB.
+  const compact = drizzleMapper(query.prepare.bind(query))
+  return {
+    ...drizzleForm(prepared.getQuery()),
+    map: Object.assign(
+      drizzleMapper(() => prepared),
+      { compact },
+    ),
+  }
+}
+
+function drizzleMapper(prepare: DrizzleQuery['prepare']): RowMapper<unknown> {
+  return async (columns, rows) => {
+    const prepared = Object.assign(prepare(), unobserved)
+    // findFirst() returns its row alone.
+    return [await replay({ text: prepared.getQuery().sql, columns, rows }, () => prepared.execute())].flat()
+  }
 }
 
 function kyselyStatement(query: KyselyQuery): LiveStatement {

@@ -1,8 +1,8 @@
 /** One subscription at the server, for all equal live queries of one identity. */
+import { knobs, probe } from '../../base/index.ts'
 import { applyEdits } from './edits.ts'
-import type { LiveMessage, LiveResults, SentRow } from './live-query.ts'
+import type { Consumer, LiveMessage } from './live-query.ts'
 
-export type Consumer = Pick<LiveResults, 'receive' | 'setStale' | 'fail' | 'close'>
 export type SettingList = readonly (readonly [name: string, value: string])[]
 
 export class SharedSubscription {
@@ -15,8 +15,9 @@ export class SharedSubscription {
    * asks the server, and 'syncing' until the server confirms that the result is current.
    */
   readonly consumers = new Map<Consumer, 'new' | 'syncing' | 'following'>()
-  #header: Omit<LiveMessage, 'rows'> = {}
-  #rows: readonly SentRow[] = []
+  /** The result for new consumers, as JSON. A short one is a single string with a row on each line, which is cheap to collect. */
+  #header = '{}'
+  #rows: string | readonly string[] = []
   #position = ''
 
   constructor(text: string, values: readonly unknown[], identity: SettingList) {
@@ -34,16 +35,31 @@ export class SharedSubscription {
     for (const [consumer, state] of this.consumers) {
       if (state !== 'syncing') continue
       this.consumers.set(consumer, 'following')
-      consumer.receive(this.#position, { ...this.#header, rows: this.#rows })
+      consumer.receive(this.#position, {
+        ...JSON.parse(this.#header),
+        rows: this.#lines.map((line) => JSON.parse(line)),
+      })
     }
   }
 
   receive(position: string, message: LiveMessage): void {
     const { strategy, columns, rows } = message
-    if (columns !== undefined) this.#header = { strategy, columns }
-    this.#rows = applyEdits(this.#rows, rows, (row) => row)
+    if (columns !== undefined) this.#header = JSON.stringify({ strategy, columns })
+    // A notice of staleness changes no row.
+    if (message.stale === undefined) this.#keep(applyEdits(this.#lines, rows, (row) => JSON.stringify(row)))
     this.#position = position
     for (const [consumer, state] of this.consumers) if (state === 'following') consumer.receive(position, message)
+  }
+
+  get #lines(): readonly string[] {
+    return typeof this.#rows === 'string' ? this.#rows.split('\n') : this.#rows
+  }
+
+  #keep(lines: readonly string[]): void {
+    let bytes = 0
+    const isShort = lines.length > 0 && lines.every((line) => (bytes += line.length) <= knobs.maxPackedLiveBytes)
+    if (isShort) probe('packedLiveResult')
+    this.#rows = isShort ? lines.join('\n') : lines
   }
 
   /** Call when its session is lost. */

@@ -24,6 +24,11 @@ export class RowMaker<Field extends Pick<FieldInfo, 'name' | 'dataTypeID'> = Fie
     this.#arrays = manner !== 'objects'
   }
 
+  /** As `make`, from the values' text forms. */
+  parse(texts: readonly (string | null)[]): unknown {
+    return this.make(texts.map((text, i) => (text === null ? null : this.parsers[i](text))))
+  }
+
   /** A row of values in the order of the fields. Of columns with one name the last one shows. */
   make(values: unknown[]): unknown {
     if (this.#arrays) return values

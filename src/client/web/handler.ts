@@ -7,6 +7,7 @@ import type { Definition, LiveHandlerOptions, LiveUser, TypesOf } from './defini
 import { LiveServer } from './live-server.ts'
 import { type NodeRequest, type NodeResponse, serveNode } from './node-adapter.ts'
 import type { LiveSnapshot, QueryTypes, WithArgs } from './protocol.ts'
+import { ResultStream, streamHeaders } from './result-stream.ts'
 
 export { type LiveHandlerOptions, type LiveUser, type SqlQuery, sql, withArgs } from './definitions.ts'
 export type { NodeRequest, NodeResponse } from './node-adapter.ts'
@@ -68,7 +69,10 @@ export function createLiveHandler<User extends LiveUser, Queries extends Record<
   function handle(request: NodeRequest, response: NodeResponse): Promise<void>
   function handle(request: Request): Promise<Response>
   async function handle(request: Request | NodeRequest, out?: NodeResponse): Promise<unknown> {
-    if (typeof out?.writeHead !== 'function') return (await server.respond(request as Request)).response
+    if (typeof out?.writeHead !== 'function') {
+      const result = await server.respond(request as Request)
+      return result instanceof ResultStream ? new Response(result.body(), { headers: streamHeaders }) : result
+    }
     const incoming = request as NodeRequest
     return serveNode(incoming, out, (converted) => server.respond(converted, incoming)).catch((error: unknown) => {
       onError(error)

@@ -6,8 +6,9 @@ import { repeat } from '../../io/timers.ts'
 import type { Client } from '../client.ts'
 import { closed } from '../connection/pool.ts'
 import { compiledForm } from '../live/orm-statement.ts'
+import { digestOf, shortHash } from './browser-rows.ts'
 import type { Definition, LiveHandlerOptions, LiveUser, QueryWithArgs, Statement } from './definitions.ts'
-import type { NodeRequest, Served } from './node-adapter.ts'
+import { type NodeRequest, requestOf } from './node-adapter.ts'
 import {
   encode,
   heartbeatMs,
@@ -17,21 +18,20 @@ import {
   queryKey,
   type Refusal,
 } from './protocol.ts'
-import { digestOf, ResultStream, type Source, shortHash } from './result-stream.ts'
+import { ResultStream, type Source } from './result-stream.ts'
 import { Refused, readStreamRequest } from './stream-request.ts'
 
-/** no-transform and x-accel-buffering keep compressors and proxies from holding events back. */
-const streamHeaders = {
-  'content-type': 'text/event-stream',
-  'cache-control': 'no-store, no-transform',
-  'x-accel-buffering': 'no',
-}
 const signedOut: Refusal = { status: 401, message: 'the login is missing or has expired' }
 const unavailable: Refusal = { status: 503, message: 'the server cannot serve live queries now' }
 
 const identityOf = ({ id, role, settings }: LiveUser): string => encode([id, role, settings])
 const remainingMs = ({ expiresAt = Number.POSITIVE_INFINITY }: LiveUser): number => Number(expiresAt) - wallMs()
 const refused = ({ status, message, query }: Refusal): Refused => new Refused(status, message, query)
+
+function unread(request: Request, body: string): Request {
+  const { url, method, headers, bodyUsed } = request
+  return bodyUsed ? new Request(url, { method, headers, body }) : request
+}
 
 type Options<User extends LiveUser> = Required<LiveHandlerOptions<User, Record<string, Definition<User>>>>
 
@@ -49,18 +49,19 @@ export class LiveServer<User extends LiveUser> {
     this.#options = options
   }
 
-  async respond(request: Request, incoming?: NodeRequest): Promise<Served> {
+  /** Returns a stream that has started, or a refusal. */
+  async respond(request: Request, incoming?: NodeRequest): Promise<ResultStream | Response> {
     const disconnected = new Set<string>()
     this.#opening.add(disconnected)
     try {
       const stream = await this.#open(request, incoming, disconnected)
       const refusal = await stream.started
       if (refusal !== undefined) throw refused(refusal)
-      return { response: new Response(stream.body, { headers: streamHeaders }), ended: stream.ended }
+      return stream
     } catch (error) {
       const { status, message, query } = this.#refusalOf(error)
       const init = { status, headers: status === 405 ? { allow: 'POST' } : undefined }
-      return { response: Response.json({ error: { status, message, query } }, init) }
+      return Response.json({ error: { status, message, query } }, init)
     } finally {
       this.#opening.delete(disconnected)
     }
@@ -96,12 +97,10 @@ export class LiveServer<User extends LiveUser> {
   ): Promise<ResultStream> {
     if (this.#isClosed) throw refused(unavailable)
     const { client, queries, version, text } = await readStreamRequest(request)
+    // On Node a stream keeps no web request, which would be a fifth of its memory.
+    const current = incoming === undefined ? unread.bind(undefined, request, text) : () => requestOf(incoming, text)!
     const authenticate = async (): Promise<User | undefined> => {
-      const { url, method, headers, bodyUsed } = request
-      const user = await this.#options.authenticate(
-        bodyUsed ? new Request(url, { method, headers, body: text }) : request,
-        incoming,
-      )
+      const user = await this.#options.authenticate(current(), incoming)
       return user && remainingMs(user) > 0 ? user : undefined
     }
     const user = await authenticate()
@@ -161,8 +160,8 @@ export class LiveServer<User extends LiveUser> {
     const { text, values } = 'text' in query ? query : compiledForm(query)
     return {
       digest: shortHash(encode([text, values])),
-      open: (onStale) => {
-        const options = { role: user.role, settings: user.settings, onStale }
+      open: () => {
+        const options = { role: user.role, settings: user.settings }
         return 'text' in query ? this.#db.live(text, values, options) : this.#db.live(query, options)
       },
     }

@@ -1,4 +1,5 @@
 /** Serves a handler of web requests on `node:http`, Express and their like. */
+import { ResultStream, streamHeaders } from './result-stream.ts'
 
 /** The parts of `IncomingMessage` that the handler uses. */
 export interface NodeRequest extends AsyncIterable<Uint8Array> {
@@ -20,51 +21,63 @@ export interface NodeResponse {
   write(chunk: Uint8Array): boolean
   end(): unknown
   destroy(): unknown
+  off(event: 'close', listener: () => void): unknown
   on(event: 'close' | 'drain', listener: () => void): unknown
-}
-
-export interface Served {
-  readonly response: Response
-  /** Resolves when the server has ended the body. */
-  readonly ended?: Promise<void>
 }
 
 export async function serveNode(
   incoming: NodeRequest,
   out: NodeResponse,
-  respond: (request: Request) => Promise<Served>,
+  respond: (request: Request) => Promise<ResultStream | Response>,
 ): Promise<void> {
-  const gone = new AbortController()
-  let resume: (() => void) | undefined
-  out.on('drain', () => resume?.())
-  out.on('close', () => {
-    gone.abort()
-    resume?.()
-  })
   if (out.destroyed) return
-  const request = requestOf(incoming, gone.signal)
-  const { response, ended }: Served = request
-    ? await respond(request)
-    : { response: new Response('bad request', { status: 400 }) }
+  const gone = new AbortController()
+  const abort = (): void => gone.abort()
+  out.on('close', abort)
+  const request = requestOf(incoming, bodyOf(incoming), gone.signal)
+  const response = request ? await respond(request) : new Response('bad request', { status: 400 })
+  out.off('close', abort)
+  if (response instanceof ResultStream) return gone.signal.aborted ? response.end() : pipe(response, out)
   const headers = Object.fromEntries(response.headers)
   // A refused body may be unread, and a closed handler must not keep a browser from reaching its successor.
-  if (!response.ok && incoming.httpVersionMajor === 1) headers.connection = 'close'
-  // A stalled browser must not keep the server from closing.
-  void ended?.then(() => resume && out.destroy())
+  if (incoming.httpVersionMajor === 1) headers.connection = 'close'
   out.writeHead(response.status, headers)
-  for await (const chunk of response.body!) {
-    if (gone.signal.aborted) break
-    if (!out.write(chunk)) await new Promise<void>((resolve) => (resume = resolve))
-    resume = undefined
-  }
+  out.write(await response.bytes())
   out.end()
 }
 
-/** Returns undefined for a method, URL or header that `Request` rejects. */
-function requestOf(incoming: NodeRequest, signal: AbortSignal): Request | undefined {
-  const { method, headers, socket, readableEnded, body: parsed } = incoming
+function pipe(stream: ResultStream, out: NodeResponse): Promise<void> {
+  let isFull = false
+  const pull = (): void => {
+    if (!isFull) stream.pull()
+  }
+  out.on('close', () => void stream.end())
+  out.on('drain', () => {
+    isFull = false
+    pull()
+  })
+  out.writeHead(200, streamHeaders)
+  stream.connect({
+    enqueue(chunk) {
+      isFull = !out.write(chunk)
+      void Promise.resolve().then(pull)
+    },
+    // A stalled browser must not keep the server from closing.
+    close: () => (isFull ? out.destroy() : out.end()),
+  })
+  pull()
+  return stream.ended
+}
+
+function bodyOf(incoming: NodeRequest): unknown {
+  const { method, readableEnded, body: parsed } = incoming
   const isRaw = typeof parsed === 'string' || parsed instanceof Uint8Array
-  const body = method !== 'POST' ? undefined : !readableEnded ? incoming : isRaw ? parsed : JSON.stringify(parsed)
+  return method !== 'POST' ? undefined : !readableEnded ? incoming : isRaw ? parsed : JSON.stringify(parsed)
+}
+
+/** Returns undefined for a method, URL or header that `Request` rejects. */
+export function requestOf(incoming: NodeRequest, body: unknown, signal?: AbortSignal): Request | undefined {
+  const { method, headers, socket } = incoming
   const origin = `${'encrypted' in socket ? 'https' : 'http'}://${headers.host ?? headers[':authority'] ?? 'localhost'}`
   const pairs = Object.entries(headers).flatMap(([name, value]) => (name[0] === ':' ? [] : [[name, String(value)]]))
   try {

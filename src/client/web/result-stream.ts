@@ -1,21 +1,35 @@
 /**
- * The server-sent events of one browser. It keeps two results of each query, the newest and the browser's, and encodes
- * their difference only when the browser reads. So a stalled browser skips results instead of queueing them.
+ * The server-sent events of one browser. It merges each query's changes until the browser reads, so a stalled browser skips
+ * results instead of queueing them.
  */
-import { hash } from 'node:crypto'
 import { realImmediate } from '../../io/node/real-timers.ts'
 import type { LiveQuery } from '../client.ts'
-import type { Edit } from '../live/edits.ts'
+import type { ResultSink } from '../live/forwarded-query.ts'
+import type { LiveResults } from '../live/live-query.ts'
+import { BrowserRows } from './browser-rows.ts'
 import { encode, type QueryRequest, type Refusal, type StreamEvent } from './protocol.ts'
 
 /** The most that one read hands to the HTTP server, which keeps it until the browser takes it. */
 const chunkBytes = 64 * 1024
 
+/** no-transform and x-accel-buffering keep compressors and proxies from holding events back. */
+export const streamHeaders = {
+  'content-type': 'text/event-stream',
+  'cache-control': 'no-store, no-transform',
+  'x-accel-buffering': 'no',
+}
+
 /** A query as it was built for a user. */
 export interface Source {
   /** Equal for equal text and parameters. */
   readonly digest: string
-  open(onStale?: (isStale: boolean) => void): LiveQuery<object>
+  open(): LiveQuery<object>
+}
+
+/** The body of a response. */
+export interface Outlet {
+  enqueue(chunk: Uint8Array): void
+  close(): void
 }
 
 interface Slot {
@@ -23,31 +37,17 @@ interface Slot {
   /** Identifies the rows that the browser had when it asked. */
   readonly known: string | undefined
   source?: string
-  live?: LiveQuery<object>
-  /** The newest rows, and the browser's. */
-  rows?: readonly object[]
-  sent?: readonly object[]
-  /** Of the rows in `sent`. */
-  rowDigests?: string
+  /** The running query. The sinks of earlier ones are ignored. */
+  sink?: ResultSink
+  live?: Pick<LiveQuery<object>, 'close'>
+  readonly rows: BrowserRows
   isStale?: boolean
+  isShownStale?: boolean
   /** It ends the query for this stream. */
   refusal?: Refusal
 }
 
-/** Format: the characters of a digest. */
-const digestLength = 12
-export const shortHash = (text: string): string => hash('sha256', text, 'base64url').slice(0, digestLength)
-
-/** Returns the digests of a result's rows as one string, from those of the previous result. */
-function rowDigests(edits: readonly Edit<object>[], old = ''): string {
-  const ofRun = ([start, count]: number[]): string => old.slice(start * digestLength, (start + count) * digestLength)
-  return edits.map((edit) => (Array.isArray(edit) ? ofRun(edit) : shortHash(encode(edit)))).join('')
-}
-
-export const digestOf = (rows: readonly object[]): string => shortHash(rowDigests(rows))
-
 export class ResultStream {
-  readonly body: ReadableStream<Uint8Array>
   /** Resolves when the response may begin, or with its refusal. In version 1 that waits for every query's result. */
   readonly started: Promise<Refusal | undefined>
   readonly ended: Promise<void>
@@ -61,8 +61,10 @@ export class ResultStream {
   readonly #unsent = new Set<Slot>()
   /** The rest of the events that are being sent. */
   #rest: Uint8Array | undefined
-  /** Undefined once the stream has ended. */
-  #controller: ReadableStreamDefaultController<Uint8Array> | undefined
+  #outlet: Outlet | undefined
+  /** The output from before `connect`. */
+  #prelude = ''
+  #isOpen = true
   #isReading = false
   /** The results of one commit arrive within a turn of the event loop. Nothing is sent until it is over. */
   #isGathering = false
@@ -72,30 +74,39 @@ export class ResultStream {
     version: number,
     refusalOf: (error: unknown, query: number) => Refusal,
   ) {
-    this.#slots = queries.map(({ digest }, index) => ({ index, known: digest }))
+    this.#slots = queries.map(({ digest }, index) => ({ index, known: digest, rows: new BrowserRows() }))
     this.#version = version
     this.#refusalOf = refusalOf
     this.size = queries.length
     this.started = this.#started.promise
     this.ended = this.#ended.promise
-    this.body = new ReadableStream(
-      {
-        start: (controller) => void (this.#controller = controller),
-        pull: () => {
-          this.#isReading = true
-          this.#flush()
-        },
-        cancel: () => void this.#release(),
-      },
-      { highWaterMark: 0 },
-    )
     if (version === 1) return
-    this.#write(Buffer.from(`: version ${version}\n\n`))
+    this.#prelude = `: version ${version}\n\n`
     this.#started.resolve(undefined)
   }
 
   get isOpen(): boolean {
-    return this.#controller !== undefined
+    return this.#isOpen
+  }
+
+  connect(outlet: Outlet): void {
+    if (this.#isOpen) this.#outlet = outlet
+    if (this.#prelude !== '') outlet.enqueue(Buffer.from(this.#prelude))
+    if (!this.#isOpen) outlet.close()
+  }
+
+  /** The outlet can take another chunk. */
+  pull(): void {
+    this.#isReading = this.#isOpen
+    this.#flush()
+  }
+
+  /** Connects a web stream. */
+  body(): ReadableStream<Uint8Array> {
+    return new ReadableStream(
+      { start: (outlet) => this.connect(outlet), pull: () => this.pull(), cancel: () => void this.#release() },
+      { highWaterMark: 0 },
+    )
   }
 
   /** Starts the queries, or replaces those that have changed. The former ones send nothing more. */
@@ -115,14 +126,16 @@ export class ResultStream {
 
   /** Without a refusal the browser reconnects. Resolves when the queries are closed. */
   end(error?: Refusal): Promise<void> {
-    if (error !== undefined && this.#rest === undefined) this.#controller?.enqueue(Buffer.from(eventText({ error })))
-    this.#controller?.close()
+    const last = error !== undefined && this.#rest === undefined && this.#isOpen ? eventText({ error }) : ''
+    if (this.#outlet === undefined) this.#prelude += last
+    else if (last !== '') this.#outlet.enqueue(Buffer.from(last))
+    this.#outlet?.close()
     return this.#release(error)
   }
 
   async #release(error: Refusal = { status: 503, message: 'the stream has ended' }): Promise<void> {
-    this.#controller = this.#rest = undefined
-    this.#isReading = false
+    this.#outlet = this.#rest = undefined
+    this.#isOpen = this.#isReading = false
     this.#started.resolve(error)
     this.#ended.resolve()
     await Promise.all(this.#slots.map((slot) => this.#stop(slot)))
@@ -130,7 +143,8 @@ export class ResultStream {
 
   #stop(slot: Slot): Promise<void> | undefined {
     const { live } = slot
-    slot.live = slot.rows = slot.isStale = undefined
+    slot.live = slot.sink = undefined
+    slot.rows.discardUnsent()
     this.#unsent.delete(slot)
     return live?.close()
   }
@@ -138,29 +152,24 @@ export class ResultStream {
   #start(slot: Slot, source: Source): void {
     void this.#stop(slot)
     slot.source = source.digest
+    const sink: ResultSink = {
+      show: (rows, isStale) => slot.sink === sink && this.#show(slot, rows, isStale),
+      fail: (error) => slot.sink === sink && this.#fail(slot, error),
+      end: () => slot.sink === sink && this.end(),
+    }
+    slot.sink = sink
     try {
-      slot.live = source.open((isStale) => {
-        slot.isStale = isStale
-        if (slot.rows !== undefined) this.#changed(slot)
-      })
-      void this.#read(slot, slot.live)
+      slot.live = forward(source.open(), sink)
     } catch (error) {
       this.#fail(slot, error)
     }
   }
 
-  async #read(slot: Slot, live: LiveQuery<object>): Promise<void> {
-    try {
-      for await (const { rows } of live) {
-        if (slot.live !== live) return
-        slot.rows = rows
-        this.#changed(slot)
-        if (this.#unsent.size === this.size) this.#started.resolve(undefined)
-      }
-      if (slot.live === live) void this.end()
-    } catch (error) {
-      if (slot.live === live) this.#fail(slot, error)
-    }
+  #show(slot: Slot, rows: readonly (object | number)[], isStale: boolean): void {
+    slot.rows.update(rows)
+    slot.isStale = isStale
+    this.#changed(slot)
+    if (this.#unsent.size === this.size) this.#started.resolve(undefined)
   }
 
   #fail(slot: Slot, error: unknown): void {
@@ -187,54 +196,45 @@ export class ResultStream {
     if (!this.#isReading) return
     if (this.#rest !== undefined) return this.#write(this.#rest)
     if (this.#isGathering || this.#unsent.size === 0) return
-    const slots = [...this.#unsent]
+    const events = [...this.#unsent].flatMap(nextEvent)
     this.#unsent.clear()
-    this.#write(Buffer.from(slots.map((slot, i) => this.#encode(slot, i < slots.length - 1 || undefined)).join('')))
-  }
-
-  #encode(slot: Slot, more: true | undefined): string {
-    const { index, refusal, sent, rows = [] } = slot
-    if (refusal !== undefined) return eventText({ error: refusal, more })
-    try {
-      const edits = sent === rows ? undefined : editsBetween(sent ?? [], rows)
-      if (edits !== undefined) slot.rowDigests = rowDigests(edits, slot.rowDigests)
-      const digest = shortHash(slot.rowDigests!)
-      const isKnown = sent === undefined && digest === slot.known
-      slot.sent = rows
-      return eventText({
-        query: index,
-        digest,
-        stale: slot.isStale || undefined,
-        more,
-        rows: isKnown ? undefined : edits,
-      })
-    } catch (error) {
-      // An ORM's custom type may have no JSON form.
-      void this.#stop(slot)
-      return eventText({ error: (slot.refusal = this.#refusalOf(error, index)), more })
-    }
+    const texts = events.map(({ event, edits }, i) =>
+      eventText({ ...event, more: i < events.length - 1 || undefined }, edits),
+    )
+    if (texts.length > 0) this.#write(Buffer.from(texts.join('')))
   }
 
   #write(bytes: Uint8Array): void {
     this.#isReading = false
     this.#rest = bytes.length > chunkBytes ? bytes.subarray(chunkBytes) : undefined
     // A copy, so that the chunk does not keep the whole event in memory.
-    this.#controller!.enqueue(new Uint8Array(bytes.subarray(0, chunkBytes)))
+    this.#outlet!.enqueue(new Uint8Array(bytes.subarray(0, chunkBytes)))
   }
 }
 
-const eventText = (event: StreamEvent): string => `data: ${encode(event)}\n\n`
+/** @param edits the event's rows, as JSON */
+function eventText(event: StreamEvent, edits?: string): string {
+  return `data: ${edits === undefined ? encode(event) : `${encode(event).slice(0, -1)},"rows":${edits}}`}\n\n`
+}
 
-/** An unchanged row is the same object in both results. */
-function editsBetween(old: readonly object[], rows: readonly object[]): Edit<object>[] {
-  const indexes = new Map<object, number>()
-  for (let i = 0; i < old.length; i++) indexes.set(old[i], i)
-  const edits: Edit<object>[] = []
-  for (const row of rows) {
-    const index = indexes.get(row)
-    const last = edits.at(-1)
-    if (Array.isArray(last) && last[0] + last[1] === index) last[1]++
-    else edits.push(index === undefined ? row : [index, 1])
+/** Returns no event if the browser already has the query's state. */
+function nextEvent(slot: Slot): { event: StreamEvent; edits?: string }[] {
+  const { index, refusal, rows, isStale, isShownStale } = slot
+  if (refusal !== undefined) return [{ event: { error: refusal } }]
+  const edits = rows.takeEdits()
+  if (edits === undefined && isStale === isShownStale) return []
+  slot.isShownStale = isStale
+  const digest = rows.digest!
+  const isKnown = isShownStale === undefined && digest === slot.known
+  return [{ event: { query: index, digest, stale: isStale || undefined }, edits: isKnown ? undefined : edits }]
+}
+
+function forward(live: LiveQuery<object>, sink: ResultSink): Slot['live'] {
+  if ('forwardTo' in live) return (live as LiveResults<object>).forwardTo(sink)
+  // An application's wrapper around the client may return a plain iterator.
+  const read = async (): Promise<void> => {
+    for await (const { rows } of live) sink.show(rows, false)
   }
-  return edits
+  read().then(sink.end, sink.fail)
+  return live
 }

@@ -340,6 +340,7 @@ export class LiveQuery implements RoutedQuery {
   }
 
   #plan(): Plan {
+    const former = this.#view
     if (!this.#bound.isCurrent || this.#isExpired) {
       const { binding } = this.#bound
       this.#setView(undefined)
@@ -353,7 +354,7 @@ export class LiveQuery implements RoutedQuery {
       this.#view = incrementalView(bound)
       if (this.#view !== undefined) probe('incrementalLiveQueries')
     }
-    this.#view ??= new RerunView(bound)
+    this.#view ??= new RerunView(bound, former)
     return this.#view.plan()
   }
 

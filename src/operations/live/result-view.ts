@@ -68,7 +68,9 @@ export class RerunView implements ResultView {
   bytes = 0
   readonly #bound: BoundQuery
 
-  constructor(bound: BoundQuery) {
+  /** @param former the view that it replaces */
+  constructor(bound: BoundQuery, former?: ResultView) {
+    if (former instanceof RerunView) this.rows = former.rows
     this.#bound = bound
     this.plan = bound.planner('rerun', bound.query)
   }

@@ -1,7 +1,7 @@
 /** The live queries of one client session: their limits, and when each runs. A notification tells the client to fetch results. */
-import { DbError, knobs, type MemoryAccount, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, type MemoryAccount, probe, type Timestamp } from '../../base/index.ts'
 import type { Timer } from '../../io/index.ts'
-import { repeat } from '../../io/timers.ts'
+import { repeat, sleep } from '../../io/timers.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { CommandContext } from '../../sql/session/contexts.ts'
@@ -53,6 +53,8 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
   readonly #subscriptions = new Map<number, Subscription>()
   /** Those that `#dispatch` has to look at. */
   readonly #unreviewed = new Set<Subscription>()
+  /** The rest of a large batch of them. None had changed rows. */
+  readonly #deferred = new Set<Subscription>()
   /** Those that are behind, and since when on the monotonic clock. */
   readonly #behind = new Map<Subscription, number>()
   /** Those that wait for a refresh, and whose client has yet to hear that they are late. */
@@ -158,7 +160,7 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
     const { store, io } = this.#session.database
     this.catalogSince = Math.max(store.latest(), store.clock.last)
     io.scheduler.soon(() => {
-      if (this.bindings.hasOutdated) for (const one of this.#subscriptions.values()) this.review(one)
+      if (this.bindings.hasOutdated) for (const one of this.#subscriptions.values()) this.#defer(one)
     })
   }
 
@@ -213,12 +215,35 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
 
   #dispatch(): void {
     const now = this.#session.clock.monotonicMicros()
-    for (const subscription of this.#unreviewed) if (!subscription.isClosed) this.#start(subscription, now)
+    let count = 0
+    for (const subscription of this.#unreviewed) {
+      if (subscription.query.hasChanges || count++ < knobs.liveReviewsPerTurn) this.#start(subscription, now)
+      else this.#defer(subscription)
+    }
     this.#unreviewed.clear()
     this.#charge()
   }
 
+  #defer(subscription: Subscription): void {
+    if (this.#deferred.size === 0) void this.#dispatchDeferred()
+    this.#deferred.add(subscription)
+  }
+
+  async #dispatchDeferred(): Promise<void> {
+    const { clock, tasks } = this.#session.database.io
+    probe('liveReviewDeferred')
+    do {
+      await sleep(tasks, 1)
+      const now = clock.monotonicMicros()
+      for (const subscription of this.#deferred.values().take(knobs.liveReviewsPerTurn)) {
+        this.#deferred.delete(subscription)
+        this.#start(subscription, now)
+      }
+    } while (this.#deferred.size > 0)
+  }
+
   #start(subscription: Subscription, nowMicros: number): void {
+    if (subscription.isClosed) return
     const { query, state, lane, wantedLane } = subscription
     const isPromoted = state === 'active' && lane === 'refresh' && wantedLane !== lane
     if (isPromoted && this.#queue.remove(lane, subscription)) subscription.state = 'idle'

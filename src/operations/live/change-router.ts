@@ -157,18 +157,19 @@ export class ChangeRouter {
     this.#restart()
   }
 
-  /** Routes later changes to the watches. */
-  add(watches: readonly Watch[]): void {
-    for (const watch of watches) {
+  /** Routes later changes to the watches, instead of the former ones. Returns them, as the objects that the index has. */
+  add(watches: readonly Watch[], former: readonly Watch[] = []): Watch[] {
+    const indexed = watches.map((watch, i) => {
       const { tables } = watch.site
       if (tables.some(({ descriptor }) => !this.#followed.has(descriptor.oid)))
         this.follow(tables.map(({ descriptor }) => descriptor))
-      this.#index.add(watch)
-    }
-  }
-
-  remove(watches: readonly Watch[]): void {
-    for (const watch of watches) this.#index.remove(watch)
+      const isSuccessor = former.at(i)?.site === watch.site && former[i].route === watch.route
+      if (isSuccessor) this.#index.update(former[i], watch)
+      else this.#index.add(watch)
+      return isSuccessor ? former[i] : watch
+    })
+    for (const [i, watch] of former.entries()) if (indexed[i] !== watch) this.#index.remove(watch)
+    return indexed
   }
 
   /** Gives one query's new watches the changes after its snapshot that have been routed already. */

@@ -49,9 +49,7 @@ export class QueryWatches {
   }
 
   #swap(watches: Watch[]): void {
-    this.#router.add(watches)
-    this.#router.remove(this.#watches)
-    this.#watches = watches
+    this.#watches = this.#router.add(watches, this.#watches)
     this.bytes = this.#loadedBytes = watchBytes(watches)
   }
 

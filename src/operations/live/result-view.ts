@@ -49,7 +49,8 @@ export interface ResultView {
   apply?(changes: readonly RowChange[]): Writing<boolean>
   /** Whether `apply` reads tables, at the snapshot that its changes lead to. */
   readonly probes?: boolean
-  readonly rows: readonly ResultRow[]
+  /** Without `apply`, a row is only its text. */
+  readonly rows: readonly ResultRow[] | readonly string[]
   /** The memory that it keeps. */
   readonly bytes: number
 }
@@ -64,7 +65,8 @@ export function requireWithinLimits(rows: number, bytes: number): void {
 
 export class RerunView implements ResultView {
   readonly plan: () => Plan
-  rows: ResultRow[] = []
+  /** Teammates may share the array. */
+  rows: readonly string[] = []
   bytes = 0
   readonly #bound: BoundQuery
 
@@ -75,20 +77,14 @@ export class RerunView implements ResultView {
     this.plan = bound.planner('rerun', bound.query)
   }
 
-  load(plan: Plan): Writing {
-    const copies = new Map<string, number>()
-    // Unchanged rows keep their objects, so that a run leaves little for the old generation's collector.
-    const before = new Map<string, ResultRow>()
-    for (const row of this.rows) before.set(row.id, row)
-    this.rows = []
+  *load(plan: Plan): Writing {
+    let count = 0
     this.bytes = 0
-    return readOrShare(this.#bound, plan, (text) => {
-      const copy = copies.get(text) ?? 0
-      const id = copy === 0 ? text : `${copy}${text}`
-      copies.set(text, copy + 1)
-      this.rows.push(before.get(id) ?? new ResultRow(id, text))
+    const rows = yield* readOrShare(this.#bound, plan, (text) => {
       this.bytes += overheadBytes + text.length
-      requireWithinLimits(this.rows.length, this.bytes)
+      requireWithinLimits(++count, this.bytes)
     })
+    // An unchanged result leaves nothing for the old generation's collector.
+    if (rows.length !== this.rows.length || rows.some((text, i) => text !== this.rows[i])) this.rows = rows
   }
 }

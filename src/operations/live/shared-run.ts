@@ -21,8 +21,12 @@ interface SharedRun {
   readonly rows: readonly string[]
 }
 
-/** Passes on the query's rows as text, from the binding's last run if that has them. */
-export function* readOrShare(bound: BoundQuery, plan: Plan, consume: (row: string) => void): Writing {
+/** Returns the query's rows as text, from the binding's last run if that has them. `consume` sees each as it comes. */
+export function* readOrShare(
+  bound: BoundQuery,
+  plan: Plan,
+  consume: (row: string) => void,
+): Writing<readonly string[]> {
   const { session, binding, parameters } = bound
   const [reads, tx, epoch] = [session.reads!, session.transaction(), session.epoch.value]
   const slot = binding.shared('last run', (): { last?: SharedRun } => ({}))
@@ -33,7 +37,7 @@ export function* readOrShare(bound: BoundQuery, plan: Plan, consume: (row: strin
     probe('liveRunShared')
     reads.adopt(last.reads)
     for (const row of last.rows) consume(row)
-    return
+    return last.rows
   }
   const rows: string[] = []
   let [bytes, isPersonal] = [0, false]
@@ -44,7 +48,8 @@ export function* readOrShare(bound: BoundQuery, plan: Plan, consume: (row: strin
   try {
     yield* bound.read(plan, [], (values) => {
       const row = bound.format(values)
-      if ((bytes += row.length) <= knobs.maxLiveSharedRunBytes) rows.push(row)
+      bytes += row.length
+      rows.push(row)
       consume(row)
     })
   } finally {
@@ -59,6 +64,7 @@ export function* readOrShare(bound: BoundQuery, plan: Plan, consume: (row: strin
     session.epoch.value !== epoch
   const isShared = !isPersonal && binding.users > 1 && tx.snapshot > 0 && bytes <= knobs.maxLiveSharedRunBytes
   slot.last = isShared ? { plan, snapshot: tx.snapshot, parameters, reads, rows } : undefined
+  return rows
 }
 
 /** Evaluates the subqueries in the run's order, up to the first that differs. */

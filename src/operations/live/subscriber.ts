@@ -235,7 +235,9 @@ export class Subscriber implements QueryHost, SubscriptionHost, RoundsHost {
     do {
       await sleep(tasks, 1)
       const now = clock.monotonicMicros()
-      for (const subscription of this.#deferred.values().take(knobs.liveReviewsPerTurn)) {
+      let count = 0
+      for (const subscription of this.#deferred) {
+        if (count++ === knobs.liveReviewsPerTurn) break
         this.#deferred.delete(subscription)
         this.#start(subscription, now)
       }

@@ -29,14 +29,29 @@ export class WatchIndex {
     return this.#tables.has(table)
   }
 
-  add(watch: Watch): void {
+  add(watch: Watch, keys = watch.keys): void {
     const { byKey } = this.#routes.get(watch.route) ?? this.#addRoute(watch)
-    for (const key of watch.keys) if (byKey.get(key)?.add(watch) === undefined) byKey.set(key, new Set([watch]))
+    for (const key of keys) if (byKey.get(key)?.add(watch) === undefined) byKey.set(key, new Set([watch]))
   }
 
-  remove(watch: Watch): void {
+  /** Turns a watch into its successor of the same site and route. Most keys usually stay. */
+  update(watch: Watch, next: Watch): void {
+    const { keys } = watch
+    const isSame = keys.length === next.keys.length && keys.every((key, i) => key === next.keys[i])
+    if (!isSame) {
+      const removed = new Set(keys)
+      const added = next.keys.filter((key) => !removed.delete(key))
+      this.add(watch, added)
+      this.remove(watch, [...removed])
+      watch.keys = next.keys
+    }
+    watch.openings = next.openings
+    watch.readsClock = next.readsClock
+  }
+
+  remove(watch: Watch, keys = watch.keys): void {
     const route = this.#routes.get(watch.route)!
-    for (const key of watch.keys) {
+    for (const key of keys) {
       const watches = route.byKey.get(key)
       if (watches?.delete(watch) && watches.size === 0) route.byKey.delete(key)
     }

@@ -44,10 +44,10 @@ export interface Watch {
   readonly operands: readonly Operand[]
   /** Equal for watches that can share a hash table. */
   readonly route: string
-  readonly keys: readonly Key[]
+  keys: readonly Key[]
   /** Undefined if the key decides. */
-  readonly openings: readonly Opening[] | undefined
-  readonly readsClock: boolean
+  openings: readonly Opening[] | undefined
+  readsClock: boolean
 }
 
 /** The keys of all rows that a term accepts, if `operands` is the whole of it, or of one alternative. */

@@ -77,6 +77,9 @@ export interface File {
   readNow?(into: Uint8Array, length: number, position: number): boolean
   /** Writes all of the range or throws. Not durable before `sync`, unless the file was opened so; its failure is final then, too. */
   write(from: Uint8Array, fromOffset: number, length: number, position: number): Promise<void>
+  /** As `read` and `write`, but they block the thread. For the pages of a temporary file that `Disk.open` returned. */
+  readBlocking?(into: Uint8Array, position: number): number
+  writeBlocking?(from: Uint8Array, position: number): void
   /** fdatasync: data and the size needed to read it. A failure is final: the node stops, never retries. */
   sync(): Promise<void>
   truncate(length: number): Promise<void>

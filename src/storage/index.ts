@@ -30,6 +30,7 @@ export { openStorage, type Storage, type StorageOptions } from './open-storage.t
 export { snapshotTooOld } from './retention.ts'
 export { checkEngineName, type EngineChoice, openSelectedEngine, selectEngine } from './select-engine.ts'
 export { ExternalSorter, type SortSpace } from './sort/external-sorter.ts'
+export { PageFile, pageBits, pageBytes } from './sort/page-file.ts'
 export {
   buildParts,
   deletionTag,

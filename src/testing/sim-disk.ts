@@ -361,6 +361,19 @@ class SimHandle implements File {
     if (this.#options.durable) await this.sync()
   }
 
+  readBlocking(into: Uint8Array, position: number): number {
+    this.#check()
+    return this.#file.read(into, 0, into.length, position)
+  }
+
+  writeBlocking(from: Uint8Array, position: number): void {
+    this.#check()
+    const growth = position + from.length - this.#file.length
+    if (growth > 0 && this.#disk.usedBytes() + growth > this.#disk.capacityBytes)
+      throw new DbError('disk_full', `could not write ${this.path}: no space left on the disk`)
+    this.#file.write(new Uint8Array(from), position)
+  }
+
   async sync(): Promise<void> {
     this.#check()
     const { mark } = this.#file

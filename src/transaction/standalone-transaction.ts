@@ -34,6 +34,7 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
   }
 
   lockRow(key: Uint8Array, mode: number, policy: RowLockPolicy = 'wait'): Step {
+    if (this.owner.waiting === undefined) this.overlay.pager.check()
     if (policy === 'generated') return END
     if (policy === 'uncontested')
       return this.tails === undefined && !this.isMade(key) && this.#addToSet(key, mode) ? ROW : END

@@ -36,6 +36,7 @@ export abstract class StoreState {
   spill: SpillSpace | undefined
   readonly accounts = new MemoryAccount()
   readonly memory = this.accounts.child(256 * 1024 * 1024)
+  readonly pageMemory = this.memory.child(this.memory.limit / 2)
   budget: MemoryBudget | undefined
   commits = 0
   rollbacks = 0
@@ -49,6 +50,7 @@ export abstract class StoreState {
   adopt(budget: MemoryBudget | undefined): void {
     this.budget = budget
     if (budget !== undefined) this.memory.limit = budget.transactions
+    this.pageMemory.limit = this.memory.limit / 2
   }
 
   abstract begin(owner: LockOwner, isolation: Isolation, readOnly?: boolean): StoreTransaction

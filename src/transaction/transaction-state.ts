@@ -15,7 +15,7 @@ import {
 import { WriteSetBuilder, WriteSetReader } from '../encoding/index.ts'
 import { type EngineCursor, type Found, type Span, slabOf } from '../storage/index.ts'
 import { abandoned, type BatchedAccess, RunState, type WantedFetch, type WantedScan } from './batched-access.ts'
-import { growInts, noInts } from './buffer/columns.ts'
+import { IntColumn } from './buffer/columns.ts'
 import { compareRanges } from './buffer/key-table.ts'
 import { keyText } from './buffer/key-text.ts'
 import { LockSet } from './buffer/lock-set.ts'
@@ -61,7 +61,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   /** False keeps the blocks that its scans read on this node out of the block cache. */
   fillCache = true
   /** A lock's timestamp is the one after which no other transaction may have changed the row. */
-  readonly rowLocks = new LockSet()
+  readonly rowLocks: LockSet
   lockCount = 0
   /** By storage: the span that was empty when the transaction claimed it. */
   tails: Map<number, ReadSpan> | undefined
@@ -71,9 +71,9 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   /** The highest statement number so far. */
   protected statements = 0
   /** Ids in `rowLocks`, in the order of acquisition. */
-  #lockOrder = noInts
+  readonly #lockOrder: IntColumn
   /** Each upgrade of a row lock, as 4 × its id + its former mode. */
-  #upgrades = noInts
+  #upgrades: IntColumn | undefined
   #upgradeCount = 0
   readonly #tableLocks: string[] = []
   readonly #tableModes: number[] = []
@@ -94,6 +94,8 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     this.isolation = isolation
     this.readOnly = readOnly
     this.overlay = new Overlay(store, owner.ceiling)
+    this.rowLocks = new LockSet(this.overlay.pager)
+    this.#lockOrder = new IntColumn(this.overlay.pager)
     this.found = store.engine.found()
     this.startMicros = store.io.clock.wallMicros()
   }
@@ -329,12 +331,11 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     const before = rowLocks.mode(id)
     rowLocks.set(id, mode, before > forKeyShare ? rowLocks.timestamp(id) : at)
     if (before >= 0 && before < mode) {
-      this.#upgrades = growInts(this.#upgrades, this.#upgradeCount + 1)
-      this.#upgrades[this.#upgradeCount++] = 4 * id + before
+      this.#upgrades ??= new IntColumn(rowLocks.pager)
+      this.#upgrades.set(this.#upgradeCount++, 4 * id + before)
     }
     if (before >= 0) return
-    this.#lockOrder = growInts(this.#lockOrder, this.lockCount + 1)
-    this.#lockOrder[this.lockCount++] = id
+    this.#lockOrder.set(this.lockCount++, id)
   }
 
   unlockSince(count: number, kept?: Uint8Array): void {
@@ -343,9 +344,9 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     const order = this.#lockOrder
     let remaining = count
     for (let i = count; id >= 0 && i < this.lockCount; i++) {
-      if (order[i] !== id) continue
-      order[i] = order[count]
-      order[remaining++] = id
+      if (order.get(i) !== id) continue
+      order.set(i, order.get(count))
+      order.set(remaining++, id)
     }
     this.#unlockDownTo(remaining)
   }
@@ -354,17 +355,18 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   unlockRow(text: string): void {
     const order = this.#lockOrder
     const id = this.rowLocks.find(text)
-    const at = order.subarray(0, this.lockCount).lastIndexOf(id)
+    let at = id < 0 ? -1 : this.lockCount - 1
+    while (at >= 0 && order.get(at) !== id) at--
     if (at < 0) return
-    order.copyWithin(at, at + 1, this.lockCount)
-    order[this.lockCount - 1] = id
+    for (; at < this.lockCount - 1; at++) order.set(at, order.get(at + 1))
+    order.set(at, id)
     this.#unlockDownTo(this.lockCount - 1)
   }
 
   #unlockDownTo(count: number): void {
     const { rowLocks } = this
     while (this.lockCount > count) {
-      const id = this.#lockOrder[--this.lockCount]
+      const id = this.#lockOrder.get(--this.lockCount)
       const mode = rowLocks.mode(id)
       rowLocks.release(id)
       this.releaseRow(rowLocks.text(id), mode, this.lockCount === count)
@@ -435,7 +437,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     const byMode: number[][] = []
     // A lock's first upgrade has its weakest mode.
     for (let i = kept; i < this.#upgradeCount; i++) {
-      const [id, mode] = [this.#upgrades[i] >>> 2, this.#upgrades[i] & 3]
+      const [id, mode] = [this.#upgrades!.get(i) >>> 2, this.#upgrades!.get(i) & 3]
       if (rowLocks.mode(id) <= mode) continue
       rowLocks.set(id, mode, rowLocks.timestamp(id))
       ;(byMode[mode] ??= []).push(id)
@@ -469,6 +471,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     this.releaseRows()
     this.#releaseTables(0)
     this.#endClaim()
+    this.rowLocks.close()
     this.overlay.close()
     store.active.delete(this)
     for (const hook of this.#onEnd) hook(state === 'committed')

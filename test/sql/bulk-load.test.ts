@@ -262,8 +262,11 @@ test('a memory budget has a minimum, and bounds what a transaction keeps', async
   const { begin } = StandaloneStore.prototype
   t.mock.method(StandaloneStore.prototype, 'begin', function (this: any, ...args: Parameters<typeof begin>) {
     this.budget = { ...this.budget, total: 3 << 20 }
+    this.pageMemory.limit = 1 << 20
     return begin.apply(this, args)
   })
-  await db.query('create table u (n int unique)')
-  await assert.rejects(db.query('insert into u select generate_series(1, 50000)'), { sqlstate: '53200' })
+  const load = 'create table u (n int unique); insert into u select generate_series(1, 150000)'
+  await db.script(load)
+  await using withoutDisk = await open(':memory:', { memory: '2GiB' })
+  await assert.rejects(withoutDisk.script(load), { sqlstate: '53200' })
 })

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { WAIT } from '../../src/base/index.ts'
 import { type OpenedStore, openStore } from '../../src/node/store/store.ts'
-import { visitAll } from '../../src/storage/index.ts'
+import { PageFile, visitAll } from '../../src/storage/index.ts'
 import { loadLevel } from '../../src/storage/lsm/bulk-load.ts'
 import { type SimIo, SimWorld } from '../../src/testing/index.ts'
 import { LockOwner } from '../../src/transaction/index.ts'
@@ -61,6 +61,7 @@ async function open(io: SimIo): Promise<OpenedStore> {
   opened.store.spill = {
     available: true,
     create: () => io.disk.open(`/temporary-${files++}`, { create: true }),
+    createPageFile: async () => new PageFile(await opened.store.spill!.create()),
     remove: (file) => file.close().then(() => io.disk.remove(file.path)),
   }
   return opened

@@ -28,7 +28,7 @@ export const storageKnobs = {
   maxMergingRanges: threshold(3, 1),
   /** Shorter ranges are sorted by insertion. */
   minRadixRecords: threshold(24, 2),
-  /** Blocks of a spill file that are cached, besides two for each run. */
+  /** Blocks of a spill file that are cached, besides two for each run that overlaps others. */
   minCachedSpillBlocks: threshold(64, 4),
   /** Superseded versions before the memory engine collects garbage. */
   minCollectedVersions: threshold(10_000, 2),

@@ -15,6 +15,12 @@ export const transactionKnobs = {
   appendSliceKeys: threshold(4096, 3),
   /** Entries without a holder that a lock table keeps for reuse. */
   keptLockEntries: threshold(256, 0),
+  /** A transaction's array of keys, versions or locks continues in pages above this size. */
+  maxUnpagedBytes: threshold(256 * 1024, 0, 256),
+  /** The pages that a transaction keeps in memory, whatever others hold. */
+  minResidentPageBytes: threshold(8 * 1024 * 1024, 1),
+  /** The most that it keeps. */
+  maxResidentPageBytes: threshold(512 * 1024 * 1024, 1),
   /** Row locks of a transaction beyond these have no entry in the lock table. */
   explicitRowLocks: threshold(1024, 2, 16),
   /** Keys of a large commit that are encoded in one turn. */
@@ -182,6 +188,7 @@ export const transactionProbes = [
   'releaseRepeated',
   'gatewayLeaseExpired',
   'rowLockLost',
+  'transactionPageEvicted',
   'rowLockRetaken',
   'settlementInterrupted',
   'snapshotMoved',

@@ -2,12 +2,14 @@
 import { DbError, knobs } from '../../base/index.ts'
 import type { File } from '../../io/index.ts'
 import type { Slab } from '../engine.ts'
+import type { PageFile } from './page-file.ts'
 
 /** A directory of temporary files, emptied at start-up. */
 export interface SpillSpace {
   /** False without a disk: nothing may be spilled. */
   readonly available: boolean
   create(): Promise<File>
+  createPageFile(): Promise<PageFile>
   remove(file: File): Promise<void>
 }
 
@@ -16,6 +18,8 @@ interface Block {
   readonly length: number
   /** Set until the block is written, and while it is cached. */
   slab: Slab | undefined
+  /** The number of the load that last cached it, or 0. */
+  loadedAt: number
 }
 
 /** The slab's bytes are never a Buffer, whose `slice` does not copy. */
@@ -30,6 +34,9 @@ export class SpillFile {
   #file: File | undefined
   #length = 0
   #runs = 0
+  #loads = 0
+  /** Blocks that are cached above the minimum. At most two for each run. */
+  #extraBlocks = 0
   /** The last queued I/O. Never rejects: `#failure` is thrown by the next call. */
   #queue: Promise<void> = Promise.resolve()
   #failure: unknown
@@ -54,7 +61,7 @@ export class SpillFile {
     const position = this.#length
     const blocks = ends.map((end, i): Block => {
       const start = ends[i - 1] ?? 0
-      return { position: position + start, length: end - start, slab: slabOf(run.subarray(start, end)) }
+      return { position: position + start, length: end - start, slab: slabOf(run.subarray(start, end)), loadedAt: 0 }
     })
     this.#blocks.push(...blocks)
     this.#length += run.length
@@ -75,8 +82,13 @@ export class SpillFile {
       const bytes = new Uint8Array(block.length)
       await readAll(file, bytes, block.position)
       block.slab = slabOf(bytes)
-      // A scan in key order reads from all runs at once.
-      if (this.#cached.push(block) > knobs.minCachedSpillBlocks + 2 * this.#runs) this.#cached.shift()!.slab = undefined
+      // A scan in key order reads from all overlapping runs at once. That shows as blocks that are soon loaded again.
+      const isReloaded =
+        block.loadedAt > 0 && this.#loads - block.loadedAt < knobs.minCachedSpillBlocks + 2 * this.#runs
+      if (isReloaded && this.#extraBlocks < 2 * this.#runs) this.#extraBlocks++
+      block.loadedAt = ++this.#loads
+      if (this.#cached.push(block) > knobs.minCachedSpillBlocks + this.#extraBlocks)
+        this.#cached.shift()!.slab = undefined
     })
     return undefined
   }

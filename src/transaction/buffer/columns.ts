@@ -2,68 +2,76 @@
  * Growable arrays of numbers, outside the JavaScript heap. They are typed arrays at every size, because a store that also
  * sees plain arrays is many times slower. Small ones are carved from a shared buffer, which is cheaper than allocating.
  */
-export const noInts = new Int32Array(0)
-export const noFloats = new Float64Array(0)
+import { knobs } from '../../base/index.ts'
+import { pageBits } from '../../storage/index.ts'
+import { PageList, type Pager } from './pager.ts'
+
+const noInts = new Int32Array(0)
+const intBits = pageBits - 2
+const intMask = (1 << intBits) - 1
 
 const maxSharedBytes = 1024
 const sharedBytes = 32 * 1024
 let shared = new ArrayBuffer(sharedBytes)
 let sharedAt = 0
 
-/** Large arrays grow slowly: V8 counts their unused space against its memory limit, and collects more often. */
-function capacityFor(length: number): number {
-  return length < 1 << 20 ? 2 * Math.max(12, length) : length + (length >> 2)
-}
-
-/** Returns the offset of unused, zeroed bytes in `shared`. */
-function carve(bytes: number): number {
+function zeroedInts(length: number): Int32Array<ArrayBuffer> {
+  const bytes = 4 * length
+  if (bytes > maxSharedBytes) return new Int32Array(length)
   if (sharedAt + bytes > sharedBytes) {
     shared = new ArrayBuffer(sharedBytes)
     sharedAt = 0
   }
   sharedAt += bytes
-  return sharedAt - bytes
+  return new Int32Array(shared, sharedAt - bytes, length)
 }
 
-/** Returns the column, or a larger copy, with space for `length` numbers. New places are 0. */
-export function growInts(column: Int32Array<ArrayBuffer>, length: number): Int32Array<ArrayBuffer> {
-  if (length <= column.length) return column
-  const capacity = capacityFor(length)
-  const offset = 4 * capacity <= maxSharedBytes ? carve(4 * capacity) : -1
-  const grown = offset < 0 ? new Int32Array(capacity) : new Int32Array(shared, offset, capacity)
-  if (column.length > 0) grown.set(column)
-  return grown
-}
+/** 32-bit integers, which are 0 until they are set. The first ones are in one array, and the rest in pages. */
+export class IntColumn {
+  #head = noInts
+  /** The head stops growing once this is set. */
+  #pages: PageList | undefined
+  readonly #pager: Pager | undefined
 
-export function growFloats(column: Float64Array<ArrayBuffer>, length: number): Float64Array<ArrayBuffer> {
-  if (length <= column.length) return column
-  const capacity = capacityFor(length)
-  const offset = 8 * capacity <= maxSharedBytes ? carve(8 * capacity) : -1
-  const grown = offset < 0 ? new Float64Array(capacity) : new Float64Array(shared, offset, capacity)
-  if (column.length > 0) grown.set(column)
-  return grown
-}
+  /** Without a pager, all of it is in the head. */
+  constructor(pager: Pager | undefined) {
+    this.#pager = pager
+  }
 
-const pageBits = 18
-const pageInts = 1 << pageBits
-
-/** A wide column. It grows by pages of 1 MiB, because copying all of it would stall the thread. */
-export class PagedInts {
-  readonly #pages = [noInts]
+  /** Returns a column for random access. @param isPaged it has no head */
+  static sized(pager: Pager | undefined, length: number, isPaged: boolean): IntColumn {
+    const column = new IntColumn(pager)
+    if (isPaged && pager !== undefined) column.#pages = new PageList(pager)
+    else column.#head = zeroedInts(length)
+    return column
+  }
 
   get(index: number): number {
-    return this.#pages[index >>> pageBits][index & (pageInts - 1)]
+    const head = this.#head
+    return index < head.length ? head[index] : (this.#pages?.frame(index >>> intBits).ints[index & intMask] ?? 0)
   }
 
   set(index: number, value: number): void {
-    this.#pages[index >>> pageBits][index & (pageInts - 1)] = value
+    const head = this.#head
+    if (index < head.length) head[index] = value
+    else this.#setBeyond(index, value)
   }
 
-  /** Makes space for `length` numbers. New places are 0. */
-  grow(length: number): void {
-    const pages = this.#pages
-    if (length <= Math.min(pages[0].length, pageInts)) return
-    if (pages.length === 1) pages[0] = growInts(pages[0], Math.min(length, pageInts))
-    while (pages.length * pageInts < length) pages.push(new Int32Array(pageInts))
+  /** Returns its pages to the pager. */
+  free(): void {
+    this.#pages?.free()
+  }
+
+  #setBeyond(index: number, value: number): void {
+    if (this.#pages === undefined && (this.#pager === undefined || 4 * index < knobs.maxUnpagedBytes)) {
+      const grown = zeroedInts(2 * Math.max(12, index))
+      if (this.#head.length > 0) grown.set(this.#head)
+      grown[index] = value
+      this.#head = grown
+      return
+    }
+    const frame = (this.#pages ??= new PageList(this.#pager!)).frame(index >>> intBits)
+    frame.ints[index & intMask] = value
+    frame.isDirty = true
   }
 }

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { PagedInts } from './columns.ts'
+import { MemoryAccount } from '../../base/index.ts'
+import { IntColumn } from './columns.ts'
 import { KeyTable } from './key-table.ts'
+import { Pager } from './pager.ts'
 
 test('large tables and columns grow without one long copy, and keep their contents', (t) => {
   const count = 400_000
@@ -15,11 +17,11 @@ test('large tables and columns grow without one long copy, and keep their conten
     longest = Math.max(longest, source.byteLength)
     set.call(this, source, offset)
   }
-  const [table, column] = [new KeyTable(), new PagedInts()]
+  const pager = new Pager({ spill: undefined, pageMemory: new MemoryAccount() })
+  const [table, column] = [new KeyTable(pager), new IntColumn(pager)]
   for (let n = 0; n < count; n++) {
     keyOf(n)
     table.intern(key, 0, key.length)
-    column.grow(7 * n + 7)
     column.set(7 * n + 6, n)
   }
   assert.ok(longest < 2 << 20, `${longest} bytes at once`)

@@ -1,15 +1,18 @@
 /**
  * The row locks of one transaction, each with its strongest mode and a timestamp.
  *
- * A small set is a map. A `large` one keeps its keys in flat memory, and the lock table consults it in place of keeping an
+ * A small set is a map. A `large` one keeps its keys in pages, and the lock table consults it in place of keeping an
  * entry per row. So millions of locks cost no heap and still block only their own rows, and a lock that is taken in key
  * order costs one comparison.
  */
 import { knobs, storageOfKey, type Timestamp } from '../../base/index.ts'
-import { copyOf } from '../../encoding/index.ts'
-import { growFloats, growInts, noFloats, noInts } from './columns.ts'
+import { IntColumn } from './columns.ts'
 import { KeyTable } from './key-table.ts'
 import { borrowKey, keyText, textKey } from './key-text.ts'
+import type { Pager } from './pager.ts'
+
+const float = new Float64Array(1)
+const halves = new Int32Array(float.buffer)
 
 /** Locks are identified by dense ids. A released lock keeps its id and has mode -1. */
 export class LockSet {
@@ -19,8 +22,23 @@ export class LockSet {
   readonly #texts: string[] = []
   /** Replaces the two above in a large set. */
   #keys: KeyTable | undefined
-  #modes = noInts
-  #timestamps = noFloats
+  readonly pager: Pager
+  /** For each lock: its mode plus 1, and the halves of its timestamp. */
+  #fields: IntColumn
+
+  constructor(pager: Pager) {
+    this.pager = pager
+    this.#fields = new IntColumn(pager)
+  }
+
+  /** Empties a set whose pages are about to be removed. Requests in flight may still consult it. */
+  close(): void {
+    if (this.pager.bytes === 0) return
+    this.size = 0
+    this.#keys = new KeyTable()
+    this.#fields = new IntColumn(undefined)
+    this.pager.close()
+  }
 
   get large(): boolean {
     return this.#keys !== undefined
@@ -29,19 +47,19 @@ export class LockSet {
   /** Returns the id of the lock on a key, or -1 if none is held. */
   find(text: string): number {
     const id = this.#keys?.find(borrowKey(text), 0, text.length) ?? this.#ids?.get(text) ?? -1
-    return id < 0 || this.#modes[id] < 0 ? -1 : id
+    return id < 0 || this.mode(id) < 0 ? -1 : id
   }
 
   /** Returns the mode in which a key is locked, or -1. */
   modeOf(text: string): number {
     const id = this.find(text)
-    return id < 0 ? -1 : this.#modes[id]
+    return id < 0 ? -1 : this.mode(id)
   }
 
   /** As `modeOf`, for a large set. */
   modeOfKey(key: Uint8Array): number {
     const id = this.#keys!.find(key, 0, key.length)
-    return id < 0 ? -1 : this.#modes[id]
+    return id < 0 ? -1 : this.mode(id)
   }
 
   /** Returns the id for a key. A new one is not held until `set`. */
@@ -51,9 +69,9 @@ export class LockSet {
       if (id !== undefined) return id
       if (this.size < knobs.explicitRowLocks) {
         this.#ids.set(text, this.#texts.push(text) - 1)
-        return this.#add()
+        return this.size++
       }
-      this.#keys = new KeyTable()
+      this.#keys = new KeyTable(this.pager)
       for (const one of this.#texts.splice(0)) this.internKey(borrowKey(one), one.length)
       this.#ids = undefined
     }
@@ -63,20 +81,14 @@ export class LockSet {
   /** As `intern`, for a large set. */
   internKey(key: Uint8Array, length: number): number {
     const id = this.#keys!.intern(key, 0, length)
-    return id < this.size ? id : this.#add()
-  }
-
-  #add(): number {
-    const id = this.size++
-    this.#modes = growInts(this.#modes, this.size)
-    this.#timestamps = growFloats(this.#timestamps, this.size)
-    this.release(id)
-    return id
+    return id < this.size ? id : this.size++
   }
 
   set(id: number, mode: number, at: Timestamp): void {
-    this.#modes[id] = mode
-    this.#timestamps[id] = at
+    float[0] = at
+    this.#fields.set(3 * id, mode + 1)
+    this.#fields.set(3 * id + 1, halves[0])
+    this.#fields.set(3 * id + 2, halves[1])
   }
 
   release(id: number): void {
@@ -84,31 +96,41 @@ export class LockSet {
   }
 
   mode(id: number): number {
-    return this.#modes[id]
+    return this.#fields.get(3 * id) - 1
   }
 
   timestamp(id: number): Timestamp {
-    return this.#timestamps[id]
+    halves[0] = this.#fields.get(3 * id + 1)
+    halves[1] = this.#fields.get(3 * id + 2)
+    return float[0]
   }
 
   text(id: number): string {
-    const keys = this.#keys
-    return keys === undefined ? this.#texts[id] : keyText(keys.bytes, keys.start(id), keys.end(id))
+    const view = this.#keys?.view(id)
+    return view === undefined ? this.#texts[id] : keyText(view.bytes, view.start, view.end)
   }
 
   key(id: number): Uint8Array {
-    const keys = this.#keys
-    return keys === undefined ? textKey(this.#texts[id]) : copyOf(keys.bytes, keys.start(id), keys.end(id))
+    return this.#keys?.copy(id) ?? textKey(this.#texts[id])
   }
 
   storage(id: number): number {
+    const view = this.#keys?.view(id)
+    return view === undefined ? storageOfKey(borrowKey(this.#texts[id])) : storageOfKey(view.bytes, view.start)
+  }
+
+  /** Returns the ids of the held locks in [start, end). Those that were taken in key order are found by binary search. */
+  *heldIn(start: Uint8Array, end: Uint8Array | undefined): Generator<number, void, void> {
     const keys = this.#keys
-    return keys === undefined ? storageOfKey(borrowKey(this.#texts[id])) : storageOfKey(keys.bytes, keys.start(id))
+    const ascending = keys?.ascending ?? 0
+    const last = end === undefined || keys === undefined ? ascending : keys.lowerBound(end)
+    for (let id = keys?.lowerBound(start) ?? 0; id < last; id++) if (this.mode(id) >= 0) yield id
+    for (let id = ascending; id < this.size; id++) if (this.isHeldIn(id, start, end)) yield id
   }
 
   /** Whether the lock is held and its key lies in [start, end). */
   isHeldIn(id: number, start: Uint8Array, end: Uint8Array | undefined): boolean {
-    return this.#modes[id] >= 0 && this.#compare(id, start) >= 0 && (end === undefined || this.#compare(id, end) < 0)
+    return this.mode(id) >= 0 && this.#compare(id, start) >= 0 && (end === undefined || this.#compare(id, end) < 0)
   }
 
   #compare(id: number, key: Uint8Array): number {

@@ -7,13 +7,13 @@
  *   key id ──► newest version ──► older version ──► …
  *                   └─► slab │ key │ value │
  *
- * No write creates a heap object. Above `spillBytes`, each full slab is sorted and moved to a temporary file; keys and
- * version records stay in memory. A long series of new keys or of index changes is staged instead (staged-writes.ts), and
- * keeps none there.
+ * No write creates a heap object. Above `spillBytes`, each full slab is sorted and moved to a temporary file. Keys and
+ * version records are paged (pager.ts). A long series of new keys or of index changes is staged instead (staged-writes.ts),
+ * and needs neither.
  *
  * Not here: merging with the engine (../cursor.ts), locks.
  */
-import { DbError, knobs, type MemoryBudget, probe, ROW, storageOfKey, thread } from '../../base/index.ts'
+import { DbError, knobs, probe, ROW, storageOfKey, thread } from '../../base/index.ts'
 import { copyBytes, type WriteSetBuilder } from '../../encoding/index.ts'
 import {
   deletionTag,
@@ -25,8 +25,9 @@ import {
   SpillFile,
   slabOf,
 } from '../../storage/index.ts'
-import { growInts, noInts, PagedInts } from './columns.ts'
-import { KeyTable } from './key-table.ts'
+import { IntColumn } from './columns.ts'
+import { KeyTable, KeyView } from './key-table.ts'
+import { Pager, type PageSpace } from './pager.ts'
 import { fullRun, type KeyWalk, SortedKeys, sortIds } from './sorted-keys.ts'
 import { StagedWrites } from './staged-writes.ts'
 
@@ -50,17 +51,17 @@ const startField = 3
 const valueLengthField = 4
 const statementField = 5
 const olderField = 6
-const fields = 7
-/** A version record, a short key and a row lock, with the slack of their arrays. */
-const bytesPerKey = 160
+const keyLengthField = 7
+const fields = 8
+/** Limit: a version's number is a 32-bit offset. */
+const maxVersions = 250_000_000
 /** The tombstones of a row with an integer key and of one index entry. */
 const minRowChangeBytes = 23
 
-export interface SpillPolicy extends SortSpace {
+export interface SpillPolicy extends SortSpace, PageSpace {
   /** New keys are staged after this many bytes of them in a row. */
   readonly largeBytes: number
   readonly spillBytes: number
-  readonly budget?: MemoryBudget | undefined
 }
 
 /** A further limit on one transaction's buffered writes, such as its role's. */
@@ -85,9 +86,9 @@ const entry: OverlayEntry = { slab: shared, keyStart: 0, keyEnd: 0, valueEnd: 0 
 /** The keys written under one storage id. */
 class StorageWrites {
   readonly place: number
-  readonly keys = new KeyTable()
+  readonly keys: KeyTable
   /** By key id; -1 once all versions of the key are rolled back. */
-  newest = noInts
+  readonly newest: IntColumn
   versions = 0
   /** False while all of them are deletions. */
   hasValues = false
@@ -99,7 +100,9 @@ class StorageWrites {
   superseded: { readonly writes: StorageWrites; readonly statement: number; readonly version: number } | undefined
   #order: SortedKeys | undefined
 
-  constructor(place: number) {
+  constructor(place: number, pager: Pager) {
+    this.keys = new KeyTable(pager)
+    this.newest = new IntColumn(pager)
     this.place = place
   }
 
@@ -119,11 +122,13 @@ export class Overlay {
   /** Bytes and entries written, superseded versions included. */
   bytes = 0
   entries = 0
+  /** Also holds the transaction's locks and queued checks. */
+  readonly pager: Pager
   readonly #policy: SpillPolicy
   readonly #ceiling: WriteCeiling | undefined
   #storages = noStorages
   readonly #places: StorageWrites[] = []
-  readonly #records = new PagedInts()
+  readonly #records: IntColumn
   /** The next version, which is also its offset in `#records`. */
   #next = 0
   #discarded = 0
@@ -133,9 +138,8 @@ export class Overlay {
   #at = 0
   #end = 0
   #file: SpillFile | undefined
-  /** The bytes of the memory pool that its slabs and its keys hold. */
+  /** The bytes of the memory pool that its slabs hold. */
   #charged = 0
-  #keyBytes = 0
   #staged: StagedWrites[] | undefined
   /** The bytes of new keys that one statement has written since the last savepoint. */
   #streak = 0
@@ -148,6 +152,8 @@ export class Overlay {
   constructor(policy: SpillPolicy, ceiling?: WriteCeiling) {
     this.#policy = policy
     this.#ceiling = ceiling
+    this.pager = new Pager(policy, ceiling)
+    this.#records = new IntColumn(this.pager)
   }
 
   get empty(): boolean {
@@ -199,7 +205,7 @@ export class Overlay {
   firstWritten(storage: number): Uint8Array | undefined {
     const keys = this.#seenBy(storage, Number.POSITIVE_INFINITY)?.keys
     for (let id = 0; keys !== undefined && id < keys.size; id++)
-      if (this.versionOf(storage, id) >= 0) return new Uint8Array(keys.bytes.subarray(keys.start(id), keys.end(id)))
+      if (this.versionOf(storage, id) >= 0) return keys.copy(id)
     return undefined
   }
 
@@ -208,7 +214,7 @@ export class Overlay {
     if (this.#next === 0) return -1
     const writes = this.#seenBy(storageOfKey(key), before)
     const id = writes === undefined ? -1 : writes.keys.find(key, 0, key.length)
-    return id < 0 ? -1 : this.#visible(writes!.newest[id], before)
+    return id < 0 ? -1 : this.#visible(writes!.newest.get(id), before)
   }
 
   /** Walks the keys of a storage in order, rolled-back ones included. Returns undefined if there are none in the span. */
@@ -222,7 +228,8 @@ export class Overlay {
 
   /** As `find`, for the key id of a walk. */
   versionOf(storage: number, id: number, before = Number.POSITIVE_INFINITY): number {
-    return this.#visible(this.#seenBy(storage, before)?.newest[id] ?? -1, before)
+    const writes = this.#seenBy(storage, before)
+    return writes === undefined || id >= writes.keys.size ? -1 : this.#visible(writes.newest.get(id), before)
   }
 
   /** Returns the number of the last statement that wrote the key, or -1. A staged key must have just been read. */
@@ -243,12 +250,10 @@ export class Overlay {
     const number = records.get(version + slabField)
     const slab = number >= 0 ? this.#slabs[number] : this.#file!.read(~number)
     if (slab === undefined) return undefined
-    const { keys } = this.#places[records.get(version + storageField)]
-    const id = records.get(version + keyField)
     const valueLength = records.get(version + valueLengthField)
     entry.slab = slab
     entry.keyStart = records.get(version + startField)
-    entry.keyEnd = entry.keyStart + keys.end(id) - keys.start(id)
+    entry.keyEnd = entry.keyStart + records.get(version + keyLengthField)
     entry.valueEnd = valueLength < 0 ? -1 : entry.keyEnd + valueLength
     return entry
   }
@@ -276,12 +281,9 @@ export class Overlay {
     const writes = this.#writesOf(storageOfKey(key))
     const { size } = writes.keys
     const id = writes.keys.intern(key, 0, keyLength)
-    const older = id === size ? -1 : writes.newest[id]
+    const older = id === size ? -1 : writes.newest.get(id)
     if (ifNew && older >= 0) return false
-    if (id === size) {
-      writes.newest = growInts(writes.newest, id + 1)
-      if ((id + 1) % fullRun === 0) writes.order.seal()
-    }
+    if (id === size && (id + 1) % fullRun === 0) writes.order.seal()
     const slab = this.#slabs.length - 1
     const { bytes } = this.#slabs[slab]
     copyBytes(key, 0, keyLength, bytes, this.#at)
@@ -289,7 +291,6 @@ export class Overlay {
     const version = this.#next
     this.#next += fields
     const records = this.#records
-    records.grow(this.#next)
     records.set(version + storageField, writes.place)
     records.set(version + keyField, id)
     records.set(version + slabField, slab)
@@ -297,7 +298,8 @@ export class Overlay {
     records.set(version + valueLengthField, value === undefined ? -1 : valueEnd - valueStart)
     records.set(version + statementField, statement)
     records.set(version + olderField, older)
-    writes.newest[id] = version
+    records.set(version + keyLengthField, keyLength)
+    writes.newest.set(id, version)
     writes.versions++
     writes.hasValues ||= value !== undefined
     this.#at += length
@@ -328,7 +330,7 @@ export class Overlay {
     if (staged?.open !== undefined) {
       requireKeyLength(keyLength)
       const id = tag < 0 ? -1 : writes.keys.find(key, 0, keyLength)
-      if (id >= 0 && writes.newest[id] >= 0) return false
+      if (id >= 0 && writes.newest.get(id) >= 0) return false
       staged.open.add(key, keyLength, value, valueStart, valueEnd, Math.max(0, tag))
       staged.hasNewKeys = writes.hasValues = true
       this.bytes += length
@@ -432,7 +434,7 @@ export class Overlay {
     while (this.#next > mark) {
       this.#next -= fields
       const writes = this.#places[records.get(this.#next + storageField)]
-      writes.newest[records.get(this.#next + keyField)] = records.get(this.#next + olderField)
+      writes.newest.set(records.get(this.#next + keyField), records.get(this.#next + olderField))
       if (writes.versions > 0) writes.versions--
       else this.#discarded--
     }
@@ -484,9 +486,12 @@ export class Overlay {
     if (ours === undefined || theirs === undefined) return false
     const { keys } = ours
     if (keys.size > theirs.keys.size) return other.intersects(this, storage)
+    const view = new KeyView()
     for (let id = 0; id < keys.size; id++) {
-      const match = ours.newest[id] < 0 ? -1 : theirs.keys.find(keys.bytes, keys.start(id), keys.end(id))
-      if (match >= 0 && theirs.newest[match] >= 0) return true
+      if (ours.newest.get(id) < 0) continue
+      const { bytes, start, end } = keys.view(id, view)
+      const match = theirs.keys.find(bytes, start, end)
+      if (match >= 0 && theirs.newest.get(match) >= 0) return true
     }
     return false
   }
@@ -494,7 +499,7 @@ export class Overlay {
   /** Visits the newest version of each key, in no particular order. The overlay must not have spilled. */
   forEach<T>(visit: (entry: OverlayEntry, context: T) => void, context: T): void {
     for (const { keys, newest } of this.#storages.values())
-      for (let id = 0; id < keys.size; id++) if (newest[id] >= 0) visit(this.read(newest[id])!, context)
+      for (let id = 0; id < keys.size; id++) if (newest.get(id) >= 0) visit(this.read(newest.get(id))!, context)
   }
 
   close(): void {
@@ -502,8 +507,7 @@ export class Overlay {
     if (this.#staged !== undefined) for (const staged of this.#staged) staged.rollback(0)
     if (this.#charged > 0) this.#ceiling?.holdWrites(0)
     this.#charge(-this.#charged)
-    this.#policy.memory.release(this.#keyBytes)
-    this.#keyBytes = 0
+    this.pager.close()
   }
 
   #charge(bytes: number): void {
@@ -520,7 +524,7 @@ export class Overlay {
   #writesOf(storage: number): StorageWrites {
     let writes = this.#storages.get(storage)
     if (writes === undefined) {
-      writes = new StorageWrites(this.#places.length)
+      writes = new StorageWrites(this.#places.length, this.pager)
       this.#places.push(writes)
       if (this.#storages === noStorages) this.#storages = new Map()
       this.#storages.set(storage, writes)
@@ -543,7 +547,11 @@ export class Overlay {
     }
     const { spill, memory } = this.#policy
     const spillBytes = Math.min(this.#policy.spillBytes, this.#ceiling?.spillBytes ?? Number.POSITIVE_INFINITY)
-    this.#chargeKeys()
+    this.pager.check()
+    if (this.#next > maxVersions * fields)
+      throw new DbError('program_limit_exceeded', `the transaction has more than ${maxVersions} writes`, {
+        hint: 'Split the work into smaller transactions.',
+      })
     const spills =
       this.#charged > spillBytes || this.#file !== undefined || (memory.isExhausted && this.#charged > maxSlabBytes)
     if (spills && spill?.available) this.#spillLastSlab((this.#file ??= new SpillFile(spill)))
@@ -552,22 +560,7 @@ export class Overlay {
     this.#end = Math.max(length, Math.min(maxSlabBytes, spillBytes, Math.max(minSlabBytes, this.bytes)))
     this.#slabs.push(slabOf(new Uint8Array(this.#end)))
     this.#charge(this.#end)
-    this.#ceiling?.holdWrites(this.#charged + this.#keyBytes)
-  }
-
-  /** Keys and their locks cannot be spilled. Throws out_of_memory if they take too much of a budget that the user chose. */
-  #chargeKeys(): void {
-    const { budget } = this.#policy
-    const bytes = (this.#next / fields) * bytesPerKey
-    this.#policy.memory.charge(bytes - this.#keyBytes)
-    this.#keyBytes = bytes
-    // Together they may take little more than one alone. A small transaction is never the one that fails.
-    const { used, limit } = this.#policy.memory
-    if (budget?.isExplicit && (bytes > budget.total / 3 || (used > budget.total / 3 + limit / 2 && bytes > limit / 16)))
-      throw new DbError('out_of_memory', 'the transaction exceeds the memory budget', {
-        detail: `It has written ${this.#next / fields} rows and index entries that must stay in memory.`,
-        hint: 'Split the work into smaller transactions, or raise the memory budget (--memory).',
-      })
+    this.#ceiling?.holdWrites(this.#charged + this.pager.bytes)
   }
 
   #spillLastSlab(file: SpillFile): void {
@@ -605,9 +598,9 @@ export class Overlay {
     let count = 0
     for (const [{ keys, newest }, unsorted] of written) {
       const ids = new Int32Array(unsorted)
-      sortIds(keys, ids)
+      if (!ids.every((id, i) => id < keys.ascending && (i === 0 || ids[i - 1] < id))) sortIds(keys, ids)
       for (const id of ids)
-        for (let version = newest[id]; version >= first; version = records.get(version + olderField))
+        for (let version = newest.get(id); version >= first; version = records.get(version + olderField))
           versions[count++] = version
     }
     return versions

@@ -2,15 +2,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { KeyTable } from './key-table.ts'
-import { keyText, textKey } from './key-text.ts'
+import { textKey } from './key-text.ts'
 import { type KeyWalk, SortedKeys } from './sorted-keys.ts'
 
 fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
 
 function rest(walk: KeyWalk): string[] {
   const out: string[] = []
-  for (; walk.id >= 0; walk.advance())
-    out.push(keyText(walk.keys.bytes, walk.keys.start(walk.id), walk.keys.end(walk.id)))
+  for (; walk.id >= 0; walk.advance()) out.push(Buffer.from(walk.keys.copy(walk.id)).toString('latin1'))
   return out
 }
 

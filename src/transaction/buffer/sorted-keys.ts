@@ -7,14 +7,20 @@
  */
 
 import { knobs } from '../../base/index.ts'
+import { IntColumn } from './columns.ts'
 import type { KeyTable } from './key-table.ts'
 
 /** The owner calls `seal` after this many new keys. */
 export const fullRun = 16_384
 
+interface Run {
+  readonly ids: IntColumn
+  readonly length: number
+}
+
 export class SortedKeys {
   readonly #keys: KeyTable
-  readonly #runs: Int32Array[] = []
+  readonly #runs: Run[] = []
   /** Ids below this are in a run or in the table's ascending prefix. */
   #sorted = 0
 
@@ -34,13 +40,12 @@ export class SortedKeys {
     while (kept > 0 && runs[kept - 1].length < Math.min(fullRun / 2, 2 * length + 1)) length += runs[--kept].length
     const run = new Int32Array(length)
     let at = 0
-    for (const merged of runs.splice(kept)) {
-      run.set(merged, at)
-      at += merged.length
-    }
+    for (const merged of runs.splice(kept)) for (let i = 0; i < merged.length; i++) run[at++] = merged.ids.get(i)
     for (let id = first; at < length; id++) run[at++] = id
     sortIds(keys, run)
-    runs.push(run)
+    const ids = IntColumn.sized(keys.pager, length, length >= fullRun / 2)
+    for (let i = 0; i < length; i++) ids.set(i, run[i])
+    runs.push({ ids, length })
   }
 
   /** Walks the keys in [start, end). An absent bound is open. */
@@ -92,26 +97,25 @@ function radixSort(keys: KeyTable, ids: Int32Array, scratch: Int32Array): void {
 }
 
 function digitOf(keys: KeyTable, id: number, depth: number): number {
-  const at = keys.start(id) + depth
-  return at < keys.end(id) ? keys.bytes[at] + 1 : 0
+  const { bytes, start, end } = keys.view(id)
+  return start + depth < end ? bytes[start + depth] + 1 : 0
 }
 
 /** @param shared a length that the keys are known to share */
 function commonPrefix(keys: KeyTable, ids: Int32Array, from: number, to: number, shared: number): number {
-  const { bytes } = keys
-  const first = keys.start(ids[from])
-  let prefix = keys.end(ids[from]) - first
+  const first = keys.copy(ids[from])
+  let prefix = first.length
   for (let i = from + 1; i < to && prefix > shared; i++) {
-    const start = keys.start(ids[i])
-    const limit = Math.min(prefix, keys.end(ids[i]) - start)
-    for (prefix = shared; prefix < limit && bytes[start + prefix] === bytes[first + prefix]; ) prefix++
+    const { bytes, start, end } = keys.view(ids[i])
+    const limit = Math.min(prefix, end - start)
+    for (prefix = shared; prefix < limit && bytes[start + prefix] === first[prefix]; ) prefix++
   }
   return prefix
 }
 
 interface Position {
   /** Undefined for the table's ascending prefix, where a position is the id. */
-  readonly run: Int32Array | undefined
+  readonly run: IntColumn | undefined
   low: number
   high: number
   at: number
@@ -130,7 +134,7 @@ export class KeyWalk {
 
   constructor(
     keys: KeyTable,
-    runs: readonly Int32Array[],
+    runs: readonly Run[],
     start: Uint8Array | undefined,
     end: Uint8Array | undefined,
     reverse: boolean,
@@ -138,7 +142,7 @@ export class KeyWalk {
     this.keys = keys
     this.direction = reverse ? -1 : 1
     for (const run of [undefined, ...runs]) {
-      const position = { run, low: 0, high: run?.length ?? keys.ascending, at: 0, id: 0 }
+      const position = { run: run?.ids, low: 0, high: run?.length ?? keys.ascending, at: 0, id: 0 }
       if (start !== undefined) position.low = this.#lowerBound(position, start)
       if (end !== undefined) position.high = this.#lowerBound(position, end)
       position.at = reverse ? position.high - 1 : position.low
@@ -185,7 +189,7 @@ export class KeyWalk {
   #lowerBound({ run, low, high }: Position, key: Uint8Array): number {
     while (low < high) {
       const middle = (low + high) >>> 1
-      if (this.keys.compare(run === undefined ? middle : run[middle], key, 0, key.length) < 0) low = middle + 1
+      if (this.keys.compare(run === undefined ? middle : run.get(middle), key, 0, key.length) < 0) low = middle + 1
       else high = middle
     }
     return low
@@ -196,6 +200,6 @@ export class KeyWalk {
 function load(position: Position): boolean {
   const { run, at } = position
   if (at < position.low || at >= position.high) return false
-  position.id = run === undefined ? at : run[at]
+  position.id = run === undefined ? at : run.get(at)
   return true
 }

@@ -113,7 +113,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
     this.roundTripMs = options.roundTripMs
     this.#isGone = options.isGone
     this.#snapshots = options.snapshots
-    this.leaseholder = new Leaseholder(options.host, options.machine, this.rows, options.roundTripMs, this.accounts)
+    this.leaseholder = new Leaseholder(options.host, options.machine, this, options.roundTripMs)
     options.machine.events = this.leaseholder
     this.routing = this.leaseholder.staging.routing = new Routing(options.host, this.leaseholder)
     this.resolution = this.leaseholder.staging.resolution = new Resolution(this.routing)

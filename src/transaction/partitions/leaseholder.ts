@@ -3,9 +3,8 @@
  * lease comes or goes. Gateways are in cluster-transaction.ts, and machine.ts applies the entries.
  */
 
-import type { MemoryAccount } from '../../base/index.ts'
 import type { PartitionReplica } from '../../replication/index.ts'
-import type { LockTable } from '../lock-table.ts'
+import type { StoreState } from '../store-state.ts'
 import { CatalogLeases } from './catalog-leases.ts'
 import { CommitValidator } from './commit/commit-validator.ts'
 import { Commits } from './commit/commits.ts'
@@ -44,13 +43,7 @@ export class Leaseholder implements MachineEvents {
   /** The number of leases that ended other than by a transfer. */
   leasesLost = 0
 
-  constructor(
-    host: FollowerHost,
-    machine: TransactionMachine,
-    rows: LockTable,
-    distance: Distance,
-    memory: MemoryAccount,
-  ) {
+  constructor(host: FollowerHost, machine: TransactionMachine, store: StoreState, distance: Distance) {
     this.host = host
     this.machine = machine
     this.leases = new Leases(host)
@@ -58,13 +51,13 @@ export class Leaseholder implements MachineEvents {
     this.pending = new PendingWrites(host, machine)
     this.reads = new LeasedReads(host, this.leases, this.pending)
     this.followers = new FollowerReads(host, machine, this, distance)
-    this.locks = new RowLocks(host, this.leases, this.pending, rows)
+    this.locks = new RowLocks(host, this.leases, this.pending, store.rows, store)
     this.handover = new LockHandover(host, this.leases, this.pending, this.locks)
     this.holds = new ReadHolds(host)
     this.validator = new CommitValidator(host, this.leases, this.pending, this.locks, this.holds)
     this.large = new LargeCommits(this)
     this.commits = new Commits(this)
-    this.tokens = new TokenRecords(this, memory)
+    this.tokens = new TokenRecords(this, store.accounts)
     this.catalogLeases = new CatalogLeases(host, this.leases)
   }
 

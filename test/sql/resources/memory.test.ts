@@ -69,13 +69,17 @@ test('uncommitted writes count against a role’s ceiling', async () => {
   await s.admin.query(`create role app login; alter role app set lattice.role_memory = '4MB';
     create table t (id int primary key, body text); grant all on t to app;
     insert into t select n, 'x' from generate_series(1, 60000) n`)
-  const [first, second] = [await s.connect('app'), await s.connect('app')]
-  const update = (from, to) => `update t set body = body || 'x' where id between ${from} and ${to}`
-  await assert.rejects(first.query(update(1, 60_000)), { code: '53200', detail: /lattice.role_memory/ })
-  await first.query(`begin; ${update(1, 16_000)}`)
-  await assert.rejects(second.query(update(20_001, 36_000)), { code: '53200', detail: /lattice.role_memory/ })
-  await first.query('commit')
-  await second.query(update(20_001, 36_000))
+  const sessions = await Promise.all(Array.from({ length: 6 }, () => s.connect('app')))
+  const [first, second] = sessions
+  const update = (from, to) => `update t set body = repeat('x', 100) where id between ${from} and ${to}`
+  // One transaction spills its keys and locks. The buffers of several add up.
+  await first.query(update(1, 60_000))
+  const openAll = async () => {
+    for (const [i, one] of sessions.entries()) await one.query(`begin; ${update(10_000 * i + 1, 10_000 * (i + 1))}`)
+  }
+  await assert.rejects(openAll(), { code: '53200', detail: /lattice.role_memory/ })
+  for (const one of sessions) await one.query('commit')
+  await second.query(update(50_001, 60_000))
   // Values of three times the ceiling spill.
   await second.query('update t set body = repeat(md5(id::text), 100) where id <= 4000')
   assert.equal(await s.admin.one("select memory_bytes < 1e5 from lattice_role_usage where role = 'app'"), true)

@@ -97,6 +97,22 @@ export class NodeFile implements File {
     return verify === undefined ? durable : durable.then(verify)
   }
 
+  readBlocking(into: Uint8Array, position: number): number {
+    try {
+      return this.#content?.copy(into, 0, position) ?? fs.readSync(this.#fd, into, 0, into.length, position)
+    } catch (error) {
+      throw systemError(error, `read ${this.path}`)
+    }
+  }
+
+  writeBlocking(from: Uint8Array, position: number): void {
+    try {
+      for (let at = 0; at < from.length; ) at += fs.writeSync(this.#fd, from, at, from.length - at, position + at)
+    } catch (error) {
+      throw systemError(error, `write ${this.path}`)
+    }
+  }
+
   sync(): Promise<void> {
     return this.#run('sync', (done, fail) => fs.fdatasync(this.#fd, (error) => (error ? fail(error) : done())))
   }

@@ -1,11 +1,12 @@
 /**
  * The queue of work for the end of a statement: constraint checks, cascades and AFTER triggers. Each written row may add
- * some, so a long queue is packed into blocks outside the heap.
+ * some, so a long queue is packed into blocks, and full blocks move to the transaction's pages.
  *
  * Not here: checks deferred to the commit (session/transaction/deferred-checks.ts).
  */
 import { knobs, probe, ROW, requireOrderingThread, type Step, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
+import { PageList } from '../../../transaction/index.ts'
 import type { Deferrable } from '../../catalog/descriptors.ts'
 import { isReadable } from '../../types/container/record.ts'
 import type { Type, Value } from '../../types/type.ts'
@@ -73,18 +74,39 @@ class CheckBlock {
   /** The constraints whose checks wait for the commit. */
   readonly #deferred = new Set<number>()
   readonly #shapes: { readonly name: string; readonly first: RowCheck; readonly serializer: RowSerializer }[] = []
-  readonly #rows = new ByteWriter(64)
+  #rows = new ByteWriter(64)
+  /** Has the rows of a full block. */
+  #paged: { readonly pages: PageList; readonly length: number } | undefined
 
   /** Returns false if the values cannot be serialized. */
-  add(row: RowCheck): boolean {
+  add(x: Execution, row: RowCheck): boolean {
     const { name, types } = row.shape()
     let at = this.#shapes.findIndex((shape) => shape.name === name)
     if (at < 0 && !types.every(isReadable)) return false
     if (at < 0) at = this.#shapes.push({ name, first: row, serializer: new RowSerializer(types) }) - 1
     this.#rows.u32(at)
     this.#shapes[at].serializer.write(row.values, this.#rows)
-    if (this.#rows.length >= knobs.checkBlockBytes) this.isOpen = false
+    if (this.#rows.length >= knobs.checkBlockBytes) this.#page(x)
     return true
+  }
+
+  #page({ tx }: Execution): void {
+    const { buffer, length } = this.#rows
+    tx.overlay.pager.check()
+    this.#paged = { pages: new PageList(tx.overlay.pager), length }
+    this.#paged.pages.write(0, buffer, 0, length)
+    this.#rows = new ByteWriter(0)
+    this.isOpen = false
+  }
+
+  #read(): Uint8Array {
+    if (this.#paged === undefined) return this.#rows.bytes
+    const { pages, length } = this.#paged
+    const bytes = new Uint8Array(length)
+    pages.read(0, length, bytes)
+    // Deferred checks may run again after a rollback to a savepoint.
+    if (this.#deferred.size === 0) pages.free()
+    return bytes
   }
 
   /** Passes the block to the transaction, once for each deferred constraint. Returns whether all its checks are deferred. */
@@ -99,7 +121,7 @@ class CheckBlock {
   /** @param only the deferred constraints that are due. Without it, the immediate checks run. */
   *run(x: Execution, only?: ReadonlySet<number>): Checking {
     probe('packedChecks')
-    const { bytes } = this.#rows
+    const bytes = this.#read()
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
     const checks: Check[] = []
     for (let at = 0; at < bytes.length; at += 8 + view.getUint32(at + 4)) {
@@ -121,7 +143,7 @@ function newBlock(): Check {
 function pack(x: Execution, row: RowCheck): boolean {
   const last = x.afterStatement.at(-1)
   const check = last?.block?.isOpen ? last : newBlock()
-  if (!check.block!.add(row)) return false
+  if (!check.block!.add(x, row)) return false
   if (check !== last) x.afterStatement.push(check)
   return true
 }

@@ -6,7 +6,7 @@
  */
 
 import type { File, Io } from '../../../io/index.ts'
-import { sealTemporary } from '../../../storage/index.ts'
+import { PageFile, sealTemporary } from '../../../storage/index.ts'
 import type { SpillSpace } from '../../execute/spill.ts'
 
 export class DiskSpill implements SpillSpace {
@@ -26,10 +26,18 @@ export class DiskSpill implements SpillSpace {
   }
 
   async create(): Promise<File> {
+    const file = await this.#open()
+    return this.#encrypts ? sealTemporary(file, this.#io.random) : file
+  }
+
+  async createPageFile(): Promise<PageFile> {
+    return new PageFile(await this.#open(), this.#encrypts ? this.#io.random : undefined)
+  }
+
+  #open(): Promise<File> {
     const { disk, random } = this.#io
     const name = Buffer.from(random.bytes(12)).toString('hex')
-    const file = await disk.open(`${this.#directory}/${name}`, { create: true, exclusive: true })
-    return this.#encrypts ? sealTemporary(file, random) : file
+    return disk.open(`${this.#directory}/${name}`, { create: true, exclusive: true })
   }
 
   async remove(file: File): Promise<void> {

@@ -17,7 +17,7 @@ import { block, i64, rest, struct, u32 } from '../../../encoding/codec.ts'
 import { ByteReader, ByteWriter, type WriteSetBuilder, writeSetHeader } from '../../../encoding/index.ts'
 import { addressedKey } from '../../../replication/index.ts'
 import type { Span } from '../../../storage/index.ts'
-import type { KeyTable } from '../../buffer/key-table.ts'
+import { hashOf } from '../../buffer/key-table.ts'
 import { borrowKey, keyText } from '../../buffer/key-text.ts'
 
 export const chunkMark = 0x43
@@ -85,10 +85,20 @@ export function decodePointer(set: Uint8Array): Pointer {
 export interface Part {
   readonly low: string
   readonly high: string
-  /** The keys, once they matter; without, every key between the bounds counts. */
-  keys: KeyTable | undefined
+  /** The keys' hashes in ascending order, once they matter. Without them, every key between the bounds counts. */
+  keys: Int32Array | undefined
   /** The write set, while there is memory to spare reading it back. */
   readonly writes: Uint8Array | undefined
+}
+
+function includes(sorted: Int32Array, value: number): boolean {
+  let low = 0
+  for (let high = sorted.length; low < high; ) {
+    const middle = (low + high) >>> 1
+    if (sorted[middle] < value) low = middle + 1
+    else high = middle
+  }
+  return sorted[low] === value
 }
 
 /** The chunks of one transaction in one partition. */
@@ -138,9 +148,14 @@ export class Chunked {
     return this.parts.get(this.parts.size - 1)?.high
   }
 
+  /** A collision of hashes only makes another transaction wait for this commit. */
   has(text: string): boolean {
     for (const { low, high, keys } of this.parts.values())
-      if (text >= low && text <= high && (keys === undefined || keys.find(borrowKey(text), 0, text.length) >= 0))
+      if (
+        text >= low &&
+        text <= high &&
+        (keys === undefined || includes(keys, hashOf(borrowKey(text), 0, text.length)))
+      )
         return true
     return false
   }

@@ -14,7 +14,7 @@ import { knobs, maxTimestamp, probe, ROW, type Timestamp, WAIT } from '../../../
 import { stampSet, WriteSetReader } from '../../../encoding/index.ts'
 import { covers, type PartitionReplica } from '../../../replication/index.ts'
 import type { Found, Span } from '../../../storage/index.ts'
-import { KeyTable } from '../../buffer/key-table.ts'
+import { hashOf } from '../../buffer/key-table.ts'
 import { keyText } from '../../buffer/key-text.ts'
 import { conflict } from '../../transaction.ts'
 import { encodeEntry, encodePrepare, kindChunk, stampWrite, writeHeader } from '../entry.ts'
@@ -175,13 +175,13 @@ export class LargeCommits {
     const bounds = tails.map(boundsOf)
     for (const [number, part] of chunked.parts) {
       if (part.keys !== undefined || bounds.some(({ start, end }) => part.low >= start && part.high < end)) continue
-      const keys = new KeyTable()
+      const hashes: number[] = []
       const there = await machine.readChunk(replica, chunked, number, (writes) => {
         const read = new WriteSetReader(writes)
-        while (read.next()) keys.intern(writes, read.keyStart, read.keyEnd)
+        while (read.next()) hashes.push(hashOf(writes, read.keyStart, read.keyEnd))
       })
       if (!there) return false
-      part.keys = keys
+      part.keys = new Int32Array(hashes).sort()
       await host.io.scheduler.pace('validating a large commit', 'urgent')
     }
     return !host.io.dead

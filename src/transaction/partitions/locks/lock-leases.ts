@@ -5,7 +5,7 @@
  * after a transfer, split or merge, and learns their new lease.
  */
 import { DbError, knobs } from '../../../base/index.ts'
-import { growInts, noInts } from '../../buffer/columns.ts'
+import { IntColumn } from '../../buffer/columns.ts'
 import type { ClusterTransaction } from '../cluster-transaction.ts'
 import { isLostLock } from '../commit/commit-conflicts.ts'
 import { Regroup } from '../misrouted.ts'
@@ -27,17 +27,17 @@ export class LockLeases {
   readonly #groups: Group[] = []
   #lastNumber = 0
   /** By lock id: the number of its group, or 0. The group of a lock that could not be retaken is no longer listed. */
-  #groupOf = noInts
+  readonly #groupOf: IntColumn
   /** The number of times that locks have come under another lease. */
   #moves = 0
 
   constructor(transaction: ClusterTransaction) {
     this.#transaction = transaction
+    this.#groupOf = new IntColumn(transaction.overlay.pager)
   }
 
   note(lock: number, lease: LeaseId | undefined): void {
-    this.#groupOf = growInts(this.#groupOf, lock + 1)
-    this.#groupOf[lock] = lease === undefined ? 0 : this.#groupFor(lease).number
+    this.#groupOf.set(lock, lease === undefined ? 0 : this.#groupFor(lease).number)
   }
 
   #groupFor(lease: LeaseId): Group {
@@ -87,7 +87,7 @@ export class LockLeases {
   async #send(group: Group, candidates: readonly number[]): Promise<void> {
     const transaction = this.#transaction
     const { rowLocks, store, ownerId: owner, locks } = transaction
-    const isInGroup = (id: number): boolean => this.#groupOf[id] === group.number && rowLocks.mode(id) >= 0
+    const isInGroup = (id: number): boolean => this.#groupOf.get(id) === group.number && rowLocks.mode(id) >= 0
     const sendOne = async (ids: readonly number[]): Promise<void> => {
       const keys = ids.map((id) => lockCheck(rowLocks, id))
       let node = store.nodeId

@@ -38,7 +38,7 @@ export const lockRunRequest = struct<LockRunRequest>({
 })
 export const lockRunResponse = struct<LockRunResponse>({ count: varint, node: u32, lease: leaseId, at: i64 })
 
-/** Throws Misrouted. */
+/** Throws Misrouted, disk_full. */
 export function serveLockRun(
   { host, leases, locks, pending }: Pick<Leaseholder, 'host' | 'leases' | 'locks' | 'pending'>,
   { owner, mode, unchangedSince, keys }: LockRunRequest,
@@ -47,6 +47,7 @@ export function serveLockRun(
   const replica = leases.serving(keys[0], unchangedSince)
   // A transfer has already sent the locks to the next leader.
   if (replica.frozen) throw new Misrouted(undefined)
+  locks.heldBy(owner)?.pager.check()
   const holder = locks.of(owner)
   const found = engine.found()
   const at = clock.next()

@@ -10,6 +10,7 @@ import { covers, type PartitionReplica } from '../../../replication/index.ts'
 import type { Found, Span } from '../../../storage/index.ts'
 import { keyText, textKey } from '../../buffer/key-text.ts'
 import { LockSet } from '../../buffer/lock-set.ts'
+import { Pager, type PageSpace } from '../../buffer/pager.ts'
 import { endWait, forKeyShare, forShare, forUpdate, LockOwner, type LockTable, rowConflicts } from '../../lock-table.ts'
 import { conflict, rowLockNotAvailable } from '../../transaction.ts'
 import { lostLock } from '../commit/commit-conflicts.ts'
@@ -40,6 +41,7 @@ export class RowLocks {
   readonly #leases: Leases
   readonly #pending: PendingWrites
   readonly #rows: LockTable
+  readonly #space: PageSpace
   readonly #found: Found
   readonly #owners = new Map<string, LockOwner>()
   /** Each lock's timestamp is the start of its unbroken tenure. It is maximal if an earlier release handed the lock over. */
@@ -48,7 +50,8 @@ export class RowLocks {
   readonly #abandoned = new Map<LockOwner, number>()
   readonly #leaseIds = new WeakMap<PartitionReplica, LeaseId>()
 
-  constructor(host: LeaseHost, leases: Leases, pending: PendingWrites, rows: LockTable) {
+  constructor(host: LeaseHost, leases: Leases, pending: PendingWrites, rows: LockTable, space: PageSpace) {
+    this.#space = space
     this.#host = host
     this.#leases = leases
     this.#pending = pending
@@ -107,6 +110,7 @@ export class RowLocks {
    */
   async lock(request: LockRequest): Promise<LockAnswer> {
     const owner = this.of(request.owner)
+    this.#held.get(owner)?.pager.check()
     const text = keyText(request.key, 0, request.key.length)
     try {
       return await this.#lock(request, owner, text)
@@ -218,7 +222,7 @@ export class RowLocks {
   /** Records a granted lock. Returns since when the owner has held a lock on the row. */
   #hold(owner: LockOwner, text: string, mode: number, now: Timestamp): Timestamp {
     let locks = this.#held.get(owner)
-    if (locks === undefined) this.#held.set(owner, (locks = new LockSet()))
+    if (locks === undefined) this.#held.set(owner, (locks = new LockSet(new Pager(this.#space))))
     this.grants?.set(mode + text, this.#host.clock.last)
     const id = locks.intern(text)
     const since = locks.mode(id) < 0 ? now : locks.timestamp(id)
@@ -315,13 +319,14 @@ export class RowLocks {
     if (locks === undefined) return
     this.#held.delete(owner)
     this.#rows.releaseSet(owner, locks)
+    locks.close()
   }
 
   /** Releases the locks in a partition that this node no longer leads. */
   lose(span: Span): void {
     const { start, end } = span
     for (const [owner, locks] of this.#held)
-      for (let id = 0; id < locks.size; id++) if (locks.isHeldIn(id, start, end)) this.#releaseOne(owner, locks, id)
+      for (const id of locks.heldIn(start, end)) this.#releaseOne(owner, locks, id)
     this.abortWaits(span)
   }
 
@@ -374,8 +379,7 @@ export class RowLocks {
 
   hasAnyIn({ start, end }: Span, except?: OwnerId): boolean {
     const own = except && this.heldBy(except)
-    for (const locks of this.#held.values())
-      for (let id = 0; locks !== own && id < locks.size; id++) if (locks.isHeldIn(id, start, end)) return true
+    for (const locks of this.#held.values()) if (locks !== own && !locks.heldIn(start, end).next().done) return true
     return false
   }
 
@@ -384,8 +388,8 @@ export class RowLocks {
     const out: ExportedLock[] = []
     for (const [name, owner] of this.#owners) {
       const locks = this.#held.get(owner)
-      for (let id = 0; locks !== undefined && id < locks.size; id++) {
-        if (!locks.isHeldIn(id, start, end)) continue
+      if (locks === undefined) continue
+      for (const id of locks.heldIn(start, end)) {
         if (out.push([name, locks.text(id), 1 << locks.mode(id), locks.timestamp(id)]) > maxExportedLocks)
           throw tooManyLocks()
       }

@@ -29,8 +29,23 @@ const ofIndexOnly = plantsOf('test/sql/key-batches.test.ts', /a cascade reads it
 const ofDeleteRuns = plantsOf('test/sql/delete-runs.test.ts', /runs and stored keys|a run stops|rows with children/)
 const ofCrashes = plantsOf('test/sim/transactions/direct-commits.test.ts', /a crash at any/)
 const ofFullDisks = plantsOf('test/sim/transactions/direct-commits.test.ts', /find no space/)
+const ofPages = plantsOf('test/sql/paged-transactions.test.ts', /a full disk/)
 
 export const bulkPlants: readonly Plant[] = [
+  ofPages(
+    'page-write-error-ignored',
+    'A large transaction outgrows its memory when the disk is full.',
+    'transaction/buffer/pager.ts',
+    '    throw failure\n',
+    '',
+  ),
+  ofPages(
+    'page-file-kept',
+    'A failed transaction leaves its page file behind.',
+    'transaction/buffer/pager.ts',
+    'this.#file && this.#space',
+    'false && this.#space',
+  ),
   ofDeleteRuns(
     'run-deletes-changed-row',
     'A large DELETE removes a row that no longer satisfies its condition.',

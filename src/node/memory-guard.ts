@@ -12,6 +12,9 @@ export class MemoryGuard {
   #checkedAt = 0
   /** The least heap and buffer bytes since the last forced collection. */
   #baseline = 0
+  /** At the last reading: the resident bytes beyond this thread's heap and buffers. */
+  #otherBytes = 0
+  #readAt = Number.NEGATIVE_INFINITY
 
   /** The database's `io` must have a machine and threads. */
   constructor(database: Database) {
@@ -29,7 +32,7 @@ export class MemoryGuard {
     const growth = heapBytes + bufferBytes - this.#baseline
     if (growth < 0) this.#baseline += growth
     // The further the process is over its budget, the less garbage it tolerates.
-    const resident = growth > total * knobs.overBudgetGarbageShare ? io.machine!.residentBytes() : 0
+    const resident = growth > total * knobs.overBudgetGarbageShare ? this.#residentBytes(now, heapBytes + bufferBytes, total) : 0
     const isOverBudget = resident > (growth > total * knobs.nearBudgetGarbageShare ? 0.9 : 1.08) * total
     if (!isOverBudget && !(heapBytes > heapLimit && growth > heapLimit / 10)) return
     probe('collectionForced')
@@ -37,6 +40,15 @@ export class MemoryGuard {
     const live = io.machine!.footprint()
     this.#baseline = live.heapBytes + live.bufferBytes
     if (live.heapBytes > Math.min(heapLimit, total / 2)) this.#failLargest(live.heapBytes)
+  }
+
+  /** Reading it costs a system call, so a process that is well within its budget mostly estimates it. */
+  #residentBytes(now: number, ownBytes: number, total: number): number {
+    if (this.#otherBytes + ownBytes > 0.8 * total || now - this.#readAt > 10 * periodMicros) {
+      this.#otherBytes = this.#database.io.machine!.residentBytes() - ownBytes
+      this.#readAt = now
+    }
+    return this.#otherBytes + ownBytes
   }
 
   #failLargest(heapBytes: number): void {

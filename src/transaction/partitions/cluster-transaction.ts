@@ -19,6 +19,7 @@ import {
   type Timestamp,
   WAIT,
 } from '../../base/index.ts'
+import { isChunked } from './commit/commit-paths.ts'
 import { uncertaintyMicros } from '../../replication/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { abandoned } from '../batched-access.ts'
@@ -471,7 +472,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
 
   #commitOptimistic(): Step {
     // Without a write nothing would validate the reads.
-    if (this.overlay.empty || this.overlay.spilled || this.overlay.bytes > this.store.largeBytes) throw abandoned
+    if (this.overlay.empty || isChunked(this.store, this.overlay)) throw abandoned
     try {
       return this.#commit()
     } catch (error) {

@@ -1,5 +1,6 @@
 /** Looks up the routes by which a commit is divided, on a node that caches only some of them. */
 import { keySpan } from '../../../replication/index.ts'
+import { isChunked } from './commit-paths.ts'
 import type { Span } from '../../../storage/index.ts'
 import type { LockSet } from '../../buffer/lock-set.ts'
 import type { Overlay } from '../../buffer/overlay.ts'
@@ -32,7 +33,7 @@ export async function findRoutes(
     if (route === undefined || (areStale && !seen.has(route.partition.id))) spans.push(route?.partition ?? keySpan(key))
     if (route !== undefined) seen.add(route.partition.id)
   }
-  if (overlay.bytes > store.largeBytes || overlay.spilled)
+  if (isChunked(store, overlay))
     for (const storage of overlay.storages()) spans.push({ start: storageEnd(storage - 1), end: storageEnd(storage) })
   else overlay.forEach(({ slab, keyStart, keyEnd }) => void add(slab.bytes.subarray(keyStart, keyEnd)), undefined)
   for (const { key } of checks.keys) add(key)

@@ -2,7 +2,8 @@
  * The leaseholder's side of commits: of one partition, and the prepare, record and resolve steps of several (staging.ts).
  * Validating, choosing the timestamp and proposing happen in one synchronous step, under a lease checked in that step.
  */
-import { knobs, maxTimestamp, probe, storageOfKey, type Timestamp } from '../../../base/index.ts'
+import { maxTimestamp, probe, storageOfKey, type Timestamp } from '../../../base/index.ts'
+import { onePhaseCarrier } from './commit-paths.ts'
 import { coversSpan, type PartitionReplica } from '../../../replication/index.ts'
 import type { Span } from '../../../storage/index.ts'
 import { conflict } from '../../transaction.ts'
@@ -66,7 +67,7 @@ export class Commits {
       }
       const { sharedLogs } = this.#at.host
       const carrier =
-        sharedLogs.isInUse && payload.length < knobs.slicedEntryBytes ? sharedLogs.route([replica]) : undefined
+        onePhaseCarrier(this.#at.host, replica, payload)
       if (carrier instanceof Promise) {
         await carrier
         continue

@@ -1,11 +1,11 @@
 /**
  * Commits at the gateway. Locks only schedule; validation decides.
  *
- *   one partition    commit: one request, one Raft round; of large ones the writes go ahead, in chunks
- *   several          a parallel commit, also in one round (parallel-commit.ts)
- *   large, DDL, or   prepare on every written partition (after chunks) ─► C = the highest prepare timestamp
- *   a second attempt ─► every partition of the checks: nothing has changed up to C ─► record at the anchor: committed
- *                    ─► (nobody waits) resolve everywhere else, then forget the record
+ * commit-paths.ts chooses the protocol, and parallel-commit.ts has the parallel one. A two-phase commit runs as follows:
+ *
+ *   prepare on every written partition (after chunks) ─► C = the highest prepare timestamp
+ *   ─► every partition of the checks: nothing has changed up to C ─► record at the anchor: committed
+ *   ─► (nobody waits) resolve everywhere else, then forget the record
  *
  * When an answer is lost, the transaction is fenced where it would have been decided: from then on it is committed or
  * it never will be, and in that case it is committed again under another id. It ends with 40003 if that partition is
@@ -13,16 +13,15 @@
  *
  * Not here: recovery of what a dead gateway left (cluster-store.ts).
  */
-import { assert, DbError, knobs, maxTimestamp, probe, since, type Timestamp } from '../../../base/index.ts'
+import { assert, DbError, maxTimestamp, probe, type Timestamp } from '../../../base/index.ts'
+import { chooseCommitPath, hasManyLocks, isChunked } from './commit-paths.ts'
 import { Backoff, equalJitter, sleep } from '../../../io/index.ts'
 import type { Span } from '../../../storage/index.ts'
 import type { LockSet } from '../../buffer/lock-set.ts'
 import type { Overlay } from '../../buffer/overlay.ts'
-import { forUpdate } from '../../lock-table.ts'
 import { storageEnd } from '../../transaction.ts'
 import type { ClusterStore } from '../cluster-store.ts'
 import { encodeWrite } from '../entry.ts'
-import { isGuardKey } from '../locks/guard-keys.ts'
 import { lockCheck, validateLocks } from '../locks/validate-locks.ts'
 import { Regroup } from '../misrouted.ts'
 import { isUnknown } from '../recovery/resolution.ts'
@@ -32,8 +31,7 @@ import { commitOperation, prepareOperation, revokeFenceOperation, validateOperat
 import { isContention } from './commit-conflicts.ts'
 import type { CommitInterrupt } from './commit-interrupt.ts'
 import { findRoutes } from './commit-routes.ts'
-import { isCachedFence } from './fence-cache.ts'
-import { commitInParallel, groupByLeader } from './parallel-commit.ts'
+import { commitInParallel } from './parallel-commit.ts'
 import { type Share, Shares } from './shares.ts'
 
 export interface Commitment {
@@ -50,7 +48,7 @@ export interface Commitment {
 }
 
 /** One attempt to commit, under its own transaction id. */
-interface Attempt extends Commitment {
+export interface Attempt extends Commitment {
   readonly store: ClusterStore
   readonly transaction: number
   readonly started: Timestamp
@@ -59,8 +57,6 @@ interface Attempt extends Commitment {
   readonly manyLocks: boolean
 }
 
-/** The size of a lock's check in a request, roughly. */
-const lockCheckBytes = 128
 /** How often partitions may split, or nodes fail, under a commit before it is given up. */
 const maxRegroups = 20
 /** How often a commit gives way to others, with pauses of up to a second. */
@@ -69,7 +65,7 @@ const maxContentions = 1_000
 /** The commit timestamp. Raises serialization_failure, statement_completion_unknown, connection_failure. */
 export async function commitAcross(store: ClusterStore, commitment: Commitment): Promise<Timestamp> {
   const { owner, overlay, locks, checks, lockNodes, record, interrupt, lastCheck } = commitment
-  const manyLocks = locks.size * lockCheckBytes > store.largeBytes
+  const manyLocks = hasManyLocks(store, locks)
   let backoff: Backoff | undefined
   for (let attempt = 0, contentions = 0; ; attempt++) {
     if (attempt > 1 || contentions > 0)
@@ -79,7 +75,7 @@ export async function commitAcross(store: ClusterStore, commitment: Commitment):
     const transaction = store.newTransactionId()
     store.coordinating.add(transaction)
     // A large commit uses its routes for a long time.
-    const holds = Number(manyLocks || overlay.spilled || overlay.bytes > store.largeBytes)
+    const holds = Number(manyLocks || isChunked(store, overlay))
     store.host.directory.holds += holds
     try {
       const first = attempt === 0
@@ -118,7 +114,7 @@ async function tryCommit(attempt: Attempt): Promise<Timestamp> {
   const { store, transaction, overlay, locks, checks, manyLocks } = attempt
   const divided = new Shares(store, transaction)
   try {
-    if (overlay.bytes > store.largeBytes || overlay.spilled) await divided.sendWrites(overlay, attempt.record)
+    if (isChunked(store, overlay)) await divided.sendWrites(overlay, attempt.record)
     else divided.addWrites(overlay, attempt.record)
   } catch (error) {
     store.resolution.abort(transaction, divided.list())
@@ -130,23 +126,12 @@ async function tryCommit(attempt: Attempt): Promise<Timestamp> {
   // These tails always pass. They make the fence's leaseholder confirm where the table's first partition ends.
   const fenced = fencedTables(overlay)
   divided.addChecks({ keys, spans: checks.spans, tails: [...checks.tails, ...fenced] })
-  const cachedFences = fenced.flatMap((table) => store.splitSpan(table).slice(1))
   const shares = divided.list()
   assert(shares[0].writes !== undefined, 'a transaction that commits has written')
-  if (attempt.lastCheck !== undefined) return commitSeveral(attempt, shares, cachedFences)
-  if (!manyLocks && cachedFences.length === 0 && isOnePhase(attempt, shares)) return commitOne(attempt, shares)
-  const isSmall = !manyLocks && shares.every(({ chunks }) => chunks === 0)
-  const isParallel =
-    knobs.parallelCommits &&
-    isSmall &&
-    attempt.first &&
-    fenced.length === 0 &&
-    // The next holder of a guard must meet the prepare, so the guard is validated after that.
-    !keys.some(({ key, mode }) => mode === forUpdate && isGuardKey(key)) &&
-    store.versionGate.allows(since.parallelCommits)
-  const groups = isParallel ? groupByLeader(store, shares) : undefined
-  if (groups === undefined) return commitSeveral(attempt, shares, cachedFences)
-  const result = await commitInParallel(attempt, groups)
+  const path = chooseCommitPath(attempt, shares, fenced)
+  if (path.kind === 'one-phase') return commitOne(attempt, shares)
+  if (path.kind === 'two-phase') return commitSeveral(attempt, shares, path.cachedFences)
+  const result = await commitInParallel(attempt, path.groups)
   if (typeof result === 'number') return result
   probe('stagedIntervalsDisjoint')
   try {
@@ -167,20 +152,6 @@ function fencedTables(overlay: Overlay): SpanCheck[] {
     if (overlay.find(start) >= 0) out.push({ start, end: storageEnd(storage), at: maxTimestamp })
   }
   return out
-}
-
-/** Whether one partition is written, and its leaseholder can make all checks. */
-function isOnePhase({ store, first }: Attempt, [written, ...others]: readonly Share[]): boolean {
-  if (others.length === 0) return true
-  const { routing, host } = store
-  const partition = host.router.find(written.key)?.partition
-  if (partition === undefined || written.chunks > 0 || !first || !knobs.onePhaseChecks) return false
-  return others.every(
-    ({ key, writes, spans, keys }) =>
-      writes === undefined &&
-      (routing.leaderOf(key) === routing.leaderOf(written.key) ||
-        (spans.length === 0 && keys.every((c) => isCachedFence(partition, c.key)))),
-  )
 }
 
 async function commitOne(attempt: Attempt, shares: readonly Share[]): Promise<Timestamp> {

@@ -7,8 +7,6 @@ import { isUnknown } from '../recovery/resolution.ts'
 import type { AttemptId, OwnerId, StageShare, Validity } from '../requests.ts'
 import { stageOperation } from '../routing.ts'
 import type { CommitInterrupt } from './commit-interrupt.ts'
-import { isCachedFence } from './fence-cache.ts'
-import type { Share } from './shares.ts'
 
 export interface ParallelAttempt extends AttemptId {
   readonly store: ClusterStore
@@ -21,35 +19,6 @@ export interface ParallelAttempt extends AttemptId {
 /** A transaction that is staged everywhere, but whose checks do not reach its timestamp. It needs validation and a record. */
 export interface Unvalidated extends RecordEntry {
   readonly staged: readonly StageShare[]
-}
-
-/**
- * Returns the shares by leaseholder, with the written ones first. Undefined if a leaseholder is unknown, or a partition
- * has only one replica: its loss would leave all the others in doubt.
- * @param shares written ones first
- */
-export function groupByLeader(store: ClusterStore, shares: readonly Share[]): Map<number, StageShare[]> | undefined {
-  const groups = new Map<number, StageShare[]>()
-  for (const { key, writes, keys, spans, tails } of shares) {
-    const leader = store.routing.leaderOf(key)
-    if (leader === 0 || (store.host.router.find(key)?.nodes.length ?? 0) < 2) return undefined
-    const isOnlyFence = writes === undefined && spans.length === 0 && keys.length === 1 && !groups.has(leader)
-    const cache = isOnlyFence ? cachingShare(store, groups, key) : undefined
-    if (cache !== undefined) cache.checks = { ...cache.checks, keys: [...cache.checks.keys, ...keys] }
-    else groups.set(leader, [...(groups.get(leader) ?? []), { key, writes, checks: { keys, spans, tails } }])
-  }
-  return groups
-}
-
-function cachingShare(
-  { host }: ClusterStore,
-  groups: ReadonlyMap<number, StageShare[]>,
-  fence: Uint8Array,
-): StageShare | undefined {
-  return [...groups.values()].flat().find(({ key }) => {
-    const route = host.router.find(key)
-    return route !== undefined && isCachedFence(route.partition, fence)
-  })
 }
 
 /** Returns the commit timestamp, or 0 if the transaction was aborted and may be tried again. */

@@ -2,7 +2,8 @@
  * The leaseholder's side of parallel commits (docs/protocols.md): it stages all of a transaction's shares that it leads in
  * one step, and as the anchor's leaseholder it recovers the outcome from the staged prepares.
  */
-import { knobs, maxTimestamp, probe, type Timestamp } from '../../../base/index.ts'
+import { maxTimestamp, probe, type Timestamp } from '../../../base/index.ts'
+import { isJointCommit, isWhole, parallelCarrier } from './commit-paths.ts'
 import { stampSet, WriteSetBuilder } from '../../../encoding/index.ts'
 import type { PartitionReplica } from '../../../replication/index.ts'
 import { compareKeys } from '../../../storage/index.ts'
@@ -53,7 +54,7 @@ export class Staging {
     for (;;) {
       if (turn.givenUp) throw conflict('recovery intervened before it was prepared')
       const parts = this.#partsOf(request, written)
-      const carrier = host.engine.stalled ? host.engine.unstalled() : this.#route(request, parts)
+      const carrier = host.engine.stalled ? host.engine.unstalled() : parallelCarrier(host, request, stagedOf(parts))
       if (carrier instanceof Promise) {
         await carrier
         continue
@@ -63,15 +64,6 @@ export class Staging {
         return await (carrier ? this.#proposeShared(request, parts, carrier) : this.#propose(request, parts))
       await wait
     }
-  }
-
-  /** As `SharedLogs.route`. */
-  #route(request: StageRequest, parts: readonly Part[]): PartitionReplica | Promise<void> | undefined {
-    const { sharedLogs } = this.#at.host
-    if (!sharedLogs.isInUse) return undefined
-    const staged = stagedOf(parts)
-    const replicas = staged.map(({ replica }) => replica)
-    return isWhole(request, staged) ? sharedLogs.route(replicas) : sharedLogs.useOwnLogs(replicas)
   }
 
   /** Commits all shares with one entry in the carrier's log. */
@@ -138,7 +130,7 @@ export class Staging {
     if (validTo > timestamp) holds.add(transaction, held, validTo)
     const isSole = staged.length > participants.length
     const isJoint =
-      knobs.earlyInstall && isWhole(request, staged) && validTo === timestamp && pending.allowsJointCommits()
+      isJointCommit(request, staged, validTo - timestamp) && pending.allowsJointCommits()
     const positions = staged.map(({ replica }) => ({
       partition: replica.partition.id,
       index: replica.raft.lastIndex + 1,
@@ -223,8 +215,3 @@ function stagedOf(parts: readonly Part[]): Part[] {
   return parts.filter(({ share }, i) => i === 0 || share.writes !== undefined)
 }
 
-/** Whether the shares are small, and this leaseholder has all of them and all checks. */
-function isWhole({ participants }: StageRequest, staged: readonly Part[]): boolean {
-  const isSmall = staged.every(({ share }) => (share.writes?.length ?? 0) < knobs.slicedEntryBytes)
-  return isSmall && staged.length > participants.length
-}

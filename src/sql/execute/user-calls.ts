@@ -9,6 +9,7 @@ import { DbError, knobs, tooMuchForOneCall, YIELD } from '../../base/index.ts'
 import type { Value } from '../types/type.ts'
 import { type Execution, suspended } from './execution.ts'
 import type { Call } from './session.ts'
+import type { RestartPoint } from './statement-driver.ts'
 
 const mostAtOneGoMicros = 1_000_000
 
@@ -23,7 +24,7 @@ export class UserCalls {
   /** Throws if the transaction reads the past. Takes a body's `PlanBuilder.policyReadsRows`. */
   readonly requirePresent: (filter: string | undefined) => void
   /** Call before a body's statement that may restart. */
-  readonly markEffects: () => { takeBack(): void; end(): void }
+  readonly markEffects: () => RestartPoint
 
   constructor(requirePresent: UserCalls['requirePresent'], markEffects: UserCalls['markEffects']) {
     this.markEffects = markEffects

@@ -43,13 +43,49 @@ export interface Mover {
   close(): void
 }
 
+/** Steps one execution of a query, and gives it a mover if it yields before its first row. */
+export class MovableRun extends QueryStart {
+  readonly #movable: MovableQuery
+  readonly #isStatement: boolean
+  /** False once it has returned a row or has yielded. */
+  #isNew = true
+  #mover: Mover | undefined
+
+  /** @param isStatement see `ExecutionSession.moverFor` */
+  constructor(x: Execution, movable: MovableQuery, isStatement: boolean) {
+    super(x.session, x.tx.statement)
+    this.#movable = movable
+    this.#isStatement = isStatement
+  }
+
+  next(x: Execution): Step {
+    if (this.#mover !== undefined) return this.#mover.next(x)
+    try {
+      const step = this.#movable.operator.next(x)
+      if (step === ROW) this.#isNew = false
+      else if (step === YIELD) this.startMover(x)
+      return step
+    } catch (error) {
+      if (error === suspended && x.suspendedStep === YIELD) this.startMover(x)
+      throw error
+    }
+  }
+
+  startMover(x: Execution): void {
+    if (this.#isNew) this.#mover = x.session.moverFor(this.#movable, this, this.#isStatement)
+    this.#isNew = false
+  }
+
+  close(): void {
+    this.#mover?.close()
+  }
+}
+
 /** The query of a statement that writes. The writes stay on the main thread. */
 export class Movable extends Operator {
   readonly #input: Operator
   readonly #movable: MovableQuery
-  /** Undefined once it has returned a row or has yielded. */
-  #start: QueryStart | undefined
-  #mover: Mover | undefined
+  #run: MovableRun | undefined
 
   constructor(movable: MovableQuery) {
     super()
@@ -66,33 +102,16 @@ export class Movable extends Operator {
     this.#input.require(needed)
   }
   open(x: Execution): void {
-    this.#endMover()
-    this.#start = new QueryStart(x.session, x.tx.statement)
+    this.#run?.close()
+    this.#run = new MovableRun(x, this.#movable, false)
     this.#input.open(x)
   }
   next(x: Execution): Step {
-    if (this.#mover !== undefined) return this.#mover.next(x)
-    if (this.#start === undefined) return this.#input.next(x)
-    try {
-      const step = this.#input.next(x)
-      if (step === ROW) this.#start = undefined
-      else if (step === YIELD) this.#yielded(x)
-      return step
-    } catch (error) {
-      if (error === suspended && x.suspendedStep === YIELD) this.#yielded(x)
-      throw error
-    }
-  }
-  #yielded(x: Execution): void {
-    this.#mover = x.session.moverFor(this.#movable, this.#start!, false)
-    this.#start = undefined
-  }
-  #endMover(): void {
-    this.#mover?.close()
-    this.#mover = this.#start = undefined
+    return (this.#run ?? this.#input).next(x)
   }
   close(x: Execution): void {
-    this.#endMover()
+    this.#run?.close()
+    this.#run = undefined
     this.#input.close(x)
   }
   describe(): NodeDescription {

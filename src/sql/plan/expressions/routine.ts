@@ -6,7 +6,7 @@
  */
 
 import { DbError, END, ROW, requireOrderingThread, type Step, unreachable, WAIT, YIELD } from '../../../base/index.ts'
-import { rerunStatement, rowExclusive } from '../../../transaction/index.ts'
+import { rowExclusive } from '../../../transaction/index.ts'
 import { functionRow, settlePolymorphic } from '../../bind/calls.ts'
 import { baseType, canCoerce, coerce, isPolymorphic } from '../../bind/coerce.ts'
 import { type BindContext, ParameterTypes } from '../../bind/context.ts'
@@ -20,10 +20,10 @@ import { liveColumns } from '../../catalog/column-order.ts'
 import { type FunctionDescriptor, inputsOf } from '../../catalog/descriptors.ts'
 import { splitPath } from '../../catalog/names.ts'
 import { Rights } from '../../catalog/privileges.ts'
-import { runChecks } from '../../execute/constraints/checks.ts'
 import { Execution, type Operator, suspended } from '../../execute/execution.ts'
 import { termsOf } from '../../execute/session.ts'
-import { complete, type UserCalls } from '../../execute/user-calls.ts'
+import { StatementDriver } from '../../execute/statement-driver.ts'
+import { complete } from '../../execute/user-calls.ts'
 import type { AggregateCode, FunctionCode } from '../../functions/function.ts'
 import { requireNoEscapes } from '../../parse/backslashes.ts'
 import { type Node, parse } from '../../parse/parser.ts'
@@ -300,7 +300,7 @@ function begin(x: Execution, f: FunctionDescriptor, s: Statement, args: readonly
 /**
  * Runs the body, and returns up to `limit` rows of its last statement.
  *
- * @param begun the first statement, when it has begun already.
+ * @param begun the only statement, when it has begun already.
  */
 function* run(
   x: Execution,
@@ -318,60 +318,84 @@ function* run(
   }
   const { statements } = body
   const rows: Value[] = []
-  let effects: ReturnType<UserCalls['markEffects']> | undefined
   for (let i = 0; i < statements.length; i++) {
     const s = statements[i]
-    const waits = i === 0 && begun !== undefined
-    const resume = x.tx.suspendStatement()
-    // If the caller cannot restart, as in COPY, a trigger or a streaming query, this statement restarts alone.
-    const restarts = isOwnStatement(f, s) && !x.tx.run.rerunnable && x.tx.isolation === 'read committed'
-    if (restarts) effects ??= x.session.procedures.calls.markEffects()
-    let isRestarting = false
-    const inner = waits ? begun.inner : begin(x, f, s, args)
+    const driver = new BodyStatement(x, f, s, args, rows, begun)
     try {
       if (s.writes !== undefined)
         x.session.requireWritable(s.writes.command.toUpperCase(), x.session.catalog.relation(s.writes.relation))
-      for (
-        let step: Step = waits ? begun.step : next(s, inner, restarts);
-        step !== END;
-        step = next(s, inner, restarts)
-      ) {
+      for (let step = begun?.step ?? driver.advance(); step !== END; step = driver.advance()) {
         if (step === ROW) {
-          if (i === statements.length - 1 && rows.length < limit) rows.push(rowOf(s, inner))
+          if (i === statements.length - 1 && rows.length < limit) rows.push(rowOf(s, driver.x))
           if (rows.length === limit && !s.writes) break
           continue
         }
-        x.session.blocker = inner.blocker
+        x.session.blocker = driver.x.blocker
         yield step
-        inner.startSlice()
+        driver.x.startSlice()
       }
-      if (s.writes) yield* runChecks(inner)
     } catch (error) {
-      if (error === rerunStatement && effects !== undefined) {
-        effects.takeBack()
-        rows.length = 0
-        isRestarting = true
-        i--
-        continue
-      }
       if (s.inlined && statements.length === 1) throw error
       throw x.session.procedures.explain(error, `SQL function "${f.name}" statement ${i + 1}`)
     } finally {
-      s.operator.close(inner)
-      inner.release()
-      if (isOwnStatement(f, s)) resume()
-      if (!isRestarting) {
-        effects?.end()
-        effects = undefined
-      }
+      driver.close()
     }
   }
   return rows
 }
 
-function next(s: Statement, inner: Execution, restarts = false): Step {
-  const { session, tx } = inner
-  if (restarts) tx.run.rerunnable = true
+/** One statement of a call. */
+class BodyStatement extends StatementDriver {
+  readonly #caller: Execution
+  readonly #function: FunctionDescriptor
+  readonly #statement: Statement
+  readonly #rows: Value[]
+  readonly #resumeCaller: () => void
+  #isChecking = false
+
+  /** @param rows the call's result, which a restart empties */
+  constructor(x: Execution, f: FunctionDescriptor, s: Statement, args: readonly Value[], rows: Value[], begun?: Begun) {
+    super()
+    this.#caller = x
+    this.#function = f
+    this.#statement = s
+    this.#rows = rows
+    this.#resumeCaller = x.tx.suspendStatement()
+    // If the caller cannot restart, as in COPY, a trigger or a streaming query, this statement restarts alone.
+    if (isOwnStatement(f, s) && !x.tx.run.rerunnable && x.tx.isolation === 'read committed')
+      this.restartPoint = x.session.procedures.calls.markEffects()
+    this.x = begun?.inner ?? begin(x, f, s, args)
+  }
+
+  /** Steps the query, and then the checks of its writes. */
+  advance(): Step {
+    if (!this.#isChecking) {
+      const step = this.step(this, true, this.restartPoint !== undefined || this.x.tx.run.rerunnable)
+      if (step !== END || !this.#statement.writes) return step
+      this.#isChecking = true
+    }
+    return this.check(true)
+  }
+
+  next(inner: Execution): Step {
+    return next(this.#statement, inner)
+  }
+
+  protected closeExecution(): void {
+    this.#statement.operator.close(this.x)
+    this.x.release()
+    if (isOwnStatement(this.#function, this.#statement)) this.#resumeCaller()
+  }
+
+  protected reopen(): void {
+    this.#rows.length = 0
+    this.#isChecking = false
+    this.x = begin(this.#caller, this.#function, this.#statement, this.x.p)
+  }
+}
+
+function next(s: Statement, inner: Execution): Step {
+  const { session } = inner
   const { procedures, running } = session
   session.running = inner
   procedures.calls.enter(inner)
@@ -383,7 +407,6 @@ function next(s: Statement, inner: Execution, restarts = false): Step {
   } finally {
     session.running = running
     procedures.calls.leave()
-    if (restarts) tx.run.rerunnable = false
   }
 }
 

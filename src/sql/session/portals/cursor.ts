@@ -8,8 +8,9 @@
  */
 
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
-import { type OwnedTransaction, rerunStatement } from '../../../transaction/index.ts'
+import type { OwnedTransaction } from '../../../transaction/index.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import { runChecks } from '../../execute/constraints/checks.ts'
 import { Account } from '../../execute/execution.ts'
 import { KeptRows } from '../../execute/operators/row-store.ts'
 import type { Plan } from '../../plan/plan.ts'
@@ -95,7 +96,6 @@ export class Cursor extends PlainPortal {
   #own: () => void
   #other: (() => void) | undefined
   #finishing: Generator<Step, void, void> | undefined
-  #effects: Effects | undefined
   /** An error came out of it. */
   #failed = false
 
@@ -183,26 +183,18 @@ export class Cursor extends PlainPortal {
 
   #advance(): Step {
     if (this.#finishing === undefined) {
-      this.#effects ??= new Effects(this.#session, this.#plan)
-      try {
-        const step = this.#run.next(this.rows.count === 0 || this.#writes)
-        if (step === ROW ? !this.#writes : step === END) this.#effects.end()
-        if (step === ROW) this.#keep()
-        if (step !== END) return step
-      } catch (error) {
-        if (error !== rerunStatement) throw error
-        if (this.rows.count > 0 && !this.#writes)
-          throw new DbError('serialization_failure', 'could not serialize access due to concurrent update', {
-            hint: 'The transaction might succeed if retried.',
-          })
-        this.#effects.takeBack()
-        this.#run.restart()
+      const { x } = this.#run
+      const restartPoint = (this.#run.restartPoint ??= new Effects(this.#session, this.#plan))
+      const step = this.#run.next(this.rows.count === 0 || this.#writes)
+      if (this.#run.x !== x) {
         this.#tx.fixSnapshot(false)
         this.rows.close(this.#account)
         this.rows = new KeptRows(this.#types)
-        return YIELD
       }
-      this.#finishing = this.#run.finish()
+      if (step === ROW ? !this.#writes : step === END) restartPoint.end()
+      if (step === ROW) this.#keep()
+      if (step !== END) return step
+      this.#finishing = runChecks(x)
     }
     const next = this.#finishing.next()
     if (!next.done) return next.value

@@ -6,11 +6,11 @@
  *
  * Not here: clients' queries (query-portal.ts), cursors (cursor.ts).
  */
-import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
-import { rerunStatement, type Transaction } from '../../../transaction/index.ts'
-import { runChecks } from '../../execute/constraints/checks.ts'
-import { Account, Execution, suspended } from '../../execute/execution.ts'
-import { type Mover, QueryStart } from '../../execute/operators/movable.ts'
+import { END, ROW, type Step } from '../../../base/index.ts'
+import type { Transaction } from '../../../transaction/index.ts'
+import { Account, Execution } from '../../execute/execution.ts'
+import { MovableRun } from '../../execute/operators/movable.ts'
+import { StatementDriver } from '../../execute/statement-driver.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { Field } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
@@ -27,39 +27,30 @@ export interface PlanResult {
 }
 
 /** A plan that is run a step at a time. Its tables are locked, and its statement has begun. */
-export class PlanRun {
+export class PlanRun extends StatementDriver {
   readonly #session: StatementContext
   readonly #plan: Plan
   readonly #values: readonly Value[]
-  x: Execution
   /** False for a part of the running statement: only that statement as a whole may start over. */
   isStatement = true
   /** Whether it took its own snapshot, and may take a newer one until it returns a row. */
-  ownsSnapshot = false
-  #mover: Mover | undefined
-  /** Set while the query may get a mover. */
-  #began: QueryStart | undefined
+  readonly #ownsSnapshot: boolean
+  #movable: MovableRun | undefined
+  #closed = false
   /** The loop has had its turn since the last step. */
   #rested = true
 
-  /**
-   * @param rowGoal see `Operator.rowGoal`; a cursor may stop after any row
-   * @param tx a read-only transaction to read in, instead of the session's
-   */
-  constructor(
-    session: StatementContext,
-    plan: Plan,
-    values: readonly Value[],
-    rowGoal = 1,
-    tx = session.transaction(),
-  ) {
+  /** @param rowGoal see `Operator.rowGoal`; a cursor may stop after any row */
+  constructor(session: StatementContext, plan: Plan, values: readonly Value[], rowGoal = 1, ownsSnapshot = false) {
+    super()
+    this.#ownsSnapshot = ownsSnapshot
     if (plan.builder.clustered) plan.operator.expect(rowGoal)
     this.#session = session
     this.#plan = plan
     this.#values = values
     plan.busy = true
     try {
-      this.x = this.#begin(tx)
+      this.x = this.#begin(session.transaction())
     } catch (error) {
       plan.busy = false
       throw error
@@ -74,66 +65,50 @@ export class PlanRun {
     builder.running = x
     session.systemRows.refresh()
     for (const reset of resets) reset(x)
-    this.#began = this.#plan.isMovable && tx === session.block.tx ? new QueryStart(session, tx.statement) : undefined
+    if (this.#plan.isMovable) this.#movable = new MovableRun(x, this.#plan, this.#ownsSnapshot)
     operator.open(x)
     return x
   }
 
-  /** As operators' `next`; what WAIT waits for is the session's blocker. Raises `rerunStatement`. */
-  next(mayRestart = true): Step {
+  /** As operators' `next`; what WAIT waits for is the session's blocker. See `StatementDriver.step`. */
+  next(isUnseen = true): Step {
     const session = this.#session
     const { x } = this
     const { tx } = x
     const { running } = session
-    const { rerunnable } = tx.run
     if (this.#rested) x.startSlice()
     // Others may have run while something was waited for.
     session.running = x
     this.#plan.builder.running = x
-    if (this.isStatement) tx.run.rerunnable = mayRestart && tx.isolation === 'read committed'
-    let step: Step
+    const rerunnable = this.isStatement ? isUnseen && tx.isolation === 'read committed' : tx.run.rerunnable
     try {
-      step = this.#mover === undefined ? this.#plan.operator.next(x) : this.#mover.next(x)
-    } catch (error) {
-      if (error !== suspended) throw error
-      step = x.suspendedStep
+      const step = this.step(this.#movable ?? this.#plan.operator, isUnseen, rerunnable)
+      this.#rested = step !== ROW
+      if (this.#rested) session.blocker = x.blocker
+      return step
     } finally {
       session.running = running
-      tx.run.rerunnable = rerunnable
     }
-    if (this.#began !== undefined && (step === ROW || step === YIELD)) {
-      if (step === YIELD) this.#mover = session.moverFor(this.#plan, this.#began, this.ownsSnapshot)
-      this.#began = undefined
-    }
-    this.#rested = step !== ROW
-    if (this.#rested) session.blocker = x.blocker
-    return step
   }
 
-  /** What is left to be done at the statement's end. */
-  finish(): Generator<Step, void, void> {
-    return runChecks(this.x)
-  }
-
-  /** After `rerunStatement`, once what it has written is taken back. */
-  restart(): void {
-    this.#mover?.close()
-    this.#mover = undefined
+  protected closeExecution(): void {
+    this.#movable?.close()
     this.#plan.operator.close(this.x)
+    this.x.release()
+  }
+
+  protected reopen(): void {
     this.x.tx.startStatement('again')
     this.x = this.#begin(this.x.tx)
   }
 
   /** Another may run the plan from now on. */
-  close(): void {
+  override close(): void {
     if (this.#closed) return
     this.#closed = true
-    this.#mover?.close()
-    this.#plan.operator.close(this.x)
-    this.x.release()
+    super.close()
     this.#plan.busy = false
   }
-  #closed = false
 }
 
 /**
@@ -153,42 +128,31 @@ export function* runPlan(
 ): Generator<Step, PlanResult, void> {
   const tx = session.transaction()
   if (looks) tx.startStatement()
-  const effects = new Effects(session, plan)
-  const run = new PlanRun(session, plan, values, most)
   // A stable function shares its caller's snapshot, so they restart together.
-  run.isStatement = looks || !tx.run.rerunnable
-  run.ownsSnapshot = looks
+  const isStatement = looks || !tx.run.rerunnable
+  const restartPoint = isStatement && tx.isolation === 'read committed' ? new Effects(session, plan) : undefined
+  const run = new PlanRun(session, plan, values, most, looks)
+  run.isStatement = isStatement
+  run.restartPoint = restartPoint
   try {
-    for (;;) {
-      try {
-        const result = yield* rowsOf(run, fields, most)
-        // Rows without columns are still rows.
-        if (plan.fields?.length === 0) run.x.grow(8 * result.count)
-        const rows = plan.fields?.length === 0 ? new Array(Math.min(result.count, most)).fill([]) : result.rows
-        return { rows, count: result.count, affected: run.x.affected }
-      } catch (error) {
-        if (error !== rerunStatement || !run.isStatement || tx.isolation !== 'read committed') throw error
-        // Nobody has seen anything of it.
-        effects.takeBack()
-        run.restart()
-      }
-    }
+    let result: PlanResult | undefined
+    while (result === undefined) result = yield* rowsOf(run, fields, most)
+    if (plan.fields?.length !== 0) return result
+    // Rows without columns are still rows.
+    run.x.grow(8 * result.count)
+    return { ...result, rows: new Array(Math.min(result.count, most)).fill([]) }
   } finally {
     run.close()
-    effects.end()
   }
 }
 
-function* rowsOf(
-  run: PlanRun,
-  fields: readonly Field[],
-  most: number,
-): Generator<Step, Omit<PlanResult, 'affected'>, void> {
+/** Returns undefined if the statement has restarted. */
+function* rowsOf(run: PlanRun, fields: readonly Field[], most: number): Generator<Step, PlanResult | undefined, void> {
   const { x } = run
   const rows: Value[][] = []
   let count = 0
   let values: Account | undefined
-  for (let step = run.next(); step !== END; step = run.next()) {
+  for (let step = run.next(); step !== END && run.x === x; step = run.next()) {
     if (step !== ROW) {
       yield step
       continue
@@ -204,6 +168,10 @@ function* rowsOf(
     if (count === most) break
   }
   values?.release()
-  yield* run.finish()
-  return { rows, count }
+  while (run.x === x) {
+    const step = run.check(true)
+    if (step === END) return { rows, count, affected: x.affected }
+    yield step
+  }
+  return undefined
 }

@@ -16,6 +16,9 @@ import { type IndexAddition, isIndexAddition, onlyAddsIndexes, sameForIndexes } 
 import { catchUpWith, lockKeys } from './table-locks.ts'
 import type { TransactionBlock } from './transaction-block.ts'
 
+/** Spares most statements an allocation. */
+const emptyMark: CatalogMark = { changes: 0, madeStorages: 0, droppedStorages: 0, lostFences: 0 }
+
 export interface CatalogMark {
   readonly changes: number
   readonly madeStorages: number
@@ -267,6 +270,8 @@ export class CatalogWriter {
   }
 
   get mark(): CatalogMark {
+    const storages = this.#madeStorages.length + this.#droppedStorages.length
+    if (this.#own.changes.length + storages + this.#lostFences.length === 0) return emptyMark
     return {
       changes: this.#own.changes.length,
       madeStorages: this.#madeStorages.length,

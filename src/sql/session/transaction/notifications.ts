@@ -9,6 +9,9 @@ import { mostUnread, tooManyUnread } from '../../session-api.ts'
 import type { CallContext } from '../contexts.ts'
 import { notifyTopic } from '../database/database.ts'
 
+/** Spares most statements an allocation. */
+const emptyMark = { listens: 0, sent: 0 }
+
 const maxPayload = 7999
 
 export interface Message {
@@ -58,6 +61,7 @@ export class Notifications {
   }
 
   get mark(): { readonly listens: number; readonly sent: number } {
+    if (this.#listens.length + this.#sent.size === 0) return emptyMark
     return { listens: this.#listens.length, sent: this.#sent.size }
   }
 

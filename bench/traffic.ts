@@ -7,7 +7,6 @@
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { middleRelease } from '../src/base/index.ts'
 import { tracker, type WebApplication } from './apps/tracker.ts'
 import { Options, Report } from './report.ts'
 import { record } from './results.ts'
@@ -26,6 +25,9 @@ if (options.has('without')) process.env.LATTICE_KNOBS = `${options.text('without
 using scratch = mkdtempDisposableSync(join(tmpdir(), 'bench-traffic-'))
 
 type Pair = [row: string, unit: 'ms' | '/s', ours: number, peerName: string, peer: number]
+
+/** The last release without the scheduler. */
+const unscheduled = '486debbc'
 
 /** Reports the medians of the rounds. */
 async function rounds(title: string, measure: () => Promise<Pair[]>): Promise<void> {
@@ -100,7 +102,7 @@ async function measure(name: string, kind: SystemName, postgres: Load, rate: num
 /** The report's own speed, here and in the last release, which gave it as much of the thread as it took. */
 async function compareReports(name: string, rate: number): Promise<void> {
   await using system = await startSystem('standalone')
-  await using released = await startSystem('standalone', [], undefined, middleRelease.commit)
+  await using released = await startSystem('standalone', [], undefined, unscheduled)
   const application = applications[name]
   const loads = [await Load.deploy(system, application), await Load.deploy(released, application)]
   const neighbour = neighbours(application.report, scratch.path)['a report']
@@ -116,7 +118,7 @@ async function compareReports(name: string, rate: number): Promise<void> {
         await loads[1].pace(seconds, requests, neighbour),
       ]
       const row = requests === 0 ? 'the report alone' : 'the report beside requests'
-      pairs.push([row, 'ms', ours.neighbourMs, middleRelease.commit, theirs.neighbourMs])
+      pairs.push([row, 'ms', ours.neighbourMs, unscheduled, theirs.neighbourMs])
     }
     return pairs
   })

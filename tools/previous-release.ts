@@ -1,7 +1,7 @@
 /**
  * Lists everything that a release can hold in a descriptor, for the version gate (src/sql/catalog/previous-release.ts).
  *
- *   node tools/previous-release.ts CHECKOUT_OF_THE_RELEASE [previous | middle | last]
+ *   node tools/previous-release.ts CHECKOUT_OF_THE_RELEASE
  */
 import { writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -61,5 +61,5 @@ const known = {
   indexMethods: await column<string>("select amname from pg_am where amtype = 'i' order by 1"),
   settings: await column<string>("select name from pg_settings where name like 'lattice.%' order by 1"),
 }
-const file = `../src/sql/catalog/data/${process.argv[3] ?? 'previous'}-release.json`
+const file = '../src/sql/catalog/data/last-release.json'
 writeFileSync(join(import.meta.dirname, file), `${JSON.stringify(known)}\n`)

@@ -9,26 +9,26 @@ import { DbError } from './error.ts'
 import { formats, formatsOn, storageIds } from './formats.ts'
 
 /** The release whose cluster version is `formats.cluster.oldest`. Replace it when that version is raised. */
-export const previousRelease = {
-  commit: 'f3f60ba8',
-  clusterVersion: 3,
+export const lastRelease = {
+  commit: '3efe44f1',
+  clusterVersion: 5,
   /** Its VERSIONS file. */
   diskFormats: {
     directory: 4,
     commitLog: 3,
-    sstable: 5,
+    sstable: 6,
     manifest: 3,
     identity: 3,
     fence: 1,
     standaloneLog: 1,
-    rows: 1,
-    indexEntries: 1,
-    catalog: 3,
+    rows: 2,
+    indexEntries: 3,
+    catalog: 5,
     catalogCopy: 1,
-    partitionLog: 2,
-    partitionState: 2,
+    partitionLog: 5,
+    partitionState: 5,
     pool: 1,
-    job: 2,
+    job: 3,
     protection: 1,
     replicationSlot: 1,
     topic: 1,
@@ -44,51 +44,24 @@ export const previousRelease = {
     eventViews: 1,
     mergedRow: 1,
     rowEvent: 1,
+    tableSegment: 1,
+    storeHistory: 1,
+    subscription: 2,
+    commitRecord: 1,
   } as Readonly<Record<string, number>>,
-  lastStorageId: storageIds.backups,
+  lastStorageId: storageIds.commitRecords,
   jobKinds: [
     'analyze',
     'backup',
     'create index',
     'drop chunks',
+    'drop index',
     'expire rows',
     'restore',
+    'scrub',
+    'subscription',
     'validate constraint',
   ] as readonly string[],
-} as const
-
-/** The release between `previousRelease` and `lastRelease`. A cluster may upgrade from any of the three. */
-export const middleRelease = {
-  commit: '486debbc',
-  clusterVersion: 4,
-  diskFormats: {
-    ...previousRelease.diskFormats,
-    sstable: 6,
-    tableSegment: 1,
-    storeHistory: 1,
-    rows: 2,
-    indexEntries: 2,
-    catalog: 4,
-    partitionLog: 4,
-    partitionState: 4,
-    subscription: 1,
-  },
-} as const
-
-/** The newest release before this one. */
-export const lastRelease = {
-  commit: '3efe44f1',
-  clusterVersion: 5,
-  diskFormats: {
-    ...middleRelease.diskFormats,
-    indexEntries: 3,
-    catalog: 5,
-    partitionLog: 5,
-    partitionState: 5,
-    job: 3,
-    subscription: 2,
-    commitRecord: 1,
-  },
 } as const
 
 /**
@@ -97,34 +70,7 @@ export const lastRelease = {
  * because nodes of different releases decline each other's.
  */
 export const since = {
-  earlyPlacement: 4,
-  indexLayouts: 4,
-  lockHandover: 4,
-  messageRelays: 4,
-  newDefinitions: 4,
-  newDiskFormats: 4,
-  newStorages: 4,
-  parallelCommits: 4,
-  poolRepair: 4,
-  readBarriers: 4,
-  readLeases: 4,
-  routeDirectory: 4,
-  rowFormat2: 4,
-  segments: 4,
-  clockRounds: 5,
-  commitTokens: 5,
-  concurrentIndexDrops: 5,
-  exclusionDigests: 5,
-  jointCommits: 5,
-  lockRuns: 5,
-  postgres18Definitions: 5,
-  postingLists: 5,
-  replacedStorages: 5,
-  resumableCopies: 5,
-  retakenLocks: 5,
-  sharedLogs: 5,
-  storedLabels: 5,
-  textDecoding: 5,
+  newStorages: 6,
   nodeVitals: 6,
   sortedOnlineBuilds: 6,
   referenceGuards: 6,
@@ -143,10 +89,8 @@ export const since = {
 
 /** Returns the newest disk formats that a node writes at a cluster version. */
 export function diskFormatsAt(version: number): Readonly<Record<string, number>> {
-  const release = [previousRelease, middleRelease, lastRelease].find((one) => version <= one.clusterVersion)
-  return (
-    release?.diskFormats ?? Object.fromEntries([...formatsOn('disk')].map(([name, { current }]) => [name, current]))
-  )
+  if (version <= lastRelease.clusterVersion) return lastRelease.diskFormats
+  return Object.fromEntries([...formatsOn('disk')].map(([name, { current }]) => [name, current]))
 }
 
 export class VersionGate {
@@ -178,7 +122,7 @@ export class VersionGate {
   }
 
   /** Throws object_not_in_prerequisite_state, naming the feature, until the cluster version that added it is active. */
-  check(feature: string, version: number = since.newDefinitions): void {
+  check(feature: string, version: number = formats.cluster.current): void {
     if (this.allows(version)) return
     throw new DbError(
       'object_not_in_prerequisite_state',
@@ -192,11 +136,11 @@ export class VersionGate {
 
   /** Requires finalization for the reserved storage ids that this release adds. */
   requireStorage(id: number): void {
-    if (id > previousRelease.lastStorageId && id < storageIds.firstUser)
+    if (id > lastRelease.lastStorageId && id < storageIds.firstUser)
       this.check(`the ${Object.entries(storageIds).find(([, known]) => known === id)?.[0] ?? id} storage`)
   }
 
   requireJobKind(kind: string): void {
-    if (!previousRelease.jobKinds.includes(kind)) this.check(`a ${kind} job`)
+    if (!lastRelease.jobKinds.includes(kind)) this.check(`a ${kind} job`)
   }
 }

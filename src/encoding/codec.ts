@@ -101,6 +101,3 @@ export function trailing<T>(codec: Codec<T>): Codec<T | undefined> {
     read: (from) => (from.done ? undefined : codec.read(from)),
   }
 }
-
-/** A block that only an earlier release fills. It is written empty, and skipped. */
-export const retiredBlock: Codec<undefined> = { write: (out) => out.varint(0), read: (from) => void from.block() }

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { diskFormatsAt, middleRelease } from '../../src/base/index.ts'
+import { diskFormatsAt, lastRelease } from '../../src/base/index.ts'
 import { type Client, open } from '../../src/client/index.ts'
 import { CommitRecords } from '../../src/sql/session/failover/commit-records.ts'
 import { parseToken } from '../../src/sql/session/failover/commit-token.ts'
@@ -36,6 +36,6 @@ for (const name of fixtureNames('placed-records'))
     await checkOutcomes(t, cluster.connect(2))
   })
 
-test('a directory does not name the format until the upgrade is finalized', () => {
-  assert.equal(diskFormatsAt(middleRelease.clusterVersion).commitRecord, undefined)
+test('a directory names the released format until the upgrade is finalized', () => {
+  assert.equal(diskFormatsAt(lastRelease.clusterVersion).commitRecord, 1)
 })

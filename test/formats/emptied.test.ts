@@ -4,9 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { formats, middleRelease } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
-import { accounts, send, sessions, start } from '../sim/transactions/sessions.ts'
 import { fixtureNames, loadFixture, writeDirectory } from './archive.ts'
 
 for (const name of fixtureNames('emptied'))
@@ -27,18 +25,3 @@ for (const name of fixtureNames('emptied'))
     await db.script('update keyed set n = 2; alter table keyed drop constraint keyed_pkey')
     assert.deepEqual((await tx.query('table keyed')).rows, [{ n: 1 }])
   })
-
-test('TRUNCATE marks its table only once the upgrade is finalized', async (t) => {
-  const cluster = await start(t, accounts)
-  const [reader, admin] = await sessions(cluster, 1, 1)
-  for (const [version, outcome] of [
-    [middleRelease.clusterVersion, '40001'],
-    [formats.cluster.current, 'ok'],
-  ] as const) {
-    await reader.query('begin isolation level repeatable read; select 1')
-    cluster.opened(1).opened.store.versionGate.version = version
-    await admin.query('truncate account')
-    assert.equal(await send(reader, 'table account').ended, outcome)
-    await reader.query('rollback')
-  }
-})

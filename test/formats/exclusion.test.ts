@@ -4,9 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { formats, middleRelease } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
-import { startOurs } from '../clients/server.ts'
 import { fixtureNames, loadFixture, writeDirectory } from './archive.ts'
 
 for (const name of fixtureNames('exclusion'))
@@ -21,17 +19,3 @@ for (const name of fixtureNames('exclusion'))
     await db.query('delete from t')
     assert.equal((await db.query(insert)).rows.length, 20)
   })
-
-test('a node with worker threads refuses long values until the upgrade is finalized', async (t) => {
-  const server = await startOurs(undefined, 2)
-  t.after(() => server.close())
-  await using db = await open(server.url)
-  await db.query('create table t (id int primary key, body text, exclude using hash (body with =))')
-  const insert = (length: number) => db.query("insert into t values ($1, repeat('x', $1))", [length])
-  const { versionGate } = server.opened.opened.store
-  versionGate.version = middleRelease.clusterVersion
-  for (let length = 1; length <= 20; length++) await insert(length)
-  await assert.rejects(insert(9000), { sqlstate: '55000' })
-  versionGate.version = formats.cluster.current
-  await insert(9000)
-})

@@ -5,13 +5,12 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { formats } from '../../src/base/index.ts'
 import { type Client, open } from '../../src/client/index.ts'
 import { nodeIo } from '../../src/io/node/index.ts'
 import { openDatabase } from '../../src/node/index.ts'
-import type { Database } from '../../src/sql/session/database/database.ts'
 import { PgServer } from '../../src/wire/index.ts'
 import { fixtureNames, loadFixture, writeDirectory } from './archive.ts'
+import { layoutFields, withoutFields } from './earlier-definitions.ts'
 
 const queries = ['select id from t where during @> 71', "select id from t where name > 'Örjan5' order by name limit 1"]
 
@@ -35,7 +34,7 @@ for (const name of fixtureNames('index-layouts'))
     }
   })
 
-test("an index gets the previous release's layout until the upgrade is finalized, and keeps it", async () => {
+test('an index of 0.0.1 keeps its layout', async () => {
   await using cleanup = new AsyncDisposableStack()
   const io = nodeIo({ logLevel: 'warn' })
   cleanup.defer(() => io.stop())
@@ -47,10 +46,7 @@ test("an index gets the previous release's layout until the upgrade is finalized
   const create = 'create index on t (name); create index on t using gist (during)'
   await db.script(`create table t (id int primary key, name text collate "sv-x-icu", during int4range);
     insert into t values (7, 'Örjan7', '[70,77)'), (8, 'anna', 'empty')`)
-  const { versionGate } = (opened.database as Database).store
-  versionGate.version = formats.cluster.oldest
-  await db.script(create)
-  versionGate.version = formats.cluster.current
+  await withoutFields(layoutFields, () => db.script(create))
   assert.deepEqual(await usesIndexes(db), [false, false])
   for (const query of queries) assert.deepEqual((await db.query(query)).rows, [{ id: 7 }])
   await db.script(create)

@@ -4,10 +4,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { formats, middleRelease } from '../../src/base/index.ts'
+import { formats } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
 import { send, session, start } from '../sim/transactions/sessions.ts'
 import { fixtureNames, loadFixture, writeDirectory } from './archive.ts'
+import { withoutFields } from './earlier-definitions.ts'
 
 const contents = {
   'null-money': [['update t set m = 5 returning t::text', '(a,$5.00,7,b)']],
@@ -51,6 +52,10 @@ for (const [file, checks] of Object.entries(contents))
     })
 
 const gated = [
+  'create view v as select uuid_extract_timestamp(null)',
+  'create operator === (leftarg = int, rightarg = int, function = int4eq)',
+]
+const released = [
   'alter table t add v int generated always as (1)',
   'alter table t add o oid generated always as (tableoid) stored',
   'alter table t add check (tableoid <> 0)',
@@ -78,8 +83,6 @@ const gated = [
   'create view v as table t; create procedure p() begin atomic merge into v using (select) s on true when matched then do nothing; end',
   'create text search configuration c (copy = simple)',
   'create text search dictionary d (template = simple)',
-]
-const released = [
   'grant all on t to team',
   'create policy own on t with check (tableoid <> 0)',
   'create domain d int; grant usage on domain d to team; alter default privileges grant usage on types to team; create domain e int',
@@ -103,7 +106,7 @@ test('new definitions wait until the upgrade is finalized', async (t) => {
   )
   const admin = await session(cluster, 1)
   await admin.query('reset role')
-  for (const version of [formats.cluster.oldest, middleRelease.clusterVersion, formats.cluster.current]) {
+  for (const version of [formats.cluster.oldest, formats.cluster.current]) {
     cluster.opened(1).opened.store.versionGate.version = version
     for (const sql of [...gated, ...released]) {
       const waits = gated.includes(sql) && version < formats.cluster.current
@@ -116,12 +119,12 @@ test('new definitions wait until the upgrade is finalized', async (t) => {
 test('a NOT NULL that was inherited before the upgrade is local if its table declared the column', async (t) => {
   const cluster = await start(t, 'reset role')
   const admin = await session(cluster, 1)
-  const { versionGate } = cluster.opened(1).opened.store
-  versionGate.version = middleRelease.clusterVersion
   const tables =
     'create table u (n int not null); create table bare () inherits (u); create table own (n int not null) inherits (u)'
-  assert.equal(await send(admin, `reset role; ${tables}`).ended, 'ok')
-  versionGate.version = formats.cluster.current
+  assert.equal(
+    await withoutFields(['notNullLocal', 'notNullName'], () => send(admin, `reset role; ${tables}`).ended),
+    'ok',
+  )
   await admin.query('alter table u drop constraint u_n_not_null')
   assert.equal(await send(admin, 'insert into bare values (null)').ended, 'ok')
   assert.equal(await send(admin, 'insert into own values (null)').ended, '23502')

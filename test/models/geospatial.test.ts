@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { type TestContext, test } from 'node:test'
-import { formats } from '../../src/base/index.ts'
 import { type Client, type GeoJsonGeometry, open } from '../../src/client/index.ts'
 import { factsOf } from '../../src/sql/catalog/facts.ts'
 import { functionByOid, isImplemented } from '../../src/sql/functions/registry.ts'
@@ -315,34 +314,4 @@ test('a GeoJSON feature may have a numeric id and null properties', async () => 
   const places = db.geo('places')
   await places.putMany([{ id: 1, properties: null, geometry: { type: 'Point', coordinates: [12.7, 47.1] } }])
   assert.deepEqual([(await places.get(1))?.id, await places.delete('1')], ['1', true])
-})
-
-test('Z coordinates and new collations wait for the end of a rolling upgrade', async () => {
-  await using cluster = await simCluster({ nodes: 3, seed: 1 })
-  const db = cluster.connect(2)
-  await db.script('create extension postgis; create table t (g geometry)')
-  const setFinalized = (finalized: boolean): void => {
-    for (const node of cluster.nodes)
-      cluster.opened(node).opened.store.versionGate.version = formats.cluster[finalized ? 'current' : 'oldest']
-  }
-  setFinalized(false)
-  await db.query(`create table flat (g geometry(Point, 4326) default 'POINT(1 2)', many geography(Point)[])`)
-  for (const run of [
-    ...[
-      `insert into t values ('POINT Z (1 2 3)')`,
-      'insert into t values (st_makepoint(1, 2, 3))',
-      'create table a (g geometry(PointZ))',
-      'create table b (g geometry(PointM)[])',
-      'create table c (g geography(PointZ)[])',
-      'create domain d as geography(PointZ)',
-      `create view v as select 'POINT Z (1 2 3)'::geometry`,
-      `create collation ci (provider = icu, locale = 'und-u-ks-level2', deterministic = false)`,
-    ].map((sql) => () => db.query(sql)),
-    () => db.copyIn('copy t from stdin', [Buffer.from('POINT Z (1 2 3)\n')]),
-  ]) {
-    setFinalized(false)
-    await assert.rejects(run(), /until the upgrade is finalized/)
-    setFinalized(true)
-    await run()
-  }
 })

@@ -1,7 +1,7 @@
 /** Merges survive a power cut at any moment, and replicas that miss them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { formats } from '../../src/base/index.ts'
+import { setKnobs } from '../../src/base/index.ts'
 import { covers } from '../../src/replication/index.ts'
 import { type SimCluster, simCluster } from '../../src/testing/index.ts'
 import { sampled, scaled } from '../scale.ts'
@@ -86,8 +86,9 @@ test('a gateway that missed the merge divides its two-phase commit again', async
   const tx = await cluster.connect(3).begin()
   await tx.query('update t set v = 7 where id in (1, 20)')
   store.partitionOf = (key) => routes.find(({ partition }) => covers(partition, key))!.partition.id
-  // Before an upgrade is finalized, every commit over several partitions has two phases.
-  store.versionGate.version = formats.cluster.oldest
+  using restore = new DisposableStack()
+  restore.defer(setKnobs)
+  setKnobs({ parallelCommits: false })
   const { commits } = cluster.opened(1).opened.store.leaseholder
   const prepare = commits.prepare.bind(commits)
   let prepares = 0

@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
-import { formats } from '../../src/base/index.ts'
 import { checkRestore } from '../../src/cli/backup/restore-check.ts'
 import { open } from '../../src/client/index.ts'
 import { nodeIo } from '../../src/io/node/index.ts'
@@ -15,6 +14,7 @@ import type { Database } from '../../src/sql/session/database/database.ts'
 import { transact } from '../../src/transaction/index.ts'
 import { startMember } from '../clients/server.ts'
 import { fixtureNames, loadFixture, writeDirectory } from '../formats/archive.ts'
+import { layoutFields, withoutFields } from '../formats/earlier-definitions.ts'
 import { observed } from '../sql/diagnostics/observed-node.ts'
 
 const series = [
@@ -76,13 +76,13 @@ test(
   'a checked restore accepts every kind of sound constraint and index, and finds a lost exclusion entry',
   observed(async (node) => {
     const { store } = node.opened.database as Database
-    store.versionGate.version = formats.cluster.oldest
-    await node.run(
-      'create table earlier (during int4range, name text collate "de-x-icu")',
-      'create index on earlier using gist (during)',
-      'create index on earlier (name)',
+    await withoutFields(layoutFields, () =>
+      node.run(
+        'create table earlier (during int4range, name text collate "de-x-icu")',
+        'create index on earlier using gist (during)',
+        'create index on earlier (name)',
+      ),
     )
-    store.versionGate.version = formats.cluster.current
     await node.run(
       "insert into earlier values ('[1,2)', 'Ä'), ('[1,90)', 'z')",
       'create table booking (id int primary key, during int4range, exclude using gist (during with &&))',

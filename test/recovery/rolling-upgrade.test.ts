@@ -4,7 +4,7 @@ import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { formats, lastRelease, middleRelease, previousRelease, since, version } from '../../src/base/index.ts'
+import { formats, lastRelease, version } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { Writers } from '../cluster/writers.ts'
@@ -12,12 +12,6 @@ import { scaled } from '../scale.ts'
 import { until } from '../wait.ts'
 import { checkOutPrevious } from './previous-release.ts'
 import { runRunbook } from './runbook.ts'
-
-const last = { ...lastRelease, name: '0.2.0' }
-const releases = scaled<{ commit: string; clusterVersion: number; name: string }[]>(
-  [last],
-  [last, { ...middleRelease, name: '0.1.0' }, { ...previousRelease, name: '0.0.1' }],
-)
 
 /** Runs transactions at one node, with a rival at the other. */
 async function checkTransactions(url: string, rivalUrl: string, isMixed: boolean): Promise<void> {
@@ -46,11 +40,11 @@ async function checkTransactions(url: string, rivalUrl: string, isMixed: boolean
 }
 
 /** Runs a pushed-down filter and aggregate, a distributed query and a contended update through every node. */
-async function checkPrograms(urls: readonly string[], version: number, isMixed: boolean): Promise<void> {
+async function checkPrograms(urls: readonly string[], isMixed: boolean): Promise<void> {
   await using stack = new AsyncDisposableStack()
   const gateways = await Promise.all(urls.map(async (url) => stack.use(await open(url))))
   // A read lease would make the scans local.
-  if (version > 3) await gateways[0].query('alter system set lattice.read_leases = off')
+  await gateways[0].query('alter system set lattice.read_leases = off')
   const filter = 'select id from item where n * 2 = 84'
   const total = (table: string) => `select count(*)::int, sum(n)::int from ${table} where n % 3 = 0`
   for (const db of gateways)
@@ -59,13 +53,13 @@ async function checkPrograms(urls: readonly string[], version: number, isMixed: 
       ['off', total('item'), { count: 100, sum: 15_150 }, /Remote Agg/],
       ['on', total('sharded'), { count: 100, sum: 15_150 }, /Gather/],
     ] as const) {
-      if (version > 3) await db.query(`set lattice.distributed_execution = ${mode}`)
+      await db.query(`set lattice.distributed_execution = ${mode}`)
       assert.deepEqual((await db.query(sql)).rows, [row], sql)
       const plan = JSON.stringify((await db.query(`explain analyze ${sql}`)).rows)
-      if (version > 3) assert.match(plan, operator)
+      assert.match(plan, operator)
       if (!isMixed) assert.doesNotMatch(plan, /Ran Locally/)
     }
-  if (version > 3) await gateways[0].query('alter system reset lattice.read_leases')
+  await gateways[0].query('alter system reset lattice.read_leases')
   await gateways[0].query('update hot set n = 0')
   const returned: number[] = []
   const add = 'update hot set n = n + $1 where id = 1 returning n'
@@ -80,10 +74,10 @@ async function checkPrograms(urls: readonly string[], version: number, isMixed: 
   )
 }
 
-for (const release of releases)
-  test(`a rolling upgrade from ${release.commit} is reversible until it is finalized`, (t) => upgrade(t, release))
+test('a rolling upgrade from the last release is reversible until it is finalized', upgrade)
 
-async function upgrade(t: TestContext, { commit, clusterVersion, name }: (typeof releases)[number]): Promise<void> {
+async function upgrade(t: TestContext): Promise<void> {
+  const { commit, clusterVersion } = lastRelease
   const cluster = new ProcessCluster(mkdtempSync(join(tmpdir(), 'lattice-upgrade-')))
   const previous = checkOutPrevious(commit, cluster.directory)
   const serving = new Set([1, 2, 3])
@@ -134,22 +128,21 @@ async function upgrade(t: TestContext, { commit, clusterVersion, name }: (typeof
     await restart(node, undefined)
     await checkTransactions(cluster.node(node).url, cluster.node(3).url, true)
     await checkTransactions(cluster.node(3).url, cluster.node(node).url, true)
-    await checkPrograms(urls(), clusterVersion, true)
-    if (clusterVersion < since.exclusionDigests) await assert.rejects(query(node, insertLong), { sqlstate: '55000' })
+    await checkPrograms(urls(), true)
   }
   await assert.rejects(query(1, 'select pg_current_snapshot()'), { sqlstate: '55000' })
   await assert.rejects(query(1, 'update hot set n = 6 returning xmin'), { sqlstate: '55000' })
   const [{ id: mixedId }] = await query(1, 'update hot set n = 7 returning txid_current()::text as id')
   assert.deepEqual(await query(3, 'select n from hot'), [{ n: 7 }])
   // The features of the active cluster version stay available.
-  if (clusterVersion >= 4) await query(1, "create collation german (provider = icu, locale = 'de')")
+  await query(1, "create collation german (provider = icu, locale = 'de')")
   await assert.rejects(query(1, 'select lattice_finalize_upgrade()'), /node 3 runs an earlier release/)
   const versions = async () =>
     String((await query(1, 'select version from lattice_nodes order by node_id')).map((row) => row.version))
   await until(
     'each node to report its release',
     60_000,
-    async () => (await versions()) === `${version},${version},${name}`,
+    async () => (await versions()) === `${version},${version},0.2.0`,
   )
   await query(2, backup)
   await restart(3, undefined)
@@ -159,7 +152,7 @@ async function upgrade(t: TestContext, { commit, clusterVersion, name }: (typeof
   await query(3, 'checkpoint')
   await restart(1, previous)
   // The upgraded nodes now hold the leases.
-  await checkPrograms(urls(), clusterVersion, true)
+  await checkPrograms(urls(), true)
   for (const node of scaled([], [3, 2])) await restart(node, previous)
   await query(1, backup)
   for (const node of scaled([1], [2, 3, 1])) await restart(node, undefined)
@@ -171,7 +164,7 @@ async function upgrade(t: TestContext, { commit, clusterVersion, name }: (typeof
     new RegExp(`cluster version ${clusterVersion}.*finalized at cluster version ${formats.cluster.current}`, 's'),
   )
   await checkTransactions(url, cluster.node(3).url, false)
-  await checkPrograms(urls(), formats.cluster.current, false)
+  await checkPrograms(urls(), false)
   assert.deepEqual(await query(2, `select txid_current() > ${mixedId} as later`), [{ later: true }])
   assert.deepEqual(await query(2, 'update hot set n = 8 returning xmin'), await query(3, 'select xmin from hot'))
   await query(1, insertLong)

@@ -2,11 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client } from '../../src/client/index.ts'
-import { serviceTransaction } from '../../src/cluster/index.ts'
-import { decode, encode } from '../../src/encoding/codec.ts'
 import { type SimCluster, simCluster } from '../../src/testing/index.ts'
-import { retiredUpdateRequest } from '../../src/transaction/partitions/codec.ts'
-import { commitOperation } from '../../src/transaction/partitions/routing.ts'
 import { countTrips } from '../sql/gateway/count-trips.ts'
 
 const gateway = 3
@@ -74,26 +70,6 @@ test('a long wait for the lock obeys lock_timeout', async () => {
   await app.query("set lock_timeout = '200ms'")
   await assert.rejects(behind(cluster, 'n = 5', [1, 1], 1000), { sqlstate: '55P03' })
   assert.deepEqual((await behind(cluster, 'n = 6', [1, 1], 150)).rows, [{ n: 7, k: 1, note: 'one' }])
-})
-
-test("a released gateway's update commits if its row is unchanged, and otherwise conflicts", async () => {
-  await using cluster = await start()
-  const { transport } = cluster.opened(gateway).opened.host
-  const { request } = transport
-  let updates = 0
-  transport.request = async (node, service, body, ...rest) => {
-    if (service !== serviceTransaction || body[0] !== commitOperation.code)
-      return await request.call(transport, node, service, body, ...rest)
-    const commit = decode(commitOperation.request, body, 1)
-    const fields = encode(retiredUpdateRequest, { commit, update: { returnsRow: true }, started: commit.started })
-    const response = await request.call(transport, node, service, Uint8Array.of(26, ...fields), ...rest)
-    updates++
-    return response
-  }
-  await cluster.advance('1s')
-  for (let n = 1; n <= 3; n++) assert.deepEqual((await app.query(add, [1, 1])).rows, [{ n, k: 1, note: 'one' }])
-  assert.deepEqual((await behind(cluster, 'n = 10')).rows, [{ n: 11, k: 1, note: 'one' }])
-  assert.equal(updates, 4)
 })
 
 const entries = `create table entry (id serial primary key, k int references t, note text unique);

@@ -4,7 +4,6 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { formats } from '../../src/base/index.ts'
 import { type Client, open } from '../../src/client/index.ts'
 import { SpillFile } from '../../src/storage/index.ts'
 import { LsmEngine } from '../../src/storage/lsm/lsm-engine.ts'
@@ -187,7 +186,6 @@ test('a large load becomes SSTables without a flush or a compaction, and the cha
 
 test('one node builds the blocks of a load, and each replica gives them the commit timestamp', async (t) => {
   const segmentFormat = t.mock.method(LsmEngine.prototype, 'segmentFormat').mock
-  const beginning = t.mock.method(ClusterStore.prototype, 'begin').mock
   await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m' })
   const db = cluster.connect(gateway)
   await db.script(`create table plain (ts timestamptz primary key, body text);
@@ -209,11 +207,6 @@ test('one node builds the blocks of a load, and each replica gives them the comm
     await tx.query(`set local lattice.as_of = '${before}'`)
     assert.deepEqual(await one(tx, counts), [0, 0])
   })
-
-  segmentFormat.resetCalls()
-  for (const call of beginning.calls) (call.this as ClusterStore).versionGate.version = formats.cluster.oldest
-  await load('early')
-  assert.equal(segmentFormat.callCount(), 0, 'the previous release cannot read a segment')
 })
 
 test('progress shows while a command runs, and a cancelled one leaves nothing', async (t) => {

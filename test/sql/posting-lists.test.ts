@@ -1,7 +1,7 @@
 /** Inverted indexes with posting lists find what a scan finds, whatever has happened to the listed rows. Replay with SEED=n. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { middleRelease, setKnobs } from '../../src/base/index.ts'
+import { setKnobs } from '../../src/base/index.ts'
 import type { Client } from '../../src/client/index.ts'
 import { storageSpan } from '../../src/sql/execute/tables.ts'
 import { simCluster } from '../../src/testing/index.ts'
@@ -127,11 +127,4 @@ test('a build writes a few bytes for each posting, and rows that were never list
   const keys = await liveKeys()
   await s.admin.query(`${load(6000, 6100)}; update t set tags = '{9}' where id > 6050; delete from t where id >= 6000`)
   assert.equal(await liveKeys(), keys)
-})
-
-test('builds write loose entries until an upgrade is finalized', async () => {
-  await using s = await server(small)
-  s.database.store.versionGate.version = middleRelease.clusterVersion
-  assert.equal(await reached('postingLists', () => s.admin.query(schema)), 0)
-  await check(s.admin, 3)
 })

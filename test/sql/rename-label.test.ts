@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, beforeEach, test } from 'node:test'
 import type { QueryConfig } from 'pg'
-import { DbError, middleRelease } from '../../src/base/index.ts'
+import { DbError } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
 import { programPrefix } from '../../src/sql/plan/program.ts'
 import type { Database } from '../../src/sql/session/database/database.ts'
@@ -138,25 +138,6 @@ test('a node declines a fragment that was planned with other labels', async () =
   assert.match(JSON.stringify((await gateway.query(`explain analyze ${query}`)).rows), /Node \d: rows/)
   await gateway.script('drop table people; drop type mood')
   assert.ok(isAccepted())
-})
-
-test('during a rolling upgrade rows are rewritten, and no node writes the old label', async () => {
-  await using cluster = await simCluster({ nodes: 3, seed: 31, callTimeout: '90s' })
-  await cluster.connect(1).script(schema)
-  for (const node of [1, 2, 3]) cluster.opened(node).opened.store.versionGate.version = middleRelease.clusterVersion
-  const leader = await cluster.leaderOf('people')
-  const [here, there] = [1, 2, 3].filter((n) => n !== leader)
-  cluster.partition([here], [there])
-  await using tx = await cluster.connect(there).begin()
-  await tx.query("insert into people values (1, 'bad')")
-  await cluster.connect(here).query(rename)
-  await assert.rejects(tx.commit(), code('serialization_failure'))
-  cluster.heal()
-  await cluster.connect(here).query("insert into people values (2, 'sad')")
-  await cluster.advance('5s')
-  await assert.rejects(cluster.connect(there).query("insert into people values (1, 'bad')"))
-  for (const node of [1, 2, 3])
-    assert.deepEqual((await cluster.connect(node).query('select * from people')).rows, [{ id: 2, m: 'sad' }])
 })
 
 test('a label that would be equal to its neighbour is refused', async () => {

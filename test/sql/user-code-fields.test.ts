@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import previous from '../../src/sql/catalog/data/previous-release.json' with { type: 'json' }
+import previous from '../../src/sql/catalog/data/last-release.json' with { type: 'json' }
 
 const source = readFileSync(new URL('../../src/sql/catalog/descriptors.ts', import.meta.url), 'utf8')
 
@@ -86,7 +86,12 @@ function candidates(text: string): string[] {
   const found = new Set<string>()
   for (const [, owner, body] of text.matchAll(/^(?:export )?(?:interface|type) (\w+)(.*(?:\n[ }].*)*)/gm))
     for (const [, name, type] of body.matchAll(/readonly (\w+)\??: ([^;{\n]*)/g))
-      if (/\b(Expr|Query)\b/.test(type) || /^(funcs?|step|final|procedure)$/.test(name) || !(name in previous.fields))
+      if (
+        /\b(Expr|Query)\b/.test(type) ||
+        /^(funcs?|step|final|procedure)$/.test(name) ||
+        !(name in previous.fields) ||
+        `${owner}.${name}` in runsAs
+      )
         found.add(`${owner}.${name}`)
   return [...found].sort()
 }

@@ -133,10 +133,8 @@ export function registerDocumentFunctions(): void {
   registerCode('document_order', () => (value: Jsonb) => withEffort(() => orderedBytes(value)))
   registerCode('document_words', () => foldWords)
   sessionFunction('document_id', newId)
-  sessionFunction('document_require_bson', ({ database }) => {
-    database.store.versionGate.check('a collection with BSON values')
-    return true
-  })
+  // Clients call it to find out whether the server has BSON values.
+  sessionFunction('document_require_bson', () => true)
   register('key', parsePath, (document, path) => indexKeyOf(fieldOrArray(document, path) ?? jsonNull))
   register('elements', parsePath, (document, path) =>
     Array.isArray(fieldOrArray(document, path))

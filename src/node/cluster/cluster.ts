@@ -200,8 +200,7 @@ class Opening {
     const raising = new Mutex()
     const raise = (version: number) => raising.run(() => raiseVersions(io, directory, version))
     this.#version = new ClusterVersion(io, file, this.#supported, raise)
-    if (this.#version.gate.allows(since.newDiskFormats) && (await isUnfinalized(io, directory)))
-      await raise(this.#version.active)
+    if (await isUnfinalized(io, directory)) await raise(this.#version.active)
     this.#allocator = new IdentifierAllocator(file)
     if (this.#allocator.size > 0) await this.#allocator.ready()
     const transport = await this.#listen(identity)
@@ -235,11 +234,11 @@ class Opening {
       messages: {
         now: () => host.now(),
         responds: (node) => host.liveness.responded(node),
-        mayRelayTo: (node) => this.#version.gate.allows(since.messageRelays) && membership.get(node)?.state === 'alive',
+        mayRelayTo: (node) => membership.get(node)?.state === 'alive',
       },
       blocked: (service) => (this.#started && service === serviceTransaction ? clockGuard.problem : undefined),
     })
-    const routeGossip = new RouteGossip(membership, this.#version.gate, this.#options)
+    const routeGossip = new RouteGossip(membership, this.#options)
     const host: Host = new Host({
       io,
       log,
@@ -331,7 +330,7 @@ class Opening {
     const controller = new Controller({ ...this.#options, host, membership, rpc })
     const { map } = controller
     host.readLeaseRules = {
-      isEnabled: () => store.versionGate.allows(since.readLeases) && map.policy.readLeases,
+      isEnabled: () => map.policy.readLeases,
       isNear: (node) => map.regionOf(node) === map.regionOf(host.nodeId),
       extendsTo: (node, { start }) =>
         map.spanRules.at(start).readLeaseRegions?.includes(map.regionOf(node) ?? '') === true,

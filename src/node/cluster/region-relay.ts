@@ -2,7 +2,7 @@
  * In a large cluster with several regions, DDL and catalog leases cross between regions once, through the region leaders.
  * A node that a region leader fails asks for its lease itself, and DDL waits that lease out as for any missed node.
  */
-import { DbError, since, storageIds, type Timestamp } from '../../base/index.ts'
+import { DbError, storageIds, type Timestamp } from '../../base/index.ts'
 import { Rpc, serviceRegion, storageKey } from '../../cluster/index.ts'
 import { sleep } from '../../io/index.ts'
 import { firstKey } from '../../replication/index.ts'
@@ -46,9 +46,8 @@ export class RegionRelay {
 
   /** By region. Empty in a cluster that needs no relays. */
   get #leaders(): ReadonlyMap<string | undefined, number> {
-    const { host, controller, store } = this.#opened
-    const leaders =
-      host.heartbeats.isMesh || !store.versionGate.allows(since.messageRelays) ? undefined : controller.regionLeaders
+    const { host, controller } = this.#opened
+    const leaders = host.heartbeats.isMesh ? undefined : controller.regionLeaders
     return leaders !== undefined && leaders.size > 1 ? leaders : new Map()
   }
 

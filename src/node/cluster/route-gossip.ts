@@ -1,5 +1,4 @@
 /** Carries routes in gossip, and switches the cluster to the route directory once it has too many partitions for that. */
-import { since, type VersionGate } from '../../base/index.ts'
 import type { InfoEntry, Membership } from '../../cluster/index.ts'
 import { covers, encodeRoute, firstKey, type GossipRoute, type Host, readRoute } from '../../replication/index.ts'
 
@@ -16,13 +15,11 @@ export interface RouteLimits {
 
 export class RouteGossip {
   readonly #membership: Membership
-  readonly #gate: VersionGate
   readonly #limits: RouteLimits
   #host: Host | undefined
 
-  constructor(membership: Membership, gate: VersionGate, limits: RouteLimits) {
+  constructor(membership: Membership, limits: RouteLimits) {
     this.#membership = membership
-    this.#gate = gate
     this.#limits = limits
   }
 
@@ -50,7 +47,7 @@ export class RouteGossip {
     // After a restart of the whole cluster, a node's own replicas tell it so before the routes of all others arrive.
     const estimate = Math.max(host.router.size, (host.replicas.size * membership.present.length) / 12)
     const isAnnounced = membership.info(onDemandKey) === true
-    if (!isAnnounced && !(estimate > gossipedRoutes && this.#gate.allows(since.routeDirectory))) return
+    if (!isAnnounced && estimate <= gossipedRoutes) return
     host.directory.switchToOnDemand(cachedRoutes)
     host.io.log.info('routes-on-demand', { partitions: host.router.size })
     if (!isAnnounced) membership.publish(onDemandKey, true)

@@ -1,5 +1,4 @@
 /** A node's periodic work for itself: its admission, its status and its identifiers. */
-import { since } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
 import { PeriodicTask } from '../../io/index.ts'
 import { updateCopysets } from './copyset-keeper.ts'
@@ -42,7 +41,7 @@ export class HostAgent {
       ),
       new PeriodicTask(host.io, 'stranded replicas', periodMs, () => publishStranded(host, membership)),
       new PeriodicTask(host.io, 'lost partitions and copysets', periodMs, async () => {
-        if (map.controller !== host.nodeId || !supply.store?.versionGate.allows(since.poolRepair)) return
+        if (map.controller !== host.nodeId || supply.store === undefined) return
         await lost.replace()
         await updateCopysets(supply.store, membership, map)
       }),

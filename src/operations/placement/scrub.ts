@@ -5,7 +5,7 @@
  */
 
 import { crc32 } from 'node:zlib'
-import { DbError, END, knobs, nodeLocalSpaces, since, type Timestamp, WAIT } from '../../base/index.ts'
+import { DbError, END, knobs, nodeLocalSpaces, type Timestamp, WAIT } from '../../base/index.ts'
 import { type Observation, PeriodicTask, sleep } from '../../io/index.ts'
 import { isFinished, type Job, type JobKinds, type JobSpec } from '../../jobs/index.ts'
 import { coversSpan } from '../../replication/index.ts'
@@ -91,7 +91,7 @@ export class Scrub implements DatabaseService {
   /** A short-lived process starts none. */
   async #startIfDue(): Promise<void> {
     const { cluster, io, jobs, store } = this.#database
-    if (io.clock.monotonicMicros() < this.#nextCheckMicros || !store.versionGate.allows(since.poolRepair)) return
+    if (io.clock.monotonicMicros() < this.#nextCheckMicros) return
     this.#nextCheckMicros = io.clock.monotonicMicros() + checkMicros
     if (cluster?.leads(storageSpan(1).start) === false) return
     const isRecent = (job: Parameters<typeof isFinished>[0]): boolean =>

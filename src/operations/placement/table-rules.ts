@@ -1,6 +1,6 @@
 /** Derives the span rules of the placement controller from the catalogs, and places the storage of a rewrite. */
 
-import { knobs, since } from '../../base/index.ts'
+import { knobs } from '../../base/index.ts'
 import { type SpanRule, SpanRules, storageKey } from '../../cluster/index.ts'
 import { sleep } from '../../io/index.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
@@ -56,7 +56,7 @@ export class TablePlacement implements DatabaseService {
 
   /** Waits until the tables' new storages have the replicas and regions of those that they replace. */
   *place(session: DdlContext, tables: readonly RelationDescriptor[]): Writing {
-    const { store, io } = this.#database
+    const { io } = this.#database
     const committed = this.#database.catalog(session.databaseOid)
     const hasRules = tables.some(
       ({ oid }) => committed.relation(oid) && rulesOf(committed, committed.relationOf(oid)).some(isStrict),
@@ -68,7 +68,7 @@ export class TablePlacement implements DatabaseService {
       const isDue = before !== undefined && this.#arePlaced(rulesOf(committed, before))
       return isDue ? rulesOf(session.catalog, session.catalog.relationOf(oid)) : []
     })
-    if (!store.versionGate.allows(since.earlyPlacement) || this.#arePlaced(rules)) return
+    if (this.#arePlaced(rules)) return
     const own = (): readonly SpanRule[] => this.#pending.get(this.#cluster.nodeId) ?? []
     this.#announce([...own(), ...rules])
     session.block.open().onEnd(() => this.#announce(own().filter((rule) => !rules.includes(rule))))

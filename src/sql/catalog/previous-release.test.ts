@@ -17,10 +17,9 @@ test('anything that the previous release lacks is found without being listed', (
   const changed = (change: object) => featureOf({ ...table, columns: [{ ...column, ...change }] })
   assert.match(changed({ future: true })!, /"future"/)
   assert.match(featureOf({ ...table, relkind: 'x' })!, /relkind is "x"/)
-  assert.match(changed({ type: 16_001 })!, /OID 16001/)
-  assert.match(changed({ default: { ...call, args: [{ ...call, func: 16_002 }] } })!, /function with OID 16002/)
+  assert.match(changed({ type: 16_381 })!, /OID 16381/)
+  assert.match(changed({ default: { ...call, args: [{ ...call, func: 16_382 }] } })!, /function with OID 16382/)
   assert.match(changed({ default: { ...call, kind: 'future' } })!, /kind is "future"/)
-  assert.match(featureOf({ ...table, options: ['ttl=1', 'future=1'] })!, /parameter future/)
   assert.match(featureOf({ ...table, index: { method: 'future' } })!, /future index/)
   assert.match(featureOf({ kind: 'extension', name: 'future' })!, /future extension/)
   assert.match(
@@ -28,5 +27,5 @@ test('anything that the previous release lacks is found without being listed', (
     /setting lattice.future/,
   )
   assert.match(featureOf({ kind: 'future' })!, /kind is "future"/)
-  assert.match(changed({ default: { ...call, func: 16_002 } })!, /OID 16002/)
+  assert.match(changed({ default: { ...call, func: 16_382 } })!, /OID 16382/)
 })

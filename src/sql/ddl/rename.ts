@@ -300,7 +300,7 @@ function placeFunction(session: DdlContext, f: FunctionDescriptor, schema: numbe
 function renameRelation(session: DdlContext, relation: RelationDescriptor, to: string): void {
   if (session.catalog.relationNamed(relation.schema, to) !== undefined)
     throw new DbError('duplicate_table', `relation "${to}" already exists`)
-  saved(session, { ...relation, name: to, columns: relation.columns.map((c) => withNotNullName(session, relation, c)) })
+  saved(session, { ...relation, name: to, columns: relation.columns.map((c) => withNotNullName(relation, c)) })
   placeType(session, relation.rowType, relation.schema, to)
   // A constraint's index carries the constraint's name.
   const owner = relation.index?.constraint === undefined ? undefined : session.catalog.relation(relation.index.table)
@@ -319,9 +319,7 @@ function* renameColumn(
   column: number,
   to: string,
 ): Generator<Step, void, void> {
-  const columns = table.columns.map((c) =>
-    c.number === column ? { ...withNotNullName(session, table, c), name: to } : c,
-  )
+  const columns = table.columns.map((c) => (c.number === column ? { ...withNotNullName(table, c), name: to } : c))
   yield* changingField(session, table, 'field renamed')
   saved(session, adapted({ ...table, columns }, 'column renamed'))
   renamed(session, table, { column })

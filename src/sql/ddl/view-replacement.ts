@@ -55,7 +55,7 @@ export function* replaceRows(
     if (!rowWriter.append(x, row, key)) rowWriter.put(x, row, key)
     for (const index of unique) {
       if (isDeleteOnly(index.access.info) || writer.writeEntryKey(x, index, row, key, 0, key.length) < 0) continue
-      const value = writer.entryValue(x, index, row, key)
+      const value = writer.entryValue(index, row, key)
       entries.add(writer.entryKey.buffer, writer.entryKey.length, value.buffer, 0, value.length)
     }
     return catchUp()

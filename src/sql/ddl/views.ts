@@ -401,6 +401,6 @@ function* refreshThroughSpool(session: DdlContext, view: RelationDescriptor, sou
 }
 
 function* replaceStorage(session: DdlContext, view: RelationDescriptor, unpopulated: boolean): Steps {
-  emptyTable(session, { ...view, replacedStorages: replacedStoragesOf(session, view, view), unpopulated }, false)
+  emptyTable(session, { ...view, replacedStorages: replacedStoragesOf(view, view), unpopulated }, false)
   yield* storageReplaced(session, [view])
 }

@@ -1,7 +1,7 @@
 /** CREATE INDEX, DROP INDEX and REINDEX with CONCURRENTLY. Each commits a first descriptor, and waits for index-build.ts. */
 
 import type { ReindexStmt } from '@pgsql/types'
-import { DbError, since, WAIT } from '../../base/index.ts'
+import { DbError, WAIT } from '../../base/index.ts'
 import { shareUpdateExclusive } from '../../transaction/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { withStemMark } from '../catalog/index-stems.ts'
@@ -45,15 +45,11 @@ export function* createIndexConcurrently(session: WorkerContext, node: unknown):
 }
 
 /** Whether the index can go without its table's strong lock. The plain DROP handles the others, and their errors. */
-export function dropsConcurrently(
-  { catalog, rights, database }: DdlContext,
-  { oid, owner, index }: RelationDescriptor,
-): boolean {
+export function dropsConcurrently({ catalog, rights }: DdlContext, { oid, owner, index }: RelationDescriptor): boolean {
   if (index === undefined || oid < firstUserOid || (index.build ?? index.partOf ?? index.constraint) !== undefined)
     return false
   const table = catalog.relationOf(index.table)
   return (
-    database.store.versionGate.allows(since.concurrentIndexDrops) &&
     rights.owns(owner) &&
     table.persistence !== 't' &&
     table.partitioning === undefined &&

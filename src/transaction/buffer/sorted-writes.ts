@@ -5,11 +5,9 @@ import {
   type MemoryAccount,
   ROW,
   type Step,
-  since,
   storageIds,
   storageOfKey,
   successor,
-  type VersionGate,
   WAIT,
   YIELD,
 } from '../../base/index.ts'
@@ -29,7 +27,6 @@ const maxBuilding = 4
 export interface PartStore {
   readonly io: Io
   readonly engine: Engine
-  readonly versionGate: VersionGate
   readonly largeBytes: number
   readonly memory: MemoryAccount
 }
@@ -96,14 +93,14 @@ export async function* sortedWrites(
   for (const [i, storage] of storages.entries()) {
     if ((overlay.staged(storage)?.bytes ?? 0) < knobs.minWorkerMergeParts * targetBytes) continue
     yield* mergedHere(overlay, storages.slice(from, i), store, boundaryAfter)
-    yield* stagedParts(overlay, storage, store, targetBytes, takesSegments(store, storage), boundaryAfter)
+    yield* stagedParts(overlay, storage, store, targetBytes, takesSegments(storage), boundaryAfter)
     from = i + 1
   }
   yield* mergedHere(overlay, storages.slice(from), store, boundaryAfter)
 }
 
-function takesSegments({ versionGate }: PartStore, storage: number): boolean {
-  return storage >= storageIds.firstUser && versionGate.allows(since.segments)
+function takesSegments(storage: number): boolean {
+  return storage >= storageIds.firstUser
 }
 
 /** For storages whose keys are mostly in the overlay, which only this thread can read. */
@@ -122,7 +119,7 @@ async function* mergedHere(
     const { low, high, writes } = piece
     const storage = storageOfKey(low)
     const isLarge = storage === loadedStorage || 4 * writes.length >= targetBytes
-    const mayLoad = isLarge && storage === storageOfKey(high) && takesSegments(store, storage)
+    const mayLoad = isLarge && storage === storageOfKey(high) && takesSegments(storage)
     const format = mayLoad ? await engine.segmentFormat?.({ start: low, end: successor(high) }, overlay) : undefined
     if (format !== undefined) {
       loadedStorage = storage

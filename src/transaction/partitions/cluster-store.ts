@@ -7,7 +7,7 @@
  * Not here: SQL, replicas (replication/partitions).
  */
 
-import { DbError, knobs, probe, since, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, probe, type Timestamp } from '../../base/index.ts'
 import { serviceEnded } from '../../cluster/index.ts'
 import { encode, i64 } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
@@ -118,16 +118,11 @@ export class ClusterStore extends StoreState implements TransactionStore {
     this.routing = this.leaseholder.staging.routing = new Routing(options.host, this.leaseholder)
     this.resolution = this.leaseholder.staging.resolution = new Resolution(this.routing)
     this.leaseholder.handover.send = (key, request) => {
-      if (this.versionGate.allows(since.lockHandover) && !this.host.lifecycle.stopped)
-        this.resolution.background(this.routing.ask(handoverOperation, key, request))
+      if (!this.host.lifecycle.stopped) this.resolution.background(this.routing.ask(handoverOperation, key, request))
     }
-    this.leaseholder.locks.namesLeases = () => this.versionGate.allows(since.retakenLocks)
-    this.leaseholder.pending.allowsJointCommits = () => this.versionGate.allows(since.jointCommits)
-    this.host.sharedLogs.isAllowed = () => this.versionGate.allows(since.sharedLogs)
     this.leaseholder.handover.recall = (route) => this.#recallLocks(route)
     this.leaseholder.handover.onImport = (route) => {
-      if (this.versionGate.allows(since.retakenLocks))
-        this.resolution.background(this.#recallLocks(route).then(() => this.#releaseEnded()))
+      this.resolution.background(this.#recallLocks(route).then(() => this.#releaseEnded()))
     }
     this.leaseholder.handover.onRecall = (route) => {
       this.host.lifecycle.learn(route)

@@ -19,7 +19,6 @@ import {
   type Timestamp,
   WAIT,
 } from '../../base/index.ts'
-import { isChunked } from './commit/commit-paths.ts'
 import { uncertaintyMicros } from '../../replication/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { abandoned } from '../batched-access.ts'
@@ -32,6 +31,7 @@ import { type LatestScan, TransactionState } from '../transaction-state.ts'
 import type { ClusterStore } from './cluster-store.ts'
 import { contestedKeyOf } from './commit/commit-conflicts.ts'
 import { CommitInterrupt } from './commit/commit-interrupt.ts'
+import { isChunked } from './commit/commit-paths.ts'
 import { commitAcross } from './commit/coordinator.ts'
 import { UnlockedInserts } from './commit/unlocked-inserts.ts'
 import { GatewayLocks } from './locks/gateway-locks.ts'
@@ -212,14 +212,8 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   }
 
   passBarrier(spans: readonly Span[], coversStatement = true): Step {
-    const { current, pending, store, statement } = this
-    if (
-      this.run.mode !== 'normal' ||
-      current.stale ||
-      !store.versionGate.allows(since.readBarriers) ||
-      spans.length === 0
-    )
-      return ROW
+    const { current, pending, statement } = this
+    if (this.run.mode !== 'normal' || current.stale || spans.length === 0) return ROW
     if (!pending.byName.has('barrier') && current.prepare(false) === WAIT) return WAIT
     const known =
       current.barrierOver(spans) ?? (pending.byName.has('barrier') ? undefined : current.leases?.barrier(spans))

@@ -16,7 +16,6 @@ import {
   listOf,
   maybe,
   optionalBlock,
-  retiredBlock,
   struct,
   trailing,
   u8,
@@ -160,8 +159,13 @@ export const unlockRequest = struct<UnlockRequest>({ owner: ownerId, keys: listO
 export const retakeRequest = struct<RetakeRequest>({ owner: ownerId, lease: leaseId, keys: listOf(keyCheck) })
 export const retakeResponse = struct<RetakeResponse>({ lease: leaseId, held: listOf(flag) })
 const started = trailing(i64)
-const commitFields = { owner: ownerId, transaction: i64, checks, payload: block }
-export const commitRequest = struct<CommitRequest>({ ...commitFields, started })
+export const commitRequest = struct<CommitRequest>({
+  owner: ownerId,
+  transaction: i64,
+  checks,
+  payload: block,
+  started,
+})
 export const resolveRequest = struct<ResolveRequest>({ transaction: i64, timestamp: i64, key: block })
 export const outcomeRequest = struct<OutcomeRequest>({ transaction: i64, fence: flag, key: block, started })
 
@@ -214,10 +218,3 @@ export const stageRequest = struct<StageRequest>({
 export const probeRequest = struct<ProbeRequest>({ transaction: i64, key: block, above: i64 })
 export const validity = struct<Validity>({ timestamp: i64, validTo: i64 })
 export const handoverRequest = struct<HandoverRequest>({ partition: u32, term: i64, key: block, locks: block })
-/** The commit of 486debbc that brings a program to compute a changed row again. The response has that row, or none. */
-export const retiredUpdateRequest = struct({
-  commit: struct<Omit<CommitRequest, 'started'>>(commitFields),
-  update: struct({ program: retiredBlock, values: retiredBlock, returnsRow: flag }),
-  started,
-})
-export const retiredUpdateResponse = struct({ timestamp: i64, row: retiredBlock })

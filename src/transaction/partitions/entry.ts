@@ -156,17 +156,6 @@ export function encodeStage(
   return encodeEntry(kindJoint, generation, jointEntry, all, writes.length)
 }
 
-/** Returns one settle entry, or before the upgrade is finalized an install entry for each transaction. */
-export function encodeAnnouncement(
-  { partition: { generation } }: PartitionReplica,
-  installed: readonly { readonly transaction: number }[],
-  isFinalized: boolean,
-): Uint8Array[] {
-  const announced = installed.map(({ transaction }) => transaction)
-  if (isFinalized) return [encodeEntry(kindSettle, generation, settleEntry, { announced, settled: [] })]
-  return announced.map((transaction) => encodeEntry(kindInstall, generation, i64, transaction))
-}
-
 export function isPrepare(payload: Uint8Array): boolean {
   return payload[0] === kindPrepare || payload[0] === kindStage || payload[0] === kindJoint
 }

@@ -32,8 +32,3 @@ export class OutcomeUnknown extends DbError {
     })
   }
 }
-
-/** Whether the node runs an earlier release, which lacks the operation. */
-export function isUnsupported(error: unknown): boolean {
-  return error instanceof DbError && error.code === 'protocol_violation'
-}

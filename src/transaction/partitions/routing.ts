@@ -33,8 +33,6 @@ import {
   resolveRequest,
   retakeRequest,
   retakeResponse,
-  retiredUpdateRequest,
-  retiredUpdateResponse,
   span,
   stageRequest,
   unlockRequest,
@@ -120,11 +118,7 @@ export const barrierOperation = operation(22, barrierRequest, barrierResponse, s
 export const stageOperation = operation(23, stageRequest, validity, (at, r) => at.commits.stage(r), false)
 export const probeOperation = operation(24, probeRequest, validity, (at, r) => at.staging.probe(r))
 export const handoverOperation = operation(25, handoverRequest, nothing, (at, r) => at.handover.accept(r))
-// A changed row is an ordinary conflict, after which the gateway locks it.
-operation(26, retiredUpdateRequest, retiredUpdateResponse, async (at, { commit, started }) => ({
-  timestamp: await at.commits.commit({ ...commit, started }),
-  row: undefined,
-}))
+// Operation 26 is retired.
 export const unlockOperation = operation(28, unlockRequest, flag, (at, r) => at.locks.unlock(r))
 export const clockOperation = operation(29, maybe(block), clockReading, (at, key) => at.leasedSpans.read(key))
 export const retakeOperation = operation(30, retakeRequest, retakeResponse, (at, r) => at.handover.retake(r))

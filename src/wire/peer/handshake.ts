@@ -35,6 +35,8 @@ export const packetRefusal = 4
 export const packetJoined = 5
 
 const upgradeHint = 'Upgrade the node with the older release of LatticeDB: see docs/operating/upgrading.md.'
+const stopAllHint =
+  'Releases before 0.2.0 cannot run beside this one. Stop their nodes, and start them with this release: see docs/operating/upgrading.md.'
 const magic = Buffer.from('LATTICEP')
 const headBytes = 24
 /** Of what strangers may send, and of a sponsor's answer. */
@@ -166,16 +168,10 @@ export function checkPeerVersions(packet: Packet, ours: PeerVersions = peerVersi
     const theirs = (packet.body.versions as PeerVersions | undefined)?.[name]
     const { oldest, current } = ours[name]
     if (!theirs || Math.max(oldest, theirs.oldest) <= Math.min(current, theirs.current)) continue
+    const isRetired = name === 'cluster' && theirs.current < formats.cluster.oldest
     const message = `the contacted node accepts ${title} versions ${oldest} to ${current}, the connecting node ${theirs.oldest} to ${theirs.current}`
-    throw new Refusal('protocol', 'incompatible_format', message, undefined, upgradeHint)
+    throw new Refusal('protocol', 'incompatible_format', message, undefined, isRetired ? stopAllHint : upgradeHint)
   }
-}
-
-/** A seed of the previous release (base/version-gate.ts) gives every refusal of a join the reason 'unavailable'. */
-function reasonOf(reason: string, message: string): RefusalReason {
-  if (reason === 'unavailable' && message.startsWith('its directory belongs to cluster')) return 'cluster'
-  if (reason === 'unavailable' && message.startsWith('this node is fenced')) return 'fenced'
-  return reason as RefusalReason
 }
 
 /** Raises what a refusal reports; other packets pass. */
@@ -184,7 +180,7 @@ export function throwRefusal(packet: Packet): void {
   const { reason, code, message, detail, hint } = packet.body
   const text = (value: unknown) => (typeof value === 'string' ? value : undefined)
   const known = isErrorCode(String(code)) ? (String(code) as ErrorCode) : 'connection_failure'
-  throw new Refusal(reasonOf(String(reason), String(message)), known, String(message), text(detail), text(hint))
+  throw new Refusal(String(reason) as RefusalReason, known, String(message), text(detail), text(hint))
 }
 
 /** Checks the shape of an introduction; raises the refusal to send. */

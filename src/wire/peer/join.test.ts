@@ -7,7 +7,7 @@ import { hostOf, port, SimPeers, tokenOf } from './peers.fixture.ts'
 
 const code = 'object_not_in_prerequisite_state'
 
-test("a seed's refusal reaches the joiner with its reason, also from the previous release", async () => {
+test("a seed's refusal reaches the joiner with its reason", async () => {
   const sim = new SimPeers(1)
   await sim.world.run(async () => {
     const seed = await sim.start(1)
@@ -16,8 +16,6 @@ test("a seed's refusal reaches the joiner with its reason, also from the previou
       [new Refusal('cluster', code, 'any text'), 'cluster'],
       [new Refusal('fenced', code, 'any text'), 'fenced'],
       [new DbError(code, 'node 2 was removed from the cluster'), 'unavailable'],
-      [new DbError(code, 'its directory belongs to cluster a, this is cluster b'), 'cluster'],
-      [new DbError(code, 'this node is fenced: "lattice recover" replaced its cluster a with cluster b'), 'fenced'],
     ] as const) {
       seed.sponsor(() => Promise.reject(error))
       const asking = askSeed(
@@ -27,6 +25,25 @@ test("a seed's refusal reaches the joiner with its reason, also from the previou
       )
       await assert.rejects(asking, { reason, code, message: error.message })
     }
+    await seed.close()
+  })
+})
+
+test('a node of a release before 0.2.0 is refused, and told to stop and upgrade', async () => {
+  const sim = new SimPeers(1)
+  await sim.world.run(async () => {
+    const seed = await sim.start(1)
+    const joiner = {
+      token: tokenOf(2),
+      host: hostOf(2),
+      port,
+      insecure: true,
+      clusterVersions: { oldest: 3, current: 4 },
+    }
+    await assert.rejects(askSeed(sim.io(2), { host: hostOf(1), port }, joiner), {
+      code: 'incompatible_format',
+      hint: /before 0\.2\.0 .* Stop their nodes/,
+    })
     await seed.close()
   })
 })

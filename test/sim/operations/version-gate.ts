@@ -1,5 +1,5 @@
-/** Upgrades the disks of a previous release's cluster, tries the new features, and finalizes while a node crashes. */
-import { formats, previousRelease, since, storageIds } from '../../../src/base/index.ts'
+/** Upgrades a stopped cluster, which starts at the last release's cluster version, tries the new features, and finalizes while a node crashes. */
+import { formats, lastRelease, storageIds } from '../../../src/base/index.ts'
 import { storageEnd, transact } from '../../../src/transaction/index.ts'
 import { type Files, loadFixture, readSimDisk, writeSimDisk } from '../../formats/archive.ts'
 import { outcomeOf, runScenario, type Scenario } from './scenario.ts'
@@ -11,17 +11,16 @@ const released = [
   "create table expiring (id int primary key, at point) with (ttl = '1 day')",
   "alter system set work_mem = '8MB'",
   "create view reached as select time_bucket('1 day', now()), lattice_document_valid('1', '{}')",
-]
-const added = [
   'select lattice_scrub()',
   'revoke execute on function pg_sleep(float8) from public',
   'create view troubles as table lattice_problems',
   "alter system set lattice.max_statement_memory = '1GB'",
 ]
+const added = ['create view stamps as select uuid_extract_timestamp(null)', 'select pg_current_snapshot()']
 const finalize = 'select lattice_finalize_upgrade()'
 
 export function runVersionGateSeed({ seed }: { readonly seed: string }) {
-  const disks = loadFixture<Record<string, Files>>(previousRelease.commit, 'quorum')
+  const disks = loadFixture<Record<string, Files>>('f3f60ba8', 'quorum')
   return runScenario(
     {
       seed,
@@ -38,7 +37,7 @@ async function play(scenario: Scenario): Promise<void> {
   const { random, nodes } = cluster
   const isRaised = (node: number): boolean => {
     const recorded = Object.entries<number>(JSON.parse(readSimDisk(diskOf(node)).VERSIONS.latin1))
-    return recorded.some(([name, version]) => version > (previousRelease.diskFormats[name] ?? 0))
+    return recorded.some(([name, version]) => version > (lastRelease.diskFormats[name] ?? 0))
   }
   await Promise.all(nodes.map((node) => cluster.restart(node)))
   await cluster.advance('10s')
@@ -61,7 +60,7 @@ async function play(scenario: Scenario): Promise<void> {
   counts.faults += 2
   events.push(`node ${victim} crashed while finalizing: ${await finalizing}`)
   await cluster.advance('10s')
-  if (cluster.alive.some((node) => cluster.opened(node).opened.version.gate.allows(since.newDiskFormats)))
+  if (cluster.alive.some((node) => cluster.opened(node).opened.version.gate.allows(formats.cluster.current)))
     expect(
       nodes.every(isRaised),
       'gate-unprepared',

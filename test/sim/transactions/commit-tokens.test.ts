@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import pg from 'pg'
-import { formats, maxTimestamp, middleRelease, probeCounts, since } from '../../../src/base/index.ts'
+import { formats, maxTimestamp, probeCounts } from '../../../src/base/index.ts'
 import { firstKey, tokenSpan } from '../../../src/replication/index.ts'
 import type { Database } from '../../../src/sql/session/database/database.ts'
 import { CommitRecords } from '../../../src/sql/session/failover/commit-records.ts'
@@ -180,24 +180,12 @@ test('a write to a quorum table is never reported as not committed', async (t) =
   await assert.rejects(outcome(asker, token), { code: '40003' })
 })
 
-test('tokens wait for cluster version 5', async (t) => {
-  const cluster = await start(t, accounts)
-  const [writer] = await sessions(cluster, 1)
-  const { versionGate } = cluster.opened(1).opened.store
-  const token = await tokenOf(writer)
-  versionGate.version = middleRelease.clusterVersion
-  assert.equal(await tokenOf(writer), '')
-  await assert.rejects(outcome(writer, token), { code: '55000' })
-  versionGate.version = formats.cluster.current
-  assert.notEqual(await tokenOf(writer), '')
-})
-
 test('until the upgrade is finalized, records are central, and their tokens outlast it', async (t) => {
   const cluster = await start(t, accounts)
   const [writer, fenced, asker] = await sessions(cluster, 2, 2, 3)
   const setVersion = (version: number) =>
     cluster.nodes.map((node) => (cluster.opened(node).opened.store.versionGate.version = version))
-  setVersion(since.commitTokens)
+  setVersion(formats.cluster.oldest)
   const [committed, refused] = [await tokenOf(writer), await tokenOf(fenced)]
   assert.equal(committed.split('-').length, 4)
   await writer.query(pay(1))

@@ -130,7 +130,6 @@ function heldLocksOf({ store, sessions }: Database): (Lock & { readonly pid: num
 
 export const backends = probe('sessions', backendsOf)
 
-/** A node of release f3f60ba8 sends no `held`. */
 export const locks = probe('lock-waits', (database, withHeld: boolean | null) => ({
   backends: backendsOf(database),
   waits: waitsOf(database),

@@ -7,7 +7,7 @@ import type {
   DropSubscriptionStmt,
   Node,
 } from '@pgsql/types'
-import { DbError, since } from '../../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 import { roleOf } from '../../../sql/ddl/access/roles.ts'
 import { type Command, type CommandTable, type DdlContext, refuseInBlock } from '../../../sql/ddl/context.ts'
 import { optionText } from '../../../sql/ddl/publication/publications.ts'
@@ -48,7 +48,6 @@ function entry<Statement>(
     *run(session, node): Command {
       session.requireWritable(tag, undefined)
       if (!session.rights.superuser) throw new DbError('insufficient_privilege', `must be superuser to run ${tag}`)
-      session.database.store.versionGate.requireJobKind('subscription')
       session.repetition.forbid()
       yield* awaited(session, run(session, node))
       return { tag }
@@ -130,12 +129,11 @@ function checked(record: SubscriptionRecord): SubscriptionRecord {
   return record
 }
 
-function pluginOf(session: DdlContext, options: Options): SubscriptionRecord['plugin'] {
+function pluginOf(options: Options): SubscriptionRecord['plugin'] {
   const plugin = options.text('plugin') ?? 'pgoutput'
   if (plugin === 'pgoutput') return undefined
   if (plugin !== 'test_decoding')
     throw new DbError('invalid_parameter_value', 'plugin must be pgoutput or test_decoding')
-  session.database.store.versionGate.check(plugin, since.textDecoding)
   return plugin
 }
 
@@ -202,7 +200,7 @@ async function create(session: DdlContext, node: CreateSubscriptionStmt): Promis
     publications,
     slot,
     createsSlot: createsSlot && slot !== undefined,
-    plugin: pluginOf(session, options),
+    plugin: pluginOf(options),
     enabled,
     disablesOnError: options.flag('disable_on_error', false) || undefined,
     version: 1,
@@ -268,7 +266,6 @@ async function alter(session: DdlContext, node: AlterSubscriptionStmt): Promise<
 }
 
 async function recopy(session: DdlContext, tx: Transaction, oid: number, name: string): Promise<void> {
-  session.database.store.versionGate.check('recopy', since.resumableCopies)
   const table = session.types.names.lookup('regclass', name)
   const [record, tables] = [(await lockRecord(tx, oid))!, await lockTables(tx, oid)]
   if (!(table in tables))

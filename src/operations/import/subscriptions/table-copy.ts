@@ -4,7 +4,7 @@
  * The publisher's snapshot dies with its connection, so an interrupted copy continues at a newer one. First it repairs the rows
  * that it has: the slot tells which rows changed between the snapshots, and those are deleted and read again.
  */
-import { DbError, knobs, probe, since } from '../../../base/index.ts'
+import { DbError, knobs, probe } from '../../../base/index.ts'
 import type { RelationDescriptor } from '../../../sql/catalog/descriptors.ts'
 import { replicationOf, supports } from '../../../sql/catalog/table-traits.ts'
 import { ChangeWriter, localColumns } from './change-writer.ts'
@@ -113,7 +113,6 @@ export class TableCopy {
     const { store } = local.database
     const subscribers = (await readSubscriptions(store)).filter(({ tables }) => table.oid in tables)
     const isPossible =
-      store.versionGate.allows(since.resumableCopies) &&
       replicationOf(table) === 'consensus' &&
       supports(table, 'truncate') &&
       subscribers.length === 1 &&

@@ -59,8 +59,6 @@ interface Usage {
 type SharingHost = ServiceHost & Pick<Host, 'liveness' | 'readLeaseRules'>
 
 export class SharedLogs {
-  /** Whether the cluster version has shared logs. */
-  isAllowed: () => boolean = () => false
   readonly task: PeriodicTask
   /** The replicas whose span, members or leader are being changed. */
   readonly changing = new Set<PartitionReplica>()
@@ -196,7 +194,7 @@ export class SharedLogs {
   #mayAttach(replica: PartitionReplica, carrier: PartitionReplica): boolean {
     const isFree = !this.involves(replica) && !this.#links.has(carrier) && this.#links.size < knobs.attachedPartitions
     const isPaused = this.#host.now() < this.#usageOf(replica).notBeforeMicros
-    return knobs.sharedLogs && this.isAllowed() && isFree && !isPaused && this.#suit(replica, carrier)
+    return knobs.sharedLogs && isFree && !isPaused && this.#suit(replica, carrier)
   }
 
   /** Attaching and detaching hold writers back for some round trips, so all replicas must be near and well. */

@@ -82,8 +82,7 @@ class Change {
   rights(kind: Subject['kind'], what: string): string | undefined {
     const all = initialRights[kind].owner + (kind === 'relation' ? 'm' : '')
     const written = this.#node.privileges as any[] | undefined
-    if (written === undefined)
-      return all.replace('m', this.#session.database.store.versionGate.allows(since.postgres18Definitions) ? 'M' : '')
+    if (written === undefined) return all.replace('m', 'M')
     const names = written.filter((p) => p.AccessPriv.cols === undefined).map((p) => String(p.AccessPriv.priv_name))
     for (const name of names) {
       if (letters[name] === undefined) throw new DbError('syntax_error', `unrecognized privilege type "${name}"`)
@@ -287,10 +286,6 @@ function grantOnRelation(session: DdlContext, relation: RelationDescriptor, chan
   saved(session, change.ofColumns(next, revoked))
 }
 
-/** The previous release accepts privileges on types without effect, and so does a cluster until its upgrade is finalized. */
-const recordsTypePrivileges = ({ database }: DdlContext): boolean =>
-  database.store.versionGate.allows(since.postgres18Definitions)
-
 function grantOnType(session: DdlContext, parts: readonly string[], change: Change, node: GrantStmt): void {
   const { objtype: objectType } = node
   const oid = findType(contextOf(session), parts)
@@ -298,7 +293,7 @@ function grantOnType(session: DdlContext, parts: readonly string[], change: Chan
   const rights = change.rights('type', objectType === 'OBJECT_DOMAIN' ? 'domain' : 'type')!
   const type = session.catalog.type(oid)
   if (type === undefined) refuseRevoke(node, 'built-in types')
-  if (type === undefined || !recordsTypePrivileges(session)) return
+  if (type === undefined) return
   if (type.form === 'array')
     throw new DbError('invalid_grant_operation', 'cannot set privileges of array types', {
       hint: 'Set the privileges of the element type instead.',
@@ -357,7 +352,7 @@ function* alterDefaults(session: DdlContext, node: any): Command {
   const kind = defaultKinds[node.action.objtype]
   if (kind === undefined) refuseRevoke(node.action, 'large objects')
   if (kind === 'type') checkTypeRevoke(session, node.action)
-  if (kind === undefined || (kind === 'type' && !recordsTypePrivileges(session))) return { tag }
+  if (kind === undefined) return { tag }
   if (kind === 'schema' && schemas[0] !== 0)
     throw new DbError('invalid_grant_operation', 'cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS')
   const change = new Change(session, node.action)

@@ -2,7 +2,7 @@
  * Grants of membership in a role. As in PostgreSQL 16, each grantor has its own grant, and the member has every option that one of
  * them gives. A membership whose grants never named INHERIT or SET follows version 15: it is one grant, which any administrator changes.
  */
-import { DbError, since } from '../../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { MembershipGrant, RoleDescriptor } from '../../catalog/descriptors.ts'
 import { membershipOption, membershipsOf, roleName } from '../../catalog/privileges.ts'
@@ -77,9 +77,8 @@ export function addMember(session: DdlContext, oid: number, group: Group, option
   const isAnnounced = !isMember && grants.length > 0
   const isByGrantor = !isAnnounced && [options, ...grants].some(hasOptions)
   if (isByGrantor) requireGrantor(session, named, true)
-  const records = session.database.store.versionGate.allows(since.postgres18Definitions)
   const isAllowed = named === undefined || session.rights.owns(named)
-  const grantor = records ? chooseGrantor(session, group, isAllowed ? named : undefined) : superuser
+  const grantor = chooseGrantor(session, group, isAllowed ? named : undefined)
   const before = isByGrantor
     ? grants.find((grant) => grantorOf(grant) === grantor)
     : (grants.find(({ admin }) => admin) ?? grants[0])

@@ -1,6 +1,6 @@
 /** CREATE, ALTER and DROP EXTENSION: the extension's row, its comment. What it brings is there with it. */
 
-import { DbError, END, type Step, since, WAIT } from '../../../base/index.ts'
+import { DbError, END, type Step, WAIT } from '../../../base/index.ts'
 import type { ExtensionDescriptor } from '../../catalog/descriptors.ts'
 import { type Extension, extensionOf, extensions } from '../../catalog/extensions.ts'
 import { awaited } from '../../execute/awaited.ts'
@@ -59,7 +59,7 @@ function* create(session: DdlContext, node: any): Command {
 
 /** Creates the extension's stored objects whose names are free. Returns whether there were any. */
 function* createMembers(session: DdlContext, extension: ExtensionDescriptor): Generator<Step, boolean, void> {
-  if (extension.name !== 'postgis' || !session.database.store.versionGate.allows(since.newDefinitions)) return false
+  if (extension.name !== 'postgis') return false
   const { schema } = extension
   const oidsOf = (name: string): number[] =>
     [session.catalog.relationNamed(schema, name) ?? [], session.catalog.functionsNamed(name)]

@@ -365,7 +365,7 @@ function* fillEntries(
   progress.index = oid
   progress.enter('building index: scanning table', Math.round(session.catalog.statistics(table.oid)?.rows ?? 0))
   const terms = unordered instanceof TermWriter ? unordered : undefined
-  const mayList = replicationOf(table) === 'consensus' && session.database.store.versionGate.allows(since.postingLists)
+  const mayList = replicationOf(table) === 'consensus'
   const entries = new SortedBuild(session, terms, mayList && snapshot === undefined)
   const index = unordered?.index ?? compiled
   const { columns, include } = index.access.info
@@ -373,7 +373,7 @@ function* fillEntries(
   const addRow = (row: Uint8Array, values: Value[]): Generator<Step, void, void> | undefined => {
     if (unordered === undefined) {
       const unique = writer.writeEntryKey(x, index, values, row, 0, row.length)
-      const value = writer.entryValue(x, index, values, row)
+      const value = writer.entryValue(index, values, row)
       if (unique >= 0) entries.add(writer.entryKey, value.slab, 0, value.length, unique)
     } else if (terms !== undefined) {
       key.reset()
@@ -511,7 +511,7 @@ function* copyRows(
 ): Generator<Step, void, void> {
   const old = 'descriptor' in source ? source : session.tables.access(session.catalog, source)
   const before = old.descriptor
-  const next = saved(session, { ...after, replacedStorages: replacedStoragesOf(session, before, after) })
+  const next = saved(session, { ...after, replacedStorages: replacedStoragesOf(before, after) })
   yield* storageReplaced(session, [next])
   const { writer, x } = writerFor(session, next)
   session.catalogWriter.dropStorage(before.storage)
@@ -715,7 +715,7 @@ export function laidOut(session: DdlContext, table: RelationDescriptor, info: In
         hint: 'Store the key in lower case, or use a consensus table.',
       },
     )
-  const isAvailable = session.database.store.versionGate.allows(since.indexLayouts) && replication === 'consensus'
+  const isAvailable = replication === 'consensus'
   return withStemMark(
     { ...info, columns: withLayouts(session.catalog, info, isAvailable) },
     session.database.store.versionGate.allows(since.latestDefinitions),

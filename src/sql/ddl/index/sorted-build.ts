@@ -180,7 +180,7 @@ export class SortedBuild implements EntrySink {
       const unique = writer.writeEntryKey(x, index, values, bytes, keyStart[i], keyEnd[i])
       if (info.include.length === 0) this.add(writer.entryKey, slab, keyStart[i] + 4, keyEnd[i], unique)
       else {
-        const value = writer.entryValue(x, index, values, bytes, keyStart[i], keyEnd[i])
+        const value = writer.entryValue(index, values, bytes, keyStart[i], keyEnd[i])
         this.add(writer.entryKey, value.slab, 0, value.length, unique)
       }
     }

@@ -50,7 +50,6 @@ import { columnType, requireIdentityType, stripped } from './columns.ts'
 import { requireComparable, saved } from './constraints.ts'
 import { requireBuiltinsOnly } from './generated-columns.ts'
 import { keepsText, keepsValues } from './kept-values.ts'
-import { emptiedStorageOf } from './older-snapshots.ts'
 import { requireOutsideKey } from './partitions.ts'
 import { mayQuery, type RowConversion, withPrecomputedRows } from './precomputed-rows.ts'
 import { forgetStatisticsOf, requireOrderForStatistics } from './statistics.ts'
@@ -128,7 +127,7 @@ function* applyTypes(
   if (table.storage === 0 || table.partitioning !== undefined) return void saved(session, retyped)
   const layout = retyped.columns.filter((c) => !c.dropped).map((c) => c.number)
   const empties = computed.some(({ valuesStay }) => !valuesStay)
-  const emptiedStorage = empties ? emptiedStorageOf(session, table) : table.emptiedStorage
+  const emptiedStorage = empties ? table.storage : table.emptiedStorage
   yield* rewriteWith(session, table, { ...retyped, layouts: [layout], emptiedStorage }, convert)
   const now = session.catalog.relationOf(table.oid)
   for (const c of now.constraints)

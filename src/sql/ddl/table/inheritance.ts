@@ -159,7 +159,7 @@ export class NewColumns {
           storage,
           onlyInherited: true,
         }
-        this.list.push(withLocality(this.#session, { ...base, default: c.default }, false))
+        this.list.push(withLocality({ ...base, default: c.default }, false))
         continue
       }
       this.#session.notice(`merging multiple inherited definitions of column "${c.name}"`)
@@ -174,7 +174,7 @@ export class NewColumns {
       if (known.default !== undefined && c.default !== undefined && exprKey(known.default) !== exprKey(c.default))
         this.#conflicts.set(c.name, 'default values')
       const notNull = !known.notNull && passesOnNotNull(c) ? copiedNotNull(this.#session, c, parent) : undefined
-      this.#put(withLocality(this.#session, { ...known, ...notNull, default: known.default ?? c.default }, false))
+      this.#put(withLocality({ ...known, ...notNull, default: known.default ?? c.default }, false))
     }
     const to = (n: number) => numbers.get(n) ?? n
     for (const c of live) {
@@ -254,7 +254,7 @@ export class NewColumns {
       notNullName: column.notNull ? column.notNullName : inherited.notNullName,
       notNullConstraint: column.notNull ? column.notNullConstraint : inherited.notNullConstraint,
     }
-    return inherited.notNull ? withLocality(this.#session, merged, column.notNull) : merged
+    return inherited.notNull ? withLocality(merged, column.notNull) : merged
   }
 
   /** Raises invalid_column_definition where parents do not agree, and nothing says what counts. */

@@ -4,7 +4,7 @@
  */
 
 import type { AlterTableCmd } from '@pgsql/types'
-import { type Step, since } from '../../../base/index.ts'
+import type { Step } from '../../../base/index.ts'
 import { nameParts } from '../../bind/type-name.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { Column, RelationDescriptor } from '../../catalog/descriptors.ts'
@@ -16,12 +16,10 @@ import { saved } from './constraints.ts'
 import { lockLevelOf } from './lock-levels.ts'
 import { withNotNullName } from './not-null.ts'
 
-/** Returns the column with its locality, if every node can read it. */
-export function withLocality(session: DdlContext, column: Column, isLocal: boolean): Column {
+/** Returns the column with its locality. */
+export function withLocality(column: Column, isLocal: boolean): Column {
   const isChanged = rejectsNull(column) && column.notNullLocal !== isLocal
-  return isChanged && session.database.store.versionGate.allows(since.postgres18Definitions)
-    ? { ...column, notNullLocal: isLocal }
-    : column
+  return isChanged ? { ...column, notNullLocal: isLocal } : column
 }
 
 /** Returns the table with `change` applied to the columns that inherit NOT NULL, or undefined if none has changed. */
@@ -36,7 +34,7 @@ function withInherited(
 
 /** An attached table's constraints become those of the parent. */
 export function inheritNotNulls(session: DdlContext, oid: number): void {
-  const table = withInherited(session, session.catalog.relationOf(oid), (c) => withLocality(session, c, false))
+  const table = withInherited(session, session.catalog.relationOf(oid), (c) => withLocality(c, false))
   if (table !== undefined) saved(session, table)
 }
 
@@ -65,14 +63,14 @@ export function* recordLocality(
       const was = liveColumn(earlier, column.name)
       const isNew = was === undefined || !rejectsNull(was)
       if (isNew && table !== root && rejectsNull(column)) {
-        const { notNullName } = withNotNullName(session, root, liveColumn(root, column.name)!)
-        return withLocality(session, notNullName === undefined ? column : { ...column, notNullName }, false)
+        const { notNullName } = withNotNullName(root, liveColumn(root, column.name)!)
+        return withLocality(notNullName === undefined ? column : { ...column, notNullName }, false)
       }
-      if (isNew || (table === root && declaredColumn(cmd) === column.name)) return withLocality(session, column, true)
+      if (isNew || (table === root && declaredColumn(cmd) === column.name)) return withLocality(column, true)
       // ALTER CONSTRAINT … NO INHERIT leaves it local, also if another parent still passes it on.
       const parents = notNullParents(before, earlier, was).length
       const isLocal = parents === 0 || notNullParents(catalog, table, column).length < parents
-      return isLocal ? withLocality(session, column, true) : column
+      return isLocal ? withLocality(column, true) : column
     })
     if (next === undefined) continue
     yield* lockRelation(session, table.oid, lockLevelOf(cmd))

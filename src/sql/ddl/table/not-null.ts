@@ -4,7 +4,7 @@
  */
 
 import type { AlterTableCmd, Constraint as ConstraintNode } from '@pgsql/types'
-import { DbError, type Step, since } from '../../../base/index.ts'
+import { DbError, type Step } from '../../../base/index.ts'
 import { shareUpdateExclusive } from '../../../transaction/index.ts'
 import { isSystemColumn } from '../../bind/scope.ts'
 import { nameParts } from '../../bind/type-name.ts'
@@ -34,11 +34,9 @@ function nameOf(table: RelationDescriptor, column: Column): string {
 }
 
 /** Returns the column with the name of its plain NOT NULL stored, so that a rename or a copy keeps it. */
-export function withNotNullName(session: DdlContext, table: RelationDescriptor, column: Column): Column {
+export function withNotNullName(table: RelationDescriptor, column: Column): Column {
   const isPlain = column.notNull && column.notNullConstraint === undefined && table.relkind === 'r'
-  return isPlain && session.database.store.versionGate.allows(since.postgres18Definitions)
-    ? { ...column, notNullName: nameOf(table, column) }
-    : column
+  return isPlain ? { ...column, notNullName: nameOf(table, column) } : column
 }
 
 /** Returns the column whose NOT NULL constraint has the name. */
@@ -70,7 +68,7 @@ export function copiedNotNull(
   source?: RelationDescriptor,
 ): Pick<Column, 'notNull' | 'notNullConstraint' | 'notNullName'> {
   const own = column.notNullConstraint
-  const { notNullName } = source ? withNotNullName(session, source, column) : column
+  const { notNullName } = source ? withNotNullName(source, column) : column
   return { notNull: rejectsNull(column), notNullName, notNullConstraint: own && { ...own, oid: session.newOid() } }
 }
 
@@ -178,8 +176,7 @@ export function declareNotNulls(session: DdlContext, oid: number, written: reado
     // PostgreSQL 15 accepts and discards any name in a column's definition.
     const cannotName =
       isTaken(table, node.conname) ||
-      written.some((other) => other.node.contype !== node.contype && other.node.conname === node.conname) ||
-      !session.database.store.versionGate.allows(since.postgres18Definitions)
+      written.some((other) => other.node.contype !== node.contype && other.node.conname === node.conname)
     if (at !== undefined && !node.is_no_inherit && cannotName) continue
     const earlier = names.get(column.number)
     if (at === undefined && earlier !== undefined && earlier !== (node.conname ?? earlier))
@@ -270,7 +267,7 @@ export function* setNotNull(session: DdlContext, table: RelationDescriptor, name
   const column = columnNamed(table, name)
   if (column.notNull) return
   yield* requireNoNulls(session, table, [column])
-  const isNamed = !rejectsNull(column) && session.database.store.versionGate.allows(since.postgres18Definitions)
+  const isNamed = !rejectsNull(column)
   // A CHECK that has proved the column often has the default name.
   let free = nameOf(table, column)
   for (let n = 1; isNamed && isTaken(table, free); n++) free = objectName([table.name, column.name], `not_null${n}`)

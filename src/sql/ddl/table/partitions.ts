@@ -206,7 +206,7 @@ export function* createPartition(
   const written: WrittenConstraint[] = []
   const columns = parent.columns.map((c): Column => {
     const { missing: _missing, acl: _acl, identity: _identity, identitySequence: _sequence, ...own } = c
-    return withLocality(session, { ...own, ...copiedNotNull(session, c, parent) }, false)
+    return withLocality({ ...own, ...copiedNotNull(session, c, parent) }, false)
   })
   for (const element of (node.tableElts ?? []) as any[]) {
     if (element.Constraint) {

@@ -20,7 +20,6 @@ import type { Value } from '../../types/type.ts'
 import { contextOf, type DdlContext, tableFields } from '../context.ts'
 import { containsNull, forEachRow, relay, rewriteTable } from '../index/indexes.ts'
 import { checkEachRow } from './method-scan.ts'
-import { emptiedStorageOf } from './older-snapshots.ts'
 import { mayQuery, type RowConversion, withPrecomputedRows } from './precomputed-rows.ts'
 
 /** Rewrites all rows with a column's value computed for each. */
@@ -38,7 +37,7 @@ export function* recompute(
     return out
   }
   const rewrite = (rows: RowConversion): Generator<Step, void, void> =>
-    rewriteWith(session, before, { ...after, emptiedStorage: emptiedStorageOf(session, before) }, rows)
+    rewriteWith(session, before, { ...after, emptiedStorage: before.storage }, rows)
   if (!mayQuery(session, value)) return yield* rewrite(convert)
   // The function may read the new column, which is NULL until the rewrite.
   session.change('relation', after.oid, {

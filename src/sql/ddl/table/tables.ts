@@ -33,7 +33,6 @@ import { expandShards } from './hash-shards.ts'
 import { joinParents, NewColumns, openParents, refuseTwice } from './inheritance.ts'
 import { type Like, likeChecks, likeColumns, likeIndexes } from './like.ts'
 import { declareNotNulls } from './not-null.ts'
-import { emptiedStorageOf } from './older-snapshots.ts'
 import { createPartition, partitioningOf } from './partitions.ts'
 import { withoutRepeatedKeys } from './repeated-keys.ts'
 import { withOwnName } from './table-references.ts'
@@ -318,7 +317,7 @@ export function* emptyTables(
 ): Generator<Step, void, void> {
   for (const { oid } of tables) {
     const table = session.catalog.relationOf(oid)
-    emptyTable(session, { ...table, emptiedStorage: emptiedStorageOf(session, table) }, restart)
+    emptyTable(session, { ...table, emptiedStorage: table.storage }, restart)
   }
   yield* storageReplaced(session, tables)
 }

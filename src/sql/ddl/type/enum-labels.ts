@@ -5,7 +5,7 @@
  * Stream tables need neither: they convert between labels and stored values whenever they publish or apply a row.
  */
 
-import { DbError, knobs, type Step, since } from '../../../base/index.ts'
+import { DbError, knobs, type Step } from '../../../base/index.ts'
 import { accessExclusive } from '../../../transaction/index.ts'
 import type { Descriptor, RelationDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
@@ -30,8 +30,7 @@ function freeValue(labels: readonly EnumLabel[], label: string, oid: number): st
 
 export function newLabel(session: DdlContext, others: readonly EnumLabel[], label: string, order: number): EnumLabel {
   const oid = session.newOid()
-  const isMasked =
-    label.length > knobs.maxStoredLabelLength && session.database.store.versionGate.allows(since.storedLabels)
+  const isMasked = label.length > knobs.maxStoredLabelLength
   return relabelled({ oid, order }, label, freeValue(others, isMasked ? `#${oid}` : label, oid))
 }
 
@@ -52,9 +51,7 @@ export function* renameLabel(
     .filter((r) => 'rm'.includes(r.relkind) && held(r).length > 0)
   for (const table of tables) requireCapability(table, 'rewrite', 'renaming a label of its enum')
   const { catalog } = session
-  const rewrites =
-    !session.database.store.versionGate.allows(since.storedLabels) ||
-    tables.some((table) => hooksOf(table).some((hooks) => hooks.replicatesAsText?.(table)))
+  const rewrites = tables.some((table) => hooksOf(table).some((hooks) => hooks.replicatesAsText?.(table)))
   if (rewrites) for (const table of tables) yield* lockRelation(session, table.oid, accessExclusive, catalog)
   const renamed = relabelled(old, to, rewrites ? freeValue(labels, to, old.oid) : enumValue(old))
   // While the definitions are converted, both labels can be read and the new one is written.

@@ -1,6 +1,6 @@
 /** CREATE TYPE (enum, composite), CREATE DOMAIN, and what alters them. */
 
-import { DbError, type Step, since } from '../../../base/index.ts'
+import { DbError, type Step } from '../../../base/index.ts'
 import { share } from '../../../transaction/index.ts'
 import { coerceBoolean, tryCoerce } from '../../bind/coerce.ts'
 import { declaredCollation } from '../../bind/collation.ts'
@@ -230,11 +230,7 @@ function* createDomain(session: DdlContext, node: any): Command {
     checks,
   }))
   // PostgreSQL 15 accepts and discards the name.
-  if (
-    notNullName !== undefined &&
-    session.database.store.versionGate.allows(since.postgres18Definitions) &&
-    !checks.some((c) => c.name === notNullName)
-  )
+  if (notNullName !== undefined && !checks.some((c) => c.name === notNullName))
     nameNotNull(session, session.catalog.typeNamed(schema, name)!, notNullName)
   return { tag: 'CREATE DOMAIN' }
 }

@@ -14,7 +14,7 @@
  * Not here: which operators may be excluded by (ddl/index/exclusion.ts), how they are compiled (plan/modify/exclusion-plan.ts).
  */
 import { hash } from 'node:crypto'
-import { DbError, END, ROW, since, WAIT } from '../../../base/index.ts'
+import { DbError, END, ROW, WAIT } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { maxKeyBytes } from '../../../storage/index.ts'
 import { forUpdate } from '../../../transaction/index.ts'
@@ -134,8 +134,6 @@ export function putExcluded(
   const values = excludedValues(x, writer, e, row)
   if (values === undefined) return
   const entry = entryOf(e, values, key)
-  if (entry[4] === digestMark)
-    x.tx.store.versionGate.check('a long value under an exclusion constraint', since.exclusionDigests)
   const out = new ByteWriter(64)
   out.u32(key.length - 4)
   out.range(key, 4, key.length)

@@ -1,6 +1,6 @@
 /** Writes the tuples of one table, and the values that they keep out of line (../large-values.ts reads them). */
 
-import { assert, knobs, ROW, since } from '../../../base/index.ts'
+import { assert, knobs, ROW } from '../../../base/index.ts'
 import {
   ByteWriter,
   columnStart,
@@ -42,8 +42,8 @@ export class RowEncoder {
   }
 
   /** Whether rows and index entries may be written in format 2. */
-  usesFormat2({ tx }: Execution): boolean {
-    return this.#format === 2 && tx.store.versionGate.allows(since.rowFormat2)
+  get usesFormat2(): boolean {
+    return this.#format === 2
   }
 
   /** Encodes a row. After its tuple is written, call `putMoved`. @param kept values that stay where they are */
@@ -52,7 +52,7 @@ export class RowEncoder {
     const columns = descriptor.layouts[current.id]
     const packed = this.#packed
     const row = this.#row
-    const usesFormat2 = this.usesFormat2(x)
+    const { usesFormat2 } = this
     for (let i = 0; i < columns.length; i++) packed[i] = kept?.has(columns[i]) ? null : values[columns[i] - 1]
     row.reset()
     current.write(packed, row, usesFormat2)

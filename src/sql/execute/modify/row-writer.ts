@@ -517,14 +517,13 @@ export class RowWriter {
     key: Uint8Array,
     isNew = false,
   ): void {
-    const { buffer, length } = this.entryValue(x, index, values, key)
+    const { buffer, length } = this.entryValue(index, values, key)
     x.tx.put(entry.key, buffer, 0, length, isNew)
     if (entry.alone !== undefined) checkLater(x, this, index, entry.alone, values)
   }
 
   /** Returns the value of a row's index entry, in a writer that the next call reuses. */
   entryValue(
-    x: Execution,
     { access: { info } }: CompiledIndex,
     values: readonly Value[],
     key: Uint8Array,
@@ -533,7 +532,7 @@ export class RowWriter {
   ): ByteWriter {
     const out = this.#entryValue
     out.reset()
-    if (info.include.length > 0 && this.#encoder.usesFormat2(x))
+    if (info.include.length > 0 && this.#encoder.usesFormat2)
       writeIncluded(info.include, this.options.access.types, values, out)
     out.range(key, keyStart + 4, keyEnd)
     return out
@@ -626,7 +625,7 @@ export class RowWriter {
     const isFirst = isUnwritten(x, key)
     if (had && !stays) x.tx.delete(old.buffer, old.length, isFirst)
     if (!has) return
-    const value = this.entryValue(x, index, after, key)
+    const value = this.entryValue(index, after, key)
     x.tx.put(entry.copy(), value.buffer, 0, value.length, false, isFirst)
   }
 

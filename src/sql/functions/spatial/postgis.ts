@@ -17,7 +17,7 @@ import {
   extraCount,
   fromCoordinates,
   fromParts,
-  Geometry,
+  type Geometry,
   hasM,
   hasZ,
   Kind,
@@ -25,13 +25,7 @@ import {
   requireSameSrid,
   wgs84,
 } from '../../types/spatial/geometry.ts'
-import {
-  kindOfTypmod,
-  parseGeometry,
-  requireReadable,
-  sridOfTypmod,
-  toGeography,
-} from '../../types/spatial/geometry-type.ts'
+import { kindOfTypmod, parseGeometry, sridOfTypmod, toGeography } from '../../types/spatial/geometry-type.ts'
 import { pointAt } from '../../types/spatial/point-box.ts'
 import { readWkb, wkbOf } from '../../types/spatial/wkb.ts'
 import { formatWkt, parseWkt } from '../../types/spatial/wkt.ts'
@@ -251,8 +245,7 @@ const geography: Record<string, FunctionCode> = {
  * parameters in `ST_Buffer(ST_GeomFromText($1), $2)` are the same for every row.
  */
 function makerOf(code: FunctionCode): FunctionMaker {
-  return ({ argTypes }, context) => {
-    const { types } = context
+  return ({ argTypes }, { types }) => {
     const { length } = argTypes
     // An array variable may change in place.
     const keeps = argTypes.every((type) => types.type(type).category !== 'A')
@@ -268,9 +261,7 @@ function makerOf(code: FunctionCode): FunctionMaker {
       if (keeps && changes === 0 && result !== undefined) return result
       // A call that throws leaves no result.
       result = undefined
-      const made = code(last[0], last[1], last[2], last[3], last[4])
-      if (made instanceof Geometry) requireReadable(made, context)
-      result = made
+      result = code(last[0], last[1], last[2], last[3], last[4])
       return result
     }
   }

@@ -192,7 +192,7 @@ export class CommitRecords implements DatabaseService {
       throw new DbError('insufficient_privilege', 'the commit token belongs to another role', {
         hint: 'Connect as the role that got the token.',
       })
-    store.versionGate.check('a commit token', cluster && token.cluster ? since.placedTokens : since.commitTokens)
+    if (cluster && token.cluster) store.versionGate.check('a commit token', since.placedTokens)
     if (inRecovery) throw unknownOutcome('a standby may not have received the commit yet')
     if (token.cluster !== undefined && token.cluster !== this.clusterTag)
       throw unknownOutcome('another cluster has issued the commit token')

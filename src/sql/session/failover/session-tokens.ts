@@ -3,7 +3,7 @@
  *
  * Invariant: the series changes only between requests. A statement that is retried therefore meets the fence again.
  */
-import { DbError, END, leaveWorkerNow, requireOrderingThread, type Step, since, WAIT } from '../../../base/index.ts'
+import { DbError, END, leaveWorkerNow, requireOrderingThread, type Step, WAIT } from '../../../base/index.ts'
 import type { ClusterTransaction, OwnedTransaction } from '../../../transaction/index.ts'
 import type { TokenHome } from '../../../transaction/partitions/recovery/token-keys.ts'
 import type { Field } from '../../session-api.ts'
@@ -69,8 +69,7 @@ export class SessionTokens {
   /** Starts, renews or ends the series. Call between requests, or with `isIdle` false at any time. */
   refresh(isIdle: boolean): void {
     const { cachedSettings, database, authenticated: role } = this.#session
-    const isWanted =
-      cachedSettings.commitTokens && !database.inRecovery && database.store.versionGate.allows(since.commitTokens)
+    const isWanted = cachedSettings.commitTokens && !database.inRecovery
     if (isIdle && !isWanted) this.#token = undefined
     if (this.#token === undefined && !(isIdle && isWanted)) return
     const { nowMs: issuedMs, clusterTag: cluster } = this.#records

@@ -9,7 +9,6 @@
  * (functions/json/jsonpath.ts).
  */
 
-import { since } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
 import { BaseType, type TypeFacts } from '../base-type.ts'
 import { formatNumeric, type Numeric } from '../number/numeric.ts'
@@ -175,13 +174,6 @@ function formatJsonPath(value: JsonPath): string {
   return (value.strict ? 'strict ' : '') + format(value.path, true)
 }
 
-/** Earlier releases cannot parse the conversion methods. */
-function readable(path: JsonPath, context: TypeContext | undefined): JsonPath {
-  for (const name of path.conversions)
-    context?.requireFinalized?.(`the jsonpath method .${name}()`, since.postgres18Definitions)
-  return path
-}
-
 /** jsonpath has no order; it is stored and sent as a version byte (1) and its text. */
 export class JsonPathType extends BaseType {
   constructor(facts: TypeFacts) {
@@ -196,8 +188,8 @@ export class JsonPathType extends BaseType {
     return false
   }
 
-  parse(text: string, _typmod?: number, context?: TypeContext): JsonPath {
-    return readable(parseJsonPath(text), context)
+  parse(text: string): JsonPath {
+    return parseJsonPath(text)
   }
 
   format(value: JsonPath): string {
@@ -210,6 +202,6 @@ export class JsonPathType extends BaseType {
   }
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): JsonPath {
-    return readable(parseJsonPath((client ? decodeText : decodeUtf8)(bytes, start + 1, end)), client)
+    return parseJsonPath((client ? decodeText : decodeUtf8)(bytes, start + 1, end))
   }
 }

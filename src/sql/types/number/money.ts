@@ -1,6 +1,6 @@
 /** money: a 64-bit count of cents, read and written as in the locales C and en_US. */
 
-import { DbError, since } from '../../../base/index.ts'
+import { DbError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
 import { canonical, invalidSyntax } from '../base-type.ts'
 import { requireKnownLocale } from '../format-locale.ts'
@@ -9,10 +9,9 @@ import { Int8Type } from './integers.ts'
 
 const moneyText = /^\s*(?:\$\s*)?(?:([-(+])\s*)?(?:\$\s*)?([\d,]*)(?:\.(\d*))?([\s)$+-]*)/
 
-/** Earlier releases allow columns of the type, but cannot read a value. Call it wherever one originates. */
+/** Call it wherever a value originates. */
 export function requireMoney(context: TypeContext | undefined): void {
   requireKnownLocale(context, 'lc_monetary')
-  context?.requireFinalized?.('a value of type money', since.postgres18Definitions)
 }
 
 export class MoneyType extends Int8Type {

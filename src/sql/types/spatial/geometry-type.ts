@@ -76,18 +76,13 @@ export function parseGeometry(text: string): Geometry {
   return hex[1] === undefined ? geometry : geometry.withSrid(checkedSrid(Number(hex[1])))
 }
 
-/** Nodes of the previous release cannot read Z and M. */
-export function requireReadable(value: Geometry, context: TypeContext | undefined): void {
-  if (value.dimensions !== 0) context?.requireFinalized?.('a geometry with Z or M coordinates')
-}
-
 export class GeometryType extends BaseType {
   constructor(facts: TypeFacts) {
     super(facts, 'bytes')
   }
 
-  parse(text: string, typmod: number, context?: TypeContext): Geometry {
-    return this.coerce(this.#checked(parseGeometry(text), context), typmod)
+  parse(text: string, typmod: number): Geometry {
+    return this.coerce(this.#checked(parseGeometry(text)), typmod)
   }
 
   format(value: Geometry): string {
@@ -99,11 +94,10 @@ export class GeometryType extends BaseType {
   }
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): Geometry {
-    return client === undefined ? readStoredWkb(bytes, start, end) : this.#checked(readWkb(bytes, start, end), client)
+    return client === undefined ? readStoredWkb(bytes, start, end) : this.#checked(readWkb(bytes, start, end))
   }
 
-  #checked(value: Geometry, context: TypeContext | undefined): Geometry {
-    requireReadable(value, context)
+  #checked(value: Geometry): Geometry {
     return this.oid === geographyOid ? toGeography(value) : value
   }
 

@@ -11,7 +11,7 @@
  *   joint        it has the whole parallel commit: one entry in each log, and no record
  *   own          otherwise: a write, a prepare or a staged prepare in each partition's log
  */
-import { knobs, since } from '../../../base/index.ts'
+import { knobs } from '../../../base/index.ts'
 import type { Host, PartitionReplica } from '../../../replication/index.ts'
 import type { Span } from '../../../storage/index.ts'
 import type { LockSet } from '../../buffer/lock-set.ts'
@@ -55,8 +55,7 @@ export function chooseCommitPath(attempt: Attempt, shares: readonly Share[], fen
     knobs.parallelCommits &&
     first &&
     fenced.length === 0 &&
-    shares.every((share) => share.chunks === 0 && !holdsGuard(share)) &&
-    store.versionGate.allows(since.parallelCommits)
+    shares.every((share) => share.chunks === 0 && !holdsGuard(share))
   const groups = isParallel ? groupByLeader(store, shares) : undefined
   return groups === undefined ? { kind: 'two-phase', cachedFences } : { kind: 'parallel', groups }
 }
@@ -112,16 +111,22 @@ function cachingShare(
 /** The replica whose log carries a shared entry, a promise to await before choosing again, or undefined for own logs. */
 type Carrier = PartitionReplica | Promise<void> | undefined
 
+type LogHost = Pick<Host, 'sharedLogs'>
+
 interface StagedShare {
   readonly share: StageShare
   readonly replica: PartitionReplica
 }
 
-export function onePhaseCarrier({ sharedLogs }: Host, replica: PartitionReplica, payload: Uint8Array): Carrier {
+export function onePhaseCarrier({ sharedLogs }: LogHost, replica: PartitionReplica, payload: Uint8Array): Carrier {
   return sharedLogs.isInUse && payload.length < knobs.slicedEntryBytes ? sharedLogs.route([replica]) : undefined
 }
 
-export function parallelCarrier({ sharedLogs }: Host, request: StageRequest, staged: readonly StagedShare[]): Carrier {
+export function parallelCarrier(
+  { sharedLogs }: LogHost,
+  request: StageRequest,
+  staged: readonly StagedShare[],
+): Carrier {
   if (!sharedLogs.isInUse) return undefined
   const replicas = staged.map(({ replica }) => replica)
   return isWhole(request, staged) ? sharedLogs.route(replicas) : sharedLogs.useOwnLogs(replicas)

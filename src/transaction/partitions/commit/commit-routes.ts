@@ -1,6 +1,5 @@
 /** Looks up the routes by which a commit is divided, on a node that caches only some of them. */
 import { keySpan } from '../../../replication/index.ts'
-import { isChunked } from './commit-paths.ts'
 import type { Span } from '../../../storage/index.ts'
 import type { LockSet } from '../../buffer/lock-set.ts'
 import type { Overlay } from '../../buffer/overlay.ts'
@@ -8,6 +7,7 @@ import { storageEnd } from '../../transaction.ts'
 import type { ClusterStore } from '../cluster-store.ts'
 import { lockCheck } from '../locks/validate-locks.ts'
 import type { Checks } from '../requests.ts'
+import { isChunked } from './commit-paths.ts'
 
 interface Touched {
   readonly overlay: Overlay

@@ -3,7 +3,6 @@
  * Validating, choosing the timestamp and proposing happen in one synchronous step, under a lease checked in that step.
  */
 import { maxTimestamp, probe, storageOfKey, type Timestamp } from '../../../base/index.ts'
-import { onePhaseCarrier } from './commit-paths.ts'
 import { coversSpan, type PartitionReplica } from '../../../replication/index.ts'
 import type { Span } from '../../../storage/index.ts'
 import { conflict } from '../../transaction.ts'
@@ -36,6 +35,7 @@ import {
   type Validity,
 } from '../requests.ts'
 import { isPointer } from './chunks.ts'
+import { onePhaseCarrier } from './commit-paths.ts'
 import { FenceCache } from './fence-cache.ts'
 
 export class Commits {
@@ -66,8 +66,7 @@ export class Commits {
         continue
       }
       const { sharedLogs } = this.#at.host
-      const carrier =
-        onePhaseCarrier(this.#at.host, replica, payload)
+      const carrier = onePhaseCarrier(this.#at.host, replica, payload)
       if (carrier instanceof Promise) {
         await carrier
         continue

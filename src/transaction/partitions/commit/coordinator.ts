@@ -14,7 +14,6 @@
  * Not here: recovery of what a dead gateway left (cluster-store.ts).
  */
 import { assert, DbError, maxTimestamp, probe, type Timestamp } from '../../../base/index.ts'
-import { chooseCommitPath, hasManyLocks, isChunked } from './commit-paths.ts'
 import { Backoff, equalJitter, sleep } from '../../../io/index.ts'
 import type { Span } from '../../../storage/index.ts'
 import type { LockSet } from '../../buffer/lock-set.ts'
@@ -30,6 +29,7 @@ import type { Checks, OwnerId, SpanCheck } from '../requests.ts'
 import { commitOperation, prepareOperation, revokeFenceOperation, validateOperation } from '../routing.ts'
 import { isContention } from './commit-conflicts.ts'
 import type { CommitInterrupt } from './commit-interrupt.ts'
+import { chooseCommitPath, hasManyLocks, isChunked } from './commit-paths.ts'
 import { findRoutes } from './commit-routes.ts'
 import { commitInParallel } from './parallel-commit.ts'
 import { type Share, Shares } from './shares.ts'

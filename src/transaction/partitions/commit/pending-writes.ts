@@ -6,7 +6,16 @@ import { probe, type Timestamp } from '../../../base/index.ts'
 import { type Host, kindSharedWrite, type Outcome, type PartitionReplica } from '../../../replication/index.ts'
 import type { Span } from '../../../storage/index.ts'
 import { keyText } from '../../buffer/key-text.ts'
-import { encodeAnnouncement, isPrepare, kindChunk, kindFence, kindJoint, kindWrite } from '../entry.ts'
+import {
+  encodeEntry,
+  isPrepare,
+  kindChunk,
+  kindFence,
+  kindJoint,
+  kindSettle,
+  kindWrite,
+  settleEntry,
+} from '../entry.ts'
 import type { Applied, TransactionMachine } from '../machine.ts'
 import { Misrouted, OutcomeUnknown } from '../misrouted.ts'
 import type { Prepared } from '../partition-state.ts'
@@ -78,8 +87,6 @@ const ignore = (): void => {}
 const none: readonly never[] = []
 
 export class PendingWrites {
-  /** Whether the cluster version has joint and settle entries. */
-  allowsJointCommits: () => boolean = () => false
   readonly #host: Pick<Host, 'now' | 'sharedLogs'>
   readonly #machine: TransactionMachine
   readonly #prepared: PreparedKeys
@@ -200,8 +207,9 @@ export class PendingWrites {
   #announce(replica: PartitionReplica, force: boolean): boolean {
     const installed = this.toAnnounce(replica)
     if (installed.length === 0) return true
-    for (const entry of encodeAnnouncement(replica, installed, this.allowsJointCommits()))
-      if (!replica.propose(entry, 0, ignore, force)) return false
+    const announced = installed.map(({ transaction }) => transaction)
+    const entry = encodeEntry(kindSettle, replica.partition.generation, settleEntry, { announced, settled: [] })
+    if (!replica.propose(entry, 0, ignore, force)) return false
     for (const one of installed) one.announcedTerm = replica.raft.term
     return true
   }

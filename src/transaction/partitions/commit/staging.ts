@@ -3,7 +3,6 @@
  * one step, and as the anchor's leaseholder it recovers the outcome from the staged prepares.
  */
 import { maxTimestamp, probe, type Timestamp } from '../../../base/index.ts'
-import { isJointCommit, isWhole, parallelCarrier } from './commit-paths.ts'
 import { stampSet, WriteSetBuilder } from '../../../encoding/index.ts'
 import type { PartitionReplica } from '../../../replication/index.ts'
 import { compareKeys } from '../../../storage/index.ts'
@@ -22,6 +21,7 @@ import {
   type Validity,
 } from '../requests.ts'
 import { probeOperation, type Routing } from '../routing.ts'
+import { isJointCommit, isWhole, parallelCarrier } from './commit-paths.ts'
 
 const notStaged: Validity = { timestamp: 0, validTo: 0 }
 
@@ -129,8 +129,7 @@ export class Staging {
     const held = parts.map(({ checks }) => checks)
     if (validTo > timestamp) holds.add(transaction, held, validTo)
     const isSole = staged.length > participants.length
-    const isJoint =
-      isJointCommit(request, staged, validTo - timestamp) && pending.allowsJointCommits()
+    const isJoint = isJointCommit(request, staged, validTo - timestamp)
     const positions = staged.map(({ replica }) => ({
       partition: replica.partition.id,
       index: replica.raft.lastIndex + 1,
@@ -214,4 +213,3 @@ export class Staging {
 function stagedOf(parts: readonly Part[]): Part[] {
   return parts.filter(({ share }, i) => i === 0 || share.writes !== undefined)
 }
-

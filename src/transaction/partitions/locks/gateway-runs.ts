@@ -1,5 +1,5 @@
 /** The gateway's side of lock runs (lock-runs.ts). */
-import { knobs, probe, type Step, since, type Timestamp, WAIT } from '../../../base/index.ts'
+import { knobs, probe, type Step, type Timestamp, WAIT } from '../../../base/index.ts'
 import { covers } from '../../../replication/index.ts'
 import type { Span } from '../../../storage/index.ts'
 import { forKeyShare } from '../../lock-table.ts'
@@ -37,7 +37,7 @@ export class GatewayRuns {
     const transaction = this.#transaction
     const { store, snapshot, pending, locks } = transaction
     this.forget()
-    if (!knobs.lockRuns || !store.versionGate.allows(since.lockRuns) || (ifUnchanged && snapshot === 0)) return 0
+    if (!knobs.lockRuns || (ifUnchanged && snapshot === 0)) return 0
     this.#mode = mode
     this.#unchangedSince = ifUnchanged ? snapshot : 0
     const end = this.#eligible(keys, mode)

@@ -67,7 +67,7 @@ export class LockHandover {
     const saved = this.#saved.get(replica)
     this.#saved.delete(replica)
     if (saved !== undefined) this.#import(replica, saved)
-    if (previousTerm !== birthTerm && saved?.term !== previousTerm && this.#locks.namesLeases()) this.#recall(replica)
+    if (previousTerm !== birthTerm && saved?.term !== previousTerm) this.#recall(replica)
   }
 
   /** Without this pause, a transaction that was waiting for a lock could get it before its holder has retaken it. */

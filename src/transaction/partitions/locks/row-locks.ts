@@ -35,8 +35,6 @@ export class RowLocks {
   grants: Map<string, Timestamp> | undefined
   /** New leases that grant no lock until the promise resolves, so that gateways can retake theirs first. */
   readonly recalls = new Map<PartitionReplica, Promise<void>>()
-  /** Whether every gateway can decode a lease in a lock's response. */
-  namesLeases = (): boolean => false
   readonly #host: LeaseHost
   readonly #leases: Leases
   readonly #pending: PendingWrites
@@ -189,7 +187,7 @@ export class RowLocks {
     return {
       granted: true,
       node: this.#host.nodeId,
-      lease: this.namesLeases() ? this.leaseOf(replica) : undefined,
+      lease: this.leaseOf(replica),
       hasWaited,
       at: this.#host.clock.next(),
       since,

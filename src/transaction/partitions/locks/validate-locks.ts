@@ -4,7 +4,7 @@ import type { LockSet } from '../../buffer/lock-set.ts'
 import { forKeyShare, forNoKeyUpdate } from '../../lock-table.ts'
 import { storageEnd } from '../../transaction.ts'
 import type { ClusterStore } from '../cluster-store.ts'
-import { isUnsupported, Regroup } from '../misrouted.ts'
+import { Regroup } from '../misrouted.ts'
 import { type KeyCheck, latestTimestamp, type OwnerId, type SpanCheck, type ValidateRequest } from '../requests.ts'
 import { unlockOperation, validateOperation } from '../routing.ts'
 
@@ -91,9 +91,13 @@ export async function confirmLocks(
       if (locks.mode(id) >= 0) keys.push(lockCheck(locks, id))
     if (id === locks.size && nodes.size === 1 && keys.length > 0) {
       let responder = 0
-      const areKept = await routing
-        .ask(unlockOperation, keys[0].key, { owner, keys }, undefined, (node) => (responder = node))
-        .catch((error: unknown) => (isUnsupported(error) ? false : Promise.reject(error)))
+      const areKept = await routing.ask(
+        unlockOperation,
+        keys[0].key,
+        { owner, keys },
+        undefined,
+        (node) => (responder = node),
+      )
       if (areKept) return void nodes.delete(responder)
     }
     await Promise.all([confirm(keys), store.io.scheduler.pace('preparing a large commit')])

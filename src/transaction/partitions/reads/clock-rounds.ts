@@ -2,11 +2,10 @@
  * Finds a snapshot without uncertainty: the highest clock of the nodes that, together, hold every lease. Each commit
  * timestamp came from a leaseholder's clock, so none that was acknowledged before the round is above it.
  */
-import { DbError, probe, since, type Timestamp } from '../../../base/index.ts'
+import { DbError, probe, type Timestamp } from '../../../base/index.ts'
 import { sleep } from '../../../io/index.ts'
 import { covers, firstKey, uncertaintyMicros } from '../../../replication/index.ts'
 import type { ClusterStore } from '../cluster-store.ts'
-import { isUnsupported } from '../misrouted.ts'
 import { clockOperation } from '../routing.ts'
 import { type ClockReading, union } from './leased-spans.ts'
 
@@ -19,20 +18,19 @@ export class ClockRounds {
     this.#store = store
   }
 
-  /** Resolves to 0 if a partition is unavailable, or led by an earlier release. The calls of one turn share a round. */
+  /** Resolves to 0 if a partition is unavailable. The calls of one turn share a round. */
   read(): Promise<Timestamp> {
     return (this.#next ??= this.#round().catch((error: unknown) => {
-      if (isUnsupported(error) || (error instanceof DbError && error.code === 'connection_failure')) return 0
+      if (error instanceof DbError && error.code === 'connection_failure') return 0
       throw error
     }))
   }
 
   /** Like `read`, but waits the uncertainty interval out if a partition is unavailable. */
   async readOrWait(): Promise<Timestamp> {
-    const { clock, host, io, versionGate } = this.#store
+    const { clock, host, io } = this.#store
     const at = await this.read()
-    // During a rolling upgrade every round may fail, and readers must not all wait.
-    if (at > 0 || !versionGate.allows(since.clockRounds) || !host.clockGuard.trusted) return at
+    if (at > 0 || !host.clockGuard.trusted) return at
     probe('uncertaintyWaitedOut')
     const end = clock.next() + uncertaintyMicros
     await sleep(io.tasks, uncertaintyMicros / 1000)

@@ -79,9 +79,7 @@ export const laterSqlPlants: readonly Plant[] = [
   {
     name: 'later-definitions-skip-gate',
     breaks: 'Nodes of the last release receive definitions that they misread.',
-    edits: [
-      { file: 'sql/catalog/previous-release.ts', find: 'since.latestDefinitions', replace: 'since.newDefinitions' },
-    ],
+    edits: [{ file: 'sql/catalog/previous-release.ts', find: 'since.latestDefinitions', replace: '0' }],
     wishes: {},
     test: 'test/formats/later-sql.test.ts',
     guards: /new definitions wait/,

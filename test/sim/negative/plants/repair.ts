@@ -117,8 +117,8 @@ export const repairPlants: readonly Plant[] = [
     'a rewrite fills its new storage before that is placed',
     /rewrite and TRUNCATE/,
     'operations/placement/table-rules.ts',
-    '!store.versionGate.allows(since.earlyPlacement) ||',
-    'true ||',
+    'if (this.#arePlaced(rules)) return\n    const own',
+    'if (true) return\n    const own',
   ),
   lossPlant(
     'outbox-deleted-early',

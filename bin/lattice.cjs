@@ -4,9 +4,10 @@
  *
  * `start` and `demo` restart Node with the flags in ./node-flags, because V8 sizes its heap before any script runs:
  *
- *   --max-semi-space-size          short-lived objects of busy sessions outlive a smaller nursery
+ *   --max-semi-space-size          short-lived objects of busy sessions outlive a smaller nursery, on worker threads too
  *   --expose-gc                    idle nodes release memory (src/cli/server/idle-collection.ts)
  *   --fast-properties-soft-limit   see docs/decisions/private-fields.md
+ *   the second line                see src/cli/server/collector-flags.ts
  *
  * The heap may take half of the memory, unless NODE_OPTIONS sets a limit: it holds large transactions.
  */
@@ -53,7 +54,10 @@ if (isNode && (args[0] === 'start' || args[0] === 'demo')) {
 
 /** @returns {string[]} */
 function serverFlags() {
-  const flags = readFileSync(join(__dirname, 'node-flags'), 'utf8').trim().split(' ')
+  const flags = readFileSync(join(__dirname, 'node-flags'), 'utf8')
+    .trim()
+    .split(/\s+/)
+    .filter((flag) => !flag.startsWith('--external-memory') || Number.parseInt(process.versions.v8, 10) >= 14)
   const heap = '--max-old-space-size-percentage'
   const limited = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ').includes('max-old-space')
   return limited || !process.allowedNodeEnvironmentFlags.has(heap) ? flags : [...flags, `${heap}=50`]

@@ -1,4 +1,7 @@
-/** The garbage collector's flags that depend on the configuration or on V8's version. bin/node-flags has the others. */
+/**
+ * The garbage collector's flags that depend on the configuration or on V8's version. The launchers pass those of the default
+ * configuration (bin/node-flags), and a server that needs others restarts with them.
+ */
 import { setFlagsFromString } from 'node:v8'
 import type { MemoryBudget } from '../../base/index.ts'
 import { smallBudgetBytes } from './small-budget.ts'
@@ -8,18 +11,35 @@ const manyConnections = 2_000
 
 /**
  * V8 collects the whole heap when it has grown by a factor between 1.1 and 4, and requests get a low one. A default budget
- * leaves two thirds of the machine free, so a large one can afford fewer pauses.
+ * leaves two thirds of the machine free, so a large one can afford fewer pauses. 0 leaves the choice to V8.
  */
-function heapGrowthPercent(connections: number, budget: MemoryBudget): number | undefined {
+function heapGrowthPercent(connections: number, budget: MemoryBudget): number {
   if (connections > manyConnections) return 10
-  return !budget.isExplicit && budget.total >= smallBudgetBytes ? 250 : undefined
+  return !budget.isExplicit && budget.total >= smallBudgetBytes ? 250 : 0
 }
 
-export function tuneCollector(connections: number, budget: MemoryBudget): void {
-  const percent = heapGrowthPercent(connections, budget)
-  if (percent !== undefined) setFlagsFromString(`--heap-growing-percent=${percent}`)
-  // Otherwise the planner and DDL, which run rarely, are compiled again inside a statement.
-  if (budget.total >= smallBudgetBytes) setFlagsFromString('--no-flush-bytecode')
+const nameOf = (flag: string): string => flag.replace(/^--(no-)?|=.*/g, '')
+
+/** V8's own values. */
+const unset = ['--heap-growing-percent=0', '--flush-bytecode']
+
+/** Returns the flags that a process with the given ones lacks. */
+export function missingCollectorFlags(
+  connections: number,
+  budget: MemoryBudget,
+  given: readonly string[] = process.execArgv,
+): string[] {
+  const wanted = [
+    `--heap-growing-percent=${heapGrowthPercent(connections, budget)}`,
+    // After a flush the planner and DDL, which run rarely, are compiled again inside a statement.
+    budget.total >= smallBudgetBytes ? '--no-flush-bytecode' : '--flush-bytecode',
+  ]
   // Otherwise buffers use up the heap's limit without raising it, and a bulk load collects fully after each 8 MB.
-  if (Number.parseInt(process.versions.v8, 10) >= 14) setFlagsFromString('--external-memory-accounted-in-global-limit')
+  if (Number.parseInt(process.versions.v8, 10) >= 14) wanted.push('--external-memory-accounted-in-global-limit')
+  return wanted.filter((flag) => [...unset, ...given].findLast((one) => nameOf(one) === nameOf(flag)) !== flag)
+}
+
+/** The last resort of a process that could not restart: Node does not promise that V8 obeys a late flag. */
+export function tuneCollector(connections: number, budget: MemoryBudget): void {
+  for (const flag of missingCollectorFlags(connections, budget)) setFlagsFromString(flag)
 }

@@ -8,11 +8,12 @@
  */
 import { statSync } from 'node:fs'
 import { nodeIo } from '../../io/node/index.ts'
-import { checkConfig, type RunningNode, readConfigFile } from '../../node/index.ts'
+import { checkConfig, type RunningNode, readConfigFile, serverBudget } from '../../node/index.ts'
 import { demoControl } from '../demo/demo-control.ts'
 import { refuseStores } from '../supervisor/store-plan.ts'
+import { missingCollectorFlags } from './collector-flags.ts'
 import { serveNode } from './serve-node.ts'
-import { restartForBudget, smallBudgetBytes } from './small-budget.ts'
+import { restartWithFlags, smallBudgetBytes } from './small-budget.ts'
 
 export interface StartOptions {
   readonly data?: string
@@ -68,8 +69,10 @@ export async function runStart(options: StartOptions): Promise<void> {
     path ?? 'the command line',
   )
   const isSmall = (config.memory.total ?? smallBudgetBytes) < smallBudgetBytes
+  const missing = missingCollectorFlags(config.limits.connections, serverBudget(reader, config.memory))
   // A pipe cannot be read again.
-  if (isSmall && (path === undefined || statSync(path).isFile())) restartForBudget(config.memory.total!)
+  if (path === undefined || statSync(path).isFile())
+    restartWithFlags(missing, isSmall ? config.memory.total : undefined)
   if (config.processes !== undefined) {
     const { supervise } = await import('../supervisor/supervisor.ts')
     return supervise(config, stopSignal())

@@ -35,9 +35,9 @@ export class StoreProcess {
   #handoff: Socket | undefined
   #failure: StartFailure | undefined
 
-  constructor(start: StoreStart, events: StoreEvents) {
+  constructor(start: StoreStart, flags: readonly string[], events: StoreEvents) {
     this.#events = events
-    const command = [...storeFlags(process.execArgv, start.stores), process.argv[1], 'store', start.config.data]
+    const command = [...storeFlags(flags, start.stores), process.argv[1], 'store', start.config.data]
     this.child = spawn(process.execPath, command, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
     this.child.on('message', (message) => this.#receive(message as FromStore))
     this.exited = new Promise((done) => {

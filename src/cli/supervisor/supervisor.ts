@@ -11,9 +11,10 @@ import { DbError } from '../../base/index.ts'
 import { Backoff, type Io, type Listener, sleep } from '../../io/index.ts'
 import { nodeIo } from '../../io/node/index.ts'
 import { NodeNetwork, type TcpSocket } from '../../io/node/node-network.ts'
-import { checkExposure, explainTakenPort, type NodeConfig } from '../../node/index.ts'
+import { checkExposure, explainTakenPort, type NodeConfig, serverBudget } from '../../node/index.ts'
 import { refuseForeign } from '../../storage/data-directory.ts'
 import { listenForClients, localAddress } from '../../wire/index.ts'
+import { missingCollectorFlags } from '../server/collector-flags.ts'
 import { reloadsOnHangup } from '../server/serve-node.ts'
 import { hasJoined, planStores, type StorePlan } from './store-plan.ts'
 import { type StoreExit, StoreProcess } from './store-process.ts'
@@ -107,8 +108,10 @@ class Supervisor {
     const members = this.#plans.filter((other) => other !== plan && hasJoined(other))
     const join = [...members.map(({ address }) => address), ...this.#config.join]
     const config = { ...plan.config, join, pg: { host: this.#config.pg.host, port: this.#listeners[0].port } }
+    const budget = serverBudget(this.#io, config.memory, this.#plans.length)
     const store = new StoreProcess(
       { kind: 'start', config, number: plan.number, stores: this.#plans.length },
+      [...process.execArgv, ...missingCollectorFlags(config.limits.connections, budget)],
       {
         changed: () => this.#changed(plan, store),
         cancel: (processId, secretKey) => this.#cancel(processId, secretKey),

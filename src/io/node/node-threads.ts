@@ -22,7 +22,7 @@ export interface ThreadData {
 
 /** About the main thread's, so that a statement nests as deeply on either. */
 const stackSizeMb = 2
-/** As bin/lattice sets it for the main thread. */
+/** For the threads of an embedding program. A server's --max-semi-space-size takes precedence, and follows its memory budget. */
 const maxYoungGenerationSizeMb = 96
 
 export class NodePort implements Port {

@@ -7,6 +7,8 @@
  *   npm run sim:negative -- --only tests     those that a test file guards; `simulations` selects the others
  *   npm run sim:negative -- --changed        those whose source or test file differs from the commit $BASE, by default HEAD
  *   npm run sim:negative -- --workers 1
+ *   npm run sim:negative -- --record NAMES   notes how their tests fail; without names, of all that have no expected failure
+ *   npm run sim:negative -- --record --list  lists those
  *
  * A seed finds a bug when one of the bug's guards reports a violation and the control run, the same seed without the bug,
  * reports none. A control run that fails is a bug of its own: it is printed, and the run exits with 1.
@@ -16,8 +18,9 @@ import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { changedFiles } from '../../runner/nearest.ts'
 import { describe } from '../history.ts'
+import { expectationOf, isExpected, readExpectations, recordExpectation } from './expected-failures.ts'
 import { guarded, type Plant } from './plant.ts'
-import type { Outcome } from './planted-process.ts'
+import type { Finding, Outcome } from './planted-process.ts'
 import { plants } from './plants/index.ts'
 import { Subject } from './subject.ts'
 
@@ -39,6 +42,7 @@ const { values: options, positionals: names } = parseArgs({
   allowPositionals: true,
   options: {
     list: { type: 'boolean' },
+    record: { type: 'boolean' },
     only: { type: 'string' },
     workers: { type: 'string' },
     changed: { type: 'boolean' },
@@ -46,9 +50,12 @@ const { values: options, positionals: names } = parseArgs({
 })
 const unknown = names.filter((word) => !plants.some(({ name }) => name === word))
 if (unknown.length > 0) throw new Error(`there is no plant ${unknown.join(', ')}`)
-if (options.list) for (const { name, breaks } of plants) console.log(`${name}: ${breaks}`)
+const expectations = readExpectations()
+const named = plants.filter(({ name, test }) =>
+  names.length > 0 ? names.includes(name) : !options.record || (test !== undefined && !expectations.has(name)),
+)
+if (options.list) for (const { name, breaks } of named) console.log(`${name}: ${breaks}`)
 else {
-  const named = names.length === 0 ? plants : plants.filter(({ name }) => names.includes(name))
   if (![undefined, 'tests', 'simulations'].includes(options.only)) throw new Error('--only takes tests or simulations')
   const chosen = named.filter(({ test }) => options.only !== (test === undefined ? 'tests' : 'simulations'))
   process.exitCode = await runAll(options.changed ? ofChangedFiles(chosen) : chosen)
@@ -109,10 +116,12 @@ async function hunt(plant: Plant, sound: Subject): Promise<Verdict> {
     for (const seed of seedsOf(plant)) {
       if (planted.cpuSeconds >= (plant.budget ?? defaultBudget)) break
       const { violations: sick, stoppedAtMs } = await planted.run({ wishing: plant.name, seed: String(seed) })
-      const hit = sick.find((violation) => guarded(plant, violation))
-      for (const { kind } of sick) seen.add(kind)
+      const hit = sick.find((violation) => guarded(plant, violation) && failsAsExpected(plant, violation))
+      for (const { kind, failure } of sick) seen.add(failure?.slice(0, 200) ?? kind)
       if (hit === undefined) continue
       const usual = (await control(plant, seed, stoppedAtMs, sound)).violations
+      if (usual.length === 0 && options.record && hit.failure)
+        recordExpectation(plant.name, expectationOf(hit.failure)!)
       if (usual.length === 0)
         return verdict(true, `found by ${hit.kind}, seed ${seed}: ${hit.message.split('\n')[0].slice(0, 110)}`)
       unsound.push(`seed ${seed} of ${plant.name}: ${describe(usual, 1).slice(0, 300)}`)
@@ -123,6 +132,11 @@ async function hunt(plant: Plant, sound: Subject): Promise<Verdict> {
   } finally {
     planted.end()
   }
+}
+
+function failsAsExpected({ name }: Plant, { failure }: Finding): boolean {
+  if (failure === undefined) return true
+  return options.record ? expectationOf(failure) !== undefined : isExpected(failure, expectations.get(name))
 }
 
 /** Runs the seed without the bug, somewhat beyond the time at which the bug was found. */

@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { run as runTests } from 'node:test'
 import type { Violation } from '../history.ts'
+import { describeFailure } from './expected-failures.ts'
 import { plant } from './plant.ts'
 import { plants } from './plants/index.ts'
 
@@ -18,8 +19,13 @@ export interface Order {
   readonly untilMs?: number
 }
 
+export interface Finding extends Violation {
+  /** Of a test: the result of `describeFailure`. */
+  readonly failure?: string
+}
+
 export interface Outcome {
-  readonly violations: readonly Violation[]
+  readonly violations: readonly Finding[]
   /** Set if a violation ended a run of the swarm while faults were still injected. */
   readonly stoppedAtMs?: number
 }
@@ -68,16 +74,21 @@ async function run({ wishing, seed, untilMs }: Order): Promise<Outcome> {
 }
 
 /** Runs the tests that guard the bug. The control run covers the guards of all the file's plants at once. */
-async function failedTests(file: string): Promise<readonly Violation[]> {
+async function failedTests(file: string): Promise<readonly Finding[]> {
   process.env.PLANT = bug?.name ?? ''
   const events = runTests({
     files: [join(import.meta.dirname, '../../..', file)],
     execArgv: ['--import', import.meta.resolve('./planted-import.ts')],
     testNamePatterns: (bug ? [bug] : plants.filter(({ test }) => test === file)).map(({ guards }) => guards),
   })
-  const failed: Violation[] = []
+  const failed: Finding[] = []
   for await (const { type, data } of events)
-    if (type === 'test:fail') failed.push({ kind: 'test', message: data.name, operations: [] })
+    if (type === 'test:fail') {
+      const { error } = data.details
+      const isInherited = (error as { failureType?: string }).failureType === 'subtestsFailed'
+      const failure = (isInherited && failed.at(-1)?.failure) || describeFailure(error.cause ?? error)
+      failed.push({ kind: 'test', message: data.name, operations: [], failure })
+    }
   return failed
 }
 

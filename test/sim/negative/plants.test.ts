@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
 import { resolve } from 'node:path'
 import { test } from 'node:test'
+import { describeFailure, expectationOf, isExpected, readExpectations } from './expected-failures.ts'
 import { replaceOnce } from './plant.ts'
 import { plants } from './plants/index.ts'
 
@@ -40,4 +41,23 @@ test('a place that is gone, or not the only one, is refused', () => {
   assert.throws(() => replaceOnce('a b', 'c', 'd', 'here'), /0 times/)
   assert.throws(() => replaceOnce('a a', 'a', 'd', 'here'), /2 times/)
   assert.equal(replaceOnce('a b', 'b', 'c', 'here'), 'a c')
+})
+
+test('every expected failure belongs to a plant with a directed test', () => {
+  const directed = new Set(plants.filter(({ test }) => test !== undefined).map(({ name }) => name))
+  assert.deepEqual(
+    [...readExpectations().keys()].filter((name) => !directed.has(name)),
+    [],
+  )
+})
+
+test('another assertion, a timeout and a broken edit are not the expected failure', async () => {
+  const failureOf = (body: () => unknown) => Promise.try(body).then(String, describeFailure)
+  const balance = (found: number) => failureOf(() => assert.equal(found, 100))
+  const expectation = expectationOf(await balance(99))
+  assert.ok(isExpected(await balance(98), expectation))
+  assert.ok(!isExpected(await failureOf(() => assert.equal(99, 100)), expectation))
+  const broken = describeFailure(new TypeError('lock is not a function'))
+  for (const failure of [broken, describeFailure('test timed out after 100ms')]) assert.ok(!isExpected(failure))
+  assert.equal(expectationOf(broken), undefined)
 })

@@ -8,6 +8,8 @@ export interface Row {
   readonly bench: string
   readonly row: string
   readonly ours: number
+  /** The value of each round, if `ours` is their median. */
+  readonly rounds?: readonly number[]
   readonly peer: number
   readonly peerName: string
   readonly unit: string
@@ -45,7 +47,15 @@ export class Report {
     const ratio = r.higherIsBetter ? r.ours / r.peer : r.peer / r.ours
     const { higherIsBetter: _, isDetail, ...fields } = r
     if (!isDetail)
-      record({ row: r.row.trimEnd(), ours: r.ours, unit: r.unit, peerName: r.peerName, peer: r.peer, ratio })
+      record({
+        row: r.row.trimEnd(),
+        ours: r.ours,
+        rounds: r.rounds,
+        unit: r.unit,
+        peerName: r.peerName,
+        peer: r.peer,
+        ratio,
+      })
     if (this.json) console.log(JSON.stringify({ ...fields, ratio: Number(ratio.toFixed(3)) }))
     else
       console.log(

@@ -11,6 +11,8 @@ import { chartOf } from './chart.ts'
 export interface Figure {
   readonly row: string
   readonly ours?: number
+  /** The value of each round, if `ours` is their median. */
+  readonly rounds?: readonly number[]
   readonly unit?: string
   readonly peerName?: string
   readonly peer?: number
@@ -104,6 +106,12 @@ function readable(text: string): string {
     .replace('three-nodes', 'three nodes')
 }
 
+function spreadOf({ rounds = [] }: Figure): string {
+  return rounds.length < 2
+    ? ''
+    : `${amount(Math.min(...rounds))}–${amount(Math.max(...rounds))} in ${rounds.length} rounds`
+}
+
 function ratioOf({ ratio }: Figure): string {
   const text = ratio?.toFixed(ratio < 50 ? 2 : 0) ?? ''
   return text.startsWith('0') ? `**${text}**` : text
@@ -113,10 +121,11 @@ function tableOf({ command, commit, machine, figures }: Results): string {
   const rows = figures.map((figure) => [
     readable(figure.row).replaceAll('|', '\\|'),
     amount(figure.ours, figure.unit),
+    spreadOf(figure),
     [readable(figure.peerName ?? ''), amount(figure.peer, figure.unit)].filter(Boolean).join(': '),
     ratioOf(figure),
   ])
-  const header = ['Measurement', 'LatticeDB', 'Compared with', 'Ratio']
+  const header = ['Measurement', 'LatticeDB', 'Spread', 'Compared with', 'Ratio']
   const lines = [header, header.map(() => '---'), ...rows].map(
     (cells) => `| ${cells.filter((_, column) => rows.some((row) => row[column] !== '')).join(' | ')} |`,
   )

@@ -259,6 +259,7 @@ function conclude(report: Report, row: Row, rates: ReadonlyMap<string, readonly 
     bench: 'storage',
     row: row.title,
     ours: round(ours),
+    rounds: rates.get('latticedb'),
     peer: round(peer),
     peerName,
     unit: row.unit,

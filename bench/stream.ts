@@ -99,6 +99,7 @@ async function writes(): Promise<void> {
     bench: 'stream',
     row: 'local writes',
     ours,
+    rounds: rates.stock.slice(1),
     peer,
     peerName: 'plain table',
     unit: 'tx/s',

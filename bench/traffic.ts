@@ -40,7 +40,16 @@ async function rounds(title: string, measure: () => Promise<Pair[]>): Promise<vo
         0.5,
       ),
     )
-    report.row({ bench: 'traffic', row: `${title}: ${row}`, ours, peer, peerName, unit, higherIsBetter: unit === '/s' })
+    report.row({
+      bench: 'traffic',
+      row: `${title}: ${row}`,
+      ours,
+      rounds: all.map((pairs) => pairs[i][2]),
+      peer,
+      peerName,
+      unit,
+      higherIsBetter: unit === '/s',
+    })
   }
 }
 

@@ -116,6 +116,14 @@ export async function queue(title: string, workload: Workload, options: Options,
       )
     const peer = { peer: median(theirs), peerName: 'postgresql-15' }
     const row = `${title}, ${tenth} tenth`
-    report.row({ bench: 'apps', row, ours: median(ours), ...peer, unit: 'jobs/s', higherIsBetter: true })
+    report.row({
+      bench: 'apps',
+      row,
+      ours: median(ours),
+      rounds: ours.map((rates) => rates[period]),
+      ...peer,
+      unit: 'jobs/s',
+      higherIsBetter: true,
+    })
   }
 }

@@ -44,10 +44,13 @@ test('a run replaces its results and its table', () => {
   using copy = mkdtempDisposableSync(join(tmpdir(), 'lattice-results-'))
   for (const path of [...pagePaths, 'bench/results'])
     cpSync(join(root, path), join(copy.path, path), { recursive: true })
-  const figures = [{ row: 'Reads', ours: 1234.4, unit: '/s', peerName: 'Peer', peer: 2469, ratio: 0.5 }]
+  const figures = [
+    { row: 'Reads', ours: 1234.4, rounds: [1300, 1234.4, 990], unit: '/s', peerName: 'Peer', peer: 2469, ratio: 0.5 },
+  ]
   const run = { commit: '0123abcd', machine: '4 cores', figures }
   publish('pg.json', run, copy.path)
   assert.deepEqual(readResults(copy.path).get('pg.json'), { command: 'pg', ...run })
-  const table = '--- |\n| Reads | 1,234/s | Peer: 2,469/s | **0.50** |\n\nCommit 0123abcd, on 4 cores.'
+  const table =
+    '--- |\n| Reads | 1,234/s | 990–1,300 in 3 rounds | Peer: 2,469/s | **0.50** |\n\nCommit 0123abcd, on 4 cores.'
   assert.ok(readFileSync(join(copy.path, pagePaths[0]), 'utf8').includes(table))
 })

@@ -9,10 +9,13 @@ export function scaled<T>(ci: T, release: T): T {
   return scale === 'release' ? release : ci
 }
 
-/** Returns every `stride`th item from `offset` in CI, and all items in a release run. */
+const sample = Number(process.env.SAMPLE ?? 0)
+if (!Number.isSafeInteger(sample) || sample < 0) throw new Error('SAMPLE must be a whole number')
+
+/** Returns every `stride`th item from `offset` in CI, and all items in a release run. $SAMPLE shifts the offset. */
 export function sampled<T>(items: readonly T[], stride: number, offset = 0): readonly T[] {
   return scaled<readonly T[]>(
-    items.filter((_, i) => i % stride === offset % stride),
+    items.filter((_, i) => i % stride === (offset + sample) % stride),
     items,
   )
 }

@@ -167,9 +167,18 @@ test('a revoked privilege or an ended login ends the stream, and clears the rows
 
 test('a stream ends when its login expires, without another check', async (t) => {
   const { logins, post } = await application(t, { recheckMs: 3_600_000 })
-  logins.set('ada', { ...userOf('ada'), expiresAt: new Date(Date.now() + 300) })
+  let end: Date | undefined
+  logins.set('ada', {
+    ...userOf('ada'),
+    // The login's time runs from its first check, so the stream opens on any machine.
+    get expiresAt() {
+      return (end ??= new Date(Date.now() + 1000))
+    },
+  })
   const ask = () => post('ada', { client: 'c', queries: [{ name: 'notes' }] })
-  assert.match(await (await ask()).text(), /"status":401/)
+  const stream = await ask()
+  assert.equal(stream.status, 200)
+  assert.match(await stream.text(), /"status":401/)
   await until('a refusal', 20_000, async () => (await ask()).status === 401)
 })
 
